@@ -560,6 +560,11 @@ bool config_is_open(const struct config *config)
     return !config_has_auth(config) && !config_has_permissions(config);
 }
 
+bool config_takes_web_sessions(const struct config *config)
+{
+    return config->web_on && (config->web_clients || config->web_api);
+}
+
 void config_apply_live(struct config *config)
 {
     struct mesh_config *mesh = &config->mesh;

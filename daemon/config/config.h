@@ -365,6 +365,9 @@ bool config_has_permissions(const struct config *config);
 /* Returns whether neither is set. Then every client may do everything. */
 bool config_is_open(const struct config *config);
 
+/* Returns whether sessions are opened at the web port: by browsers, or by calls of the HTTP API. */
+bool config_takes_web_sessions(const struct config *config);
+
 /* Copies the settings that can change while the node runs into config->mesh. Call it after
  * config_set of such a key. */
 void config_apply_live(struct config *config);

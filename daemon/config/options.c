@@ -577,7 +577,7 @@ static void config_switch_web(struct config *config)
 
 /* Browsers have no keys, and without a certificate what they send is not encrypted here. So where a
  * client would need a key, they are let in only if web.clients says so, or there is a certificate;
- * and beyond loopback, only by auth and permissions. */
+ * and beyond loopback, only by auth and permissions. Calls of the HTTP API need these, too. */
 static bool config_check_web(struct config *config, struct config_error *error)
 {
     bool has_certificate = config->web_certificate[0] != '\0';
@@ -592,15 +592,16 @@ static bool config_check_web(struct config *config, struct config_error *error)
     bool is_safe = is_inside || (is_private && has_rules);
     if (config->web_on && config->origins[CONFIG_WEB_CLIENTS] == CONFIG_DEFAULT)
         config->web_clients = has_certificate || (is_safe && config->curve_key_file[0] == '\0');
-    if (!config->web_on || !config->web_clients || is_safe)
+    if (!config_takes_web_sessions(config) || is_safe)
         return true;
+    enum config_key key = has_certificate ? CONFIG_WEB_CERTIFICATE : CONFIG_WEB_CLIENTS;
     return config_fail_key(
-        config, has_certificate ? CONFIG_WEB_CERTIFICATE : CONFIG_WEB_CLIENTS, error,
+        config, config->web_api ? CONFIG_WEB_API : key, error,
         "anybody who reaches %.100s can open sessions%s; such a node needs these lines in its "
         "configuration, with values of your own%s:%s%s%s",
         config->web_host, is_private ? "" : ", and nothing is encrypted there",
-        has_certificate ? ", or web.clients false" : "", is_private ? "" : CONFIG_LINE_CERTIFICATE,
-        config_has_auth(config) ? "" : CONFIG_LINE_AUTH,
+        has_certificate && !config->web_api ? ", or web.clients false" : "",
+        is_private ? "" : CONFIG_LINE_CERTIFICATE, config_has_auth(config) ? "" : CONFIG_LINE_AUTH,
         config_has_permissions(config) ? "" : CONFIG_LINE_PERMISSIONS);
 }
 

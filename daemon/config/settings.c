@@ -170,7 +170,7 @@ static bool settings_fit_host(const struct loop *loop, const struct config *fres
                               struct config_error *error)
 {
     const struct config *now = loop->config;
-    bool is_web_open = now->web_on && now->web_clients && !address_is_loopback(now->web_host);
+    bool is_web_open = config_takes_web_sessions(now) && !address_is_loopback(now->web_host);
     if ((address_is_loopback(now->host) && !is_web_open) ||
         (config_has_auth(fresh) && config_has_permissions(fresh)))
         return true;

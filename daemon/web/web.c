@@ -71,8 +71,8 @@ static bool web_has_local_proxy(const struct proxies *proxies)
  * 0.2.0 starts so, and so do later ones. */
 static void web_warn_open(struct config *config, const struct proxies *proxies)
 {
-    if (config->web_clients && config_is_open(config) && config->shared_file[0] == '\0' &&
-        web_has_local_proxy(proxies))
+    if (config_takes_web_sessions(config) && config_is_open(config) &&
+        config->shared_file[0] == '\0' && web_has_local_proxy(proxies))
         config_warn(config, "web.proxies has this machine, so clients from elsewhere come in, and "
                             "each of them can do everything; say what they may do, as in "
                             "\"permissions\": {\"*\": [\"send_to_handler\"]}");

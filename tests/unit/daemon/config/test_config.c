@@ -173,6 +173,21 @@ Test(config, browsers_beyond_loopback_need_rules_and_somebody_who_encrypts)
     cr_assert(config_finish(&config, &error), "%s", error.text);
 }
 
+Test(config, calls_beyond_loopback_need_the_same)
+{
+    config_defaults(&config);
+    cr_assert(set("web.host", "0.0.0.0"));
+    cr_assert(set("web.api", "true"));
+    finish_refused("\n  \"web\": {\"certificate\"", "nobody could");
+    cr_assert(set("insecure", "true"));
+    finish_refused("\n  \"permissions\"", "web.clients");
+    cr_assert(set("auth.chain", "anonymous"));
+    cr_assert(set("permissions", "{\"*\": [\"send_to_handler\"]}"));
+    cr_assert(config_finish(&config, &error), "%s", error.text);
+    cr_assert(set("insecure", "false"));
+    finish_refused("nothing is encrypted", "\"auth\"");
+}
+
 Test(config, a_certificate_lets_browsers_in)
 {
     config_defaults(&config);
