@@ -254,9 +254,10 @@ static void close(struct mesh *mesh, struct session *session)
 static void ask(struct mesh *mesh, struct session *session)
 {
     state_set(mesh, session, SESSION_ASKED);
-    if (session->can_move && session->reconnect_ms > 0)
+    bool can_move = session->can_move && session->reconnect_ms > 0;
+    if (can_move || session->is_http) /* the HTTP API then begins no more calls in it */
         leaving_ask(mesh->sessions, session);
-    else
+    if (!can_move)
         handlers_unlist(mesh, session);
 }
 

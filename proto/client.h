@@ -22,6 +22,9 @@ enum {
     TEXT_BYTES_MAX = 1024, /* a sentence for people, a close reason */
 };
 
+/* `environment` of the sessions in which a node makes the calls of its HTTP API. */
+#define ENVIRONMENT_OF_CALLS "HTTP API"
+
 /* KIND_HELLO, the first message on a connection. Opens a session, or resumes the one that `session`
  * and `token` name. Body: groups of struct property that the client offers. */
 struct client_hello {

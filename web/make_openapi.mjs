@@ -48,6 +48,7 @@ const FIELDS = {
     expectMax: number('Nothing is changed anywhere if more sessions match.'),
     age: duration('No older messages.'),
     timeout: duration('For the answer of the handler, at most 5 minutes.'),
+    wait: duration('For a handler, if there is none yet, at most 5 minutes.'),
     authors: flag('Messages say who published them.'),
     dryRun: flag('Only counts the sessions that match.'),
     ifAbsent: flag('Only if there is no such topic.'),
@@ -59,7 +60,8 @@ const FIELDS = {
 const version = text('Changes with each value.');
 const changed = object({
     matched: number('Sessions that match.'), applied: number('Those that were changed.'),
-    failed: number('Those that were not.'), isComplete: flag('Every live node answered.'),
+    failed: number('Those that were not.'),
+    isComplete: flag('Every live node answered. Only a dry run can have false.'),
     nodes: listOf('NodeAnswer'),
 });
 
@@ -69,6 +71,8 @@ const SCHEMAS = {
         code: text('A name, such as NO_HANDLER.'), message: text('What to do.'),
         mayHaveRun: flag('Whether the call was perhaps carried out.'),
         retryAfter: number('Of LIMIT_REACHED: after how many ms the token may make calls again.'),
+        line: number('Of INVALID_FILTER: where the mistake is, from 1.'),
+        column: number('The same.'),
     }, ['code', 'message', 'mayHaveRun']),
     Error: object({ error: ref('Reason') }),
     Update: object({
@@ -94,7 +98,8 @@ const SCHEMAS = {
         matched: number('Of its sessions.'), applied: number('Of its sessions.'),
         code: text('OK, or why not.') }),
     User: object({ principal: text('The name.'), session: text('Of a user without a name.'),
-        sessions: number('That the user has in the room.'), data: anything }, ['sessions']),
+        sessions: number('That the user has in the room.'), data: anything,
+        type: text('binary: the data is in base64.') }, ['sessions']),
     Room: object({ room: text('Its path.'), users: number('In it.') }),
 };
 
@@ -122,7 +127,8 @@ const CALLS = [
     ['history', 'Reads messages that were kept, the oldest first.', 'path', 'before limit',
         { path: 'chat/7', limit: 50 }, object({ updates: listOf('Update') }), true],
     ['request', 'Asks the handler of a path, a session, or all sessions that match.', 'path',
-        'value type timeout session filter', { path: 'echo', value: 'hello', timeout: '5s' },
+        'value type timeout wait session filter',
+        { path: 'echo', value: 'hello', timeout: '5s' },
         object({ value: anything, type: text('binary: the value is in base64.'),
             sent: number('With a filter: sessions that were asked.'),
             answered: number('Those that answered.'), isComplete: flag('No node was lost.'),
@@ -168,8 +174,8 @@ const ERRORS = {
     422: 'The handler refused the request.',
     429: 'A limit was reached. Nothing was done.',
     501: 'The node is too old for this call. Nothing was done.',
-    502: 'The handler or the session was lost. The call was perhaps carried out.',
-    503: 'Try again, best at another node. Nothing was done, unless mayHaveRun says so.',
+    502: 'A handler, a session or a node was lost. The call was perhaps carried out.',
+    503: 'Try again, best at another node. Nothing was done.',
     504: 'No answer came in time. The call was perhaps carried out.',
 };
 
@@ -186,6 +192,7 @@ const responses = (/** @type {Schema} */ answer) => ({
         [status, { $ref: `#/components/responses/${status}` }])),
 });
 
+/** @type {Schema} */
 const paths = Object.fromEntries(CALLS.map(
     ([name, summary, needed, further, example, answer, reads]) => {
         const required = needed.split(' ').filter(Boolean);
@@ -208,14 +215,15 @@ paths['/api/events'] = { get: {
     operationId: 'events',
     summary: 'Streams values, changes and messages as server-sent events.',
     parameters: [
-        { name: 'selector', in: 'query', required: false, schema: FIELDS.selector },
+        { name: 'selector', in: 'query', required: false,
+            schema: { type: 'array', items: FIELDS.selector, maxItems: 32 } },
         { name: 'room', in: 'query', required: false,
-            schema: text('Instead of a selector: a room, to hear who is there.') },
+            schema: text('A room, to hear who is there.') },
         { name: 'last', in: 'query', required: false, schema: FIELDS.last },
         { name: 'pieces', in: 'query', required: false, schema: flag(
             'Of a value that grows by append, tells only what is new, in the event `added`.') },
         { name: 'Last-Event-ID', in: 'header', required: false,
-            schema: text('Of the last message that came. Those that followed it come first.') },
+            schema: text('The last id that came. The messages that followed it come first.') },
     ],
     responses: { ...responses(object({})),
         200: { description: 'Each `data` is an Update. The event `ready` ends the present ' +

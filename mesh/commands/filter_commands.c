@@ -410,9 +410,10 @@ enum error gather_by_filter(struct routing *routing, struct session *asker,
         if (error != ERROR_OK)
             return error == ERROR_INVALID_ARGUMENT ? ERROR_OK : error;
     }
-    enum error error = matching_judge(routing, asker, command->filter, message->correlation);
+    struct command judged = *command;
+    enum error error = matching_judge(routing, asker, &judged.filter, message->correlation);
     if (error == ERROR_OK)
-        gather_start(routing, asker, command, message, NULL, timeout_ms);
+        gather_start(routing, asker, &judged, message, NULL, timeout_ms);
     else if (error != ERROR_INVALID_FILTER)
         commands_refuse(routing, asker, message->correlation, ERROR_LIMIT_REACHED,
                         "the node has no memory or no time for the filter now; try again");

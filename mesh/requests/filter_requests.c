@@ -484,7 +484,7 @@ static void ask(struct routing *routing, struct scatter *scatter, struct scatter
 void scatter_from_session(struct routing *routing, struct session *session, struct request *request,
                           struct payload *payload, uint64_t number, uint32_t timeout_ms)
 {
-    enum error error = matching_judge(routing, session, request->filter, number);
+    enum error error = matching_judge(routing, session, &request->filter, number);
     if (error == ERROR_INVALID_FILTER)
         count(routing->context, COUNTER_requests_other);
     else if (error != ERROR_OK)

@@ -182,20 +182,12 @@ static bool change_take(struct routing *routing, const struct session *session)
     return true;
 }
 
-/* Returns whether a program makes calls by HTTP in this session: that is nobody who is there. */
-static bool is_of_calls(const struct session *session)
-{
-    struct span transport;
-    return properties_find(&session->properties, span_text("$Transport"), &transport) &&
-           span_equal(transport, span_text("http"));
-}
-
 /* Returns whether the session is to be in rooms.everyone without having asked for it. */
 static bool is_invited(const struct routing *routing, const struct session *session,
                        struct span room)
 {
     return room.bytes > 0 && session->phase == SESSION_PHASE_OPEN && !leaving_has_moved(session) &&
-           !is_of_calls(session) && !attendance_of(routing, session)->has_left_all &&
+           !session->is_http && !attendance_of(routing, session)->has_left_all &&
            principals_of(session).bytes > 0 &&
            sessions_may(routing->sessions, session, PERMISSION_ENTER_ROOM, room);
 }

@@ -1,6 +1,8 @@
 /* matching.c - see matching.h. */
 #include "mesh/services/matching.h"
 
+#include <string.h>
+
 #include "mesh/filter/filter.h"
 #include "mesh/sessions/table.h"
 #include "proto/kinds.h"
@@ -22,8 +24,8 @@ bool matching_parse(struct routing *routing, struct span text, struct filter **f
     return error == ERROR_OK;
 }
 
-enum error matching_judge(struct routing *routing, struct session *session, struct span text,
-                          uint64_t correlation)
+static enum error parse_or_tell(struct routing *routing, struct session *session, struct span text,
+                                uint64_t correlation)
 {
     struct complaints complaints = {.count = 0};
     struct filter *filter;
@@ -35,6 +37,27 @@ enum error matching_judge(struct routing *routing, struct session *session, stru
     }
     filter_destroy(&filter);
     return error;
+}
+
+/* Many backends share the session of a token. If `all` meant it, one call would end the others.
+ * The filter's text says so, because nodes of all releases can read that. */
+enum error matching_judge(struct routing *routing, struct session *session, struct span *text,
+                          uint64_t correlation)
+{
+    static const char rest[] =
+        ") and not ($Transport is 'http' and $Environment is '" ENVIRONMENT_OF_CALLS "')";
+    enum error error = parse_or_tell(routing, session, *text, correlation);
+    if (error != ERROR_OK || !session->is_http)
+        return error;
+    size_t bytes = 1 + text->bytes + sizeof rest - 1;
+    uint8_t *narrowed = scratch_new(&routing->context->scratch, bytes);
+    if (narrowed == NULL)
+        return ERROR_LIMIT_REACHED;
+    narrowed[0] = '(';
+    memcpy(narrowed + 1, text->data, text->bytes);
+    memcpy(narrowed + 1 + text->bytes, rest, sizeof rest - 1);
+    *text = span_of(narrowed, bytes);
+    return parse_or_tell(routing, session, *text, correlation); /* it may be beyond a limit now */
 }
 
 static bool add(struct routing *routing, struct matching *matching, struct session_id id)

@@ -18,8 +18,10 @@ bool matching_parse(struct routing *routing, struct span text, struct filter **f
                     struct answer *answer);
 
 /* Parses a filter of a session here, before other nodes get it. ERROR_INVALID_FILTER: the session
- * was told what is wrong with it. Any other error: no memory or no time now. */
-enum error matching_judge(struct routing *routing, struct session *session, struct span text,
+ * was told what is wrong with it. Any other error: no memory or no time now.
+ * For a call of the HTTP API, *text becomes a filter that leaves out the sessions of such calls. It
+ * lives until the pull ends. */
+enum error matching_judge(struct routing *routing, struct session *session, struct span *text,
                           uint64_t correlation);
 
 /* Fills a zeroed struct with the sessions that match. If the filter fixes $SessionId or $Principal,

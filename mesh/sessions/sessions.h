@@ -105,6 +105,7 @@ struct session {
     bool takes_packs;         /* its client understands REQUESTS */
     bool takes_pieces;        /* its client joins pieces of values */
     bool is_web;              /* its client is connected by WebSocket */
+    bool is_http;             /* it makes calls of the HTTP API, or is one of its streams */
     bool can_move;            /* its client finds it again at other nodes */
     bool returns_at_once;     /* its client reconnects as soon as its connection is lost */
     bool has_cookie;          /* its login was a cookie, which each connection brings */

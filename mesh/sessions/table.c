@@ -40,6 +40,7 @@ struct session *table_take(struct sessions *sessions, uint32_t connection)
         .phase = SESSION_PHASE_OPENING,
         .heard_ns = context->now_ns,
         .is_web = sessions->is_web,
+        .is_http = sessions->is_http,
         .next = SESSION_NONE,
         .previous = SESSION_NONE,
         .next_event = SESSION_NONE,

@@ -43,7 +43,7 @@ PASSWORDS = "client/ctl/key.c"  # the one file of weftctl that hashes
 FILES = ("daemon/config/json.h", "daemon/config/units.h")
 STANDSTILL = "daemon/standstill.h"  # for weftsim too: its processes stop as the daemon does
 FILTER = "mesh/filter/filter.h"  # for weftctl too: it judges filters without a node
-SELECTORS = "mesh/base/path.h"  # for weftctl too: it picks rules as nodes do
+SELECTORS = "mesh/base/path.h"  # for weftctl and event streams too: they match paths as nodes do
 # For weftctl, the daemon and weftsim too: all read the shared configuration with the same code.
 SHARED = ("mesh/shared_config/shared_rights.h", "mesh/shared_config/shared_text.h")
 
@@ -128,7 +128,7 @@ def ours_refused(root, path, target):
         allowed = top == "proto"
     elif room == "daemon":
         allowed = (top in ("proto", "keys", "daemon") or is_door(root, target)
-                   or target in SHARED)
+                   or target in (SELECTORS, *SHARED))
     elif room == "client":
         allowed = top in ("proto", "keys") or room_of(target) == "client"
     elif room == "client/ctl":

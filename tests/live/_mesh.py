@@ -284,6 +284,24 @@ def resident_bytes(pid):
         return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")
 
 
+def in_own_network(test, *addresses):
+    """Runs the test again in a network namespace whose loopback interface has these addresses, so
+    that nothing leaves this machine. What it mounts is its own, too. Returns True there, and False
+    when that run has passed."""
+    if "WEFT_OWN_NETWORK" in os.environ:
+        return True
+    adds = "".join(f" && ip addr add {address}/32 dev lo" for address in addresses)
+    inside = ["unshare", "-rnm", "sh", "-c", f'ip link set lo up{adds} && exec "$@"', "sh"]
+    if subprocess.run([*inside, "true"], capture_output=True, check=False).returncode != 0:
+        print("  not tried: no network namespaces here")
+        return False
+    done = subprocess.run([*inside, sys.executable, "-B", sys.argv[0], test.__name__], text=True,
+                          capture_output=True, env=dict(os.environ, WEFT_OWN_NETWORK="1"),
+                          check=False)
+    check(done.returncode == 0 and f"{test.__name__}: ok" in done.stdout, done.stdout + done.stderr)
+    return False
+
+
 def run_tests(tests, loads=()):
     """Runs each function; prints a line for each; the exit code says whether all held. Loads judge
     what becomes of many at once: not under ASan, whose own speed that would be; under TSan threads

@@ -1,111 +1,50 @@
 """http_api.py - backends without a weft client: what calls do, and what wrong ones are told."""
 
-import http.client
 import json
 import os
-import re
 import signal
 import socket
-import subprocess
 import sys
 import threading
+import time
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import BIN, check, run_tests, wait_until  # noqa: E402
+import _shared as shared  # noqa: E402
+from _http import ALLOW, OPEN, Api, Stream, api_key, in_flight, talk, two  # noqa: E402
+from _mesh import check, in_own_network, run_tests, wait_until  # noqa: E402
 from _web import need_port, request, start  # noqa: E402
 
-OPEN = ["--set", "web.api=true"]
+ELSEWHERE = "10.9.8.7"  # in a network namespace of the test
 
 
-class Api:
-    """Calls of one node over one connection, as a backend makes them."""
-
-    def __init__(self, node, key=None):
-        self.node, self.headers = node, {"Authorization": f"Bearer {key}"} if key else {}
-        self.connection = http.client.HTTPConnection("127.0.0.1", node.web, timeout=30)
-
-    def send(self, call, body=b"", method="POST", **headers):
-        """(status, answer)"""
-        self.connection.request(method, f"/api/{call}", body, {**self.headers, **headers})
-        answer = self.connection.getresponse()
-        text = answer.read().decode()
-        return answer.status, json.loads(text) if text else None
-
-    def __call__(self, call, **fields):
-        return self.send(call, json.dumps(fields))
-
-    def get(self, call):
-        return self.send(call, None, "GET")
-
-    def ok(self, call, **fields):
-        status, answer = self(call, **fields)
-        check(status == 200, f"{call}: {status} {answer}")
-        return answer
-
-    def fails(self, wanted, code, call, **fields):
-        status, answer = self(call, **fields)
-        check((status, answer["error"]["code"]) == (wanted, code), f"{call}: {status} {answer}")
-        return answer["error"]
+def sessions_of_http(mesh, node):
+    """id -> properties"""
+    rows = mesh.json(node, "session", "ls", "--filter", "$Transport is 'http'", "--keys",
+                     "$Principal,$ClientIP", code=None)["sessions"]
+    return {row["id"]: row["properties"] for row in rows}
 
 
-def talk(node, text, seconds=3):
-    """What the node answers to these bytes, until it ends the connection."""
-    with socket.create_connection(("127.0.0.1", node.web)) as sock:
-        sock.sendall(text)
-        sock.settimeout(seconds)
-        answer = b""
-        try:
-            while piece := sock.recv(65536):
-                answer += piece
-        except TimeoutError:
-            answer += b"<open>"
-        return answer
+def meanwhile(call):
+    """Makes the call in a thread. Returns a function that waits for its result."""
+    results = []
+    thread = threading.Thread(target=lambda: results.append(call()), daemon=True)
+    thread.start()
+    return lambda: wait_until(lambda: results, "the call has ended")[0]
 
 
-class Stream:
-    """An event stream: a list of (event, data, id)."""
+def hold(mesh, node, call):
+    """Begins a request that a handler at the node holds. Returns a function that lets it end, and
+    returns its result."""
+    held, gate = (os.path.join(mesh.folder, name) for name in ("held", "gate"))
+    mesh.ctl_stream(node, "reply", "slow", "--command",
+                    f"touch {held}; until [ -e {gate} ]; do sleep 0.1; done; printf done")
+    result = meanwhile(lambda: call("request", path="slow", timeout="1m"))
+    wait_until(lambda: os.path.exists(held), "the handler has the request")
 
-    def __init__(self, node, query, last_id=None, key=None):
-        headers = {"Last-Event-ID": last_id} if last_id else {}
-        headers |= {"Authorization": f"Bearer {key}"} if key else {}
-        self.connection = http.client.HTTPConnection("127.0.0.1", node.web, timeout=30)
-        self.connection.request("GET", f"/api/events?{query}", headers=headers)
-        self.sock = self.connection.sock
-        self.answer = self.connection.getresponse()
-        self.events = []
-        check(self.answer.status == 200, f"a stream of {query}: {self.answer.status}")
-        threading.Thread(target=self.read, daemon=True).start()
-
-    def read(self):
-        event = {}
-        try:
-            for line in self.answer:
-                name, _, value = line.decode().rstrip("\n").partition(": ")
-                if name:
-                    event[name] = value
-                    continue
-                if "data" in event or "event" in event or "data:" in event:
-                    data = json.loads(event["data"]) if event.get("data") else None
-                    self.events.append((event.get("event", "message"), data, event.get("id")))
-                event = {}
-        except (OSError, AttributeError, ValueError):
-            pass  # closed here, or by the node
-
-    def values(self):
-        return [data["value"] for _, data, _ in self.events if data and "value" in data]
-
-    def wait(self, count, claim):
-        wait_until(lambda: len(self.values()) >= count, claim)
-
-    def close(self):
-        self.sock.shutdown(socket.SHUT_RDWR)  # the reader sees the end
-
-
-def two(mesh, *words):
-    a = start(mesh, "a", *OPEN, *words)
-    b = start(mesh, "b", *OPEN, *words, seeds=[a])
-    mesh.wait_ready(a, b)
-    return a, b
+    def release():
+        open(gate, "w", encoding="utf-8").close()
+        return result()
+    return release
 
 
 def topics_are_set_read_and_removed_at_any_node(mesh):
@@ -161,11 +100,6 @@ def messages_are_kept_and_read(mesh):
     call.ok("unkeep", selector="chat/**")
 
 
-def in_flight(mesh, node, path):
-    rows = mesh.json(node, "handler", "stats")["handlers"]
-    return sum(row["in_flight"] for row in rows if row["path"] == path)
-
-
 def requests_have_one_outcome(mesh):
     a, b = two(mesh)
     call = Api(a)
@@ -176,15 +110,43 @@ def requests_have_one_outcome(mesh):
     check(call.ok("request", path="echo", value={"a": 1}) == {"value": {"a": 1}}, "echoed")
     error = call.fails(504, "TIMEOUT", "request", path="slow", value=1, timeout=300)
     check(error["mayHaveRun"], f"{error}")
-    answers = []
-    thread = threading.Thread(
-        target=lambda: answers.append(Api(a)("request", path="slow", value=1)))
-    thread.start()
+    result = meanwhile(lambda: Api(a)("request", path="slow", value=1))
     wait_until(lambda: in_flight(mesh, a, "slow") > 0, "the handler has the request")
     slow.kill()
-    thread.join()
-    status, answer = answers[0]
-    check(status == 502 and answer["error"]["mayHaveRun"], f"a killed handler: {answers}")
+    status, answer = result()
+    check(status == 502 and answer["error"]["mayHaveRun"], f"a killed handler: {answer}")
+
+
+def a_request_waits_for_a_handler(mesh):
+    a, b = two(mesh)
+    call = Api(a)
+    call.fails(404, "NO_HANDLER", "request", path="late", wait=300)
+    call.fails(400, "INVALID_ARGUMENT", "request", path="late", wait="1h")
+    call.fails(400, "INVALID_ARGUMENT", "request", path="late", wait="1s", filter="all")
+
+    def tries():
+        return mesh.counters(a)["requests_no_handler"]
+
+    def has_tried(before):
+        wait_until(lambda: tries() >= before + 3, "it is tried again and again")
+
+    body = b'{"path": "late", "value": "gone", "wait": "1m"}'
+    with socket.create_connection(("127.0.0.1", a.web)) as sock:
+        sock.sendall(b"POST /api/request HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n"
+                     b"\r\n%s" % (len(body), body))
+        has_tried(tries())
+    result = meanwhile(lambda: call("request", path="late", value="here", wait="1m"))
+    has_tried(tries())
+    log = os.path.join(mesh.folder, "asked")
+    mesh.ctl_stream(b, "reply", "late", "--command", f"tee -a {log}")
+    check(result() == (200, {"value": "here"}), f"the handler has come: {result()}")
+    with open(log, encoding="utf-8") as file:
+        check(file.read() == "here", "a caller that has hung up waits no more")
+    result = meanwhile(lambda: call("request", path="never", wait="1m"))
+    has_tried(tries())
+    a.signal(signal.SIGTERM)
+    status, answer = result()
+    check(status in (502, 503) and a.wait_exit() == 0, f"the node stops: {status} {answer}")
 
 
 def who_hangs_up_cancels_the_request(mesh):
@@ -201,13 +163,13 @@ def who_hangs_up_cancels_the_request(mesh):
 
 
 def a_call_with_a_key_is_made_once(mesh):
-    a = start(mesh, "a", *OPEN)
+    a = start(mesh, "a", *OPEN, *ALLOW)
     log = os.path.join(mesh.folder, "pours")
     mesh.ctl_stream(a, "reply", "tea/pour", "--command", f"sleep 1; echo x >>{log}; wc -l <{log}")
 
-    def pour(key, value=1, path="tea/pour", call="request"):
-        return Api(a).send(call, json.dumps({"path": path, "value": value}),
-                           **{"Idempotency-Key": key})
+    def pour(key, value=1, path="tea/pour", call="request", token=None):
+        return Api(a, token).send(call, json.dumps({"path": path, "value": value}),
+                                  **{"Idempotency-Key": key})
 
     def poured():
         with open(log, encoding="utf-8") as file:
@@ -234,6 +196,7 @@ def a_call_with_a_key_is_made_once(mesh):
     status, answer = Api(a).send("request", body, **{"Idempotency-Key": "lost"})
     check((status, answer["value"].strip(), poured()) == (200, "3", 3), f"its answer: {answer}")
 
+    check(pour("first", token="weft_bob_x") != again and poured() == 4, "so is another token's")
     check(pour("nobody", path="nobody")[0] == 404, "nothing was done")
     mesh.ctl_stream(a, "reply", "nobody", "here")
     check(pour("nobody", path="nobody")[0] == 200, "so it is tried again")
@@ -258,13 +221,7 @@ def a_request_reaches_all_sessions_that_match(mesh):
 
 
 def a_key_is_a_user(mesh):
-    made = subprocess.run([os.path.join(BIN, "weftctl"), "apikey", "shop", "--role", "shop"],
-                          capture_output=True, text=True, check=True)
-    key = re.search(r"weft_shop_\w+", made.stderr).group()
-    users = os.path.join(mesh.folder, "users")
-    with open(users, "w", encoding="utf-8") as file:
-        file.write(made.stdout)
-    os.chmod(users, 0o600)
+    key, users = api_key(mesh, "shop")
     rights = '{"shop": ["read:shop/**", "update:shop/**", "modify:shop/**"]}'
     a = start(mesh, "a", *OPEN, "--set", "auth.chain=users", "--set", f"auth.users_file={users}",
               "--set", f"permissions={rights}")
@@ -282,11 +239,85 @@ def a_key_is_a_user(mesh):
     wait_until(lambda: call("set", path="shop/tea", value=3)[0] == 401, "the key is withdrawn")
 
 
+def a_key_that_is_replaced_for_all_nodes_works_no_more(mesh):
+    (old, _), (new, users) = api_key(mesh, "shop"), api_key(mesh, "shop")
+    with open(users, encoding="utf-8") as file:
+        lines = file.read().splitlines()
+    a = start(mesh, "a", *OPEN, *shared.words(mesh, "a", "--set", "auth.chain=users,anonymous",
+                                              "--set", "auth.users_file=/dev/null"))
+    mesh.wait_ready(a)
+    shared.put(mesh, a, "role shop view_mesh")
+    shared.put(mesh, a, f"user {lines[0]}")
+    Api(a, old).ok("members")
+    shared.put(mesh, a, f"user {lines[1]}")
+    wait_until(lambda: Api(a, old)("members")[0] == 401, "the old key is refused")
+    Api(a, new).ok("members")
+
+
+def calls_without_a_key_share_no_session_with_other_machines(mesh):
+    """A login handler may let in one address only."""
+    a = start(mesh, "a", *OPEN)
+    mesh.wait_ready(a)
+    for source in ("127.0.0.2", "127.0.0.3", "127.0.0.2"):
+        Api(a, source=source).ok("members")
+    addresses = sorted(row["$ClientIP"].split(":")[0] for row in sessions_of_http(mesh, a).values())
+    check(addresses == ["127.0.0.2", "127.0.0.3"], f"{addresses}")
+
+
+def keys_do_not_cross_a_network_in_the_clear(mesh):
+    if not in_own_network(keys_do_not_cross_a_network_in_the_clear, ELSEWHERE):
+        return
+    everywhere = [*OPEN, "--set", "web.host=0.0.0.0"]
+    refused = mesh.spawn("open", *everywhere)
+    check(refused.wait_exit() == 2 and "anybody who reaches" in refused.log(), "no rules")
+    for name, words, wanted in (("a", ["--set", "web.proxies=10.0.0.5"], 403),
+                                ("b", ["--set", f"web.proxies={ELSEWHERE}"], 200),
+                                ("c", ["--insecure"], 200)):
+        node = start(mesh, name, *everywhere, *ALLOW, *words)
+        mesh.wait_ready(node)
+        status, answer = Api(node, "weft_shop_x", ELSEWHERE, ELSEWHERE)("members")
+        check(status == wanted, f"{words}: {status} {answer}")
+        Api(node, "weft_shop_x").ok("members")
+
+
+def filters_leave_out_the_sessions_of_calls(mesh):
+    """But not streams: a user who is logged out must hear no more."""
+    a, b = two(mesh, *ALLOW)
+    call = Api(a, "weft_shop_x")
+    Api(b, "weft_other_x").ok("members")
+    mesh.ctl_stream(b, "--user", "ada", "session", "open")
+    Stream(b, "selector=news", key="weft_bob_x").wait_ready()
+    slow = hold(mesh, a, Api(a, "weft_shop_x"))
+    others = {"filter": "$Principal is 'ada' or $Transport is 'http'"}
+    wait_until(lambda: call.ok("sessions", **others)["total"] == 2, "the session and the stream")
+    check(call.ok("request", path="ping", **others)["sent"] == 2, "they are asked")
+    check(call.ok("sessions/close", expectMax=2, **others)["applied"] == 2, "and closed")
+    check(slow() == (200, {"value": "done"}), "another call of the token goes on")
+    names = sorted(row["$Principal"] for row in sessions_of_http(mesh, a).values())
+    check(names == ["other", "shop"], f"other clients see these sessions: {names}")
+
+
+def a_change_that_misses_a_node_was_perhaps_made(mesh):
+    """Proxies repeat a call after 503, so that is no such status."""
+    a, b = two(mesh)
+    mesh.ctl_stream(a, "session", "open", "--prop", "tier=gold")
+    far = mesh.ctl_stream(b, "session", "open", "--prop", "tier=gold").session
+    gold = {"filter": "tier is 'gold'"}
+    wait_until(lambda: Api(a)("sessions/set", session=far, properties={"desk": "1"})[0] == 200,
+               "a knows where the session is")
+    b.signal(signal.SIGSTOP)
+    results = [meanwhile(lambda target=target: Api(a)("sessions/set", properties={"desk": "7"},
+                                                      **target))
+               for target in ({"session": far}, gold)]
+    for status, answer in (result() for result in results):
+        check(status in (502, 504) and answer["error"]["mayHaveRun"], f"{status} {answer}")
+    check("1 of 2 nodes" in results[1]()[1]["error"]["message"], f"{results[1]()}")
+
+
 def sessions_are_changed_by_id_and_by_filter(mesh):
     a, b = two(mesh)
     call = Api(a)
     mesh.ctl_stream(b, "session", "open", "--number", "3", "--prop", "tier=trial")
-    check(call.ok("sessions", filter="$Transport is 'http'")["total"] == 1, "the calls' own one")
     pass_on = {"filter": "tier is 'trial'"}
     wait_until(lambda: call.ok("sessions", **pass_on)["total"] == 3, "three sessions")
     for wrong in ({}, {"session": "x", **pass_on}, {"filter": ""}):
@@ -320,15 +351,21 @@ def wrong_calls_are_told_what_to_do(mesh):
         status, answer = call.send(query)
         check(status == 400, f"{query}: {status} {answer}")
     check(call.send("set?path=a&value=5")[0] == 200, "a value in the address")
-    before = [row["id"] for row in call.ok("sessions")["sessions"]]
+    before = sessions_of_http(mesh, a)
     for _ in range(4):
         call.fails(400, "INVALID_ARGUMENT", "request", path="a", timeout="1h")
         call.fails(400, "INVALID_ARGUMENT", "sessions/set", filter="all", properties={"a\0": "b"})
         call.fails(400, "INVALID_ARGUMENT", "sessions/roles", filter="all", add=["a\0"])
-    after = [row["id"] for row in call.ok("sessions")["sessions"]]
-    check(before == after, f"one session makes all these calls: {before} {after}")
+    after = sessions_of_http(mesh, a)
+    check(len(before) == 1 and before.keys() == after.keys(), f"one session: {before} {after}")
     for _ in range(4):
         call.fails(400, "INVALID_ARGUMENT", "sessions", filter="x" * 20000)
+    call.fails(400, "INVALID_FILTER", "sessions", filter="all" + " " * 16370)  # just too long
+    error = call.fails(400, "INVALID_FILTER", "sessions/close", filter="all or\n tier = 1")
+    check((error["line"], error["column"]) == (2, 7), f"the place of the mistake: {error}")
+    call.fails(400, "INVALID_FILTER", "sessions/close", filter="all) or (all")
+    call.fails(400, "INVALID_ARGUMENT", "request", path="a", filter="")
+    check(sessions_of_http(mesh, a).keys() == before.keys(), "the session has stayed")
     call.ok("set", path="a", value=1)
     status, answer = call.send("set", b"", **{"Content-Length": str(2 << 20)})
     check(status == 413, f"{status} {answer}")
@@ -347,8 +384,32 @@ def bodies_and_addresses_may_come_from_any_tool(mesh):
     check(status == 400 and "Content-Encoding" in answer["error"]["message"], f"{answer}")
     for selector in ("+/one", "caf%C3%A9/+", "caf%C3%A9/%2B", "+/+"):
         check(Api(a).get(f"fetch?selector={selector}")[1]["total"] == 1, selector)
+    for query in ("rules?", "fetch?selector=a&", "fetch?&selector=a", "fetch?selector=a&&limit=1"):
+        check(Api(a).get(query)[0] == 200, f"an empty field: {query}")
     status, answer = Api(a).send("members", None, "DELETE")
     check(status == 405 and "GET or POST" in answer["error"]["message"], f"{answer}")
+
+
+def a_body_may_come_late_or_half(mesh):
+    a = start(mesh, "a", *OPEN)
+    mesh.wait_ready(a)
+
+    def begin(path):
+        body = json.dumps({"path": path, "value": "x" * 200000}).encode()
+        sock = socket.create_connection(("127.0.0.1", a.web), timeout=30)
+        sock.sendall(b"POST /api/set HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%s"
+                     % (len(body), body[:100000]))
+        return sock, body[100000:]
+
+    (late, rest), (half, _) = begin("body/late"), begin("body/half")
+    check(Api(a).ok("fetch", selector="body/**")["total"] == 0, "others do not wait for them")
+    half.close()
+    late.sendall(rest)
+    check(late.recv(4096).startswith(b"HTTP/1.1 200 "), "the late one is answered")
+    late.close()
+    topics = Api(a).ok("fetch", selector="body/**")["topics"]
+    check([(row["path"], len(row["value"])) for row in topics] == [("body/late", 200000)],
+          "it is whole, and the half one did nothing")
 
 
 def requests_that_proxies_could_read_in_two_ways_end(mesh):
@@ -417,7 +478,7 @@ def a_node_that_stops_serves_until_then(mesh):
     thread = threading.Thread(target=lambda: streams.append(talk(
         a, b"GET /api/events?selector=a HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", 20)))
     thread.start()
-    wait_until(lambda: call.ok("sessions")["total"] == 2, "the stream is open")
+    wait_until(lambda: call.ok("sessions")["total"] == 1, "the stream is open")
     a.signal(signal.SIGTERM)
     a.wait_log(" draining")
     for i in range(20):
@@ -426,106 +487,47 @@ def a_node_that_stops_serves_until_then(mesh):
     check(b"\nretry: " in streams[0] and not streams[0].endswith(b"<open>"), f"{streams}")
 
 
-def streams_miss_no_message_over_a_lost_connection(mesh):
-    a, b = two(mesh)
-    call = Api(a)
-    call.ok("keep", selector="chat/**", last=1000)
-    call.ok("set", path="news", value="old")
-    wait_until(lambda: Api(b).get("fetch?selector=news")[1]["total"] == 1, "b has the topic")
-    stream = Stream(a, "selector=chat/%2B&last=0")
-    news = Stream(b, "selector=news")
-    news.wait(1, "the present value")
-    wait_until(lambda: [event for event, _, _ in news.events][-1] == "ready", "then `ready`")
-    for i in range(10):
-        call.ok("publish", path=f"chat/{i % 3}", value=i)
-    stream.wait(10, "ten messages")
-    last_id = stream.events[-1][2]
-    stream.close()
-    for i in range(10, 30):
-        call.ok("publish", path=f"chat/{i % 3}", value=i)
-    again = Stream(b, "selector=chat/%2B", last_id)
-    again.wait(20, "those that came meanwhile, at another node")
-    check(sorted(again.values()) == list(range(10, 30)), f"each once: {again.values()}")
-    call.ok("remove", selector="news")
-    wait_until(lambda: ("gone", {"path": "news", "reason": "removed"}, None) in news.events,
-               "a removed topic is named")
+def each_call_has_one_answer_while_a_node_drains(mesh):
+    """A slow call keeps the session of the token busy meanwhile."""
+    a, b = two(mesh, "--set", "drain.limit=2m")
+    log = os.path.join(mesh.folder, "asked")
+    mesh.ctl_stream(b, "reply", "note", "--command", f"cat >>{log}")
+    slow = hold(mesh, b, Api(a))
+    answers = {}
 
+    def ask(first):
+        for number in range(first, 10**6, 8):
+            try:
+                answers[number] = Api(a)("request", path="note", value=f"{number} ")[0]
+            except ConnectionError:  # the node is gone
+                return number
+            time.sleep(0.05)
+        return None
 
-def streams_give_pieces_of_a_value_that_grows(mesh):
-    a, b = two(mesh)
-    call = Api(a)
-    call.ok("append", path="answers/7", value="It costs")
-    wait_until(lambda: Api(b).get("fetch?selector=answers/7")[1]["total"] == 1, "b has the topic")
-    pieces, plain = Stream(b, "selector=answers/7&pieces=true"), Stream(b, "selector=answers/7")
-    pieces.wait(1, "what there is")
-    plain.wait(1, "the same")
-    words = [" 10 \u20ac", " each", "."]
-    for word in words:
-        call.ok("append", path="answers/7", value=word)
-    whole = "It costs" + "".join(words)
-    wait_until(lambda: plain.values()[-1] == whole, "others get the whole value each time")
-
-    def joined():
-        text = b""
-        for name, data, _ in list(pieces.events):
-            if name == "message":
-                text = data["value"].encode()
-            elif name == "added":
-                check(data["from"] == len(text) and "value" not in data, f"{data}")
-                text += data["added"].encode()
-        return text.decode()
-
-    wait_until(lambda: joined() == whole, "the pieces are the rest")
-    check("added" in [name for name, _, _ in pieces.events], f"{pieces.events}")
-    check("added" not in [name for name, _, _ in plain.events], f"{plain.events}")
-    call.ok("set", path="answers/7", value="new")
-    wait_until(lambda: pieces.values()[-1] == "new", "another value comes whole")
-
-
-def streams_say_who_is_in_a_room(mesh):
-    a, b = two(mesh, "--set", "rooms.grace=1s")
-    busy = mesh.ctl_stream(b, "room", "enter", "chat/7", '{"mood": "busy"}')
-    wait_until(lambda: Api(a).get("rooms/count?room=chat/7")[1]["count"] == 1, "one is there")
-    stream = Stream(a, "room=chat/7")
-    wait_until(lambda: stream.events, "the list")
-    name, data, _ = stream.events[0]
-    check((name, data["count"], data["users"][0]["data"]) == ("list", 1, {"mood": "busy"}),
-          f"{stream.events}")
-    other = mesh.ctl_stream(b, "room", "enter", "chat/7", '{"mood": "free"}')
-    wait_until(lambda: len(stream.events) == 2, "another one comes")
-    other.kill()
-    busy.kill()
-    wait_until(lambda: stream.events[-1][1]["count"] == 0, "both leave", 60)
-    names = [name for name, _, _ in stream.events]
-    check(names[:3] == ["list", "entered", "left"] and "updated" not in names, f"{stream.events}")
-    status, _ = Api(a).get("events?room=chat/7&selector=a")
-    check(status == 400, "one or the other")
+    callers = [meanwhile(lambda first=first: ask(first)) for first in range(8)]
+    wait_until(lambda: len(answers) > 16, "calls are made")
+    a.signal(signal.SIGTERM)
+    wait_until(lambda: 503 in list(answers.values()), "new calls are sent elsewhere")
+    check(slow() == (200, {"value": "done"}), "the slow one is answered")
+    check(a.wait_exit() == 0 and " cut=0" in a.log(), "it ends long before drain.limit")
+    check(all(caller() is not None for caller in callers), "all callers have ended")
+    with open(log, encoding="utf-8") as file:
+        asked = sorted(map(int, file.read().split()))
+    check(set(answers.values()) == {200, 503}, f"done, or to be tried elsewhere: {answers}")
+    check(asked == sorted(number for number, status in answers.items() if status == 200),
+          f"the handler had those with 200, once: {asked} {answers}")
 
 
 def who_calls_is_not_online(mesh):
-    a = start(mesh, "a", *OPEN, "--set", "auth.chain=allow", "--set", 'permissions={"*": ["*"]}',
-              "--set", "rooms.everyone=online")
+    a = start(mesh, "a", *OPEN, *ALLOW, "--set", "rooms.everyone=online")
     mesh.wait_ready(a)
     mesh.ctl_stream(a, "--user", "ada", "topic", "sub", "x")
     call = Api(a, "weft_shop_secret")
-    sessions = call.ok("sessions", filter="$Transport is 'http'")["sessions"]
-    check([row["properties"]["$Principal"] for row in sessions] == ["shop"], f"{sessions}")
+    call.ok("members")
+    sessions = sessions_of_http(mesh, a)
+    check([row["$Principal"] for row in sessions.values()] == ["shop"], f"{sessions}")
     users = call.ok("rooms/users", room="online")["users"]
     check([user["principal"] for user in users] == ["ada"], f"{users}")
-
-
-def a_stream_that_is_not_read_delays_nobody(mesh):
-    a = start(mesh, "a", *OPEN)
-    mesh.wait_ready(a)
-    with socket.create_connection(("127.0.0.1", a.web)) as still:
-        still.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-        still.sendall(b"GET /api/events?selector=** HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
-        stream = Stream(a, "selector=last")
-        call = Api(a)
-        for i in range(300):
-            call.ok("set", path=f"big/{i}", value="x" * 20000)
-        call.ok("set", path="last", value=1)
-        stream.wait(1, "the other one goes on")
 
 
 if __name__ == "__main__":
@@ -534,19 +536,23 @@ if __name__ == "__main__":
                a_body_can_be_the_value_itself,
                messages_are_kept_and_read,
                requests_have_one_outcome,
+               a_request_waits_for_a_handler,
                who_hangs_up_cancels_the_request,
                a_call_with_a_key_is_made_once,
                a_request_reaches_all_sessions_that_match,
                a_key_is_a_user,
+               a_key_that_is_replaced_for_all_nodes_works_no_more,
+               calls_without_a_key_share_no_session_with_other_machines,
+               keys_do_not_cross_a_network_in_the_clear,
+               filters_leave_out_the_sessions_of_calls,
+               a_change_that_misses_a_node_was_perhaps_made,
                sessions_are_changed_by_id_and_by_filter,
                wrong_calls_are_told_what_to_do,
                bodies_and_addresses_may_come_from_any_tool,
+               a_body_may_come_late_or_half,
                requests_that_proxies_could_read_in_two_ways_end,
                other_sites_can_not_call,
                pages_of_listed_sites_can_call,
                a_node_that_stops_serves_until_then,
-               streams_miss_no_message_over_a_lost_connection,
-               streams_give_pieces_of_a_value_that_grows,
-               streams_say_who_is_in_a_room,
-               who_calls_is_not_online,
-               a_stream_that_is_not_read_delays_nobody])
+               each_call_has_one_answer_while_a_node_drains,
+               who_calls_is_not_online])

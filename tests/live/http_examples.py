@@ -1,14 +1,13 @@
 """http_examples.py - the examples of the HTTP API in each language that people copy."""
 
 import os
-import re
 import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import BIN, SOURCE, check, run_tests  # noqa: E402
+from _http import OPEN, Api, api_key  # noqa: E402
+from _mesh import SOURCE, check, run_tests  # noqa: E402
 from _web import need_port, start  # noqa: E402
-from http_api import OPEN, Api  # noqa: E402
 
 RUNNERS = {"price.sh": ["sh"], "price.php": ["php"], "price.rb": ["ruby"],
            "price.py": [sys.executable], "price.go": ["go", "run"], "Price.java": ["java"]}
@@ -17,13 +16,7 @@ RUNNERS = {"price.sh": ["sh"], "price.php": ["php"], "price.rb": ["ruby"],
 def each_language_sets_a_price_and_hears_of_errors(mesh):
     folder = os.path.join(SOURCE, "examples", "http")
     check(set(os.listdir(folder)) == set(RUNNERS), "each example is run")
-    made = subprocess.run([os.path.join(BIN, "weftctl"), "apikey", "shop", "--role", "shop"],
-                          capture_output=True, text=True, check=True)
-    key = re.search(r"weft_shop_\w+", made.stderr).group()
-    users = os.path.join(mesh.folder, "users")
-    with open(users, "w", encoding="utf-8") as file:
-        file.write(made.stdout)
-    os.chmod(users, 0o600)
+    key, users = api_key(mesh, "shop")
     a = start(mesh, "a", *OPEN, "--set", "auth.chain=users", "--set", f"auth.users_file={users}",
               "--set", 'permissions={"shop": ["read:**", "update:prices/**", "modify:**"]}')
     mesh.wait_ready(a)
@@ -34,7 +27,7 @@ def each_language_sets_a_price_and_hears_of_errors(mesh):
                 env={**os.environ, "WEFT": f"http://127.0.0.1:{a.web}", "WEFT_KEY": secret,
                      "GOCACHE": os.path.join(mesh.folder, "go"), "GOFLAGS": "-mod=mod"})
             said = done.stdout + done.stderr
-            check((done.returncode == 0) == is_good or name == "price.php", f"{name}: {done}")
+            check((done.returncode == 0) == is_good, f"{name}: {done}")
             check(("auth.chain" in said) != is_good, f"{name} says what is wrong: {said}")
         call = Api(a, key)
         topic = call.ok("fetch", selector="prices/tea")["topics"][0]

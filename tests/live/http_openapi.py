@@ -1,128 +1,116 @@
 """http_openapi.py - whether openapi.json says what the HTTP API does: each call of the node, its
-fields, its answers."""
+fields, its statuses. _http.py compares the answers with it, here and in all other tests."""
 
+import glob
 import json
 import os
 import re
 import subprocess
 import sys
+import urllib.parse
 
 import jsonschema
 
 sys.path.insert(0, os.path.dirname(__file__))
+from _http import DESCRIBED, OPEN, Api, Stream, in_flight, resolved  # noqa: E402
 from _mesh import SOURCE, check, run_tests, wait_until  # noqa: E402
 from _web import ask, need_port, start  # noqa: E402
-from http_api import OPEN, Api, Stream  # noqa: E402
 
 
-def described(node):
-    status, text = ask(node, "/api/openapi.json")
-    check(status == 200, f"the node has the description: {status}")
-    return json.loads(text)
+def sources(*patterns):
+    texts = []
+    for pattern in patterns:
+        for path in glob.glob(os.path.join(SOURCE, "daemon", "web", pattern)):
+            with open(path, encoding="utf-8") as file:
+                texts.append(file.read())
+    return "".join(texts)
 
 
-def resolved(page, part):
-    """The part without references, in the words of JSON Schema."""
-    if isinstance(part, list):
-        return [resolved(page, item) for item in part]
-    if not isinstance(part, dict):
-        return part
-    if "$ref" in part:
-        found = page
-        for name in part["$ref"].split("/")[1:]:
-            found = found[name]
-        return resolved(page, found)
-    part = {name: resolved(page, value) for name, value in part.items()}
-    if part.pop("nullable", False):
-        part["type"] = [part["type"], "null"]
-    return part
-
-
-def judge(page, operation, status, answer):
-    found = operation["responses"].get(str(status))
-    check(found, f"{operation['operationId']} has the status {status}")
-    schema = resolved(page, found)["content"]["application/json"]["schema"]
-    jsonschema.validate(answer, {**schema, "additionalProperties": False}
-                        if "properties" in schema else schema)
-
-
-def it_is_made_from_its_source(mesh):
+def nodes_have_it_as_its_source_makes_it(mesh):
     made = subprocess.run(["node", os.path.join(SOURCE, "web", "make_openapi.mjs")],
                           capture_output=True, text=True, check=True).stdout
-    with open(os.path.join(SOURCE, "web", "api", "openapi.json"), encoding="utf-8") as file:
-        check(file.read() == made, "node web/make_openapi.mjs > web/api/openapi.json")
-    check(mesh is not None, "there is a mesh")
+    check(DESCRIBED == json.loads(made), "node web/make_openapi.mjs > web/api/openapi.json")
+    check(ask(start(mesh, "a", *OPEN), "/api/openapi.json") == (200, made), "the node has it")
 
 
 def every_call_has_the_fields_of_the_node(mesh):
     a = start(mesh, "a", *OPEN)
     mesh.wait_ready(a)
-    page = described(a)
-    with open(os.path.join(SOURCE, "daemon", "web", "api", "calls.c"), encoding="utf-8") as file:
-        names = re.findall(r'^    \{"([a-z/]+)", (?:true|false),', file.read(), re.MULTILINE)
-    check(len(names) > 15, f"the calls were found: {names}")
-    known = {path.removeprefix("/api/") for path in page["paths"]} - {"events"}
-    check(set(names) == known, f"the same calls: {set(names) ^ known}")
+    said = Api(a).fails(404, "INVALID_PATH", "nothing")["message"]
+    names = set(re.split(", | and ", said.split("there are ")[1]))
+    known = {path.removeprefix("/api/") for path in DESCRIBED["paths"]}
+    check(names == known, f"the same calls: {names ^ known}")
     for name in names:
-        error = Api(a).fails(400, "INVALID_ARGUMENT", name, nothing=1)
-        fields = set(error["message"].split("this call has:")[1].replace(",", "").split())
-        post = page["paths"][f"/api/{name}"]["post"]
-        body = post["requestBody"]["content"]["application/json"]["schema"]
-        check(fields == set(body["properties"]), f"{name}: {fields ^ set(body['properties'])}")
+        for method, operation in DESCRIBED["paths"][f"/api/{name}"].items():
+            _, answer = Api(a).send(f"{name}?nothing=1", b"", method.upper())
+            fields = answer["error"]["message"].split("this call has:")[1].replace(",", "").split()
+            if method == "post":
+                body = operation["requestBody"]["content"]["application/json"]
+                described = set(body["schema"]["properties"])
+            else:
+                described = {one["name"] for one in operation["parameters"] if one["in"] == "query"}
+            check(set(fields) == described, f"{method} {name}: {set(fields) ^ described}")
 
 
-def every_example_works_and_is_answered_as_described(mesh):
+def every_status_of_the_node_is_described(_):
+    """405 is the answer to methods that are not described."""
+    code = sources("api/*.c", "lws/api.c", "lws/events.c")
+    statuses = set(re.findall(r"(?:return|status =|refusal\()\s*([2-5]\d\d)\b", code)) - {"405"}
+    for path, operations in DESCRIBED["paths"].items():
+        for operation in operations.values():
+            described = set(operation["responses"])
+            check(statuses == described, f"{path}: {statuses ^ described}")
+
+
+def every_example_works(mesh):
     a = start(mesh, "a", *OPEN)
     mesh.wait_ready(a)
     mesh.ctl_stream(a, "reply", "echo", "--echo")
     mesh.ctl_stream(a, "session", "open", "--prop", "tier=gold")
     mesh.ctl_stream(a, "room", "enter", "chat/7")
-    page = described(a)
     call = Api(a)
-    for path, operations in page["paths"].items():
-        post = operations.get("post")
-        if post is None:
+    for path, operations in DESCRIBED["paths"].items():
+        name = path.removeprefix("/api/")
+        if "post" not in operations:
             continue
-        example = post["requestBody"]["content"]["application/json"]["example"]
-        status, answer = call(path.removeprefix("/api/"), **example)
-        check(status == 200, f"{path} {example}: {status} {answer}")
-        judge(page, post, status, answer)
-        if "get" in operations and not example:
-            status, answer = call.get(path.removeprefix("/api/"))
-            judge(page, operations["get"], status, answer)
+        body = operations["post"]["requestBody"]["content"]["application/json"]
+        jsonschema.validate(body["example"], resolved(body["schema"]))
+        answer = call.ok(name, **body["example"])
+        if "get" in operations:
+            status, same = call.get(f"{name}?{urllib.parse.urlencode(body['example'])}")
+            check((status, same.keys()) == (200, answer.keys()), f"GET {name}: {status} {same}")
 
 
 def errors_are_as_described(mesh):
+    """Those that no other test meets."""
     a = start(mesh, "a", *OPEN)
     mesh.wait_ready(a)
-    page = described(a)
-    call = Api(a)
-    call.ok("set", path="a", value=1)
-    for wanted, name, fields in ((404, "request", {"path": "nobody", "value": 1}),
-                                 (409, "set", {"path": "a", "value": "text"}),
-                                 (400, "fetch", {"selector": "a//b"}),
-                                 (400, "sessions", {"filter": "tier is"})):
-        status, answer = call(name, **fields)
-        check(status == wanted, f"{name}: {status} {answer}")
-        judge(page, page["paths"][f"/api/{name}"]["post"], status, answer)
+    mesh.ctl_stream(a, "reply", "busy", "--jobs", "1", "--command", "sleep 20")
+    first = Api(a).connection
+    first.request("POST", "/api/request", '{"path": "busy"}')
+    wait_until(lambda: in_flight(mesh, a, "busy") == 1, "the handler is at work")
+    Api(a).fails(422, "REJECTED", "request", path="busy")
+    check(Api(a).send("set", iter([b"{}"]))[0] == 411, "a body in chunks")
 
 
 def an_event_is_an_update(mesh):
     a = start(mesh, "a", *OPEN)
     mesh.wait_ready(a)
-    page = described(a)
-    Api(a).ok("set", path="shop/tea", value={"stock": 12})
-    stream = Stream(a, "selector=shop/**")
-    wait_until(lambda: len(stream.events) == 2, "a value, then `ready`")
-    update = resolved(page, page["components"]["schemas"]["Update"])
-    jsonschema.validate(stream.events[0][1], update)
-    check(stream.events[1][0] == "ready", f"{stream.events}")
+    call = Api(a)
+    call.ok("set", path="shop/tea", value={"stock": 12})
+    call.ok("keep", selector="shop/news", last=1, authors=True)
+    call.ok("publish", path="shop/news", value="AP8=", type="binary")
+    stream = Stream(a, "selector=shop/**&last=1").wait_ready()
+    check(len(stream.events) == 3, f"a value, a message and `ready`: {stream.events}")
+    for _, update, _ in stream.events[:2]:
+        jsonschema.validate(update, resolved(DESCRIBED["components"]["schemas"]["Update"]))
 
 
 if __name__ == "__main__":
     need_port()
-    run_tests([it_is_made_from_its_source,
+    run_tests([nodes_have_it_as_its_source_makes_it,
                every_call_has_the_fields_of_the_node,
-               every_example_works_and_is_answered_as_described,
+               every_status_of_the_node_is_described,
+               every_example_works,
                errors_are_as_described,
                an_event_is_an_update])

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(__file__))
 import _web  # noqa: E402
+from _http import judge  # noqa: E402
 from _mesh import check, run_tests  # noqa: E402
 from _python import until, weft  # noqa: E402
 
@@ -84,6 +85,7 @@ def over_http(mesh):
         answer = connection.getresponse()
         body = json.loads(answer.read())
         connection.close()
+        judge("request", "POST", answer.status, body)
         return answer.status, answer.headers["Retry-After"], body
 
     async def run():

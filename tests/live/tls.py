@@ -12,7 +12,7 @@ import time
 import warnings
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import BIN, check, resident_bytes, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, check, in_own_network, resident_bytes, run_tests, wait_until  # noqa: E402
 from _tls import ECDSA, NAME, RSA, Pair, openssl  # noqa: E402
 from _topics import SET, SUBSCRIBE  # noqa: E402
 from _web import ask, metrics, need_port, start  # noqa: E402
@@ -253,17 +253,7 @@ def a_bad_hello_ends_its_connection_alone(mesh):
 
 def plain_calls_from_elsewhere_are_refused(mesh):
     """In a network of its own, where this machine has an address that is not loopback."""
-    if "WEFT_ELSEWHERE" not in os.environ:
-        inside = ["unshare", "-rn", "sh", "-c",
-                  f"ip link set lo up && ip addr add {ELSEWHERE}/32 dev lo && exec \"$@\"", "sh"]
-        if subprocess.run([*inside, "true"], capture_output=True, check=False).returncode != 0:
-            print("  not tried: no network namespaces here")
-            return
-        done = subprocess.run([*inside, sys.executable, "-B", __file__,
-                               "plain_calls_from_elsewhere_are_refused"],
-                              env=dict(os.environ, WEFT_ELSEWHERE="1"), capture_output=True,
-                              text=True, check=False)
-        check(done.returncode == 0, done.stdout + done.stderr)
+    if not in_own_network(plain_calls_from_elsewhere_are_refused, ELSEWHERE):
         return
     pair = Pair(mesh, "live", ECDSA)
     rules = ["--set", "auth.chain=anonymous", "--set", 'permissions={"*": ["send_to_handler"]}']

@@ -10,6 +10,7 @@
 #include "daemon/config/units.h"
 #include "daemon/web/api/json.h"
 #include "keys/text_file.h"
+#include "mesh/base/path.h"
 #include "proto/value.h"
 
 static const struct {
@@ -217,6 +218,26 @@ bool arguments_read_object(struct arguments *given, struct span json, uint32_t a
         if (found == ARGUMENTS || !take(given, found, value, &texts, why))
             return false;
     }
+    return true;
+}
+
+bool arguments_take_selector(struct arguments *given, struct selectors *selectors,
+                             char why[ARGUMENTS_WHY_BYTES])
+{
+    given->names &= ~(UINT32_C(1) << ARGUMENT_SELECTOR);
+    if (selectors->count == SELECTORS_MAX) {
+        (void)snprintf(why, ARGUMENTS_WHY_BYTES, "a stream has at most %d selectors",
+                       SELECTORS_MAX);
+        return false;
+    }
+    if (selector_parse(given->selector, &selectors->list[selectors->count]) != ERROR_OK) {
+        (void)snprintf(why, ARGUMENTS_WHY_BYTES,
+                       "selector %u is none: write a path, with + for one segment, and ** at the "
+                       "end for all below",
+                       selectors->count + 1);
+        return false;
+    }
+    selectors->count++;
     return true;
 }
 

@@ -39,6 +39,7 @@ enum argument_kind {
     X(EXPECT_MAX, "expectMax", NUMBER, expect_max)                                                 \
     X(AGE, "age", TIME, age_ms)                                                                    \
     X(TIMEOUT, "timeout", TIME, timeout_ms)                                                        \
+    X(WAIT, "wait", TIME, wait_ms)                                                                 \
     X(AUTHORS, "authors", SWITCH, authors)                                                         \
     X(PIECES, "pieces", SWITCH, pieces)                                                            \
     X(DRY_RUN, "dryRun", SWITCH, dry_run)                                                          \
@@ -57,7 +58,7 @@ struct arguments {
     uint32_t names; /* a bit for each enum argument */
     struct span path, value, type, selector, filter, room, properties, keys, sort, reason, after;
     struct span add, remove;
-    uint64_t limit, last, expect_max, age_ms, timeout_ms;
+    uint64_t limit, last, expect_max, age_ms, timeout_ms, wait_ms;
     struct session_id session;
     struct topic_version if_version, before;
     bool authors, dry_run, if_absent, pieces;
@@ -80,6 +81,18 @@ bool arguments_read_object(struct arguments *given, struct span json, uint32_t a
 /* Takes one field from an address. The text must live as long as the fields. */
 bool arguments_read_argument(struct arguments *given, struct span name, struct span text,
                              uint32_t allowed, char why[ARGUMENTS_WHY_BYTES]);
+
+enum { SELECTORS_MAX = 32 }; /* libwebsockets takes some 80 fields and headers in all */
+
+struct selectors {
+    struct span list[SELECTORS_MAX];
+    unsigned count;
+};
+
+/* Moves the selector that was read into the list, so that another one may follow. Returns false,
+ * and says why, if the list is full or it is no selector. */
+bool arguments_take_selector(struct arguments *given, struct selectors *selectors,
+                             char why[ARGUMENTS_WHY_BYTES]);
 
 /* Takes a value that came alone, and not as JSON inside an object. */
 void arguments_take_value(struct arguments *given, enum value_type type, struct span value);

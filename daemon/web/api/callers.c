@@ -28,7 +28,6 @@ struct caller_slot {
     struct call *call;       /* NULL: free */
     struct web_frame *frame; /* its message, which waits for WELCOME */
     uint64_t correlation;
-    uint8_t kind;
 };
 
 struct caller {
@@ -50,88 +49,38 @@ struct caller {
 
 /* ---- answers ---- */
 
-static void refuse(struct call *call, int status, enum error code, struct span why)
+static void refuse(struct call *call, const struct call_failure *failure)
 {
-    call->status = status;
-    call->has_not_run = !error_may_have_run(code);
+    call->status = failure->status;
+    call->has_not_run = !failure->may_have_run;
+    call->retry_after_ms = failure->retry_after_ms;
     page_start(&call->answer);
-    calls_add_error(&call->answer, code, why, call->retry_after_ms);
+    calls_add_error(&call->answer, failure);
     page_add(&call->answer, "\n");
 }
 
-void call_refuse(struct call *call, int status, enum error code, const char *why)
+void call_refuse(struct call *call, enum error code, const char *why)
 {
-    refuse(call, status, code, span_text(why));
+    const struct call_failure failure = calls_failure(code, span_text(why));
+    refuse(call, &failure);
 }
 
-static void fail_with(struct call *call, int status, enum error code, struct span why)
+static void fail_with(struct call *call, const struct call_failure *failure)
 {
     call->caller = NULL;
-    refuse(call, status, code, why);
+    refuse(call, failure);
     call->answered(call);
 }
 
 /* Ends a call with an error. */
-static void fail(struct call *call, enum error code, struct span why)
+static void fail(struct call *call, enum error code, const char *why)
 {
-    fail_with(call, calls_status(code), code, why);
+    const struct call_failure failure = calls_failure(code, span_text(why));
+    fail_with(call, &failure);
 }
 
-/* Returns the code of an answer, and its sentence. Notes when the call may be tried again. */
-static enum error judge(struct call *call, const struct message *answer, struct span *why)
+static void succeed(struct call *call, const struct message *message)
 {
-    union {
-        struct client_error error;
-        struct topic_result topic;
-        struct topic_rows rows;
-        struct response response;
-        struct result result;
-    } of;
-    *why = (struct span){0};
-    switch (answer->kind) {
-    case KIND_DONE:
-        return ERROR_OK;
-    case KIND_ERROR:
-        if (schema_decode(&client_error_schema, answer->fields, &of.error) != ERROR_OK)
-            break;
-        *why = of.error.text;
-        call->retry_after_ms = of.error.retry_after_ms;
-        return (enum error)of.error.code;
-    case KIND_TOPIC:
-        if (schema_decode(&topic_result_schema, answer->fields, &of.topic) != ERROR_OK)
-            break;
-        *why = of.topic.text;
-        return (enum error)of.topic.code;
-    case KIND_TOPICS:
-        if (schema_decode(&topic_rows_schema, answer->fields, &of.rows) != ERROR_OK)
-            break;
-        *why = of.rows.text;
-        return (enum error)of.rows.code;
-    case KIND_RESPONSE:
-        if (schema_decode(&response_schema, answer->fields, &of.response) != ERROR_OK)
-            break;
-        *why = of.response.message;
-        return (enum error)of.response.outcome;
-    case KIND_RESULT:
-        if (schema_decode(&result_schema, answer->fields, &of.result) != ERROR_OK)
-            break;
-        *why = of.result.text;
-        return (enum error)of.result.code;
-    default:
-        break;
-    }
-    return ERROR_INTERNAL;
-}
-
-static void answer(struct call *call, const struct message *message)
-{
-    struct span why;
-    enum error code = judge(call, message, &why);
-    int status = commands_judge(message, &call->given, &code, &why);
-    if (code != ERROR_OK) {
-        fail_with(call, status == 0 ? calls_status(code) : status, code, why);
-        return;
-    }
     call->caller = NULL;
     call->status = 200;
     page_start(&call->answer);
@@ -198,11 +147,12 @@ static struct caller **bucket_of(struct callers *callers, const uint8_t key[CALL
  * name. */
 static bool login(struct caller *caller, struct span token, bool takes_pieces)
 {
+    const char *environment = caller->events == NULL ? ENVIRONMENT_OF_CALLS : "HTTP events";
     static const char mark[] = "weft_";
     struct client_hello hello = {.version_min = WIRE_VERSION_MIN,
                                  .version_max = WIRE_VERSION_MAX,
                                  .client_type = span_text("other"),
-                                 .environment = span_text("HTTP API"),
+                                 .environment = span_text(environment),
                                  .credentials = token,
                                  .takes_pieces = takes_pieces};
     size_t end = token.bytes;
@@ -228,8 +178,33 @@ static void unlink_it(struct caller *caller)
     atomic_fetch_sub(&caller->callers->common->count, 1);
 }
 
+static void pause_begin(struct callers *callers, struct call *call)
+{
+    call->next_paused = callers->paused;
+    call->before_paused = &callers->paused;
+    if (callers->paused != NULL)
+        callers->paused->before_paused = &call->next_paused;
+    callers->paused = call;
+}
+
+static void pause_end(struct call *call)
+{
+    *call->before_paused = call->next_paused;
+    if (call->next_paused != NULL)
+        call->next_paused->before_paused = call->before_paused;
+    call->before_paused = NULL;
+}
+
+/* Returns whether the node has the message of the slot's call. */
+static bool slot_is_sent(const struct caller_slot *slot)
+{
+    return slot->frame == NULL && slot->call->before_paused == NULL;
+}
+
 static void slot_clear(struct caller_slot *slot)
 {
+    if (slot->call != NULL && slot->call->before_paused != NULL)
+        pause_end(slot->call);
     if (slot->frame != NULL)
         frames_free(slot->frame);
     *slot = (struct caller_slot){0};
@@ -240,14 +215,19 @@ static void end(struct caller *caller, enum error code, struct span why)
 {
     if (caller->state == CALLER_ENDED)
         return;
-    bool is_login = caller->state == CALLER_OPENING && code == ERROR_ACCESS_DENIED;
+    struct call_failure failure = calls_failure(code, why);
+    if (caller->state == CALLER_OPENING && code == ERROR_ACCESS_DENIED)
+        failure.status = 401;
     caller->state = CALLER_ENDED;
     unlink_it(caller);
     for (uint32_t i = 0; i < caller->room; i++) {
         struct call *call = caller->slots[i].call;
+        bool is_sent = call != NULL && slot_is_sent(&caller->slots[i]);
         slot_clear(&caller->slots[i]);
-        if (call != NULL)
-            fail_with(call, is_login ? 401 : calls_status(code), code, why);
+        if (call != NULL && !is_sent && failure.may_have_run)
+            fail(call, ERROR_NOT_READY, "the token's session has ended, and nothing was done");
+        else if (call != NULL)
+            fail_with(call, &failure);
     }
     free(caller->slots);
     caller->slots = NULL;
@@ -259,7 +239,7 @@ static void end(struct caller *caller, enum error code, struct span why)
     }
     tell(caller, &caller->peer.lost, MESSAGE_LOST);
     if (caller->events != NULL)
-        caller->events->ended(caller->user, is_login ? 401 : calls_status(code), code, why);
+        caller->events->ended(caller->user, &failure);
 }
 
 /* Ends the caller that has been idle for longest, if there are too many. */
@@ -281,7 +261,7 @@ static void make_room(struct callers *callers)
 /* Opens a session. NULL: there are too many, or no memory. */
 static struct caller *caller_new(struct callers *callers, const uint8_t key[CALLERS_KEY_BYTES],
                                  struct span token, const union socket_address *address,
-                                 bool takes_pieces)
+                                 bool takes_pieces, const struct caller_events *events)
 {
     make_room(callers);
     struct caller *caller = calloc(1, sizeof *caller);
@@ -303,21 +283,29 @@ static struct caller *caller_new(struct callers *callers, const uint8_t key[CALL
     caller->next = *bucket;
     *bucket = caller;
     tell(caller, &caller->peer.opened, MESSAGE_OPENED);
-    if (!login(caller, token, takes_pieces))
-        end(caller, ERROR_OVERLOADED, span_text("the node has no memory for the login"));
-    return caller->state == CALLER_ENDED ? NULL : caller;
+    caller->events = events;
+    if (login(caller, token, takes_pieces))
+        return caller;
+    caller_close(caller);
+    return NULL;
 }
 
 struct caller *callers_get(struct callers *callers, struct span token,
                            const union socket_address *address)
 {
     uint8_t key[CALLERS_KEY_BYTES];
-    crypto_generichash(key, sizeof key, token.data, token.bytes, callers->common->secret,
+    struct address from;
+    struct span name = token;
+    if (token.bytes == 0) { /* a login handler may let in one address only */
+        address_of_socket(address, &from);
+        name = span_of((const uint8_t *)from.host, strlen(from.host) + 1); /* no token has a 0 */
+    }
+    crypto_generichash(key, sizeof key, name.data, name.bytes, callers->common->secret,
                        CALLERS_KEY_BYTES);
     struct caller *caller = *bucket_of(callers, key);
     while (caller != NULL && sodium_memcmp(caller->key, key, sizeof key) != 0)
         caller = caller->next;
-    return caller != NULL ? caller : caller_new(callers, key, token, address, false);
+    return caller != NULL ? caller : caller_new(callers, key, token, address, false, NULL);
 }
 
 struct caller *callers_open(struct callers *callers, struct span token,
@@ -326,11 +314,9 @@ struct caller *callers_open(struct callers *callers, struct span token,
 {
     uint8_t key[CALLERS_KEY_BYTES]; /* that no token has */
     randombytes_buf(key, sizeof key);
-    struct caller *caller = caller_new(callers, key, token, address, takes_pieces);
-    if (caller == NULL)
-        return NULL;
-    caller->events = events;
-    caller->user = user;
+    struct caller *caller = caller_new(callers, key, token, address, takes_pieces, events);
+    if (caller != NULL)
+        caller->user = user;
     return caller;
 }
 
@@ -387,43 +373,76 @@ static const char *wire_fault(const struct call_message *message, char why[ARGUM
     return bytes > CLIENT_MESSAGE_BYTES_MAX ? "the call has more than 1 MiB" : NULL;
 }
 
-void call_send(struct call *call, struct caller *caller, const struct call_message *message)
+static void end_stale(struct caller *caller)
+{
+    if (caller->is_stale && caller->used == 0)
+        end(caller, ERROR_SESSION_CLOSED, (struct span){0});
+}
+
+/* Lets the caller finish its calls. The next call with its token logs in again. */
+static void retire(struct caller *caller)
+{
+    unlink_it(caller);
+    caller->is_stale = true;
+    end_stale(caller);
+}
+
+static void slot_give_back(struct caller *caller, struct caller_slot *slot)
+{
+    slot_clear(slot);
+    caller->used--;
+}
+
+/* Sends the message of the slot's call, or keeps it until the session is open. */
+static void slot_send(struct caller *caller, struct caller_slot *slot)
+{
+    struct call *call = slot->call;
+    const struct call_message *message = &call->message;
+    slot->correlation = ++caller->calls << SLOT_BITS | call->slot;
+    caller->used_ns = clock_now_ns();
+    struct web_frame *frame =
+        frame_new(message->schema, &message->of, message->kind, slot->correlation, message->body);
+    if (frame == NULL) {
+        slot_give_back(caller, slot);
+        fail(call, ERROR_OVERLOADED, "the node has no memory for the call");
+        end_stale(caller);
+    } else if (caller->state == CALLER_OPEN) {
+        tell(caller, &frame->signal, MESSAGE_FRAME);
+    } else {
+        slot->frame = frame;
+    }
+}
+
+void call_send(struct call *call, struct caller *caller)
 {
     char why[ARGUMENTS_WHY_BYTES];
-    const char *fault = wire_fault(message, why);
+    const char *fault = wire_fault(&call->message, why);
     if (fault != NULL) {
-        fail_with(call, 400, ERROR_INVALID_ARGUMENT, span_text(fault));
+        fail(call, ERROR_INVALID_ARGUMENT, fault);
         return;
     }
     struct caller_slot *slot = slot_take(caller);
     if (slot == NULL) {
         fail(call, ERROR_LIMIT_REACHED,
-             span_text("1,024 calls with this token are under way; wait for some of them"));
+             "1,024 calls with this token are under way; wait for some of them");
         return;
     }
-    uint32_t number = (uint32_t)(slot - caller->slots);
-    uint64_t correlation = ++caller->calls << SLOT_BITS | number;
-    struct web_frame *frame =
-        frame_new(message->schema, &message->of, message->kind, correlation, message->body);
-    if (frame == NULL) {
-        fail(call, ERROR_OVERLOADED, span_text("the node has no memory for the call"));
-        return;
-    }
-    *slot = (struct caller_slot){.call = call, .correlation = correlation, .kind = message->kind};
+    slot->call = call;
     caller->used++;
-    caller->used_ns = clock_now_ns();
     call->caller = caller;
-    call->slot = number;
-    if (caller->state == CALLER_OPEN)
-        tell(caller, &frame->signal, MESSAGE_FRAME);
-    else
-        slot->frame = frame;
+    call->slot = (uint32_t)(slot - caller->slots);
+    if (call->given.wait_ms > 0)
+        call->wait_end_ns = clock_now_ns() + call->given.wait_ms * CLOCK_MS_NS;
+    slot_send(caller, slot);
 }
 
-static void end_stale(struct caller *caller)
+void callers_try_again(struct callers *callers)
 {
-    if (caller->is_stale && caller->used == 0)
-        end(caller, ERROR_SESSION_CLOSED, (struct span){0});
+    while (callers->paused != NULL) {
+        struct call *call = callers->paused;
+        pause_end(call);
+        slot_send(call->caller, &call->caller->slots[call->slot]);
+    }
 }
 
 void call_forget(struct call *call)
@@ -432,10 +451,9 @@ void call_forget(struct call *call)
     if (caller == NULL)
         return;
     struct caller_slot *slot = &caller->slots[call->slot];
-    if (slot->kind == KIND_REQUEST && slot->frame == NULL)
+    if (call->message.kind == KIND_REQUEST && slot_is_sent(slot))
         (void)say(caller, NULL, NULL, KIND_CANCEL, slot->correlation, (struct span){0});
-    slot_clear(slot);
-    caller->used--;
+    slot_give_back(caller, slot);
     call->caller = NULL;
     end_stale(caller);
 }
@@ -468,8 +486,8 @@ static struct caller_slot *slot_of(struct caller *caller, const struct message *
 {
     uint32_t number = message->correlation & (CALLERS_CALLS_MAX - 1);
     struct caller_slot *slot = number < caller->room ? &caller->slots[number] : NULL;
-    bool is_for_it =
-        slot != NULL && slot->call != NULL && slot->correlation == message->correlation;
+    bool is_for_it = slot != NULL && slot->call != NULL &&
+                     slot->correlation == message->correlation && slot_is_sent(slot);
     return is_for_it ? slot : NULL;
 }
 
@@ -480,9 +498,19 @@ static void answered(struct caller *caller, const struct message *message)
     if (slot == NULL)
         return;
     struct call *call = slot->call;
-    slot->call = NULL;
-    caller->used--;
-    answer(call, message);
+    char why[ARGUMENTS_WHY_BYTES];
+    struct call_failure failure = calls_judge(message);
+    commands_judge(call->kind, &call->given, message, &failure, why);
+    bool is_unserved = failure.code == ERROR_NO_HANDLER || failure.code == ERROR_UNHANDLED;
+    if (is_unserved && clock_now_ns() < call->wait_end_ns) {
+        pause_begin(caller->callers, call);
+        return;
+    }
+    slot_give_back(caller, slot);
+    if (failure.code == ERROR_OK)
+        succeed(call, message);
+    else
+        fail_with(call, &failure);
     end_stale(caller);
 }
 
@@ -502,6 +530,9 @@ static void take(struct caller *caller, const struct message *message)
         break;
     case KIND_GOODBYE:
         end(caller, ERROR_SESSION_CLOSED, (struct span){0});
+        break;
+    case KIND_MOVE: /* the node drains: it refuses the next login, so new calls get 503 */
+        retire(caller);
         break;
     case KIND_PING:
         (void)say(caller, NULL, NULL, KIND_PONG, message->correlation, (struct span){0});
@@ -596,11 +627,8 @@ void callers_renew(struct callers *callers)
         struct caller *next;
         for (struct caller *caller = callers->buckets[i]; caller != NULL; caller = next) {
             next = caller->next;
-            if (caller->events != NULL)
-                continue;
-            unlink_it(caller);
-            caller->is_stale = true;
-            end_stale(caller);
+            if (caller->events == NULL)
+                retire(caller);
         }
     }
 }
@@ -621,6 +649,8 @@ void callers_sweep(struct callers *callers, uint64_t now_ns)
 
 void callers_end(struct callers *callers)
 {
+    while (callers->paused != NULL) /* also of retired callers */
+        end(callers->paused->caller, ERROR_SESSION_CLOSED, (struct span){0});
     for (uint32_t i = 0; i < CALLERS_BUCKETS; i++) {
         while (callers->buckets[i] != NULL)
             end(callers->buckets[i], ERROR_SESSION_CLOSED, (struct span){0});

@@ -19,6 +19,7 @@ enum {
     CALLERS_BUCKETS = 1024,
     CALLERS_CALLS_MAX = 1024, /* of one at a time; a session has as much credit */
     CALLERS_KEY_BYTES = 32,
+    CALLERS_PAUSE_MS = 200, /* between the tries of a request that waits for a handler */
 };
 
 struct caller;
@@ -29,9 +30,12 @@ struct call {
     uint32_t slot;         /* among the caller's calls */
     const struct call_kind *kind;
     struct arguments given;
-    int status;              /* of HTTP; 0: there is no answer yet */
-    bool has_not_run;        /* nothing was done, so it may be done again .. */
-    uint32_t retry_after_ms; /* .. then; 0: not known */
+    struct call_message message;
+    uint64_t wait_end_ns;                      /* until then a request waits for a handler */
+    struct call *next_paused, **before_paused; /* NULL: it does not wait so */
+    int status;                                /* of HTTP; 0: there is no answer yet */
+    bool has_not_run;                          /* nothing was done, so it may be done again .. */
+    uint32_t retry_after_ms;                   /* .. then; 0: not known */
     struct page answer;
     struct page parts; /* of a request to a filter: what each session answered */
     void (*answered)(struct call *call);
@@ -43,7 +47,7 @@ struct call {
 struct caller_events {
     void (*opened)(void *user);
     void (*take)(void *user, const struct message *message);
-    void (*ended)(void *user, int status, enum error code, struct span why); /* the last */
+    void (*ended)(void *user, const struct call_failure *failure); /* the last */
     bool (*is_choked)(void *user); /* what comes must wait until caller_go_on */
 };
 
@@ -57,10 +61,11 @@ struct callers { /* of one thread; the first one has those with tokens, all have
     uint8_t thread;
     struct mail_chain *told; /* what the turn has for the loop */
     struct caller *buckets[CALLERS_BUCKETS];
+    struct call *paused; /* requests that have found no handler, and wait for one */
 };
 
-/* Returns the caller with that token, a new one if there is none. Empty: an anonymous one. NULL:
- * too many, or no memory. address: the caller's. */
+/* Returns the caller with that token, a new one if there is none. Empty: the anonymous one of that
+ * address. NULL: too many, or no memory. */
 struct caller *callers_get(struct callers *callers, struct span token,
                            const union socket_address *address);
 
@@ -80,11 +85,11 @@ void caller_go_on(struct caller *caller);
 /* Ends such a session. Nothing is told any more. */
 void caller_close(struct caller *caller);
 
-/* Sends the message. `answered` follows, perhaps at once, unless call_forget comes first. */
-void call_send(struct call *call, struct caller *caller, const struct call_message *message);
+/* Sends the call's message. `answered` follows, perhaps at once, unless call_forget comes first. */
+void call_send(struct call *call, struct caller *caller);
 
 /* Writes an answer that says what is wrong. */
-void call_refuse(struct call *call, int status, enum error code, const char *why);
+void call_refuse(struct call *call, enum error code, const char *why);
 
 /* The answer is of no use any more. A request is cancelled. */
 void call_forget(struct call *call);
@@ -93,6 +98,9 @@ void call_forget(struct call *call);
 void callers_take_frame(struct web_frame *frame);
 void callers_take_cut(struct web_peer *peer);
 void callers_take_forgotten(struct web_peer *peer);
+
+/* Sends the paused requests again. Call it every CALLERS_PAUSE_MS while there are some. */
+void callers_try_again(struct callers *callers);
 
 /* Has each token log in again at its next call: users or rights may have changed. */
 void callers_renew(struct callers *callers);

@@ -134,13 +134,16 @@ static void add_session(struct page *page, const char *name, struct session_id i
     page_add(page, "\"%s\":\"%016" PRIx64 "-%016" PRIx64 "\"", name, id.instance, id.serial);
 }
 
-static void add_error(struct page *page, enum error code, struct span why, uint32_t retry_after_ms)
+static void add_error(struct page *page, const struct call_failure *failure)
 {
-    page_add(page, "\"error\":{\"code\":\"%s\",\"message\":", error_name(code));
-    json_add_text(page, why.bytes > 0 ? why : span_text(error_sentence(code)));
-    if (retry_after_ms > 0)
-        page_add(page, ",\"retryAfter\":%" PRIu32, retry_after_ms);
-    page_add(page, ",\"mayHaveRun\":%s}", error_may_have_run(code) ? "true" : "false");
+    struct span why = failure->why;
+    page_add(page, "\"error\":{\"code\":\"%s\",\"message\":", error_name(failure->code));
+    json_add_text(page, why.bytes > 0 ? why : span_text(error_sentence(failure->code)));
+    if (failure->retry_after_ms > 0)
+        page_add(page, ",\"retryAfter\":%" PRIu32, failure->retry_after_ms);
+    if (failure->line > 0)
+        page_add(page, ",\"line\":%" PRIu32 ",\"column\":%" PRIu32, failure->line, failure->column);
+    page_add(page, ",\"mayHaveRun\":%s}", failure->may_have_run ? "true" : "false");
 }
 
 /* ---- topics ---- */
@@ -392,8 +395,13 @@ static const char *make_request(const struct arguments *given, struct call_messa
     request->timeout_ms = (uint32_t)given->timeout_ms;
     if (arguments_have(given, ARGUMENT_SESSION) && arguments_have(given, ARGUMENT_FILTER))
         return "give session or filter, not both";
-    return given->timeout_ms > REQUEST_TIMEOUT_MS_MAX ? "timeout is at most 5m"
-                                                      : put_value(given, &request->type, message);
+    if (given->timeout_ms > REQUEST_TIMEOUT_MS_MAX || given->wait_ms > REQUEST_TIMEOUT_MS_MAX)
+        return "timeout and wait are at most 5m each";
+    if (arguments_have(given, ARGUMENT_FILTER) && given->filter.bytes == 0)
+        return "the filter is empty; `all` means all sessions";
+    if (arguments_have(given, ARGUMENT_FILTER) && given->wait_ms > 0)
+        return "a request to a filter waits for no handler; leave `wait` out";
+    return put_value(given, &request->type, message);
 }
 
 static void tell_response(struct page *page, const struct message *answer,
@@ -424,10 +432,11 @@ void calls_take_part(struct page *parts, const struct message *message)
     if (part.outcome == ERROR_OK && message->body.bytes > PARTS_BYTES_MAX - parts->bytes)
         part = (struct part){.outcome = ERROR_LIMIT_REACHED,
                              .message = span_text("all answers have more than 16 MiB")};
+    const struct call_failure failure = calls_failure(part.outcome, part.message);
     if (part.outcome == ERROR_OK)
         add_value(parts, "value", part.type, message->body);
     else
-        add_error(parts, (enum error)part.outcome, part.message, 0);
+        add_error(parts, &failure);
     page_add(parts, "}");
 }
 
@@ -533,7 +542,7 @@ static void tell_rooms(struct page *page, const struct message *answer,
 
 /* ---- errors ---- */
 
-int calls_status(unsigned code)
+static int status_of(unsigned code)
 {
     switch ((enum error)code) {
     case ERROR_OK:
@@ -583,10 +592,61 @@ int calls_status(unsigned code)
     return 502;
 }
 
-void calls_add_error(struct page *page, enum error code, struct span why, uint32_t retry_after_ms)
+struct call_failure calls_failure(unsigned code, struct span why)
+{
+    return (struct call_failure){.status = status_of(code),
+                                 .code = (enum error)code,
+                                 .why = why,
+                                 .may_have_run = error_may_have_run(code)};
+}
+
+struct call_failure calls_judge(const struct message *answer)
+{
+    union {
+        struct client_error error;
+        struct topic_result topic;
+        struct topic_rows rows;
+        struct response response;
+        struct result result;
+    } of;
+    struct call_failure failure;
+    switch (answer->kind) {
+    case KIND_DONE:
+        return calls_failure(ERROR_OK, (struct span){0});
+    case KIND_ERROR:
+        if (schema_decode(&client_error_schema, answer->fields, &of.error) != ERROR_OK)
+            break;
+        failure = calls_failure(of.error.code, of.error.text);
+        failure.retry_after_ms = of.error.retry_after_ms;
+        failure.line = of.error.line;
+        failure.column = of.error.column;
+        return failure;
+    case KIND_TOPIC:
+        if (schema_decode(&topic_result_schema, answer->fields, &of.topic) != ERROR_OK)
+            break;
+        return calls_failure(of.topic.code, of.topic.text);
+    case KIND_TOPICS:
+        if (schema_decode(&topic_rows_schema, answer->fields, &of.rows) != ERROR_OK)
+            break;
+        return calls_failure(of.rows.code, of.rows.text);
+    case KIND_RESPONSE:
+        if (schema_decode(&response_schema, answer->fields, &of.response) != ERROR_OK)
+            break;
+        return calls_failure(of.response.outcome, of.response.message);
+    case KIND_RESULT:
+        if (schema_decode(&result_schema, answer->fields, &of.result) != ERROR_OK)
+            break;
+        return calls_failure(of.result.code, of.result.text);
+    default:
+        break;
+    }
+    return calls_failure(ERROR_INTERNAL, (struct span){0});
+}
+
+void calls_add_error(struct page *page, const struct call_failure *failure)
 {
     page_add(page, "{");
-    add_error(page, code, why, retry_after_ms);
+    add_error(page, failure);
     page_add(page, "}");
 }
 
@@ -611,8 +671,8 @@ static const struct call_kind calls[] = {
     {"rules", true, 0, 0, make_rules, tell_rules},
     {"history", true, BIT(PATH), BIT(PATH) | BIT(BEFORE) | BIT(LIMIT), make_history, tell_history},
     {"request", false, BIT(PATH),
-     BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(TIMEOUT) | BIT(SESSION) | BIT(FILTER), make_request,
-     tell_response},
+     BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(TIMEOUT) | BIT(WAIT) | BIT(SESSION) | BIT(FILTER),
+     make_request, tell_response},
     {"members", true, 0, 0, make_members, tell_members},
     {"sessions", true, 0, BIT(FILTER) | BIT(KEYS) | BIT(SORT) | BIT(LIMIT), make_sessions,
      tell_sessions},

@@ -37,6 +37,16 @@ struct call_kind {
     void (*tell)(struct page *page, const struct message *answer, const struct arguments *given);
 };
 
+/* Why a call failed, and what its client may do. */
+struct call_failure {
+    int status; /* of HTTP */
+    enum error code;
+    struct span why; /* empty: the code's own sentence */
+    bool may_have_run;
+    uint32_t retry_after_ms; /* 0: not known */
+    uint32_t line, column;   /* of the mistake in a filter; 0: there is none */
+};
+
 /* Finds the call of an address; NULL: there is none. */
 const struct call_kind *calls_find(const char *name);
 
@@ -47,15 +57,18 @@ const struct call_kind *calls_next(const struct call_kind *call);
  * that grows, an update may have only what follows the first `from` bytes, as `added`. */
 void calls_add_update(struct page *page, const struct topic_update *update, struct span value);
 void calls_add_user(struct page *page, const struct room_user *user);
-void calls_add_error(struct page *page, enum error code, struct span why, uint32_t retry_after_ms);
+void calls_add_error(struct page *page, const struct call_failure *failure);
 
 /* Note what one session has answered to a request to a filter, and write all as the last member of
  * an object. parts: zeroed at first. */
 void calls_take_part(struct page *parts, const struct message *message);
 void calls_add_parts(struct page *page, const struct page *parts);
 
-/* Returns the HTTP status of an error. */
-int calls_status(unsigned code);
+/* Returns what an error means for a call: its status, and whether it was perhaps carried out. */
+struct call_failure calls_failure(unsigned code, struct span why);
+
+/* Returns the same for what the node has answered. Its code is ERROR_OK if the call was done. */
+struct call_failure calls_judge(const struct message *answer);
 
 void calls_clear(struct call_message *message);
 

@@ -2,6 +2,7 @@
 #include "daemon/web/api/commands.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -234,24 +235,54 @@ const char *make_roles(const struct arguments *given, struct call_message *messa
     return select_target(given, command);
 }
 
-int commands_judge(const struct message *answer, const struct arguments *given, enum error *code,
-                   struct span *why)
+/* Says that the call was perhaps carried out. Proxies would repeat it after 503. */
+static void doubt(struct call_failure *failure)
+{
+    failure->status = 502;
+    failure->may_have_run = true;
+}
+
+/* Judges a change of all sessions that match. */
+static void judge_change(const struct arguments *given, const struct result *result,
+                         struct call_failure *failure, char why[ARGUMENTS_WHY_BYTES])
+{
+    bool has_limit = arguments_have(given, ARGUMENT_EXPECT_MAX);
+    bool expects_none = has_limit && given->expect_max == 0;
+    if (failure->code == ERROR_OK && expects_none && result->matched > 0)
+        *failure =
+            calls_failure(ERROR_LIMIT_REACHED,
+                          span_text("sessions match, and none was expected; nothing was changed"));
+    if (failure->code == ERROR_OK && !result->is_complete && !given->dry_run) {
+        (void)snprintf(why, ARGUMENTS_WHY_BYTES,
+                       "only %" PRIu32 " of %" PRIu32 " nodes answered, and changed %" PRIu32
+                       " sessions; `members` says which nodes live",
+                       result->nodes_answered, result->nodes_asked, result->applied);
+        *failure = calls_failure(ERROR_CLUSTER_ROUTING, span_text(why));
+        if (!expects_none)
+            doubt(failure);
+    } else if (failure->code != ERROR_OK && result->applied > 0) {
+        doubt(failure);
+    } else if (failure->code == ERROR_LIMIT_REACHED && has_limit) {
+        failure->status = 409;
+    }
+}
+
+void commands_judge(const struct call_kind *kind, const struct arguments *given,
+                    const struct message *answer, struct call_failure *failure,
+                    char why[ARGUMENTS_WHY_BYTES])
 {
     struct result result;
-    bool has_limit = arguments_have(given, ARGUMENT_EXPECT_MAX);
-    bool is_partial = *code == ERROR_HANDLER_LOST || *code == ERROR_TIMEOUT;
-    if (answer->kind == KIND_RESPONSE && arguments_have(given, ARGUMENT_FILTER) && is_partial)
-        *code = ERROR_OK; /* the answers that came are told: see isComplete */
-    if (!arguments_have(given, ARGUMENT_FILTER) || answer->kind != KIND_RESULT ||
+    bool has_filter = arguments_have(given, ARGUMENT_FILTER);
+    bool is_partial = failure->code == ERROR_HANDLER_LOST || failure->code == ERROR_TIMEOUT;
+    if (answer->kind == KIND_RESPONSE && has_filter && is_partial)
+        failure->code = ERROR_OK; /* the answers that came are told: see isComplete */
+    if (kind->reads || answer->kind != KIND_RESULT ||
         schema_decode(&result_schema, answer->fields, &result) != ERROR_OK)
-        return 0;
-    if (*code == ERROR_OK && has_limit && given->expect_max == 0 && result.matched > 0) {
-        *code = ERROR_LIMIT_REACHED;
-        *why = span_text("sessions match, and none was expected; nothing was changed");
-    }
-    if (*code == ERROR_LIMIT_REACHED && has_limit)
-        return 409;
-    return 0;
+        return;
+    if (has_filter)
+        judge_change(given, &result, failure, why);
+    else if (failure->code == ERROR_CLUSTER_ROUTING) /* its node may have had the command */
+        doubt(failure);
 }
 
 void tell_changed(struct page *page, const struct message *answer, const struct arguments *given)

@@ -21,9 +21,10 @@ const char *make_subscribe(const struct arguments *given, struct call_message *m
 const char *make_unsubscribe(const struct arguments *given, struct call_message *message);
 void tell_changed(struct page *page, const struct message *answer, const struct arguments *given);
 
-/* Returns the HTTP status of a change that did not do what was asked; 0: that of its code. Sets the
- * code and the sentence. */
-int commands_judge(const struct message *answer, const struct arguments *given, enum error *code,
-                   struct span *why);
+/* Corrects what calls_judge says of a call that concerns sessions, some of which may have been
+ * reached. why: room for a sentence. */
+void commands_judge(const struct call_kind *kind, const struct arguments *given,
+                    const struct message *answer, struct call_failure *failure,
+                    char why[ARGUMENTS_WHY_BYTES]);
 
 #endif

@@ -1,7 +1,7 @@
 /* streams.h - tells subscribers of the HTTP API what comes, as server-sent events. Each has a
  * session of its own, so that a slow one delays nobody.
  *
- *     id: k3Vd9QmX2aL                          of a message: where to go on after a lost connection
+ *     id: k3Vd9QmX2aL                          where to go on after a lost connection
  *     data: {"path":"shop/tea","value":12,..}  a value, a change or a message
  *     event: added                             what follows the value that came before
  *     event: ready                             all that there was has come
@@ -21,6 +21,8 @@ enum {
     STREAM_ID_BYTES_MAX = 4096,
 };
 
+#define STREAM_ID_IS_NONE "Last-Event-ID must be the last id of an earlier stream"
+
 struct stream_place {
     uint64_t term, instance, n, number;
     uint16_t path_bytes;
@@ -30,26 +32,25 @@ struct stream_place {
 struct stream {
     struct caller *caller; /* NULL: it has ended */
     struct page out;       /* to be written */
-    bool is_open;          /* the node has accepted the subscription */
+    unsigned unanswered;   /* subscriptions */
+    bool is_open;          /* the node has accepted all */
     int status;            /* else: why not; `out` has the answer */
     bool is_over;          /* nothing follows what is in `out` */
     uint64_t wrote_ns;
-    struct stream_place *places; /* the newest first */
+    struct stream_place *places; /* the newest last */
     unsigned places_count;
-    struct span selector; /* the caller's; empty: the stream is about `room` */
-    struct span room;
-    uint32_t last;     /* as in SUBSCRIBE */
-    bool takes_pieces; /* gets `added` */
-    uint8_t *known;    /* groups of topic_place, from an id */
-    size_t known_bytes;
+    struct selectors selectors; /* the texts are the caller's .. */
+    struct span room;           /* .. as is this; empty: none */
+    uint32_t last;              /* as in SUBSCRIBE */
+    bool takes_pieces;          /* gets `added` */
     struct room_events users;
     void (*wants_out)(struct stream *stream); /* `out` has something */
 };
 
-/* Begins a stream. Set selector or room, last, takes_pieces and wants_out before. id: of the last
- * event that its client got; empty: none. Returns false, and says why, if that can't be. */
-bool stream_open(struct stream *stream, struct callers *callers, struct span token,
-                 const union socket_address *address, struct span id, const char **why);
+/* Begins a stream. Set selectors, room, last, takes_pieces and wants_out before. id: of the last
+ * event that its client got; empty: none. Returns why that can't be, or the code ERROR_OK. */
+struct call_failure stream_open(struct stream *stream, struct callers *callers, struct span token,
+                                const union socket_address *address, struct span id);
 
 /* Call it when `out` was written: it is emptied, and more may come. */
 void stream_written(struct stream *stream, uint64_t now_ns);

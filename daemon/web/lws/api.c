@@ -25,7 +25,7 @@ enum {
     API_BODIES_BYTES_MAX = 64 * 1024 * 1024, /* of all calls */
     API_TOKEN_BYTES = CREDENTIALS_BYTES_MAX + sizeof("Bearer ") - 1,
     API_KEY_BYTES_MAX = 255,
-    API_ANSWER_S = 310, /* a request waits up to 300 s */
+    API_ANSWER_S = 610, /* a request waits up to 300 s for a handler, and as long for its answer */
 };
 
 /* A message about a call. Each is a part of the call, so that none can fail for want of memory. */
@@ -39,7 +39,6 @@ struct http_call {
     struct http_call *next, *previous; /* of the same thread */
     struct lws *wsi;                   /* NULL: its client is gone */
     struct http *http;
-    struct call_message message;
     struct call_mail made, left;
     unsigned away;      /* how many of both the first thread has */
     struct http *first; /* the first thread's own: */
@@ -71,7 +70,7 @@ static void call_end(struct http *http, struct http_call *call)
         call->previous->next = call->next;
     else
         http->calls = call->next;
-    calls_clear(&call->message);
+    calls_clear(&call->call.message);
     arguments_clear(&call->call.given);
     page_clear(&call->call.answer);
     page_clear(&call->call.parts);
@@ -148,13 +147,13 @@ static bool is_new(struct http_call *call)
     case REPEAT_WAITS:
         return false;
     case REPEAT_DIFFERS:
-        call_refuse(&call->call, 400, ERROR_INVALID_ARGUMENT,
+        call_refuse(&call->call, ERROR_INVALID_ARGUMENT,
                     "this Idempotency-Key belongs to a call with other fields");
         return false;
     case REPEAT_NO_MEMORY:
         break;
     }
-    call_refuse(&call->call, 503, ERROR_OVERLOADED, "the node has no memory for the call");
+    call_refuse(&call->call, ERROR_OVERLOADED, "the node has no memory for the call");
     return false;
 }
 
@@ -165,10 +164,10 @@ void api_take_call(struct http *http, struct web_message *message)
     if (!call->has_key || is_new(call)) {
         struct caller *caller = callers_get(&http->callers, call->token, &call->address);
         if (caller != NULL) {
-            call_send(&call->call, caller, &call->message);
+            call_send(&call->call, caller);
             return;
         }
-        call_refuse(&call->call, 503, ERROR_OVERLOADED, "too many tokens are in use; try again");
+        call_refuse(&call->call, ERROR_OVERLOADED, "too many tokens are in use; try again");
     }
     if (call->call.status != 0)
         answered(&call->call);
@@ -216,11 +215,13 @@ void api_ended(struct http *http, struct http_connection *connection)
 
 /* ---- judging ---- */
 
-struct verdict {
-    int status; /* 0: go on */
-    enum error code;
-    const char *why;
-};
+/* Returns why a request is refused before anything is done. */
+static struct call_failure refusal(int status, enum error code, const char *why)
+{
+    return (struct call_failure){.status = status, .code = code, .why = span_text(why)};
+}
+
+static const struct call_failure no_refusal = {.code = ERROR_OK};
 
 /* Returns whether a browser says that a page of another site asks, such as one with a form. */
 static bool is_of_other_site(struct lws *wsi)
@@ -254,53 +255,53 @@ static const char *judge_page(struct http *http, struct lws *wsi)
 
 /* Judges who calls. A call without a token is anonymous, and must not come from another site.
  * why: what judge_page said. */
-static struct verdict judge_caller(struct lws *wsi, const char *why)
+static struct call_failure judge_caller(struct lws *wsi, const char *why)
 {
     char start[HEADERS_TEXT_BYTES] = "";
     int bytes = lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_AUTHORIZATION);
     if (bytes > API_TOKEN_BYTES)
-        return (struct verdict){401, ERROR_ACCESS_DENIED, "the token is too long"};
+        return refusal(401, ERROR_ACCESS_DENIED, "the token is too long");
     if (bytes > 0 &&
         (lws_hdr_copy_fragment(wsi, start, sizeof(start), WSI_TOKEN_HTTP_AUTHORIZATION, 0) < 0 ||
          strncasecmp(start, api_scheme, sizeof(api_scheme) - 1) != 0))
-        return (struct verdict){401, ERROR_ACCESS_DENIED,
-                                "the header must be 'Authorization: Bearer TOKEN'"};
+        return refusal(401, ERROR_ACCESS_DENIED,
+                       "the header must be 'Authorization: Bearer TOKEN'");
     if (bytes > 0)
-        return (struct verdict){0};
+        return no_refusal;
     if (why == NULL && is_of_other_site(wsi))
         why = "pages of other sites may not call this";
-    return (struct verdict){why == NULL ? 0 : 403, ERROR_ACCESS_DENIED, why};
+    return why == NULL ? no_refusal : refusal(403, ERROR_ACCESS_DENIED, why);
 }
 
 /* Reads the length of the body. */
-static struct verdict find_length(const struct http *http, struct lws *wsi, int method,
-                                  size_t *bytes)
+static struct call_failure find_length(const struct http *http, struct lws *wsi, int method,
+                                       size_t *bytes)
 {
     char text[HEADERS_TEXT_BYTES];
     bool has_length = lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_CONTENT_LENGTH) > 0;
     *bytes = 0;
     if (lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_TRANSFER_ENCODING) > 0 ||
         (method == LWSHUMETH_POST && !has_length))
-        return (struct verdict){411, ERROR_INVALID_ARGUMENT,
-                                "a call must say how long its body is, in Content-Length"};
+        return refusal(411, ERROR_INVALID_ARGUMENT,
+                       "a call must say how long its body is, in Content-Length");
     if (!has_length)
-        return (struct verdict){0};
+        return no_refusal;
     if (!headers_copy(wsi, WSI_TOKEN_HTTP_CONTENT_LENGTH, text) || strlen(text) > 18 ||
         strspn(text, "0123456789") != strlen(text))
-        return (struct verdict){400, ERROR_INVALID_ARGUMENT, "Content-Length is no number"};
+        return refusal(400, ERROR_INVALID_ARGUMENT, "Content-Length is no number");
     *bytes = strtoull(text, NULL, 10);
     if (*bytes > 0 && method != LWSHUMETH_POST)
-        return (struct verdict){400, ERROR_INVALID_ARGUMENT,
-                                "a GET has its fields in the address, and no body"};
+        return refusal(400, ERROR_INVALID_ARGUMENT,
+                       "a GET has its fields in the address, and no body");
     if (*bytes > 0 && lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_CONTENT_ENCODING) > 0)
-        return (struct verdict){400, ERROR_INVALID_ARGUMENT,
-                                "a body comes as it is, without Content-Encoding"};
+        return refusal(400, ERROR_INVALID_ARGUMENT,
+                       "a body comes as it is, without Content-Encoding");
     if (*bytes > API_BODY_BYTES_MAX)
-        return (struct verdict){413, ERROR_LIMIT_REACHED, "a body has at most 1 MiB"};
+        return refusal(413, ERROR_LIMIT_REACHED, "a body has at most 1 MiB");
     if (*bytes + atomic_load(&http->shared->bodies_bytes) > API_BODIES_BYTES_MAX)
-        return (struct verdict){503, ERROR_OVERLOADED,
-                                "the bodies of all calls take too much memory; try again"};
-    return (struct verdict){0};
+        return refusal(503, ERROR_OVERLOADED,
+                       "the bodies of all calls take too much memory; try again");
+    return no_refusal;
 }
 
 /* Returns the sentence about a call that is none. */
@@ -317,27 +318,26 @@ static const char *name_calls(void)
     return text;
 }
 
-static struct verdict judge(struct http *http, struct lws *wsi, const char *path, int method,
-                            const struct call_kind **kind)
+static struct call_failure judge(struct http *http, struct lws *wsi, const char *path, int method,
+                                 const struct call_kind **kind)
 {
-    const struct http_connection *connection = connection_of(wsi);
+    const char *why_not = http_judge_way(http, connection_of(wsi));
     if (!http->has_api)
-        return (struct verdict){404, ERROR_INVALID_PATH,
-                                "this node has no HTTP API; web.api switches it on"};
-    if (http_is_exposed(http, connection))
-        return (struct verdict){403, ERROR_ACCESS_DENIED, http_plain};
+        return refusal(404, ERROR_INVALID_PATH,
+                       "this node has no HTTP API; web.api switches it on");
+    if (why_not != NULL)
+        return refusal(403, ERROR_ACCESS_DENIED, why_not);
     if (method == LWSHUMETH_OPTIONS)
-        return (struct verdict){0};
+        return no_refusal;
     *kind = calls_find(path);
     if (*kind == NULL && strcmp(path, api_events) == 0 && method == LWSHUMETH_GET)
-        return (struct verdict){0};
+        return no_refusal;
     if (*kind == NULL)
-        return (struct verdict){404, ERROR_INVALID_PATH, name_calls()};
+        return refusal(404, ERROR_INVALID_PATH, name_calls());
     if (method != LWSHUMETH_POST && !((*kind)->reads && method == LWSHUMETH_GET))
-        return (struct verdict){405, ERROR_INVALID_ARGUMENT,
-                                (*kind)->reads ? "this call needs GET or POST"
-                                               : "this call needs POST"};
-    return (struct verdict){0};
+        return refusal(405, ERROR_INVALID_ARGUMENT,
+                       (*kind)->reads ? "this call needs GET or POST" : "this call needs POST");
+    return no_refusal;
 }
 
 /* ---- a call ---- */
@@ -353,19 +353,24 @@ static void mend_selector(char *text, size_t bytes)
 }
 
 bool api_read_address(struct lws *wsi, struct arguments *given, char *text, size_t bytes,
-                      uint32_t allowed, char why[ARGUMENTS_WHY_BYTES])
+                      uint32_t allowed, struct selectors *selectors, char why[ARGUMENTS_WHY_BYTES])
 {
     int taken;
     for (int i = 0;
          (taken = lws_hdr_copy_fragment(wsi, text, (int)bytes, WSI_TOKEN_HTTP_URI_ARGS, i)) >= 0;
          i++) {
+        if (taken == 0 || (taken == 1 && *text == '/')) /* libwebsockets makes that of a lone ? */
+            continue;
         const char *equals = memchr(text, '=', (size_t)taken);
         size_t name = equals == NULL ? (size_t)taken : (size_t)(equals - text);
         size_t rest = equals == NULL ? 0 : (size_t)taken - name - 1;
-        if (span_equal(span_of((uint8_t *)text, name), span_text("selector")))
+        bool is_selector = span_equal(span_of((uint8_t *)text, name), span_text("selector"));
+        if (is_selector)
             mend_selector(text + taken - rest, rest);
         if (!arguments_read_argument(given, span_of((uint8_t *)text, name),
                                      span_of((uint8_t *)text + taken - rest, rest), allowed, why))
+            return false;
+        if (is_selector && selectors != NULL && !arguments_take_selector(given, selectors, why))
             return false;
         text += taken;
         bytes -= (size_t)taken;
@@ -394,7 +399,7 @@ static bool read_headers(struct http_call *call, char why[ARGUMENTS_WHY_BYTES])
     sodium_memzero(token, sizeof(token));
     return api_read_address(call->wsi, &call->call.given, text,
                             call->bytes - (size_t)(text - (char *)call->memory),
-                            call->call.kind->allowed, why);
+                            call->call.kind->allowed, NULL, why);
 }
 
 /* Reads the header that names the call, so that it can be repeated. Returns false if it is too
@@ -461,21 +466,23 @@ static void call_make(struct http_call *call)
                            0);
     const char *fault = read_body(call, why);
     if (fault == NULL)
-        fault = call->call.kind->make(&call->call.given, &call->message);
+        fault = call->call.kind->make(&call->call.given, &call->call.message);
     if (fault == NULL)
         tell_first(call, &call->made, MESSAGE_CALL);
     else
-        call_refuse(&call->call, 400, ERROR_INVALID_ARGUMENT, fault);
+        call_refuse(&call->call, ERROR_INVALID_ARGUMENT, fault);
 }
 
 /* A body may follow, which nobody reads: so the connection ends. */
-int api_refuse(struct http *http, struct lws *wsi, int status, enum error code, const char *why)
+int api_refuse(struct http *http, struct lws *wsi, const struct call_failure *failure)
 {
-    struct call call = {.status = 0};
-    call_refuse(&call, status, code, why);
+    struct page page = {0};
+    page_start(&page);
+    calls_add_error(&page, failure);
+    page_add(&page, "\n");
     atomic_fetch_add(&http->tally->refused, 1);
-    (void)http_send_json(wsi, &call.answer, call.status, 0, true);
-    page_clear(&call.answer);
+    (void)http_send_json(wsi, &page, failure->status, 0, true);
+    page_clear(&page);
     return -1;
 }
 
@@ -506,7 +513,7 @@ int api_begin(struct http *http, struct lws *wsi, const char *path, int method)
     const struct call_kind *kind = NULL;
     size_t length = 0;
     const char *why_not = judge_page(http, wsi);
-    struct verdict verdict = judge(http, wsi, path, method, &kind);
+    struct call_failure verdict = judge(http, wsi, path, method, &kind);
     if (verdict.status == 0)
         verdict = find_length(http, wsi, method, &length);
     if (verdict.status == 0)
@@ -514,7 +521,7 @@ int api_begin(struct http *http, struct lws *wsi, const char *path, int method)
     if (verdict.status == 0 && method == LWSHUMETH_OPTIONS)
         return say_yes(http, wsi);
     if (verdict.status != 0)
-        return api_refuse(http, wsi, verdict.status, verdict.code, verdict.why);
+        return api_refuse(http, wsi, &verdict);
     if (kind == NULL)
         return events_begin(http, wsi);
     size_t bytes = length + 2 + (size_t)lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_AUTHORIZATION) +
@@ -542,9 +549,9 @@ int api_begin(struct http *http, struct lws *wsi, const char *path, int method)
     if (lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_EXPECT) > 0 && length > 0 && !say_continue(wsi))
         return -1;
     if (!read_headers(call, why))
-        call_refuse(&call->call, 400, ERROR_INVALID_ARGUMENT, why);
+        call_refuse(&call->call, ERROR_INVALID_ARGUMENT, why);
     else if (!read_key(call))
-        call_refuse(&call->call, 400, ERROR_INVALID_ARGUMENT, "an Idempotency-Key is too long");
+        call_refuse(&call->call, ERROR_INVALID_ARGUMENT, "an Idempotency-Key is too long");
     else if (length == 0)
         call_make(call);
     return leave(call);

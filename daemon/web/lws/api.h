@@ -17,16 +17,16 @@ int api_event(struct lws *wsi, int reason, const void *in, size_t bytes);
 /* For events.c: */
 
 /* Reads the fields of an address into text, which must live as long as they do. Returns false, and
- * says why, if they are wrong. */
+ * says why, if they are wrong. selectors: NULL, or gets each of several `selector`. */
 bool api_read_address(struct lws *wsi, struct arguments *given, char *text, size_t bytes,
-                      uint32_t allowed, char why[ARGUMENTS_WHY_BYTES]);
+                      uint32_t allowed, struct selectors *selectors, char why[ARGUMENTS_WHY_BYTES]);
 
 /* Copies the header Authorization, and returns the token in it; empty: there is none. text has room
  * for HEADERS_BYTES_MAX. */
 struct span api_token(struct lws *wsi, char *text);
 
 /* Answers a request that is wrong, and returns -1: its connection ends. */
-int api_refuse(struct http *http, struct lws *wsi, int status, enum error code, const char *why);
+int api_refuse(struct http *http, struct lws *wsi, const struct call_failure *failure);
 
 /* Forgets the call of a connection that has ended. */
 void api_ended(struct http *http, struct http_connection *connection);

@@ -10,18 +10,15 @@
 #include "daemon/web/lws/api.h"
 #include "daemon/web/lws/headers.h"
 
-enum {
-    EVENTS_PATIENCE_S = 10, /* for a client that takes nothing */
-    EVENTS_TEXT_BYTES = HEADERS_BYTES_MAX,
-};
+enum { EVENTS_PATIENCE_S = 10 }; /* for a client that takes nothing */
 
 struct http_stream {
     struct stream stream; /* must be first */
     struct http_stream *next, *previous;
     struct lws *wsi;
     struct http *http;
-    bool has_begun;                /* the header was sent */
-    char path[PATH_BYTES_MAX + 1]; /* the selector, or the room */
+    bool has_begun; /* the header was sent */
+    char text[];    /* the fields of the address */
 };
 
 static void wants_out(struct stream *stream)
@@ -29,78 +26,71 @@ static void wants_out(struct stream *stream)
     lws_callback_on_writable(((struct http_stream *)stream)->wsi);
 }
 
-/* Reads the fields of the address into the stream. Returns NULL, or what is wrong. */
-static const char *read_fields(struct http_stream *stream, char why[ARGUMENTS_WHY_BYTES])
+/* Reads the fields of the address into the stream. bytes: of its text. Returns NULL, or what is
+ * wrong. */
+static const char *read_fields(struct http_stream *self, size_t bytes,
+                               char why[ARGUMENTS_WHY_BYTES])
 {
     static const uint32_t allowed =
         1U << ARGUMENT_SELECTOR | 1U << ARGUMENT_LAST | 1U << ARGUMENT_PIECES | 1U << ARGUMENT_ROOM;
+    struct stream *stream = &self->stream;
     struct arguments given = {0};
-    char text[EVENTS_TEXT_BYTES];
-    if (!api_read_address(stream->wsi, &given, text, sizeof(text), allowed, why))
+    if (!api_read_address(self->wsi, &given, self->text, bytes, allowed, &stream->selectors, why))
         return why;
-    struct span path = given.room.bytes > 0 ? given.room : given.selector;
-    if (path.bytes == 0 || (given.room.bytes > 0 && given.names != 1U << ARGUMENT_ROOM))
-        return "name topics, or one room: /api/events?selector=prices/** or ?room=chat/7";
-    if (path.bytes > PATH_BYTES_MAX)
+    if (stream->selectors.count == 0 && given.room.bytes == 0)
+        return "name topics, or a room: /api/events?selector=prices/** or ?room=chat/7";
+    if (given.room.bytes > PATH_BYTES_MAX)
         return "a path has at most 1024 bytes";
     if (given.last > 10000)
         return "last is at most 10000";
-    memcpy(stream->path, path.data, path.bytes);
-    if (given.room.bytes > 0)
-        stream->stream.room = span_text(stream->path);
-    else
-        stream->stream.selector = span_text(stream->path);
-    stream->stream.last = (uint32_t)given.last + 1;
-    stream->stream.takes_pieces = given.pieces;
+    stream->room = given.room;
+    stream->last = (uint32_t)given.last + 1;
+    stream->takes_pieces = given.pieces;
     return NULL;
 }
 
-/* Opens the stream's session. Returns NULL, or what is wrong. */
-static const char *open_it(struct http_stream *stream, int *status)
+/* Opens the stream's session. Returns why not, or the code ERROR_OK. */
+static struct call_failure open_it(struct http_stream *stream)
 {
     struct lws *wsi = stream->wsi;
-    char token[EVENTS_TEXT_BYTES], id[STREAM_ID_BYTES_MAX + 1];
+    char token[HEADERS_BYTES_MAX], id[STREAM_ID_BYTES_MAX + 1];
     union socket_address address;
-    const char *why = "Last-Event-ID is none of this node's";
     int bytes = lws_hdr_custom_length(wsi, "last-event-id:", 14);
     if (bytes > 0 && lws_hdr_custom_copy(wsi, id, sizeof(id), "last-event-id:", 14) != bytes)
-        return why;
-    if (bytes > 0) /* all that follows what the id names */
-        stream->stream.last = UINT32_MAX;
+        return calls_failure(ERROR_INVALID_ARGUMENT, span_text(STREAM_ID_IS_NONE));
+    if (!address_of_peer(lws_get_socket_fd(wsi), &address))
+        return calls_failure(ERROR_NOT_READY, span_text("the connection has no address"));
+    headers_find_client(wsi, stream->http->proxies, &address);
     struct span secret = api_token(wsi, token);
     if (secret.bytes == 0)
         secret = headers_cookie(wsi, stream->http->cookie, token);
-    *status = 401;
-    if (secret.bytes > CREDENTIALS_BYTES_MAX)
-        return "the cookie is too long";
-    *status = 503;
-    if (!address_of_peer(lws_get_socket_fd(wsi), &address))
-        return "the connection has no address";
-    headers_find_client(wsi, stream->http->proxies, &address);
-    bool is_open = stream_open(&stream->stream, &stream->http->callers, secret, &address,
-                               span_of((uint8_t *)id, bytes > 0 ? (size_t)bytes : 0), &why);
+    struct call_failure failure = {
+        .status = 401, .code = ERROR_ACCESS_DENIED, .why = span_text("the cookie is too long")};
+    if (secret.bytes <= CREDENTIALS_BYTES_MAX)
+        failure = stream_open(&stream->stream, &stream->http->callers, secret, &address,
+                              span_of((uint8_t *)id, bytes > 0 ? (size_t)bytes : 0));
     sodium_memzero(token, sizeof(token));
-    return is_open ? NULL : why;
+    return failure;
 }
 
 int events_begin(struct http *http, struct lws *wsi)
 {
     struct http_connection *connection = lws_get_opaque_user_data(wsi);
-    struct http_stream *stream = calloc(1, sizeof(*stream));
+    size_t bytes = 2 + (size_t)lws_hdr_total_length(wsi, WSI_TOKEN_HTTP_URI_ARGS);
+    struct http_stream *stream = calloc(1, sizeof(*stream) + bytes);
     char why[ARGUMENTS_WHY_BYTES];
-    int status = 400;
     if (stream == NULL)
         return -1;
     stream->wsi = wsi;
     stream->http = http;
     stream->stream.wants_out = wants_out;
-    const char *fault = read_fields(stream, why);
-    if (fault == NULL)
-        fault = open_it(stream, &status);
-    if (fault != NULL) {
+    const char *fault = read_fields(stream, bytes, why);
+    const struct call_failure failure =
+        fault == NULL ? open_it(stream) : calls_failure(ERROR_INVALID_ARGUMENT, span_text(fault));
+    if (failure.code != ERROR_OK) {
         stream_close(&stream->stream);
         free(stream);
-        return api_refuse(http, wsi, status, ERROR_INVALID_ARGUMENT, fault);
+        return api_refuse(http, wsi, &failure);
     }
     stream->next = http->streams;
     if (http->streams != NULL)
@@ -123,7 +113,7 @@ int events_write(struct http_stream *stream)
     if (lws_partial_buffered(wsi)) /* libwebsockets calls back */
         return 0;
     lws_set_timeout(wsi, NO_PENDING_TIMEOUT, 0);
-    if (out->bytes == 0)
+    if (out->bytes == 0 || (!stream->stream.is_open && !stream->stream.is_over))
         return stream->stream.is_over ? -1 : 0;
     if (out->has_failed)
         return -1;

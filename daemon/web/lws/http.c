@@ -87,15 +87,26 @@ static struct answer http_file(struct http *http, struct lws *wsi, const struct 
 
 /* -- encryption -- */
 
-const char http_plain[] =
+static const char http_plain[] =
     "this port has a certificate: its addresses begin with https:// and wss://";
 
 /* Returns whether everybody in the network can read a request that should be encrypted. Believed
  * proxies stand in a private network, and encrypt for the browser. */
-bool http_is_exposed(const struct http *http, const struct http_connection *connection)
+static bool http_is_exposed(const struct http *http, const struct http_connection *connection)
 {
     return http->acceptor->encrypted != NULL && !connection->is_encrypted &&
            !connection->is_local && !connection->is_proxy;
+}
+
+const char *http_judge_way(const struct http *http, const struct http_connection *connection)
+{
+    if (http_is_exposed(http, connection))
+        return http_plain;
+    if (http->needs_proxy && !connection->is_proxy && !connection->is_local &&
+        !connection->is_encrypted)
+        return "nothing is encrypted here, so this node takes clients through the proxies of "
+               "web.proxies only";
+    return NULL;
 }
 
 /* -- WebSockets -- */
@@ -133,15 +144,12 @@ static struct refusal http_judge_socket(struct http *http, struct lws *wsi)
         return (struct refusal){403, "this node takes no clients here; see web.clients"};
     if (http->now->is_stopping) /* proxies then try the next node */
         return (struct refusal){503, "this node is about to stop; use another one"};
-    if (http_is_exposed(http, connection))
-        return (struct refusal){403, http_plain};
-    if (http->needs_proxy && !connection->is_proxy && !connection->is_local &&
-        !connection->is_encrypted)
-        return (struct refusal){403, "nothing is encrypted here, so this node takes clients "
-                                     "through the proxies of web.proxies only"};
+    const char *why = http_judge_way(http, connection);
+    if (why != NULL)
+        return (struct refusal){403, why};
     if (connection->is_local && headers_are_forwarded(wsi))
         atomic_fetch_add(&http->tally->passed, 1);
-    const char *why = http_judge_page(http, wsi, connection);
+    why = http_judge_page(http, wsi, connection);
     return (struct refusal){why == NULL ? 0 : 403, why};
 }
 
@@ -293,7 +301,8 @@ const char *http_sharing(const struct http_connection *connection, char text[HTT
         return "";
     snprintf(text, HTTP_SHARING_BYTES,
              "Access-Control-Allow-Origin: %s\r\nAccess-Control-Allow-Credentials: true\r\n"
-             "Access-Control-Allow-Headers: Authorization, Content-Type, Last-Event-ID\r\n"
+             "Access-Control-Allow-Headers: Authorization, Content-Type, Last-Event-ID, "
+             "Idempotency-Key\r\n"
              "Access-Control-Max-Age: 600\r\nVary: Origin\r\n",
              connection->site);
     return text;
@@ -364,10 +373,13 @@ static int http_upgrade(struct http *http, struct lws *wsi)
         (strcasecmp(protocol, "websocket") != 0 && strcasecmp(protocol, "h2c") != 0))
         return -1;
     (void)http_method(wsi, path);
-    if (http_is_call(path)) /* it may have a body, which would be lost */
-        return api_refuse(http, wsi, 400, ERROR_INVALID_ARGUMENT,
-                          "your client asks for HTTP/2, and this port has HTTP/1.1; in Java say "
-                          "HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1)");
+    if (http_is_call(path)) { /* it may have a body, which would be lost */
+        const struct call_failure failure = calls_failure(
+            ERROR_INVALID_ARGUMENT,
+            span_text("your client asks for HTTP/2, and this port has HTTP/1.1; in Java say "
+                      "HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1)"));
+        return api_refuse(http, wsi, &failure);
+    }
     if (strcmp(path, "/weft") != 0 || strcasecmp(protocol, "websocket") != 0)
         return http_serve(http, wsi) ? 1 : -1;
     atomic_fetch_add(&http->tally->requests, 1);

@@ -1,0 +1,168 @@
+"""_http.py - what the live tests of the HTTP API share: calls, event streams and keys. Each answer
+that a test gets is compared with openapi.json."""
+
+import http.client
+import json
+import os
+import re
+import socket
+import subprocess
+import threading
+
+import jsonschema
+
+from _mesh import BIN, SOURCE, check, wait_until
+from _web import start
+
+OPEN = ["--set", "web.api=true"]
+ALLOW = ["--set", "auth.chain=allow", "--set", 'permissions={"*": ["*"]}']  # any name is believed
+with open(os.path.join(SOURCE, "web", "api", "openapi.json"), encoding="utf-8") as described:
+    DESCRIBED = json.load(described)
+
+
+def resolved(part):
+    """The part of openapi.json without references, as a JSON Schema that allows no other fields."""
+    if isinstance(part, list):
+        return [resolved(item) for item in part]
+    if not isinstance(part, dict):
+        return part
+    if "$ref" in part:
+        found = DESCRIBED
+        for name in part["$ref"].split("/")[1:]:
+            found = found[name]
+        return resolved(found)
+    part = {name: resolved(value) for name, value in part.items()}
+    if part.pop("nullable", False):
+        part["type"] = [part["type"], "null"]
+    return {"additionalProperties": False, **part} if part.get("type") == "object" else part
+
+
+def judge(call, method, status, answer):
+    operation = DESCRIBED["paths"].get(f"/api/{call}", {}).get(method.lower())
+    if operation is None:
+        check(status in (404, 405), f"openapi.json lacks {method} {call}, which answers {status}")
+        return
+    found = operation["responses"].get(str(status))
+    check(found, f"openapi.json lacks the status {status} of {call}")
+    schema = resolved(found)["content"]["application/json"]["schema"]
+    faults = [fault.message for fault in jsonschema.Draft7Validator(schema).iter_errors(answer)]
+    check(not faults, f"{call} answers {status} as openapi.json says: {faults}")
+    if status != 200:
+        says_no = "Nothing was done" in resolved(found)["description"]
+        check(not (says_no and answer["error"]["mayHaveRun"]), f"{status} is a no: {answer}")
+
+
+class Api:
+    """Calls of one node over one connection, as a backend makes them."""
+
+    def __init__(self, node, key=None, host="127.0.0.1", source="127.0.0.1"):
+        self.node, self.headers = node, {"Authorization": f"Bearer {key}"} if key else {}
+        self.connection = http.client.HTTPConnection(host, node.web, 30, (source, 0))
+
+    def send(self, call, body=b"", method="POST", **headers):
+        """(status, answer)"""
+        self.connection.request(method, f"/api/{call}", body, {**self.headers, **headers})
+        answer = self.connection.getresponse()
+        said = json.loads(answer.read())
+        judge(call.split("?")[0], method, answer.status, said)
+        return answer.status, said
+
+    def __call__(self, call, **fields):
+        return self.send(call, json.dumps(fields))
+
+    def get(self, call):
+        return self.send(call, None, "GET")
+
+    def ok(self, call, **fields):
+        status, answer = self(call, **fields)
+        check(status == 200, f"{call}: {status} {answer}")
+        return answer
+
+    def fails(self, wanted, code, call, **fields):
+        status, answer = self(call, **fields)
+        check((status, answer["error"]["code"]) == (wanted, code), f"{call}: {status} {answer}")
+        return answer["error"]
+
+
+def talk(node, text, seconds=3):
+    """What the node answers to these bytes, until it ends the connection."""
+    with socket.create_connection(("127.0.0.1", node.web)) as sock:
+        sock.sendall(text)
+        sock.settimeout(seconds)
+        answer = b""
+        try:
+            while piece := sock.recv(65536):
+                answer += piece
+        except TimeoutError:
+            answer += b"<open>"
+        return answer
+
+
+class Stream:
+    """An event stream: a list of (event, data, id)."""
+
+    def __init__(self, node, query, last_id=None, key=None):
+        headers = {"Last-Event-ID": last_id} if last_id else {}
+        headers |= {"Authorization": f"Bearer {key}"} if key else {}
+        self.connection = http.client.HTTPConnection("127.0.0.1", node.web, timeout=30)
+        self.connection.request("GET", f"/api/events?{query}", headers=headers)
+        self.sock = self.connection.sock
+        self.answer = self.connection.getresponse()
+        self.events = []
+        check(self.answer.status == 200, f"a stream of {query}: {self.answer.status}")
+        threading.Thread(target=self.read, daemon=True).start()
+
+    def read(self):
+        event = {}
+        try:
+            for line in self.answer:
+                name, _, value = line.decode().rstrip("\n").partition(": ")
+                if name:
+                    event[name] = value
+                    continue
+                if "data" in event or "event" in event or "data:" in event:
+                    data = json.loads(event["data"]) if event.get("data") else None
+                    self.events.append((event.get("event", "message"), data, event.get("id")))
+                event = {}
+        except (OSError, AttributeError, ValueError):
+            pass  # closed here, or by the node
+
+    def values(self):
+        return [data["value"] for _, data, _ in self.events if data and "value" in data]
+
+    def wait(self, count, claim):
+        wait_until(lambda: len(self.values()) >= count, claim)
+
+    def wait_ready(self):
+        wait_until(lambda: "ready" in [name for name, _, _ in self.events], "`ready` has come")
+        return self
+
+    def last_id(self):
+        """What a browser would send."""
+        return next((name for _, _, name in reversed(self.events) if name is not None), None)
+
+    def close(self):
+        self.sock.shutdown(socket.SHUT_RDWR)  # the reader sees the end
+
+
+def two(mesh, *words):
+    a = start(mesh, "a", *OPEN, *words)
+    b = start(mesh, "b", *OPEN, *words, seeds=[a])
+    mesh.wait_ready(a, b)
+    return a, b
+
+
+def in_flight(mesh, node, path):
+    rows = mesh.json(node, "handler", "stats")["handlers"]
+    return sum(row["in_flight"] for row in rows if row["path"] == path)
+
+
+def api_key(mesh, name):
+    """Adds a user with that name and role to the users file. Returns (key, the file)."""
+    made = subprocess.run([os.path.join(BIN, "weftctl"), "apikey", name, "--role", name],
+                          capture_output=True, text=True, check=True)
+    users = os.path.join(mesh.folder, "users")
+    with open(users, "a", encoding="utf-8") as file:
+        file.write(made.stdout)
+    os.chmod(users, 0o600)
+    return re.search(rf"weft_{name}_\w+", made.stderr).group(), users
