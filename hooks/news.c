@@ -13,6 +13,7 @@ enum {
     USERS_A_POST = 100,
     WAITING_MAX = 10000, /* posts; then a new list replaces them */
     POST_MS = 10000,
+    WATCH_AGAIN_MS = 5000, /* an operator may have given the permission meanwhile */
 };
 
 struct notice {
@@ -59,12 +60,14 @@ static void on_listening(struct weft_client *client, const struct weft_listening
                    weft_error_name(listening->error), (int)listening->text.bytes,
                    listening->text.data);
     report_failure(news->report, why);
+    news->watch_ms = reports_now_ms() + WATCH_AGAIN_MS;
 }
 
 /* Forgets what waits, and asks for a new list. */
 static enum weft_error begin_anew(struct news *news)
 {
     drop_all(news);
+    news->watch_ms = 0;
     return weft_watch_room(news->client, news->room, SETTLE_MS, on_event, on_listening, news);
 }
 
@@ -132,7 +135,7 @@ enum weft_error news_begin(struct news *news, struct weft_client *client, struct
     news->report = report;
     news->room = report->hook->name;
     (void)snprintf(name, sizeof name, "%s %s", news->room, target->url);
-    turn_begin(&news->turn, client, name);
+    turn_begin(&news->turn, client, name, report);
     enum weft_error error = begin_anew(news); /* judges the path */
     return error == WEFT_OK ? weft_unwatch_room(client, news->room) : error;
 }
@@ -140,7 +143,8 @@ enum weft_error news_begin(struct news *news, struct weft_client *client, struct
 void news_progress(struct news *news)
 {
     bool is_telling = turn_progress(&news->turn);
-    if (is_telling && !news->is_telling) {
+    bool was_refused = news->watch_ms != 0 && news->watch_ms <= reports_now_ms();
+    if (is_telling && (!news->is_telling || was_refused)) {
         is_telling = begin_anew(news) == WEFT_OK;
     } else if (!is_telling && news->is_telling) {
         (void)weft_unwatch_room(news->client, news->room);

@@ -17,6 +17,7 @@ struct news {
     const char *room;
     struct turn turn;
     bool is_telling;             /* it watches the room */
+    uint64_t watch_ms;           /* when to ask again, as the node has refused that; 0: never */
     struct notice *first, *last; /* in the order to post them */
     unsigned waiting;
     struct post *post; /* of the first */

@@ -6,26 +6,39 @@
 #include <string.h>
 #include <time.h>
 
-#include "hooks/reports.h"
-
 enum {
     WRITE_EVERY_MS = 5000,
     LOOK_AGAIN_MS = 1000,
     SILENT_MS = 15000, /* then another one takes over */
     UNSURE_MS = 10000, /* without a write that succeeded: then stop, before another one begins */
+    FAILURES_TOLD = 3, /* in a row. One or two come from a lost node, or a lost race */
     NUMBERS_AHEAD = 20000, /* more than the last one can have used since it wrote */
 };
 
 #define NUMBER_MAX (INT64_C(1) << 52) /* JSON has larger ones inexactly */
 
-void turn_begin(struct turn *turn, struct weft_client *client, const char *name)
+void turn_begin(struct turn *turn, struct weft_client *client, const char *name,
+                struct report *report)
 {
     uint8_t hash[crypto_generichash_BYTES_MIN];
     char text[2 * sizeof hash + 1];
     crypto_generichash(hash, sizeof hash, (const uint8_t *)name, strlen(name), NULL, 0);
     turn->client = client;
+    turn->report = report;
     (void)snprintf(turn->path, sizeof turn->path, "hooks/%s",
                    sodium_bin2hex(text, sizeof text, hash, sizeof hash));
+}
+
+static void failed(struct turn *turn, enum weft_error error)
+{
+    char why[256];
+    if (++turn->failures < FAILURES_TOLD)
+        return;
+    (void)snprintf(why, sizeof why,
+                   "nothing is told, as the topic %s can't be used: %s; the role needs "
+                   "read:hooks/**, update:hooks/** and modify:hooks/**",
+                   turn->path, weft_error_name(error));
+    report_failure(turn->report, why);
 }
 
 static void write_topic(struct turn *turn, int64_t number, const struct weft_set_options *options,
@@ -46,8 +59,11 @@ static void on_written(struct weft_client *client, const struct weft_topic_resul
     (void)client;
     turn->is_asking = false;
     turn->next_ms = reports_now_ms() + LOOK_AGAIN_MS;
-    if (result->error != WEFT_OK)
-        return; /* the next look tells whether it was written */
+    if (result->error != WEFT_OK) {
+        failed(turn, result->error); /* the next look tells whether it was written */
+        return;
+    }
+    turn->failures = 0;
     turn->next_ms = turn->begun_ms + WRITE_EVERY_MS;
     turn->confirmed_ms = turn->begun_ms;
     turn->is_ours = turn->written >= 0;
@@ -86,8 +102,10 @@ static void on_looked(struct weft_client *client, const struct weft_topics *topi
     (void)client;
     turn->is_asking = false;
     turn->next_ms = now + LOOK_AGAIN_MS;
-    if (topics->error != WEFT_OK)
+    if (topics->error != WEFT_OK) {
+        failed(turn, topics->error);
         return;
+    }
     bool is_there = weft_next_topic(&rows, &row);
     int64_t number = row.value.int64;
     if (number > NUMBER_MAX || number < -NUMBER_MAX) /* not written by weft-hooks */
@@ -102,6 +120,7 @@ static void on_looked(struct weft_client *client, const struct weft_topics *topi
     if (weft_version_order(row.version, turn->seen) != 0) {
         turn->seen = row.version;
         turn->changed_ms = now;
+        turn->failures = 0;
     }
     if (turn->is_ours || number < 0 || now - turn->changed_ms >= SILENT_MS)
         take(turn, is_there);

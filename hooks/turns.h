@@ -15,10 +15,13 @@
 
 #include "client/weft.h"
 #include "client/weft_topics.h"
+#include "hooks/reports.h"
 
 struct turn {
     struct weft_client *client;
-    char path[40]; /* of the topic */
+    struct report *report;
+    unsigned failures; /* since a call worked, or another process wrote */
+    char path[40];     /* of the topic */
     bool is_ours, is_asking;
     int64_t number;           /* the last one that was used */
     int64_t written, before;  /* what this process has written last, and before that */
@@ -29,7 +32,8 @@ struct turn {
 };
 
 /* Begins to take part. name: what is told; the same in all processes. */
-void turn_begin(struct turn *turn, struct weft_client *client, const char *name);
+void turn_begin(struct turn *turn, struct weft_client *client, const char *name,
+                struct report *report);
 
 /* Goes on, and returns whether this process tells. Call it every second. */
 bool turn_progress(struct turn *turn);

@@ -11,4 +11,4 @@ $context = stream_context_create(['http' => [
 ]]);
 $node = getenv('WEFT') ?: 'http://127.0.0.1:8310';
 $answer = json_decode(file_get_contents("$node/api/publish", false, $context), true);
-if (isset($answer['error'])) exit($answer['error']['message'] . "\n");
+if (isset($answer['error'])) throw new Exception($answer['error']['message']);

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # machine.sh - the packages on a fresh Debian, of the release that this machine has. With nothing
-# else installed, three nodes run and the quick start works. Then programs are built with
-# libweft-dev. Removing all leaves the configuration only, and purging nothing.
+# else installed, three nodes run and the quick start works. Then weft-hooks asks a shop, and
+# programs are built with libweft-dev. Removing all leaves the configuration only, and purging
+# nothing.
 #
 # The nodes have a network of their own, so their fixed ports are free. WEFT_BUILD is the build to
 # make packages of, or WEFT_PACKAGES a folder that has them.
@@ -53,7 +54,7 @@ packages=${WEFT_PACKAGES:-$place/packages}
 quietly debootstrap --variant=minbase "$VERSION_CODENAME" "$root"
 mkdir "$root/packages" "$root/packages/examples"
 cp "$packages"/*.deb "$root/packages/"
-cp "$WEFT_SOURCE"/examples/*.{c,sh} "$root/packages/examples/"
+cp "$WEFT_SOURCE"/examples/{*.c,*.sh,hooks/shop.php} "$root/packages/examples/"
 cp "$WEFT_SOURCE/tests/install/machine_inside.sh" "$root/packages/"
 quietly chroot "$root" ldconfig
 inside touch /etc/.pwd.lock /etc/passwd- /etc/group- /etc/shadow- /etc/gshadow- /etc/subuid- \
@@ -68,6 +69,9 @@ run_inside() { # part: of machine_inside.sh, in namespaces that end all its proc
 
 install_inside '/packages/weft_*.deb'
 run_inside nodes
+install_inside '/packages/weft-hooks_*.deb' php-cli
+run_inside hooks
+inside apt-get purge -y weft-hooks php-cli
 install_inside gcc libc6-dev pkg-config '/packages/libweft*.deb'
 run_inside programs
 

@@ -41,6 +41,16 @@ if [ "$1" = nodes ]; then
     weftctl -s :7320 topic set prices/tea 4.20
     [ "$(weftctl topic get prices/tea)" = 4.20 ] || fail "a topic"
     WEFT_BIN=/usr/bin bash /packages/examples/quickstart.sh >quick.log 2>&1 || fail "quick start"
+elif [ "$1" = hooks ]; then # as its service does, with the configuration as it is installed
+    weft-hooks --new-secret | install -o weft-hooks -m 600 /dev/stdin /etc/weft-hooks/sign
+    SIGN_FILE=/etc/weft-hooks/sign php -S 127.0.0.1:8000 /packages/examples/shop.php 2>shop.log &
+    command=$(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/weft-hooks.service)
+    # shellcheck disable=SC2086 # a command line
+    (cd /etc/weft-hooks &&
+        exec setpriv --reuid weft-hooks --regid weft-hooks --clear-groups $command) 2>hooks.log &
+    [ "$(weftctl -s :7330 req --wait 30s --type json cart/total '{"tea": 2}')" = \
+        '{"for":"","eur":8.4}' ] || fail "the shop's answer"
+    rm /etc/weft-hooks/sign
 else
     # shellcheck disable=SC2046 # a list of words
     for name in caller echo_handler; do

@@ -1,15 +1,13 @@
 """hooks.py - weft-hooks: what a web server answers reaches the mesh, and each request is posted at
 most once, also to servers that answer late, wrongly, half or not at all."""
 
-import base64
-import hashlib
-import hmac
-import http.server
+import asyncio
 import json
 import os
 import re
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import threading
@@ -18,110 +16,15 @@ import urllib.error
 import urllib.request
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import BIN, SOURCE, check, run_tests, wait_until  # noqa: E402
+from _hooks import (HOOKS, OPEN, Shop, free_port, name_addresses, need_hooks,  # noqa: E402
+                    open_shop, serve, write)
+from _mesh import BIN, SOURCE, check, in_own_network, run_tests, wait_until  # noqa: E402
+from _python import until, weft  # noqa: E402
+from _tls import ECDSA, Pair  # noqa: E402
 from _web import start  # noqa: E402
 
-PRIVATE = ("10.1.2.3", "169.254.7.7")
+PRIVATE = ("10.1.2.3", "169.254.7.7")  # in a network namespace of the test
 EXAMPLES = os.path.join(SOURCE, "examples", "hooks")
-HOOKS = os.path.join(BIN, "weft-hooks")
-OPEN = ["--set", "auth.chain=allow", "--set", 'permissions={"*": ["*"]}']
-
-
-class Shop(http.server.ThreadingHTTPServer):
-    """A web server. `answers` has, by path, what to do with a post: (status, type, text), or a
-    function of the handler and the post."""
-
-    daemon_threads = True
-    request_queue_size = 1024  # more clients at once are turned away by the kernel
-
-    def __init__(self, secret, port=0, host="127.0.0.1"):
-        self.secret, self.posts, self.answers = secret, [], {}
-        super().__init__((host, port), ShopHandler)
-        self.port = self.server_address[1]
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def handle_error(self, request, client_address):
-        if not isinstance(sys.exc_info()[1], ConnectionError):  # as from a killed weft-hooks
-            super().handle_error(request, client_address)
-
-    def url(self, path):
-        return f"http://127.0.0.1:{self.port}{path}"
-
-    def posted(self, path):
-        return [post for at, post, _ in self.posts if at == path]
-
-
-class ShopHandler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def log_message(self, *words):
-        pass
-
-    def is_signed(self, body):
-        """As the libraries for Standard Webhooks judge."""
-        name, at = self.headers["webhook-id"], self.headers["webhook-timestamp"]
-        key = base64.b64decode(self.server.secret.removeprefix("whsec_"))
-        wanted = hmac.new(key, f"{name}.{at}.".encode() + body, hashlib.sha256).digest()
-        signatures = self.headers["webhook-signature"].split(" ")
-        return (abs(time.time() - int(at)) < 30 and
-                "v1," + base64.b64encode(wanted).decode() in signatures)
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"]))
-        if not self.is_signed(body):
-            self.reply(401, "text/plain", "not signed")
-            return
-        post = json.loads(body)
-        self.server.posts.append((self.path, post, self.headers["webhook-id"]))
-        answer = self.server.answers[self.path]
-        if callable(answer):
-            answer = answer(self, post)
-        if answer:
-            self.reply(*answer)
-
-    def reply(self, status, kind, text, **headers):
-        text = text if isinstance(text, bytes) else text.encode()
-        self.send_response(status)
-        if kind:
-            self.send_header("Content-Type", kind)
-        for name, value in headers.items():
-            self.send_header(name, value)
-        self.send_header("Content-Length", str(len(text)))
-        self.end_headers()
-        self.wfile.write(text)
-
-
-def write(mesh, name, text):
-    path = os.path.join(mesh.folder, name)
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(text)
-    os.chmod(path, 0o600)
-    return path
-
-
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as sock:
-        return sock.getsockname()[1]
-
-
-def open_shop(mesh):
-    secret = subprocess.run([HOOKS, "--new-secret"], capture_output=True, text=True,
-                            check=True).stdout
-    write(mesh, "sign", "# ours\n" + secret)
-    return Shop(secret.strip())
-
-
-def serve(mesh, shop, node, hooks, **keys):
-    """Starts weft-hooks and waits until the node has its handlers."""
-    config = {"servers": node.clients, "sign_file": os.path.join(mesh.folder, "sign"),
-              "hooks": {name: url if "://" in url else shop.url(url)
-                        for name, url in hooks.items()}, **keys}
-    path = write(mesh, f"hooks{len(mesh.processes)}.json",
-                 "// the shop's\n" + json.dumps(config, indent=2))
-    process = mesh.run("weft-hooks", [HOOKS, path])
-    for name in hooks:
-        process.wait_log(f"serves {name}\n")
-    return process
 
 
 def answers_become_those_of_a_handler(mesh):
@@ -206,6 +109,49 @@ def a_shop_that_starts_late_is_reached(mesh):
     threading.Timer(1, open_again).start()
     check(mesh.ctl(a, "-t", "5s", "req", "cart")[0] == "7\n", "the request waited for the shop")
     check(len(opened[0].posts) == 1, "it was posted once")
+
+
+def a_shop_gets_64_at_a_time_and_too_many_are_rejected(mesh):
+    a = mesh.start("a")
+    shop, gate = open_shop(mesh), threading.Event()
+    shop.answers = {"/cart": lambda _, post: gate.wait() and (200, "application/json", "7")}
+    serve(mesh, shop, a, {"request cart": "/cart"})
+
+    async def run():
+        async with weft.Client(a.clients) as client, weft.Client(a.clients) as other:
+            calls = [asyncio.ensure_future(client.request("cart", i, timeout=120))
+                     for i in range(64)]
+            await until(lambda: len(shop.posts) == 64, "64 are posted")
+            calls += [asyncio.ensure_future((client, other)[i % 2].request("cart", i, timeout=120))
+                      for i in range(64, 1100)]
+            await until(lambda: sum(call.done() for call in calls) == 12, "1,024 wait")
+            check(len(shop.posts) == 64, f"the shop has {len(shop.posts)} at a time")
+            gate.set()
+            return await asyncio.gather(*calls, return_exceptions=True)
+
+    refused = [outcome for outcome in asyncio.run(run()) if outcome != 7]
+    check(len(refused) == 12 and all(why.code == weft.Code.REJECTED and "busy" in str(why)
+                                     for why in refused), f"{refused}")
+    check(len({post["value"] for post in shop.posted("/cart")}) == len(shop.posts) == 1088, "once")
+
+
+def a_certificate_proves_the_shop(mesh):
+    a, pair, other = mesh.start("a"), Pair(mesh, "shop", ECDSA), Pair(mesh, "other", ECDSA)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(pair.certificate, pair.key)
+    secret = open_shop(mesh).secret
+    shop, misnamed = (Shop(secret, host=host, tls=tls) for host in ("127.0.0.1", "127.0.0.2"))
+    shop.answers = misnamed.answers = {"/cart": (200, "application/json", "7")}
+    for path, server, keys in (("unknown", shop, {}),
+                               ("other", shop, {"authorities": other.certificate}),
+                               ("misnamed", misnamed, {"authorities": pair.certificate}),
+                               ("good", shop, {"authorities": pair.certificate})):
+        url = "https://%s:%d/cart" % server.server_address
+        serve(mesh, server, a, {f"request {path}": url}, **keys)
+        out, why = mesh.ctl(a, "req", path, code=None)
+        check(out == "7\n" if path == "good" else "certificate" in why and "not asked" in why,
+              f"{path}: {out}{why}")
+    check((len(shop.posts), misnamed.posts) == (1, []), "only the good one was posted")
 
 
 def logins_are_decided(mesh):
@@ -298,74 +244,6 @@ def one_of_two_is_killed_or_stops(mesh):
     check(sum(said == "HANDLER_LOST" for said in outcomes.values()) <= 8, f"few: {outcomes}")
 
 
-class Online:
-    """Who is online, as a shop knows it from its posts."""
-
-    def __init__(self):
-        self.users, self.order, self.heard, self.lists = {}, 0, [], 0
-
-    def __call__(self, _, post):
-        if post["order"] > self.order:
-            self.order = post["order"]
-            self.heard.append(post["event"])
-            if post.get("first"):
-                self.users, self.lists = {}, self.lists + 1
-            for user in post["users"]:
-                if post["event"] == "left":
-                    self.users.pop(user["principal"], None)
-                else:
-                    self.users[user["principal"]] = user["sessions"]
-        return 204, None, ""
-
-
-def a_shop_knows_who_is_online(mesh):
-    """Two processes, one of which tells: it is killed, stops, and another one writes its topic."""
-    a = mesh.start("a", *OPEN, "--set", "rooms.everyone=online")
-    b = mesh.start("b", *OPEN, "--set", "rooms.everyone=online", seeds=[a])
-    mesh.wait_agreed(a, b)
-    shop, online = open_shop(mesh), Online()
-    shop.answers = {"/online": online}
-
-    def enter(node, name):
-        return mesh.run(name, [os.path.join(BIN, "weftctl"), "-s", node.clients, "--user", name,
-                               "topic", "sub", "x"])
-
-    def serve_room(node):
-        path = write(mesh, f"room{len(mesh.processes)}.json", json.dumps(
-            {"servers": node.clients, "sign_file": os.path.join(mesh.folder, "sign"),
-             "hooks": {"room online": shop.url("/online")}}))
-        process = mesh.run("weft-hooks", [HOOKS, path])
-        process.wait_log("connected")
-        return process
-
-    def tell(users, lists):
-        wait_until(lambda: online.users == users and online.lists >= lists,
-                   f"the shop knows {users}, {lists} lists; it has {online.users}, {online.heard}",
-                   60)
-
-    first = serve_room(a)
-    tell({}, 1)
-    second = serve_room(b)
-    ada, again, bob = enter(a, "ada"), enter(b, "ada"), enter(b, "bob")
-    tell({"ada": 2, "bob": 1}, 1)
-    again.signal(signal.SIGTERM)
-    tell({"ada": 1, "bob": 1}, 1)
-    first.kill()
-    bob.signal(signal.SIGTERM)
-    tell({"ada": 1}, 2)
-    check(online.lists == 2 and "left" not in online.heard, f"one list from each: {online.heard}")
-    third = serve_room(a)
-    second.signal(signal.SIGTERM)
-    check(second.wait_exit(15) == 0, "it stops")
-    tell({"ada": 1}, 3)
-    topic = mesh.json(a, "topic", "ls", "hooks/**")["topics"][0]["path"]
-    mesh.ctl(b, "topic", "set", "--type", "int64", topic, "7")
-    tell({"ada": 1}, 4)
-    ada.signal(signal.SIGTERM)
-    tell({}, 4)
-    check(online.heard[-1] == "left" and third.process.poll() is None, f"{online.heard}")
-
-
 def the_example_shops_work(mesh):
     """As in production: weft-hooks and the shop have passwords; customers log in by the shop."""
     open_shop(mesh).server_close()
@@ -424,23 +302,15 @@ def refuses_others(port):
 
 
 def private_addresses_need_an_entry(mesh):
-    """In a network namespace of its own, so that nothing leaves this machine."""
-    if "WEFT_PRIVATE" not in os.environ:
-        inside = ["unshare", "-rn", "sh", "-c", "ip link set lo up && " + " && ".join(
-            f"ip addr add {address}/32 dev lo" for address in PRIVATE) + ' && exec "$@"', "sh"]
-        if subprocess.run([*inside, "true"], capture_output=True, check=False).returncode != 0:
-            print("  not tried: no network namespaces here")
-            return
-        done = subprocess.run([*inside, sys.executable, "-B", __file__,
-                               "private_addresses_need_an_entry"], capture_output=True, text=True,
-                              env=dict(os.environ, WEFT_PRIVATE="1"), check=False)
-        check(done.returncode == 0, done.stdout + done.stderr)
+    if not in_own_network(private_addresses_need_an_entry, *PRIVATE):
         return
     a, first = mesh.start("a"), open_shop(mesh)
     shop = Shop(first.secret, host="0.0.0.0")
     shop.answers = {"/cart": (200, "application/json", "7")}
     own, never = (f"http://{address}:{shop.port}/cart" for address in PRIVATE)
+    name_addresses(mesh, shop=PRIVATE[0])
     for url, networks, said in ((own, [], 'add "10.1.2.3" to "networks"'),
+                                (f"http://shop:{shop.port}/cart", [], 'add "10.1.2.3" to'),
                                 (never, ["128.0.0.0/1"], "is never used"),
                                 (own, ["10.0.0.0/8"], None)):
         hooks = serve(mesh, shop, a, {"request cart": url}, networks=networks)
@@ -475,11 +345,10 @@ def mistakes_are_named(mesh):
 
 
 if __name__ == "__main__":
-    if not os.path.exists(HOOKS):
-        print("SKIPPED: weft-hooks was not built: libcurl4-openssl-dev is missing")
-        sys.exit(77)
+    need_hooks()
     run_tests([answers_become_those_of_a_handler, a_request_is_posted_at_most_once,
-               a_shop_that_starts_late_is_reached, logins_are_decided,
-               missing_topics_are_told_until_they_are_taken, one_of_two_is_killed_or_stops,
-               a_shop_knows_who_is_online, the_example_shops_work,
+               a_shop_that_starts_late_is_reached,
+               a_shop_gets_64_at_a_time_and_too_many_are_rejected, a_certificate_proves_the_shop,
+               logins_are_decided, missing_topics_are_told_until_they_are_taken,
+               one_of_two_is_killed_or_stops, the_example_shops_work,
                private_addresses_need_an_entry, mistakes_are_named])

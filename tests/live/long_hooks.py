@@ -1,22 +1,23 @@
 """Two weft-hooks, one of which is killed every 5 s, under 200 requests a second, while users come
 and go. Each request has one outcome and is posted at most once, and in the end the shop knows who
-is online."""
+is online. Then what else takes minutes: a split, a shop that is down, 1,000 users who move."""
 
 import asyncio
 import json
 import os
 import random
+import resource
 import signal
 import sys
 import time
 
 sys.path.insert(0, os.path.dirname(__file__))
 from _cuts import start_behind_cut  # noqa: E402
-from _mesh import SOURCE, check, run_tests, wait_until  # noqa: E402
-from hooks import HOOKS, OPEN, Online, open_shop, write  # noqa: E402
-
-sys.path.insert(0, os.path.join(SOURCE, "python"))
-import weft  # noqa: E402
+from _hooks import (EVERYONE, HOOKS, OPEN, Online, Shop, free_port,  # noqa: E402
+                    name_addresses, open_shop, serve, write)
+from _mesh import check, in_own_network, run_tests, wait_until  # noqa: E402
+from _python import until, weft  # noqa: E402
+from _web import start  # noqa: E402
 
 SECONDS = int(os.environ.get("WEFT_SECONDS") or 120)
 REQUESTS_A_SECOND, KILL_EVERY_S, USERS = 200, 5, 20
@@ -34,8 +35,8 @@ class Killer:
             for node in nodes]
         self.running = [mesh.run("weft-hooks", words) for words in self.words]
 
-    async def run(self, until):
-        while time.monotonic() < until:
+    async def run(self, end_s):
+        while time.monotonic() < end_s:
             await asyncio.sleep(KILL_EVERY_S)
             at = self.count % 2
             how = signal.SIGTERM if self.count % 5 == 4 else signal.SIGKILL
@@ -45,7 +46,7 @@ class Killer:
             self.count += 1
 
 
-async def ask(client, until):
+async def ask(client, end_s):
     """number -> how it ended, all requests."""
     outcomes = {}
 
@@ -56,7 +57,7 @@ async def ask(client, until):
             outcomes[number] = error.code.name
 
     begun, calls = time.monotonic(), []
-    while time.monotonic() < until:
+    while time.monotonic() < end_s:
         while len(calls) < (time.monotonic() - begun) * REQUESTS_A_SECOND:
             calls.append(asyncio.create_task(one(len(calls))))
         await asyncio.sleep(0.005)
@@ -64,10 +65,10 @@ async def ask(client, until):
     return outcomes
 
 
-async def come_and_go(nodes, dice, until):
+async def come_and_go(nodes, dice, end_s):
     """Returns the clients of the users who are online at the end, by name."""
     online = {}
-    while time.monotonic() < until:
+    while time.monotonic() < end_s:
         name = f"user{dice.randrange(USERS)}"
         if name in online:
             await online.pop(name).close()
@@ -79,9 +80,8 @@ async def come_and_go(nodes, dice, until):
 
 
 def each_request_is_posted_at_most_once_and_the_last_news_are_true(mesh):
-    rooms = ("--set", "rooms.everyone=online")
-    a = mesh.start("a", *OPEN, *rooms)
-    b = mesh.start("b", *OPEN, *rooms, seeds=[a])
+    a = mesh.start("a", *OPEN, *EVERYONE)
+    b = mesh.start("b", *OPEN, *EVERYONE, seeds=[a])
     mesh.wait_agreed(a, b)
     shop, online = open_shop(mesh), Online()
     shop.answers = {"/online": online,
@@ -89,10 +89,10 @@ def each_request_is_posted_at_most_once_and_the_last_news_are_true(mesh):
     killer = Killer(mesh, (a, b), shop)
 
     async def run():
-        until = time.monotonic() + SECONDS
+        end_s = time.monotonic() + SECONDS
         async with weft.Client(a.clients) as client:
             outcomes, _, users = await asyncio.gather(
-                ask(client, until), killer.run(until), come_and_go((a, b), random.Random(), until))
+                ask(client, end_s), killer.run(end_s), come_and_go((a, b), random.Random(), end_s))
             end = time.monotonic() + NEWS_S
             while set(online.users) != set(users) and time.monotonic() < end:
                 await asyncio.sleep(0.1)
@@ -119,7 +119,7 @@ def each_request_is_posted_at_most_once_and_the_last_news_are_true(mesh):
 
 def after_a_split_the_shop_knows_all(mesh):
     """Both sides tell meanwhile, each that the other's users are gone."""
-    rooms = ("--set", "rooms.everyone=online", "--set", "rooms.node_grace=3s")
+    rooms = (*EVERYONE, "--set", "rooms.node_grace=3s")
     a = start_behind_cut(mesh, "a", "127.0.0.2", *OPEN, *rooms)
     b = start_behind_cut(mesh, "b", "127.0.0.3", *OPEN, *rooms, seeds=[a])
     mesh.wait_agreed(a, b)
@@ -143,6 +143,71 @@ def after_a_split_the_shop_knows_all(mesh):
           f"and it stays so: {online.users} {online.heard}")
 
 
+def nobody_is_offline_because_a_node_with_1000_users_is_killed(mesh):
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    a = start(mesh, "a", *OPEN, *EVERYONE)
+    shop, online, later = open_shop(mesh), Online(), free_port()
+    shop.answers = {"/online": online}
+    servers = ",".join(f"ws://127.0.0.1:{port}" for port in (a.web, later))
+
+    async def run():
+        users = [weft.Client(servers, principal=f"user{i}") for i in range(1000)]
+        await asyncio.gather(*(user.open() for user in users))
+        b = await asyncio.to_thread(mesh.start, "b", *OPEN, *EVERYONE, "--set", f"web.port={later}",
+                                    seeds=[a])
+        await asyncio.to_thread(mesh.wait_agreed, a, b)
+        await asyncio.to_thread(serve, mesh, shop, a, {"room online": "/online"})  # it moves, too
+        await until(lambda: len(online.users) == 1000, "the shop knows them")
+        a.kill()
+        await until(lambda: {user.node for user in users} == {"b"}, "all are back")
+        await users.pop().close()
+        await until(lambda: "user999" not in online.users, "one who goes later is told")
+        gone = [user["principal"] for post in shop.posted("/online") if post["event"] == "left"
+                for user in post["users"]]
+        check(gone in ([], ["user999"]) and len(online.users) == 999, f"and no other: {gone}")
+        await asyncio.gather(*(user.close() for user in users))
+
+    asyncio.run(run())
+
+
+def a_shop_that_was_down_for_ten_minutes_hears_what_is_true(mesh):
+    a = mesh.start("a", *OPEN, *EVERYONE)
+    shop, online = open_shop(mesh), Online()
+    shop.shutdown()
+    shop.server_close()
+    serve(mesh, shop, a, {"room online": "/online"})
+
+    async def run():
+        users = await come_and_go([a], random.Random(), time.monotonic() + 5 * SECONDS)
+        Shop(shop.secret, shop.port).answers = {"/online": online}
+        await asyncio.to_thread(wait_until, lambda: online.heard, "a post comes", 2 * NEWS_S)
+        await until(lambda: set(online.users) == set(users), "the shop knows who is online")
+        await asyncio.gather(*(user.close() for user in users.values()))
+
+    asyncio.run(run())
+
+
+def a_name_that_leads_to_a_private_address_later_is_refused(mesh):
+    """libcurl remembers a name's address for a minute."""
+    if not in_own_network(a_name_that_leads_to_a_private_address_later_is_refused, "10.1.2.3"):
+        return
+    a, secret = mesh.start("a"), open_shop(mesh).secret
+    shop = Shop(secret)
+    private = Shop(secret, shop.port, "10.1.2.3")
+    shop.answers = private.answers = {
+        "/cart": lambda handler, _: handler.reply(200, "application/json", "7", Connection="close")}
+    name_addresses(mesh, shop="127.0.0.1")
+    hooks = serve(mesh, shop, a, {"request cart": f"http://shop:{shop.port}/cart"})
+    mesh.ctl(a, "req", "cart")
+    name_addresses(mesh, shop="10.1.2.3")
+    wait_until(lambda: 'add "10.1.2.3"' in mesh.ctl(a, "req", "cart", code=None)[1], "refused", 120)
+    check(not private.posts and 'add "10.1.2.3"' in hooks.log(), "nothing went there")
+
+
 if __name__ == "__main__":
     run_tests([after_a_split_the_shop_knows_all,
+               nobody_is_offline_because_a_node_with_1000_users_is_killed,
+               a_shop_that_was_down_for_ten_minutes_hears_what_is_true,
+               a_name_that_leads_to_a_private_address_later_is_refused,
                each_request_is_posted_at_most_once_and_the_last_news_are_true])

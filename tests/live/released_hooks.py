@@ -4,9 +4,9 @@ import os
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
+from _hooks import HOOKS, OPEN, need_hooks, open_shop, serve, write  # noqa: E402
 from _mesh import check  # noqa: E402
 from _releases import run_with_releases, start_mesh  # noqa: E402
-from hooks import HOOKS, OPEN, open_shop, serve, write  # noqa: E402
 
 
 def a_web_server_answers_at_old_nodes(mesh, release):
@@ -34,7 +34,5 @@ def rooms_need_new_nodes(mesh, release):
 
 
 if __name__ == "__main__":
-    if not os.path.exists(HOOKS):
-        print("SKIPPED: weft-hooks was not built: libcurl4-openssl-dev is missing")
-        sys.exit(77)
+    need_hooks()
     run_with_releases([a_web_server_answers_at_old_nodes, rooms_need_new_nodes])
