@@ -1,5 +1,5 @@
 // browser_tokens.mjs - a page whose user has tokens that soon end. It comes from another site, all
-// by https. Its node is killed, and it misses no message. WEFT_TOKEN_SECONDS=20: three minutes.
+// by https. Its node is killed, and it misses no message.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash, createPrivateKey, sign, X509Certificate } from 'node:crypto';

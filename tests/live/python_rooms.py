@@ -8,7 +8,7 @@ import sys
 from contextlib import AsyncExitStack
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import check, run_tests  # noqa: E402
+from _mesh import check, run_tests, wait_until  # noqa: E402
 from _python import until, weft  # noqa: E402
 
 
@@ -114,6 +114,35 @@ def a_backend_hears_who_is_online(mesh):
     asyncio.run(run())
 
 
+def a_backend_that_starts_again_hears_what_it_has_missed(mesh):
+    """Meanwhile Ada goes, Cem comes, and the node of Bob and Eve is killed. Only Bob returns."""
+    a, b, c = trio(mesh, everyone="chat/7")
+
+    async def run():
+        eve = mesh.ctl_stream(c, "--user", "eve", "session", "open")
+        async with AsyncExitStack() as stack:
+            ada, bob = [await stack.enter_async_context(weft.Client(node.clients, principal=name))
+                        for node, name in ((b, "ada"), (c, "bob"))]
+            await asyncio.to_thread(wait_online, mesh, a, "ada", "bob", "eve")
+            async with Watcher(a) as watcher:
+                check(watcher.seen[0].startswith("list ada bob eve "), f"{watcher.seen}")
+            await ada.close()
+            await stack.enter_async_context(weft.Client(a.clients, principal="cem"))
+            for process in (eve, c):
+                process.kill()
+            await until(lambda: bob.node in ("a", "b"), "bob is at another node")
+            await asyncio.to_thread(wait_online, mesh, b, "bob", "cem")
+            async with Watcher(b) as watcher:
+                await watcher.hears("list bob cem watcher (3)")
+
+    asyncio.run(run())
+
+
+def wait_online(mesh, node, *names):
+    wait_until(lambda: sorted(row["principal"] for row in mesh.json(
+        node, "room", "users", "chat/7", code=None)["users"]) == list(names), f"{names}", 60)
+
+
 def a_room_is_too_large_for_names(mesh):
     nodes = trio(mesh, users_max=2)
 
@@ -137,4 +166,4 @@ def a_room_is_too_large_for_names(mesh):
 
 if __name__ == "__main__":
     run_tests([who_is_here, nobody_leaves_with_a_node, a_backend_hears_who_is_online,
-               a_room_is_too_large_for_names])
+               a_backend_that_starts_again_hears_what_it_has_missed, a_room_is_too_large_for_names])

@@ -1,6 +1,8 @@
 """Rooms in a mesh with older nodes: they pass on who is there, and let nobody in."""
 
+import asyncio
 import os
+import signal
 import struct
 import sys
 
@@ -8,6 +10,7 @@ sys.path.insert(0, os.path.dirname(__file__))
 from _mesh import check, wait_until  # noqa: E402
 from _movers import Mover, wire  # noqa: E402
 from _releases import run_with_releases, start, start_mesh  # noqa: E402
+from rooms import stays_unheard  # noqa: E402
 
 ROOM = "chat/7"
 OPEN = ("--set", "auth.chain=allow", "--set", 'permissions={"*":["*"]}')
@@ -59,6 +62,20 @@ def nobody_poses_as_another(mesh, release):
     check(users(mesh, new) == [], "nobody is there")
 
 
+def nobody_leaves_while_the_old_nodes_are_upgraded(mesh, release):
+    nodes = start_mesh(mesh, release, ("new", "old", "old"), *OPEN)
+
+    def upgrade():
+        for at in (1, 2):
+            nodes[at].signal(signal.SIGTERM)
+            check(nodes[at].wait_exit() == 0, "the old node stops in good order")
+            nodes[at] = start(mesh, release, "new", nodes[at].node_name, *OPEN, seeds=nodes[:1])
+            mesh.wait_agreed(*nodes)
+            wait_until(lambda at=at: users(mesh, nodes[at]) == ["ada", "bob"], "it knows them")
+
+    asyncio.run(stays_unheard(nodes[0].clients, upgrade))
+
+
 def who_moves_to_an_old_node_leaves(mesh, release):
     """The session is in the room again when its client enters at a new node."""
     new, old = start_mesh(mesh, release, ("new", "old"), *OPEN)
@@ -75,5 +92,6 @@ def who_moves_to_an_old_node_leaves(mesh, release):
 
 
 if __name__ == "__main__":
-    run_with_releases([old_nodes_pass_on_who_is_there, nobody_poses_as_another],
+    run_with_releases([old_nodes_pass_on_who_is_there, nobody_poses_as_another,
+                       nobody_leaves_while_the_old_nodes_are_upgraded],
                       later=[who_moves_to_an_old_node_leaves])  # from 0.2.0 on sessions move

@@ -12,6 +12,7 @@ from _python import until, weft  # noqa: E402
 
 ROOM = "chat/7"
 ALLOW = ("--set", "auth.chain=allow", "--set", 'permissions={"*":["*"]}')
+DRAIN = ("--set", "drain.limit=25s")
 
 
 class Watcher:
@@ -68,6 +69,20 @@ async def ends_unheard(mesh, nodes, end):
                       f"{node.node_name} knows it, too: {users}")
 
 
+async def stays_unheard(servers, disturb):
+    """Ada and Bob stay while that happens to the mesh. The watcher hears nothing of it."""
+    async with Watcher(servers) as watcher, \
+            weft.Client(servers, principal="ada") as ada, ada.room(ROOM, 1) as stay, \
+            weft.Client(servers, principal="bob") as bob, bob.room(ROOM):
+        await until(lambda: len(watcher.users) == 2, f"both are there: {watcher.heard}")
+        watcher.heard.clear()
+        await asyncio.to_thread(disturb)
+        await stay.update(2)
+        await watcher.hears("updated ada")
+        check(watcher.heard == ["updated ada"], f"nothing else: {watcher.heard}")
+        check(await stay.count() == 2, "both are still there")
+
+
 def a_killed_node_takes_nobody_away(mesh):
     nodes = mesh.trio(*ALLOW)
     asyncio.run(ends_unheard(mesh, nodes, lambda node: node.kill()))
@@ -78,8 +93,23 @@ def a_node_that_drains_takes_nobody_away(mesh):
         node.signal(signal.SIGTERM)
         check(node.wait_exit() == 0, "the node stops in good order")
 
-    nodes = mesh.trio(*ALLOW)
+    nodes = mesh.trio(*ALLOW, *DRAIN)
     asyncio.run(ends_unheard(mesh, nodes, stop))
+
+
+def nobody_leaves_while_all_nodes_are_replaced(mesh):
+    """One after the other, as in an upgrade. The watcher has to move, too."""
+    nodes = list(mesh.trio(*ALLOW, *DRAIN))
+    servers = ",".join(node.clients for node in nodes)
+
+    def replace_all():
+        for at, node in enumerate(nodes):
+            node.signal(signal.SIGTERM)
+            check(node.wait_exit() == 0, "the node stops in good order")
+            nodes[at] = mesh.start(node.node_name, *ALLOW, *DRAIN, seeds=[nodes[at - 1]])
+            mesh.wait_agreed(*nodes)
+
+    asyncio.run(stays_unheard(servers, replace_all))
 
 
 def a_node_that_stands_still_takes_nobody_away(mesh):
@@ -145,7 +175,9 @@ def a_watcher_whose_node_is_killed_hears_the_differences(mesh):
     asyncio.run(run())
 
 
-run_tests([a_killed_node_takes_nobody_away, a_node_that_drains_takes_nobody_away,
-           a_node_that_stands_still_takes_nobody_away,
-           the_only_node_starts_again_and_nobody_was_away,
-           a_watcher_whose_node_is_killed_hears_the_differences])
+if __name__ == "__main__":
+    run_tests([a_killed_node_takes_nobody_away, a_node_that_drains_takes_nobody_away,
+               nobody_leaves_while_all_nodes_are_replaced,
+               a_node_that_stands_still_takes_nobody_away,
+               the_only_node_starts_again_and_nobody_was_away,
+               a_watcher_whose_node_is_killed_hears_the_differences])

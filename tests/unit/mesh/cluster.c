@@ -27,7 +27,7 @@ bool cluster_takes_packs;
 bool cluster_takes_pieces;
 const char *cluster_owners[CLUSTER_NODES];
 const char *cluster_client_owner;
-uint64_t cluster_now_ns, cluster_hash;
+uint64_t cluster_now_ns, cluster_wall_ms, cluster_hash;
 struct cluster_check cluster_checks[64];
 size_t cluster_checks_count;
 
@@ -113,6 +113,7 @@ void cluster_begin(void)
            clients_count * sizeof cluster_clients[0]); /* clearing all of them takes too long */
     clients_count = 0;
     cluster_now_ns = 1000 * MS_NS;
+    cluster_wall_ms = 1700000000000;
     cluster_hash = 1;
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
         struct mesh_config *config = &cluster_nodes[i].config;
@@ -301,7 +302,7 @@ static void tell(uint32_t node, struct mesh_input input)
 {
     struct mesh_output output;
     input.now_ns = cluster_now_ns + cluster_nodes[node].ahead_ns;
-    input.wall_ms = 1700000000000 + cluster_now_ns / MS_NS;
+    input.wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS;
     mesh_receive(cluster_nodes[node].mesh, &input);
     if (cluster_nodes[node].stops_before_pull) {
         cluster_nodes[node].stops_before_pull = false;

@@ -303,6 +303,25 @@ Test(room_index, keeps_users_of_a_lost_node_for_its_grace)
     network_run(network, 3000);
 }
 
+Test(room_index, shows_a_user_with_a_tab_on_each_side_of_a_split_all_the_time)
+{
+    enter(0, network_open(network, 0), "chat", "ada", "left");
+    network_run(network, 50);
+    enter(1, network_open(network, 1), "chat", "ada", "right");
+    network_run(network, 50);
+    all_watch("chat");
+    split(0, false);
+    network_run(network, 30000);
+    all_hear("");
+    network_run(network, 270000);
+    cr_assert_str_eq(changed(0), "ada 1 left");
+    cr_assert_str_eq(changed(1), "ada 1 right");
+    cr_assert_str_eq(changed(2), "ada 1 right");
+    heal(0);
+    network_run(network, 3000);
+    all_hear("ada 2 right");
+}
+
 Test(room_index, does_not_show_who_has_left_while_the_node_was_lost)
 {
     enter(0, network_open(network, 0), "chat", "ada", "");

@@ -161,6 +161,19 @@ Test(renewal, that_never_comes_ends_the_session_after_the_grace_without_a_word)
     cr_assert_not_null(cluster_find(ada.connection, KIND_REFUSED, 1), "a new session is needed");
 }
 
+Test(renewal, has_the_same_end_if_the_wall_clock_jumps)
+{
+    const uint64_t day_ms = UINT64_C(24) * 3600 * 1000;
+    cluster_wall_ms += day_ms;
+    pass(LOGIN_MS / 2);
+    cr_assert_eq(asked(), 0);
+    cluster_wall_ms -= 2 * day_ms;
+    pass(LOGIN_MS / 2 + GRACE_MS - 10);
+    cr_assert(!cluster_clients[ada.connection].is_cut);
+    pass(20);
+    cr_assert(cluster_clients[ada.connection].is_cut);
+}
+
 Test(renewal, with_the_old_credentials_is_asked_for_again_10_s_later)
 {
     const uint32_t first_ms = LOGIN_MS / 100 * 75 + 10;
