@@ -31,6 +31,7 @@ install_packages \
     nodejs node-ws chromium curl golang-go default-jdk-headless php-cli ruby \
     python3-jsonschema libcurl4-openssl-dev libwebsockets-dev libwebsockets-evlib-uv libuv1-dev \
     prometheus haproxy nginx || exit $?
+type -P npm >/dev/null || install_packages npm || exit $? # Node.js from elsewhere brings its own
 
 if [ "$(id -u)" -ne 0 ] && ! sudo -n true 2>/dev/null; then # now, as somebody may have to be asked
     # shellcheck disable=SC2086 # a list of words on purpose

@@ -274,9 +274,11 @@ def settings_that_let_strangers_in_are_refused(mesh):
     check(node.wait_exit() == 0 and "warning: permissions has $Principal" in node.log(), node.log())
 
 
-need_port()
-run_tests([what_others_sign_opens_sessions, what_is_forged_does_not,
-           each_user_has_topics_of_their_own, new_keys_need_no_restart_and_bad_ones_change_nothing,
-           a_token_has_no_name_of_an_operator, pages_bring_it_in_a_cookie_or_say_it,
-           the_shared_configuration_has_keys_for_all_nodes,
-           settings_that_let_strangers_in_are_refused, the_manuals_page_lets_ada_in])
+if __name__ == "__main__":
+    need_port()
+    run_tests([what_others_sign_opens_sessions, what_is_forged_does_not,
+               each_user_has_topics_of_their_own,
+               new_keys_need_no_restart_and_bad_ones_change_nothing,
+               a_token_has_no_name_of_an_operator, pages_bring_it_in_a_cookie_or_say_it,
+               the_shared_configuration_has_keys_for_all_nodes,
+               settings_that_let_strangers_in_are_refused, the_manuals_page_lets_ada_in])
