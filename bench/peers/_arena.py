@@ -9,7 +9,7 @@ ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 INSIDE = "WEFT_BENCH_NAMESPACE"
 
 
-def install(*packages):
+def install(*packages: str) -> None:
     """Debian's packages, where they are missing."""
     script = '. "$1/examples/packages.sh" && shift && install_packages "$@"'
     if subprocess.run(["sh", "-c", script, "sh", ROOT, *packages], stdout=sys.stderr,
@@ -17,7 +17,7 @@ def install(*packages):
         sys.exit(f"Debian's packages are needed: apt-get install {' '.join(packages)}")
 
 
-def enter(*packages):
+def enter(*packages: str) -> None:
     """Installs what is needed, then runs the script again in a namespace of its own; returns only
     there."""
     if os.environ.get(INSIDE):

@@ -1,11 +1,14 @@
 """_servers.py - starts the servers that are measured, and runs the programs that measure them."""
 
+import argparse
 import json
 import os
 import re
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
+from typing import Any
 
 from _arena import ROOT
 
@@ -15,14 +18,15 @@ START_LIMIT_S = 30
 class Server:
     """One process and the file of what it says."""
 
-    def __init__(self, folder, name, words, **environment):
+    def __init__(self, folder: str, name: str, words: list[str], **environment: str) -> None:
+        self.words = words
         self.path = os.path.join(folder, name + ".log")
         with open(self.path, "wb") as log:
             self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=subprocess.STDOUT,
                                             env={**os.environ, **environment})
 
-    def wait_for(self, pattern):
+    def wait_for(self, pattern: str) -> re.Match[str]:
         end = time.monotonic() + START_LIMIT_S
         while time.monotonic() < end and self.process.poll() is None:
             with open(self.path, errors="replace") as log:
@@ -31,9 +35,9 @@ class Server:
                 return match
             time.sleep(0.02)
         with open(self.path, errors="replace") as log:
-            sys.exit(f"{' '.join(self.process.args)} did not say {pattern!r}:\n{log.read()}")
+            sys.exit(f"{' '.join(self.words)} did not say {pattern!r}:\n{log.read()}")
 
-    def stop(self):
+    def stop(self) -> None:
         self.process.terminate()
         self.process.wait()
 
@@ -41,7 +45,8 @@ class Server:
 class Node(Server):
     """A node of weft, if asked for with a web port."""
 
-    def __init__(self, options, folder, number, seed=None, has_web=True, more=()):
+    def __init__(self, options: argparse.Namespace, folder: str, number: int,
+                 seed: str | None = None, has_web: bool = True, more: Sequence[str] = ()) -> None:
         words = [os.path.join(options.bin, "weftd"), "--name", f"n{number}", "--port", "0", *more]
         words += ["--set", "web.port=0"] if has_web else []
         super().__init__(folder, f"weft-{number}", words + (["--seed", seed] if seed else []))
@@ -50,7 +55,7 @@ class Node(Server):
         self.wait_for(r" ready\n")
 
 
-def nats_server(folder, number, *words):
+def nats_server(folder: str, number: int, *words: str) -> Server:
     """A server of NATS at port 4222 + number, for WebSocket at 8222 + number."""
     path = os.path.join(folder, f"nats-{number}.conf")
     with open(path, "w") as file:
@@ -62,7 +67,7 @@ def nats_server(folder, number, *words):
     return server
 
 
-def run_weftbench(options, words, seconds):
+def run_weftbench(options: argparse.Namespace, words: Sequence[object], seconds: float) -> Any:
     """Its JSON. A violation ends everything."""
     line = [os.path.join(options.bin, "weftbench"), *map(str, words), "--json", "-"]
     done = subprocess.run(line, capture_output=True, text=True, check=False, timeout=seconds + 120)
@@ -77,7 +82,7 @@ def run_weftbench(options, words, seconds):
 class Program:
     """One of the programs here, that prints its result as JSON."""
 
-    def __init__(self, folder, name, *libraries):
+    def __init__(self, folder: str, name: str, *libraries: str) -> None:
         self.path = os.path.join(folder, name)
         sources = [os.path.join(ROOT, file)
                    for file in (f"bench/peers/{name}.c", "bench/peers/peer.c", "bench/histogram.c",
@@ -86,7 +91,7 @@ class Program:
         subprocess.run(["gcc", "-std=c17", "-O2", "-D_GNU_SOURCE", "-I", ROOT, "-o", self.path,
                         *sources, *libraries], check=True)
 
-    def ask(self, words, seconds):
+    def ask(self, words: Sequence[object], seconds: float) -> Any:
         line = [self.path, *map(str, words)]
         done = subprocess.run(line, capture_output=True, text=True, check=False,
                               timeout=seconds + 120)

@@ -9,7 +9,7 @@ import threading
 import time
 
 
-def message(kind, fields, correlation):
+def message(kind: int, fields: list[tuple[int, bytes]], correlation: int) -> bytes:
     """A client's frame with one message; fields are (tag, bytes)."""
     encoded = b"".join(struct.pack("<BB", tag, len(value)) + value for tag, value in fields)
     return struct.pack("<4sBBHBBHIQ", b"WEFT", 1, 1, 0, kind, 1, len(encoded), 0,
@@ -23,11 +23,11 @@ UPGRADE = ("Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 
            "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: weft.1\r\n")
 
 
-def framed(frame):
+def framed(frame: bytes) -> bytes:
     return struct.pack(">BBH4x", 0x82, 0x80 | 126, len(frame)) + frame
 
 
-def connect(port, path, headers=""):
+def connect(port: int, path: str, headers: str = "") -> tuple[socket.socket, bytes]:
     """(connection, the beginning of the answer)"""
     sock = socket.create_connection(("127.0.0.1", port), timeout=60)
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -35,7 +35,7 @@ def connect(port, path, headers=""):
     return sock, sock.recv(65536)
 
 
-def is_ready(port):
+def is_ready(port: int) -> bool:
     try:
         sock, answer = connect(port, "/readyz")
     except OSError:
@@ -47,15 +47,16 @@ def is_ready(port):
 class Other:
     """Asks until it is stopped."""
 
-    def __init__(self, port):
+    def __init__(self, port: int) -> None:
         self.port, self.is_over = port, False
-        self.requests, self.checks = [], []
+        self.requests: list[float] = []
+        self.checks: list[float] = []
         self.threads = [threading.Thread(target=role, daemon=True)
                         for role in (self.ask, self.check)]
         for thread in self.threads:
             thread.start()
 
-    def ask(self):
+    def ask(self) -> None:
         sock, answer = connect(self.port, "/weft", UPGRADE)
         assert b" 101 " in answer, answer
         sock.sendall(framed(HELLO))
@@ -68,7 +69,7 @@ class Other:
             self.requests.append(time.monotonic() - began)
             time.sleep(0.001)
 
-    def check(self):
+    def check(self) -> None:
         while not self.is_over:
             began = time.monotonic()
             while not is_ready(self.port):
@@ -76,7 +77,7 @@ class Other:
             self.checks.append(time.monotonic() - began)
             time.sleep(0.1)
 
-    def stop(self):
+    def stop(self) -> dict[str, float]:
         self.is_over = True
         for thread in self.threads:
             thread.join()
@@ -85,13 +86,13 @@ class Other:
                 "health_max_ms": max(self.checks) * 1e3}
 
 
-def family(pid):
+def family(pid: int) -> list[int]:
     """The process and its children."""
     with open(f"/proc/{pid}/task/{pid}/children") as file:
         return [pid, *(child for word in file.read().split() for child in family(int(word)))]
 
 
-def cpu_s(pids):
+def cpu_s(pids: list[int]) -> float:
     ticks = 0
     for pid in pids:
         with open(f"/proc/{pid}/stat") as file:
@@ -99,7 +100,7 @@ def cpu_s(pids):
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
-def resident(pids):
+def resident(pids: list[int]) -> int:
     pages = 0
     for pid in pids:
         with open(f"/proc/{pid}/statm") as file:

@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""Calls of the HTTP API of one node, beside nginx that answers with nothing, turn by turn: over
-kept connections, and with a new one for each call, as PHP makes them. Then what 1,000 calls a
-second do to the requests of another client.
+"""Messages published by HTTP at one node, beside Centrifugo and beside nginx that answers with
+nothing, turn by turn: over kept connections, and with a new one for each call, as PHP makes them.
+The server has one core, the callers another one. Then what 1,000 calls a second do to the requests
+of another client.
 
-    bench/peers/http_calls.py                  3 rounds: 1 minute
-    bench/peers/http_calls.py --rounds 1
+    bench/peers/http_calls.py                  3 rounds: 3 minutes
+    bench/peers/http_calls.py --rounds 1 --centrifugo /usr/local/bin/centrifugo
 
 Needs root, nginx, and the load generators of the packages apache2-utils and nghttp2-client."""
 
 import argparse
+import json
 import os
 import re
 import statistics
@@ -16,13 +18,15 @@ import subprocess
 import sys
 import tempfile
 import time
+from typing import NamedTuple
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from _arena import ROOT, enter  # noqa: E402
 from _servers import Node, Server  # noqa: E402
-from _web import Other, cpu_s, family, is_ready  # noqa: E402
+from _web import Other, cpu_s, family  # noqa: E402
 
 PORT, CALLERS, NEW_CALLS, SECONDS = 8080, 64, 20000, 4
+OTHER_SECONDS = 10  # a p99 needs some thousand requests
 NGINX = """
 daemon off; worker_processes 1; pid {folder}/nginx.pid; error_log stderr crit;
 events {{ worker_connections 4096; }}
@@ -34,87 +38,140 @@ http {{
     }}
 }}
 """
-BODY = '{"path": "prices/tea", "value": {"eur": 4.2}}'
+CENTRIFUGO = {"http_server": {"address": "127.0.0.1", "port": PORT}, "http_api": {"key": "bench"},
+              "usage_stats": {"disabled": True}}
+MESSAGE = {"path": "prices/tea", "value": {"eur": 4.2}}
 
 
-def run(words):
+class Target(NamedTuple):
+    """A server, and how to publish there."""
+
+    server: Server
+    port: int
+    header: str  # with the key
+    body: str  # a file
+
+    @property
+    def url(self) -> str:
+        return f"http://127.0.0.1:{self.port}/api/publish"
+
+
+def run(words: list[str]) -> subprocess.CompletedProcess[str]:
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         sys.exit(f"{' '.join(words)} ended with {done.returncode}:\n{done.stdout}{done.stderr}")
-    return done.stdout
+    return done
 
 
-def kept(url, body, more=()):
-    """Calls a second over kept connections."""
-    said = run(["h2load", "--h1", "-c", str(CALLERS), "-D", str(SECONDS), "-d", body, *more, url])
-    succeeded, failed = (int(re.search(rf"(\d+) {word}", said).group(1))
+def write(folder: str, name: str, text: str) -> str:
+    path = os.path.join(folder, name)
+    with open(path, "w") as file:
+        file.write(text)
+    os.chmod(path, 0o600)
+    return path
+
+
+def start(system: str, folder: str, options: argparse.Namespace) -> Target:
+    body = write(folder, "body", json.dumps(MESSAGE))
+    if system == "weft":
+        made = run([os.path.join(options.bin, "weftctl"), "apikey", "shop"])
+        node = Node(options, folder, 0, more=[
+            "--set", "web.api=true", "--set", "auth.chain=users,anonymous", "--set",
+            f"auth.users_file={write(folder, 'users', made.stdout)}", "--set",
+            'permissions={"*": ["*"]}'])
+        key = re.findall(r"weft_shop_\w+", made.stderr)[0]
+        return Target(node, int(node.web.rsplit(":", 1)[1]), f"Authorization: Bearer {key}", body)
+    if system == "nginx":
+        path = write(folder, "nginx.conf", NGINX.format(folder=folder))
+        server = Server(folder, system, ["nginx", "-c", path, "-p", folder])
+    else:
+        path = write(folder, "centrifugo.json", json.dumps(CENTRIFUGO))
+        server = Server(folder, system, [options.centrifugo, "-c", path])
+        body = write(folder, "body", json.dumps({"channel": "tea", "data": MESSAGE["value"]}))
+    return Target(server, PORT, "X-API-Key: bench", body)
+
+
+def wait_published(target: Target) -> None:
+    """Centrifugo tells errors with the status 200, so the first answer is read."""
+    said = run(["curl", "-fsS", "--retry", "20", "--retry-delay", "1", "--retry-connrefused", "-H",
+                target.header, "-d", f"@{target.body}", target.url]).stdout
+    if "error" in json.loads(said):
+        sys.exit(f"{target.url} answers {said}")
+
+
+def kept(target: Target, callers: int = CALLERS, seconds: int = SECONDS, rate: int = 0) -> int:
+    """Makes calls over kept connections, each with `rate` a second if it is not 0. Returns how
+    many."""
+    said = run(["h2load", "--h1", "-c", str(callers), "-D", str(seconds), "-H", target.header, "-d",
+                target.body, *(["--rps", str(rate)] if rate else []), target.url]).stdout
+    succeeded, failed = (int(re.findall(rf"(\d+) {word}", said)[0])
                          for word in ("succeeded", "failed"))
     if failed or not succeeded or "0 3xx, 0 4xx, 0 5xx" not in said:
         sys.exit(f"calls failed:\n{said}")
     return succeeded
 
 
-def new(url, body):
-    """Calls with a connection each."""
-    said = run(["ab", "-q", "-c", str(CALLERS), "-n", str(NEW_CALLS), "-p", body, "-T",
-                "application/json", url])
+def new(target: Target) -> int:
+    """Makes calls with a connection each. Returns how many."""
+    said = run(["ab", "-q", "-l", "-c", str(CALLERS), "-n", str(NEW_CALLS), "-H", target.header,
+                "-p", target.body, "-T", "application/json", target.url]).stdout
     if re.search(r"Non-2xx|Failed requests: +[1-9]", said):
         sys.exit(f"calls failed:\n{said}")
     return NEW_CALLS
 
 
-def measure(system, folder, body, options):
-    """{figure: value}"""
-    if system == "weft":
-        server = Node(options, folder, 0, more=["--set", "web.api=true"])
-        port = int(server.web.rsplit(":", 1)[1])
-    else:
-        path = os.path.join(folder, "nginx.conf")
-        with open(path, "w") as file:
-            file.write(NGINX.format(folder=folder))
-        server, port = Server(folder, "nginx", ["nginx", "-c", path, "-p", folder]), PORT
-    while not is_ready(port):
-        time.sleep(0.05)
-    pids, url, result = family(server.process.pid), f"http://127.0.0.1:{port}/api/set", {}
-    for name, load in (("kept", kept), ("new", new)):
+def measure_calls(system: str, folder: str, options: argparse.Namespace) -> dict[str, float]:
+    cores = sorted(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, cores[:1])  # what is started inherits it
+    target = start(system, folder, options)
+    os.sched_setaffinity(0, cores[-1:])
+    wait_published(target)
+    pids, result = family(target.server.process.pid), {}
+    for name in ("kept", "new"):
         began, cpu = time.monotonic(), cpu_s(pids)
-        calls = load(url, body)
+        calls = kept(target) if name == "kept" else new(target)
         result[f"{name}, calls a second"] = calls / (time.monotonic() - began)
         result[f"{name}, CPU of the server a call, us"] = (cpu_s(pids) - cpu) * 1e6 / calls
-    if system == "weft":
-        for name, callers in (("alone", 0), ("beside 1,000 calls a second", 1),
-                              ("beside 100 bursts of 10 calls a second", 10)):
-            other = Other(port)
-            if callers == 0:
-                time.sleep(SECONDS)
-            else:
-                run(["h2load", "--h1", "-c", str(callers), "--rps", str(1000 // callers), "-D",
-                     str(SECONDS), "-d", body, url])
-            result[f"p99 of another client {name}, us"] = other.stop()["other_p99_ms"] * 1e3
-    server.stop()
+    target.server.stop()
+    os.sched_setaffinity(0, cores)
     return result
 
 
-def main():
+def measure_other(folder: str, options: argparse.Namespace) -> dict[str, float]:
+    target, result = start("weft", folder, options), {}
+    wait_published(target)
+    for name, callers in (("alone", 0), ("beside 1,000 calls a second", 1),
+                          ("beside 100 bursts of 10 calls a second", 10)):
+        other = Other(target.port)
+        if callers == 0:
+            time.sleep(OTHER_SECONDS)
+        else:
+            kept(target, callers, OTHER_SECONDS, 1000 // callers)
+        result[f"p99 of another client {name}, us"] = other.stop()["other_p99_ms"] * 1e3
+    target.server.stop()
+    return result
+
+
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--bin", default=os.environ.get(
         "WEFT_BIN", os.path.join(ROOT, "build", "release", "bin")), help="the folder of weftd")
+    parser.add_argument("--centrifugo", help="its program, of version 6; default: not measured")
     options = parser.parse_args()
-    enter("nginx", "apache2-utils", "nghttp2-client")
+    enter("nginx", "apache2-utils", "nghttp2-client", "curl")
+    systems = ["weft", *(["Centrifugo"] if options.centrifugo else []), "nginx"]
     rounds = []
     with tempfile.TemporaryDirectory() as folder:
-        body = os.path.join(folder, "body")
-        with open(body, "w") as file:
-            file.write(BODY)
         for number in range(options.rounds):
-            order = ("weft", "nginx") if number % 2 == 0 else ("nginx", "weft")
-            rounds.append({system: measure(system, folder, body, options) for system in order})
-    print("\n| | weft | nginx |\n|---|---|---|")
+            order = systems if number % 2 == 0 else systems[::-1]
+            rounds.append({system: measure_calls(system, folder, options) for system in order})
+            rounds[-1]["weft"] |= measure_other(folder, options)
+    print(f"\n| | {' | '.join(systems)} |\n|---|{'---|' * len(systems)}")
     for figure in rounds[0]["weft"]:
         cells = []
-        for system in ("weft", "nginx"):
+        for system in systems:
             values = [one[system][figure] for one in rounds if figure in one[system]]
             cells.append(f"{statistics.median(values):,.1f} ({min(values):,.1f}-{max(values):,.1f})"
                          if values else "")

@@ -56,11 +56,12 @@ FIGURES = (("all_ms", "all are back, ms"), ("p50_ms", "half of them, ms"),
            ("health_max_ms", "slowest health check, ms"))
 
 
-def measure(system, folder, options):
+def measure(system: str, folder: str, options: argparse.Namespace) -> dict[str, float]:
     words = ["--set", f"web.certificate={folder}/live.pem",
              "--set", f"web.certificate_key={folder}/live.key"] if system == "weft" else []
     node = Node(options, folder, 0, more=words)
-    servers, secure, plain = [node], *[int(node.web.rsplit(":", 1)[1])] * 2
+    servers: list[Server] = [node]
+    secure = plain = int(node.web.rsplit(":", 1)[1])
     if system == "nginx":
         path = os.path.join(folder, "nginx.conf")
         with open(path, "w") as file:
@@ -75,7 +76,8 @@ def measure(system, folder, options):
     cpu, memory = cpu_s(pids), resident(pids)
     clients = subprocess.Popen([options.returning.path, str(secure), str(options.clients),
                                 HELLO.hex()], stdout=subprocess.PIPE, text=True)
-    result = json.loads(clients.stdout.readline())
+    assert clients.stdout is not None
+    result: dict[str, float] = json.loads(clients.stdout.readline())
     result["cpu_us"] = (cpu_s(pids) - cpu) * 1e6 / options.clients
     result.update(other.stop())
     result["memory"] = (resident(pids) - memory) / 1024 / options.clients
@@ -86,7 +88,7 @@ def measure(system, folder, options):
     return result
 
 
-def show(key, rounds):
+def show(key: str, rounds: list[dict[str, dict[str, float]]]) -> None:
     print(f"\n| {key} | " + " | ".join(SYSTEMS) + " |\n|---|---|---|")
     for figure, title in FIGURES:
         cells = []
@@ -97,7 +99,7 @@ def show(key, rounds):
         print(f"| {title} | " + " | ".join(cells) + " |")
 
 
-def arguments():
+def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"),
@@ -107,7 +109,7 @@ def arguments():
     return parser.parse_args()
 
 
-def main():
+def main() -> None:
     options = arguments()
     options.bin = os.path.abspath(options.bin)
     enter("nginx", "openssl", "gcc", "libc6-dev", "libssl-dev", "iproute2", "util-linux")

@@ -17,10 +17,11 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from _arena import ROOT, enter  # noqa: E402
 from _servers import Node, run_weftbench  # noqa: E402
 
-LOADS = {"receipt": ["pubsub", "-r", 2], "request": ["req"]}
+LOADS = {"receipt": ["pubsub", "-r", "2"], "request": ["req"]}
 
 
-def measure(options, folder, threads, each, words):
+def measure(options: argparse.Namespace, folder: str, threads: str, each: str,
+            words: list[str]) -> tuple[float, float]:
     """(CPU time of the node for each, that of the busiest thread)"""
     node = Node(options, folder, 0, more=["--set", f"web.threads={threads}"])
     said = run_weftbench(options, [*words, "--transport", "websocket", "-s", node.web, "-c",
@@ -31,7 +32,7 @@ def measure(options, folder, threads, each, words):
     return cost["cpu_us_per_" + each], cost["busiest_thread_cpu_us_per_" + each]
 
 
-def main():
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"),
