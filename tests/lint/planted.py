@@ -12,15 +12,15 @@ import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "sim"))
 
-import _plant
-import banned
-import documents
-import elf
-import headers
-import layers
-import pointers
-import sizes
-import symbols
+import _plant  # noqa: E402
+import banned  # noqa: E402
+import documents  # noqa: E402
+import elf  # noqa: E402
+import headers  # noqa: E402
+import layers  # noqa: E402
+import pointers  # noqa: E402
+import sizes  # noqa: E402
+import symbols  # noqa: E402
 
 LONG_FUNCTION = "void f(void);\nvoid f(void)\n{\n" + "    ;\n" * 70 + "}\n"
 DEEP = ("void f(int a)\n{\n" + "".join("    " * d + "if (a) {\n" for d in range(1, 6)) + ";"
@@ -182,7 +182,7 @@ OBJECT_CASES = [
     ({"proto/kinds.c": "static int n;\nint kinds_f(void) { return n++; }\n"}, "writable data"),
     ({"proto/kinds.c": "int sorts_f(void) { return 1; }\n"}, "exports sorts_f()"),
     ({"mesh/filter/log.c": "void *memcpy(void *, const void *, unsigned long);\n"
-                        "void log_f(void *a, void *b) { memcpy(a, b, 999); }\n"}, ""),
+                           "void log_f(void *a, void *b) { memcpy(a, b, 999); }\n"}, ""),
 ]
 
 GOOD = ["-O2", "-fPIE", "-pie", "-fstack-protector-all", "-Wl,-z,relro,-z,now,-z,noexecstack"]

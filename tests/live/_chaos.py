@@ -100,7 +100,6 @@ class Handler(wire.Client):
                 self.judge_late(int(body), ask, late_s)
         self.send(wire.RESPONSE, {1: 0, 2: wire.STRING}, body, correlation)
 
-
     def judge_late(self, number, ask, late_s):
         raise Failed(f"request {number} comes {late_s:.1f} s behind its deadline; its caller was "
                      f"told {ask.outcome}")

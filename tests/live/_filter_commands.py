@@ -94,4 +94,3 @@ def close_with_one_stopped(mesh, count):
     lost, kept = trial.finish()["sessions"], gold.finish()["sessions"]
     check(lost["closed"] == {"closed_by_controller": count // 2}, f"all on trial: {lost}")
     check(kept["standing"] == count // 2, f"and nobody else: {kept}")
-

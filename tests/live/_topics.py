@@ -46,7 +46,7 @@ class Party(wire.Client):
 
     def set_later(self, path, text, **fields):
         return self.ask(SET, {1: path, 2: wire.STRING, **{int(k[1:]): v for k, v in
-                                                         fields.items()}}, text.encode())
+                                                          fields.items()}}, text.encode())
 
     def receive(self, kind, fields, body, correlation):
         if kind in (wire.DONE, wire.ERROR, wire.TOPIC, TOPICS) and correlation not in self.waiting:

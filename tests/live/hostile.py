@@ -6,7 +6,6 @@ import signal
 import socket
 import struct
 import sys
-import time
 
 sys.path.insert(0, os.path.dirname(__file__))
 from _mesh import (BIN, check, raw_connect, resident_bytes, run_tests, wait_until,  # noqa: E402

@@ -33,7 +33,7 @@ def a_mesh_with_keys_works_like_one_without(mesh):
         counters = mesh.counters(node)
         check(counters["keys_refused"] == 0 and counters["frames_wrong_owner"] == 0,
               f"nobody is refused at {node.name}: {counters}")
-        check(f"keys own=" in node.log() and " insecure " not in node.log(), "says its keys")
+        check("keys own=" in node.log() and " insecure " not in node.log(), "says its keys")
 
 
 def strangers_are_refused_on_every_port(mesh):

@@ -4,7 +4,6 @@ works."""
 import importlib.util
 import json
 import os
-import shutil
 import signal
 import socket
 import subprocess
@@ -14,7 +13,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(__file__))
 from _keys import Keys  # noqa: E402
-from _mesh import BIN, SOURCE, Failed, check, resident_bytes, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, SOURCE, check, resident_bytes, run_tests, wait_until  # noqa: E402
 
 ATTEMPTS, SECONDS = 10000, 10
 MEMORY_MAX = 64 << 20

@@ -20,6 +20,7 @@ from _websocket import HELLO, WebSocket, frame, is_alive, wait_message  # noqa: 
 sys.path.insert(0, os.path.join(SOURCE, "python"))
 import weft  # noqa: E402
 
+
 def words(mesh, **more):
     path = os.path.join(mesh.folder, "login.json")
     with open(path, "w") as file:

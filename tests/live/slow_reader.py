@@ -94,6 +94,7 @@ class Stage:
             check(numbers == sorted(set(numbers)), f"{path} never goes back: {numbers}")
         return len(self.lines())
 
+
 def is_conflated_and_others_hear_everything(mesh):
     stage = Stage(mesh, CONFLATE)
     before = resident_bytes(stage.node.pid)

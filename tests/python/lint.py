@@ -1,15 +1,18 @@
-"""lint.py - mypy --strict checks the types of the Python client, and flake8 looks for mistakes."""
+"""lint.py - mypy --strict checks the types of the Python client, and of the programs that have
+them. flake8 looks for mistakes in all Python files."""
 
 import argparse
 import importlib.util
+import os
 import pathlib
 import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SKIPPED = 77
-STYLED = ["python", "tests/python", "tests/conformance",
-          *map(str, sorted(ROOT.glob("tests/live/python_*.py")))]
+# Each group is checked by itself, as its modules find each other by their folder.
+TYPED = [["python/weft"], ["examples/shop"], ["examples/http/price.py", "docs/pictures/peers.py"],
+         [f"bench/peers/{name}.py" for name in ("http_calls", "returning", "web_threads")]]
 
 
 def main():
@@ -20,10 +23,11 @@ def main():
     if missing:
         print(f"SKIPPED: not installed: {' '.join(missing)}")
         return SKIPPED
-    commands = [["flake8", "--max-line-length=100", *STYLED],
-                ["mypy", "--config-file=python/pyproject.toml", f"--cache-dir={cache}",
-                 "python/weft"]]
-    return max(subprocess.run([sys.executable, "-B", "-m", *command], cwd=ROOT,
+    commands = [["flake8", "--max-line-length=100", "--exclude=build,.git", "."],
+                *(["mypy", "--config-file=python/pyproject.toml", f"--cache-dir={cache}", *group]
+                  for group in TYPED)]
+    with_client = {**os.environ, "MYPYPATH": "python"}
+    return max(subprocess.run([sys.executable, "-B", "-m", *command], cwd=ROOT, env=with_client,
                               check=False).returncode for command in commands)
 
 

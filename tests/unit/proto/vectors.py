@@ -79,7 +79,7 @@ def read_tables(text):
 
 
 SCHEMAS, KINDS = read_tables("\n".join(page.read_text(encoding="utf-8")
-                                        for page in (README, CONTROL, NODES)))
+                                       for page in (README, CONTROL, NODES)))
 
 
 def encode_id(text):
