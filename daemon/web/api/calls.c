@@ -395,8 +395,10 @@ static const char *make_request(const struct arguments *given, struct call_messa
     request->timeout_ms = (uint32_t)given->timeout_ms;
     if (arguments_have(given, ARGUMENT_SESSION) && arguments_have(given, ARGUMENT_FILTER))
         return "give session or filter, not both";
-    if (given->timeout_ms > REQUEST_TIMEOUT_MS_MAX || given->wait_ms > REQUEST_TIMEOUT_MS_MAX)
-        return "timeout and wait are at most 5m each";
+    if (given->timeout_ms > REQUEST_TIMEOUT_MS_MAX)
+        return "timeout is at most 5m";
+    if (given->wait_ms > REQUEST_TIMEOUT_MS_MAX)
+        return "wait is at most 5m";
     if (arguments_have(given, ARGUMENT_FILTER) && given->filter.bytes == 0)
         return "the filter is empty; `all` means all sessions";
     if (arguments_have(given, ARGUMENT_FILTER) && given->wait_ms > 0)
