@@ -521,6 +521,23 @@ static void moving_note(const struct weft_result *result, char *text, size_t byt
                        others > 1 ? " and more" : "");
 }
 
+/* Writes a note about nodes with another rooms.everyone than the first one that has it: their users
+ * are missing in that room. */
+static void everyone_note(const struct weft_result *result, char *text, size_t bytes)
+{
+    struct weft_node_answer answer = {0};
+    struct span room = {0};
+    size_t used = 0;
+    while (room.bytes == 0 && reach_next(result, &answer))
+        room = answer.error == WEFT_OK ? row_of(answer.rows).everyone : room;
+    for (answer = (struct weft_node_answer){0}; used < bytes && reach_next(result, &answer);) {
+        if (answer.error == WEFT_OK && !span_equal(row_of(answer.rows).everyone, room))
+            used += (size_t)snprintf(text + used, bytes - used, "%s%.*s",
+                                     used == 0 ? "; other rooms.everyone: " : ", ",
+                                     (int)answer.node.bytes, answer.node.data);
+    }
+}
+
 /* Makes the document. The mesh's sizes are those in the asked node's directory. */
 static cJSON *status_document(const struct weft_result *result, const struct ctl *ctl,
                               uint32_t dead, struct weft_status_row *asked)
@@ -596,22 +613,24 @@ int cluster_status(struct ctl *ctl)
     struct weft_status_row asked = {0};
     cJSON *document = status_document(result, ctl, dead, &asked);
     struct cluster_view view = cluster_view_of(result);
-    char lost[64] = "", full[80] = "", clocks[64] = "", moving[224] = "", footer[592];
+    char lost[64] = "", full[80] = "", clocks[64] = "", moving[224] = "", rooms[160] = "";
+    char footer[752];
     uint64_t apart_s = clocks_apart_s(result, ctl->timeout_ms);
     if (apart_s > 0)
         (void)snprintf(clocks, sizeof clocks, "; clocks of nodes are %llu s apart (NTP)",
                        (unsigned long long)apart_s);
     moving_note(result, moving, sizeof moving);
+    everyone_note(result, rooms, sizeof rooms);
     if (dead > 0)
         (void)snprintf(lost, sizeof lost, "; %u more held dead (node ls --all)", dead);
     if (asked.topics_full >= FULL_PERCENT)
         (void)snprintf(full, sizeof full, "; room for topics is %u%% full (memory.topics)",
                        asked.topics_full);
     (void)snprintf(footer, sizeof footer,
-                   "%s: %u members, %u sessions, %u handlers, %u topics, nodes %u/%u%s%s%s%s",
+                   "%s: %u members, %u sessions, %u handlers, %u topics, nodes %u/%u%s%s%s%s%s",
                    view.is_agreed && view.ready == view.nodes ? "converged" : "NOT CONVERGED",
                    asked.members, asked.sessions, asked.handlers, asked.topics,
-                   result->nodes_answered, result->nodes_asked, lost, full, clocks, moving);
+                   result->nodes_answered, result->nodes_asked, lost, full, clocks, moving, rooms);
     const struct output_view shown = {.list = "nodes",
                                       .columns = status_columns,
                                       .columns_count =

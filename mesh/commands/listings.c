@@ -211,6 +211,7 @@ static void status_answer(struct routing *routing, struct answer *answer)
         .rights_hash = permissions_hash(config->permissions, config->permissions_count),
         .copies_due = copies_sent_waiting(routing),
         .wall_ms = routing->context->wall_ms,
+        .everyone = span_text(config->rooms_everyone),
     };
     rows_add(&rows, &row);
     if (rows_start_writing(routing, &rows, answer))

@@ -175,9 +175,23 @@ def a_watcher_whose_node_is_killed_hears_the_differences(mesh):
     asyncio.run(run())
 
 
+def nodes_without_the_room_for_everyone_are_named(mesh):
+    def status():
+        return mesh.ctl(nodes[0], "cluster", "status")[0].splitlines()[-1]
+
+    nodes = [mesh.start("b", "--set", "rooms.everyone=online")]
+    mesh.wait_agreed(*nodes)
+    check("rooms.everyone" not in status(), status())
+    for name, room in (("a", ""), ("c", "online"), ("d", "here")):
+        nodes.append(mesh.start(name, "--set", f"rooms.everyone={room}", seeds=nodes[:1]))
+    mesh.wait_agreed(*nodes)
+    check(status().endswith("; other rooms.everyone: a, d"), status())
+
+
 if __name__ == "__main__":
     run_tests([a_killed_node_takes_nobody_away, a_node_that_drains_takes_nobody_away,
                nobody_leaves_while_all_nodes_are_replaced,
                a_node_that_stands_still_takes_nobody_away,
                the_only_node_starts_again_and_nobody_was_away,
-               a_watcher_whose_node_is_killed_hears_the_differences])
+               a_watcher_whose_node_is_killed_hears_the_differences,
+               nodes_without_the_room_for_everyone_are_named])

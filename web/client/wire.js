@@ -396,6 +396,7 @@ export const TABLES = {
         '14 shared_versions bytes 64',
         '15 shared_is_refused bool',
         '16 wall_ms uint',
+        '17 everyone text 1024',
     ],
     counter_row: [
         '1 name! text 128',
