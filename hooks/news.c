@@ -111,6 +111,15 @@ static void on_event(struct weft_client *client, const struct weft_room_event *e
 
 /* ---- posts ---- */
 
+static void on_taken(const struct posts_answer *answer, void *user);
+
+static void post_first(struct news *news)
+{
+    if (news->first != NULL && news->post == NULL && news->again_ms <= reports_now_ms())
+        news->post = posts_send(news->posts, news->target, news->first->id, news->first->body,
+                                POST_MS, on_taken, news);
+}
+
 static void on_taken(const struct posts_answer *answer, void *user)
 {
     struct news *news = user;
@@ -119,6 +128,7 @@ static void on_taken(const struct posts_answer *answer, void *user)
         drop_first(news);
         news->pause_ms = 0;
         news->again_ms = 0;
+        post_first(news); /* at once: the loop's next turn may be a second away */
         return;
     }
     news->pause_ms = reports_next_pause_ms(news->pause_ms);
@@ -151,9 +161,7 @@ void news_progress(struct news *news)
         drop_all(news);
     }
     news->is_telling = is_telling;
-    if (news->first != NULL && news->post == NULL && news->again_ms <= reports_now_ms())
-        news->post = posts_send(news->posts, news->target, news->first->id, news->first->body,
-                                POST_MS, on_taken, news);
+    post_first(news);
 }
 
 void news_end(struct news *news)
