@@ -2,6 +2,7 @@
 runs, and thousands of handshakes, begun or never ended, keep nobody waiting."""
 
 import concurrent.futures
+import http.client
 import os
 import signal
 import socket
@@ -12,6 +13,7 @@ import time
 import warnings
 
 sys.path.insert(0, os.path.dirname(__file__))
+from _http import OPEN, Api  # noqa: E402
 from _mesh import BIN, check, in_own_network, resident_bytes, run_tests, wait_until  # noqa: E402
 from _tls import ECDSA, NAME, RSA, Pair, openssl  # noqa: E402
 from _topics import SET, SUBSCRIBE  # noqa: E402
@@ -175,7 +177,22 @@ def large_values_pass_both_ways_and_a_slow_reader_holds_up_nobody(mesh):
     while last != value:
         for kind, _, body in messages(slow.receive()[1]):
             last = body if kind == wire.UPDATE else last
-    check(True, "it gets the last one in the end")
+
+
+def large_calls_and_streams_pass_by_https(mesh):
+    pair = Pair(mesh, "live", ECDSA)
+    a = begin(mesh, pair, *OPEN)
+    call, value = Api(a), "x" * (MIB - 4096)
+    call.connection = http.client.HTTPSConnection("localhost", a.web, timeout=30,
+                                                  context=pair.context)
+    curl = mesh.run("curl", ["curl", "-sN", "--cacert", pair.certificate,
+                             f"https://localhost:{a.web}/api/events?selector=large"])
+    wait_until(lambda: "event: ready" in curl.out(), "the stream is open")
+    for number in range(3):
+        call.ok("set", path="large", value=f"{number}{value}")
+        check(call.get("fetch?selector=large")[1]["topics"][0]["value"] == f"{number}{value}",
+              "it is read as it was set")
+    wait_until(lambda: f'"2{value}"' in curl.out(), "the stream has the last one, whole")
 
 
 def clients_of_a_node_that_stops_are_told(mesh):
@@ -277,6 +294,7 @@ run_tests([one_port_speaks_https_and_to_this_machine_http,
            a_renewed_certificate_needs_no_restart,
            one_that_ends_soon_is_in_the_log,
            large_values_pass_both_ways_and_a_slow_reader_holds_up_nobody,
+           large_calls_and_streams_pass_by_https,
            clients_of_a_node_that_stops_are_told,
            a_hello_may_come_byte_by_byte,
            a_bad_hello_ends_its_connection_alone,
