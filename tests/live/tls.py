@@ -193,6 +193,10 @@ def large_calls_and_streams_pass_by_https(mesh):
         check(call.get("fetch?selector=large")[1]["topics"][0]["value"] == f"{number}{value}",
               "it is read as it was set")
     wait_until(lambda: f'"2{value}"' in curl.out(), "the stream has the last one, whole")
+    # Each ends with a long record of TLS, of which nothing may be left until the next second.
+    sizes = list(range(9000, 16000, 50))
+    wait_until(lambda: all(call.ok("set", path="medium", value="x" * sizes.pop()) for _ in range(5))
+               and not sizes, "140 calls are answered")
 
 
 def clients_of_a_node_that_stops_are_told(mesh):
