@@ -26,7 +26,7 @@ from _servers import Node, Server  # noqa: E402
 from _web import Other, cpu_s, family  # noqa: E402
 
 PORT, CALLERS, NEW_CALLS, SECONDS = 8080, 64, 20000, 4
-OTHER_SECONDS = 10  # a p99 needs some thousand requests
+OTHER_TURNS = 8  # of a second each: the machine's speed changes, and a p99 needs many requests
 NGINX = """
 daemon off; worker_processes 1; pid {folder}/nginx.pid; error_log stderr crit;
 events {{ worker_connections 4096; }}
@@ -138,18 +138,22 @@ def measure_calls(system: str, folder: str, options: argparse.Namespace) -> dict
 
 
 def measure_other(folder: str, options: argparse.Namespace) -> dict[str, float]:
-    target, result = start("weft", folder, options), {}
+    target = start("weft", folder, options)
     wait_published(target)
-    for name, callers in (("alone", 0), ("beside 1,000 calls a second", 1),
-                          ("beside 100 bursts of 10 calls a second", 10)):
+    times: dict[int, list[float]] = {0: [], 1: [], 10: []}  # by the number of callers
+    for callers in list(times) * OTHER_TURNS:
         other = Other(target.port)
         if callers == 0:
-            time.sleep(OTHER_SECONDS)
+            time.sleep(1)
         else:
-            kept(target, callers, OTHER_SECONDS, 1000 // callers)
-        result[f"p99 of another client {name}, us"] = other.stop()["other_p99_ms"] * 1e3
+            kept(target, callers, 1, 1000 // callers)
+        other.stop()
+        times[callers] += other.requests
     target.server.stop()
-    return result
+    alone, even, bursts = (statistics.quantiles(some, n=100)[98] for some in times.values())
+    return {"p99 of another client alone, us": alone * 1e6,
+            "beside 1,000 calls a second : alone": even / alone,
+            "beside 100 bursts of 10 calls a second : alone": bursts / alone}
 
 
 def main() -> None:
@@ -167,13 +171,18 @@ def main() -> None:
         for number in range(options.rounds):
             order = systems if number % 2 == 0 else systems[::-1]
             rounds.append({system: measure_calls(system, folder, options) for system in order})
-            rounds[-1]["weft"] |= measure_other(folder, options)
+            ours = rounds[-1]["weft"]
+            for figure in [figure for figure in ours if figure.endswith("calls a second")]:
+                for system in systems:
+                    rounds[-1][system][f"{figure}, weft : it"] = (ours[figure] /
+                                                                  rounds[-1][system][figure])
+            ours |= measure_other(folder, options)
     print(f"\n| | {' | '.join(systems)} |\n|---|{'---|' * len(systems)}")
     for figure in rounds[0]["weft"]:
         cells = []
         for system in systems:
             values = [one[system][figure] for one in rounds if figure in one[system]]
-            cells.append(f"{statistics.median(values):,.1f} ({min(values):,.1f}-{max(values):,.1f})"
+            cells.append(f"{statistics.median(values):,.2f} ({min(values):,.2f}-{max(values):,.2f})"
                          if values else "")
         print(f"| {figure} | " + " | ".join(cells) + " |")
 

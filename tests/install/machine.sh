@@ -71,7 +71,7 @@ install_inside '/packages/weft_*.deb'
 run_inside nodes
 install_inside '/packages/weft-hooks_*.deb' php-cli
 run_inside hooks
-inside apt-get purge -y weft-hooks php-cli
+inside apt-get purge -y weft-hooks php-cli sensible-utils # PHP brings it, and apt would keep it
 install_inside gcc libc6-dev pkg-config '/packages/libweft*.deb'
 run_inside programs
 
