@@ -299,7 +299,7 @@ def filters_leave_out_the_sessions_of_calls(mesh):
 
 def a_change_that_misses_a_node_was_perhaps_made(mesh):
     """Proxies repeat a call after 503, so that is no such status."""
-    a, b = two(mesh)
+    a, b = two(mesh, "--set", "gossip.period_ms=20000")  # b stays a member while it stands still
     mesh.ctl_stream(a, "session", "open", "--prop", "tier=gold")
     far = mesh.ctl_stream(b, "session", "open", "--prop", "tier=gold").session
     gold = {"filter": "tier is 'gold'"}
