@@ -42,6 +42,8 @@ void worker_clear(struct worker *worker)
     zactor_t *actor = worker->actor;
     zactor_destroy(&actor);
     worker->actor = NULL;
+    for (uint32_t i = 0; i < worker->count; i++) /* jobs that nobody took are the caller's again */
+        (void)atomic_load_explicit(&worker->is_asked[i], memory_order_acquire);
 }
 
 void *worker_free_job(struct worker *worker)
