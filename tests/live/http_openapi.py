@@ -90,7 +90,7 @@ def errors_are_as_described(mesh):
     first.request("POST", "/api/request", '{"path": "busy"}')
     wait_until(lambda: in_flight(mesh, a, "busy") == 1, "the handler is at work")
     Api(a).fails(422, "REJECTED", "request", path="busy")
-    check(Api(a).send("set", iter([b"{}"]))[0] == 411, "a body in chunks")
+    check(Api(a).send("set", None, **{"Transfer-Encoding": "chunked"})[0] == 411, "no length")
 
 
 def an_event_is_an_update(mesh):
