@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # run.sh - the whole proof: installs what is missing, builds every profile, runs every test.
 #
-#   tests/run.sh          what a change must pass; some ten minutes on two cores
+#   tests/run.sh          what a change must pass; some 25 minutes on two cores
 #   tests/run.sh --long   then also the tests labelled long, which take hours
 #
 # The last line is "N passed, N failed" with ", N skipped" where something was; the exit code is 0

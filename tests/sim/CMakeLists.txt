@@ -35,11 +35,12 @@ if(WEFT_PYTHON AND WEFT_PROFILE STREQUAL "release")
   endforeach()
   target_link_libraries(weftsim_bugs PRIVATE weft_options weft_posix weft_sim weft_mesh)
   weft_knows_commit(weftsim_bugs)
-  weft_test(sim_planted LABEL sim TIMEOUT 1200
+  weft_test(sim_planted LABEL sim TIMEOUT 3600
     COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/_planted.sh")
 endif()
 
 if(TARGET weftsim AND WEFT_PROFILE MATCHES "^(dev|release)$")
-  weft_scripts(sim TIMEOUT 1200)
+  # The limit only ends what hangs. In a whole run they get what builds leave of the cores.
+  weft_scripts(sim TIMEOUT 3600)
   set_tests_properties(sim_seeds PROPERTIES COST 100) # begun last, it would end alone
 endif()
