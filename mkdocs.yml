@@ -69,6 +69,7 @@ nav:
           - reference/protocol/sessions.md
           - reference/protocol/requests.md
           - reference/protocol/topics.md
+          - reference/protocol/emit.md
           - reference/protocol/login.md
           - reference/protocol/control.md
           - reference/protocol/grants.md

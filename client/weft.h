@@ -127,7 +127,8 @@ enum weft_close_reason {
     WEFT_CLOSED_EXPIRED = 8,
     WEFT_CLOSED_INTERNAL_ERROR = 9,
     WEFT_CLOSED_NODE_STOPPING = 10,
-    WEFT_CLOSED_MOVED = 11, /* its client continues it at another node */
+    WEFT_CLOSED_MOVED = 11,    /* its client continues it at another node */
+    WEFT_CLOSED_REPLACED = 12, /* another connection has taken its name */
 };
 
 /* Returns the lower-case name, such as "closed_by_client". */

@@ -197,21 +197,7 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_PART:
     case KIND_AUTHENTICATE:
     case KIND_MISSING_TOPIC:
-    case KIND_LOG_ENTRIES:
-    case KIND_LOG_PULL:
-    case KIND_LOG_SNAPSHOT:
-    case KIND_LOG_HEADS:
-    case KIND_LOG_COLLECT:
-    case KIND_LOG_COLLECTED:
-    case KIND_TAKE:
-    case KIND_RECORD:
-    case KIND_COPY:
-    case KIND_SHARED_HEADS:
-    case KIND_SHARED_PULL:
-    case KIND_SHARED_DOCUMENT:
-    case KIND_GRANTS_CHECK:
-    case KIND_GRANTS_CHECKED:
-    case KIND_GRANTS_SUSPEND:
+KIND_CASES_OF_FORWARD:
 KIND_CASES_OF_GOSSIP:
     case KIND_UPDATE:
     case KIND_UNSUBSCRIBED:
@@ -219,7 +205,14 @@ KIND_CASES_OF_GOSSIP:
     case KIND_TOPICS:
     case KIND_SNAPSHOTS_SENT:
     case KIND_MISSED:
+    case KIND_EMITTED:
+    case KIND_DELIVER:
+    case KIND_SUBSCRIPTIONS:
         return ERROR_INVALID_MESSAGE; /* only nodes send these */
+    case KIND_EMIT:
+    case KIND_ACK:
+    case KIND_DELTAS_OFF:
+        break;
     }
     return skip_unknown_kind(mesh, message);
 }

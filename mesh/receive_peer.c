@@ -173,30 +173,8 @@ static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
     case KIND_SHARED_DOCUMENT:
     case KIND_ERROR:
         return dispatch_shared_message(mesh, sender, message);
-    case KIND_HELLO:
-    case KIND_WELCOME:
-    case KIND_REFUSED:
-    case KIND_PING:
-    case KIND_PONG:
-    case KIND_GRANT:
-    case KIND_GOODBYE:
-    case KIND_MOVE:
-    case KIND_RENEW:
-    case KIND_DONE:
-    case KIND_REGISTER:
-    case KIND_UNREGISTER:
-    case KIND_UNLISTEN:
-    case KIND_REAUTHENTICATE:
+KIND_CASES_OF_CLIENT:
 KIND_CASES_OF_GOSSIP:
-    case KIND_SUBSCRIBE:
-    case KIND_UNSUBSCRIBE:
-    case KIND_UPDATE:
-    case KIND_UNSUBSCRIBED:
-    case KIND_FETCH:
-    case KIND_TOPICS:
-    case KIND_SNAPSHOTS_SENT:
-    case KIND_MISSED:
-    case KIND_KEEP:
         return ERROR_INVALID_MESSAGE; /* nodes do not send these on the forward channel */
     }
     return skip_unknown_kind(mesh, sender, message);

@@ -20,6 +20,14 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 14, epoch, UINT, OPTIONAL, UINT32_MAX),
     FIELD(client_hello, 15, returns_at_once, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 16, takes_pieces, BOOL, OPTIONAL, 0),
+    FIELD(client_hello, 17, takes_deltas, BOOL, OPTIONAL, 0),
+    FIELD(client_hello, 18, name, TEXT, MUST_UNDERSTAND, SESSION_NAME_BYTES_MAX),
+    FIELD(client_hello, 19, is_fresh, BOOL, OPTIONAL, 0),
+    FIELD(client_hello, 20, expiry_s, UINT, MUST_UNDERSTAND, UINT32_MAX),
+    FIELD(client_hello, 21, will, GROUPS, MUST_UNDERSTAND, WILL_FIELDS_BYTES_MAX),
+    FIELD(client_hello, 22, will_value, BYTES, OPTIONAL, WILL_VALUE_BYTES_MAX),
+    FIELD(client_hello, 23, will_delay_s, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(client_hello, 24, window, UINT, OPTIONAL, UINT16_MAX),
 };
 SCHEMA(client_hello);
 
@@ -38,6 +46,10 @@ FIELDS(client_welcome) = {
     FIELD(client_welcome, 12, takes_packs, BOOL, OPTIONAL, 0),
     FIELD(client_welcome, 13, epoch, UINT, OPTIONAL, UINT32_MAX),
     FIELD(client_welcome, 14, dropped, BYTES, OPTIONAL, PROPERTIES_DROPPED_BYTES),
+    FIELD(client_welcome, 15, takes_deltas, BOOL, OPTIONAL, 0),
+    FIELD(client_welcome, 16, takes_emit, BOOL, OPTIONAL, 0),
+    FIELD(client_welcome, 17, is_resumed, BOOL, OPTIONAL, 0),
+    FIELD(client_welcome, 18, expiry_s, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(client_welcome);
 
@@ -58,6 +70,9 @@ FIELDS(client_goodbye) = {
     FIELD(client_goodbye, 1, reason, UINT, REQUIRED, UINT8_MAX),
     FIELD(client_goodbye, 2, text, TEXT, OPTIONAL, TEXT_BYTES_MAX),
     FIELD(client_goodbye, 3, received_seq, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(client_goodbye, 4, detach, BOOL, OPTIONAL, 0),
+    FIELD(client_goodbye, 5, fire_will, BOOL, OPTIONAL, 0),
+    FIELD(client_goodbye, 6, expiry_s, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(client_goodbye);
 

@@ -20,6 +20,10 @@ enum {
     ADDRESS_BYTES_MAX = 255,           /* host:port or [v6]:port */
     TOKEN_BYTES = 32,
     TEXT_BYTES_MAX = 1024, /* a human-readable message or close reason */
+    SESSION_NAME_BYTES_MAX = 256,
+    /* of a will; with the credentials, they must fit into the fields of a HELLO */
+    WILL_FIELDS_BYTES_MAX = 8 * 1024,
+    WILL_VALUE_BYTES_MAX = 32 * 1024,
 };
 
 /* `environment` of the sessions that a node uses for its HTTP API. */
@@ -43,6 +47,14 @@ struct client_hello {
     uint32_t epoch;        /* resuming: of the last WELCOME */
     bool returns_at_once;  /* the client reconnects as soon as its connection is lost */
     bool takes_pieces;     /* the client understands `from` in UPDATE */
+    bool takes_deltas;     /* the client understands `base_term` in UPDATE */
+    struct span name;      /* at most one session of the principal has it; empty: none */
+    bool is_fresh;         /* with a name: discards the existing session */
+    uint32_t expiry_s;     /* with a name: lifetime without a connection; above 0, it is durable */
+    struct span will;      /* one group of struct emit, performed if the connection is lost */
+    struct span will_value;
+    uint32_t will_delay_s;
+    uint16_t window; /* unacknowledged deliveries allowed; 0: 1,024 */
 };
 
 /* KIND_WELCOME, the answer to HELLO. Body: groups of struct node_address: all known members, this
@@ -62,6 +74,10 @@ struct client_welcome {
     bool takes_packs;      /* the node understands REQUESTS and RESPONSES */
     uint32_t epoch;        /* counts the session's hosts, from 0 */
     struct span dropped;   /* bit i % 8 of byte i / 8: the node dropped property i of HELLO */
+    bool takes_deltas;     /* the node may send deltas */
+    bool takes_emit;       /* the node understands EMIT, ACK and subscriptions with `emitted` */
+    bool is_resumed;       /* a durable session was continued by its name */
+    uint32_t expiry_s;     /* as granted */
 };
 
 /* KIND_REFUSED: the sender opens no session (or admits no member) on this connection. Body: groups
@@ -84,6 +100,10 @@ struct client_goodbye {
     uint8_t reason; /* enum close_reason */
     struct span text;
     uint64_t received_seq; /* NODE_STOPPING: as in GRANT, but exact; 0: not reported */
+    /* from a client: */
+    bool detach;    /* a durable session stays, without a connection */
+    bool fire_will; /* the will is performed as if the connection were lost; otherwise discarded */
+    uint32_t expiry_s; /* with detach: replaces the session's expiry; 0: unchanged */
 };
 
 /* KIND_ERROR: the message with this correlation failed. KIND_DONE, without fields: it succeeded. */

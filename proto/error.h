@@ -59,7 +59,8 @@ enum error {
     X(8, EXPIRED, "expired")                                                                       \
     X(9, INTERNAL_ERROR, "internal_error")                                                         \
     X(10, NODE_STOPPING, "node_stopping")                                                          \
-    X(11, MOVED, "moved")
+    X(11, MOVED, "moved")                                                                          \
+    X(12, REPLACED, "replaced")
 
 enum close_reason {
     CLOSE_REASON_NONE = 0,

@@ -70,7 +70,13 @@
     X(72, TOPICS, "node to client")                                                                \
     X(73, SNAPSHOTS_SENT, "node to client")                                                        \
     X(74, MISSED, "node to client")                                                                \
-    X(75, KEEP, "client to node")
+    X(75, KEEP, "client to node")                                                                  \
+    X(76, EMIT, "client to node")                                                                  \
+    X(77, EMITTED, "node to client")                                                               \
+    X(78, DELIVER, "node to client")                                                               \
+    X(79, ACK, "client to node")                                                                   \
+    X(80, SUBSCRIPTIONS, "node to client")                                                         \
+    X(81, DELTAS_OFF, "client to node")
 
 enum kind {
 #define KIND_ENUM(number, name, where) KIND_##name = (number),
@@ -88,6 +94,56 @@ enum kind {
     case KIND_SWIM_NACK:                                                                           \
     case KIND_SWIM_NEWS:                                                                           \
     case KIND_SWIM_SYNC
+
+/* The kinds that only the forward channel carries. */
+#define KIND_CASES_OF_FORWARD                                                                      \
+    case KIND_LOG_ENTRIES:                                                                         \
+    case KIND_LOG_PULL:                                                                            \
+    case KIND_LOG_SNAPSHOT:                                                                        \
+    case KIND_LOG_HEADS:                                                                           \
+    case KIND_LOG_COLLECT:                                                                         \
+    case KIND_LOG_COLLECTED:                                                                       \
+    case KIND_TAKE:                                                                                \
+    case KIND_RECORD:                                                                              \
+    case KIND_COPY:                                                                                \
+    case KIND_SHARED_HEADS:                                                                        \
+    case KIND_SHARED_PULL:                                                                         \
+    case KIND_SHARED_DOCUMENT:                                                                     \
+    case KIND_GRANTS_CHECK:                                                                        \
+    case KIND_GRANTS_CHECKED:                                                                      \
+    case KIND_GRANTS_SUSPEND
+
+/* The kinds that only the client channel carries. */
+#define KIND_CASES_OF_CLIENT                                                                       \
+    case KIND_HELLO:                                                                               \
+    case KIND_WELCOME:                                                                             \
+    case KIND_REFUSED:                                                                             \
+    case KIND_PING:                                                                                \
+    case KIND_PONG:                                                                                \
+    case KIND_GRANT:                                                                               \
+    case KIND_GOODBYE:                                                                             \
+    case KIND_MOVE:                                                                                \
+    case KIND_RENEW:                                                                               \
+    case KIND_DONE:                                                                                \
+    case KIND_REGISTER:                                                                            \
+    case KIND_UNREGISTER:                                                                          \
+    case KIND_UNLISTEN:                                                                            \
+    case KIND_REAUTHENTICATE:                                                                      \
+    case KIND_SUBSCRIBE:                                                                           \
+    case KIND_UNSUBSCRIBE:                                                                         \
+    case KIND_UPDATE:                                                                              \
+    case KIND_UNSUBSCRIBED:                                                                        \
+    case KIND_FETCH:                                                                               \
+    case KIND_TOPICS:                                                                              \
+    case KIND_SNAPSHOTS_SENT:                                                                      \
+    case KIND_MISSED:                                                                              \
+    case KIND_KEEP:                                                                                \
+    case KIND_EMIT:                                                                                \
+    case KIND_EMITTED:                                                                             \
+    case KIND_DELIVER:                                                                             \
+    case KIND_ACK:                                                                                 \
+    case KIND_SUBSCRIPTIONS:                                                                       \
+    case KIND_DELTAS_OFF
 
 /* Returns the upper-case name of a kind, or "UNKNOWN_KIND". */
 const char *kind_name(unsigned number);

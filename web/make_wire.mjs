@@ -5,7 +5,8 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 const PAGES = ['protocol/sessions.md', 'protocol/requests.md', 'protocol/topics.md',
-    'protocol/login.md', 'protocol/control.md', 'protocol/grants.md', 'errors.md'];
+    'protocol/emit.md', 'protocol/login.md', 'protocol/control.md', 'protocol/grants.md',
+    'errors.md'];
 
 /** Finds each message's number and the name of its fields' table, and the tables. */
 function readMessages(text) {

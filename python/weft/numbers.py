@@ -87,6 +87,7 @@ class Reason(Number):
     INTERNAL_ERROR = 9
     NODE_STOPPING = 10
     MOVED = 11
+    REPLACED = 12
 
 
 class Verb(Number):
@@ -233,6 +234,12 @@ class Kind(Number):
     SNAPSHOTS_SENT = 73
     MISSED = 74
     KEEP = 75
+    EMIT = 76
+    EMITTED = 77
+    DELIVER = 78
+    ACK = 79
+    SUBSCRIPTIONS = 80
+    DELTAS_OFF = 81
 
 
 # kind -> the schema of its fields
@@ -271,6 +278,10 @@ SCHEMAS: dict[int, str] = {
     72: "topic_rows",
     74: "topic_missed",
     75: "topic_rule",
+    76: "emit",
+    77: "emit_result",
+    78: "emit_delivery",
+    79: "emit_ack",
 }
 
 

@@ -10,6 +10,7 @@
 #include "proto/authentication.h"
 #include "proto/command.h"
 #include "proto/directory_entry.h"
+#include "proto/emit.h"
 #include "proto/envelope.h"
 #include "proto/event.h"
 #include "proto/gossip.h"
@@ -82,6 +83,10 @@ static inline const struct schema *frame_schema(unsigned kind)
         [KIND_TOPICS] = &topic_rows_schema,
         [KIND_MISSED] = &topic_missed_schema,
         [KIND_KEEP] = &topic_rule_schema,
+        [KIND_EMIT] = &emit_schema,
+        [KIND_EMITTED] = &emit_result_schema,
+        [KIND_DELIVER] = &emit_delivery_schema,
+        [KIND_ACK] = &emit_ack_schema,
     };
     return kind < sizeof schemas / sizeof schemas[0] ? schemas[kind] : NULL;
 }
@@ -102,6 +107,8 @@ static inline const struct schema *frame_body_schema(unsigned kind)
         return &topic_path_schema;
     if (kind == KIND_TOPICS)
         return &topic_row_schema;
+    if (kind == KIND_SUBSCRIPTIONS)
+        return &subscription_schema;
     if (kind == KIND_SUBSCRIBE)
         return &topic_place_schema;
     return kind == KIND_WELCOME || kind == KIND_REFUSED ? &node_address_schema : NULL;

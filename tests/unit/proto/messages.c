@@ -3,6 +3,7 @@
 
 #include "proto/authentication.h"
 #include "proto/command.h"
+#include "proto/emit.h"
 #include "proto/event.h"
 #include "proto/gossip.h"
 #include "proto/grant.h"
@@ -42,6 +43,8 @@ const struct schema *const message_schemas[] = {
     &room_entry_schema,     &room_user_schema,      &room_row_schema,
     &explanation_schema,    &grant_record_schema,   &grant_list_schema,
     &grant_value_schema,    &grant_query_schema,    &grants_check_schema,
+    &emit_schema,           &emit_header_schema,    &emit_result_schema,
+    &emit_delivery_schema,  &emit_ack_schema,
 };
 const size_t message_schemas_count = sizeof message_schemas / sizeof message_schemas[0];
 

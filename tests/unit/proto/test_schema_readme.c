@@ -33,6 +33,7 @@ static void load_specification(void)
     append_file(pages, WEFT_SOURCE_DIR "/docs/reference/protocol/topics.md");
     append_file(pages, WEFT_SOURCE_DIR "/docs/reference/protocol/login.md");
     append_file(pages, WEFT_SOURCE_DIR "/docs/reference/protocol/control.md");
+    append_file(pages, WEFT_SOURCE_DIR "/docs/reference/protocol/emit.md");
     append_file(pages, WEFT_SOURCE_DIR "/docs/reference/protocol/grants.md");
     append_file(pages, WEFT_SOURCE_DIR "/docs/reference/errors.md");
     append_file(node_page, WEFT_SOURCE_DIR "/docs/internals/node-protocol.md");

@@ -17,7 +17,8 @@ import frames
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 PROTOCOL = ROOT / "docs" / "reference" / "protocol"
 CLIENT_PAGES = [PROTOCOL / f"{name}.md"
-                for name in ("sessions", "requests", "topics", "login", "control", "grants")]
+                for name in ("sessions", "requests", "topics", "emit", "login", "control",
+                             "grants")]
 EXAMPLE_PAGE = PROTOCOL / "checklist.md"
 NODE_WIRE = ROOT / "proto" / "node_wire.tsv"
 VECTORS = ROOT / "proto" / "vectors.json"
@@ -27,7 +28,7 @@ SORTS = ("property node_address node_answer session_row member_row handler_row s
          "role session_item topic_path topic_row session_record setting_row "
          "log_line_row shared_document shared_change topic_place "
          "room_user room_row topic_receipt grant_record grant_query "
-         "explanation").split()  # as in fuzz_groups.c
+         "explanation emit emit_header subscription").split()  # as in fuzz_groups.c
 CHANNELS = {"client": 1, "gossip": 2, "forward": 3}
 CONVERSATION = [
     ("The client opens an anonymous session", frames.HELLO),
