@@ -50,6 +50,7 @@ FIELDS(client_welcome) = {
     FIELD(client_welcome, 16, takes_emit, BOOL, OPTIONAL, 0),
     FIELD(client_welcome, 17, is_resumed, BOOL, OPTIONAL, 0),
     FIELD(client_welcome, 18, expiry_s, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(client_welcome, 19, principal, TEXT, OPTIONAL, PRINCIPAL_BYTES_MAX),
 };
 SCHEMA(client_welcome);
 

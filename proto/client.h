@@ -78,6 +78,7 @@ struct client_welcome {
     bool takes_emit;       /* the node understands EMIT, ACK and subscriptions with `emitted` */
     bool is_resumed;       /* a durable session was continued by its name */
     uint32_t expiry_s;     /* as granted */
+    struct span principal; /* as authenticated; empty: anonymous */
 };
 
 /* KIND_REFUSED: the sender opens no session (or admits no member) on this connection. Body: groups

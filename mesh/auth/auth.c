@@ -16,6 +16,7 @@
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/authentication.h"
+#include "proto/kind.h"
 
 /* Submits the next queued logins to the daemon, up to its concurrency limit. */
 static void submit_checks(struct auth *auth, enum login_check check)
@@ -244,7 +245,10 @@ static void admit_claim(struct auth *auth, const struct claim *claim, struct aut
         session_open_admit(auth->env.sessions, claim->session);
     } else if (!claim->renewal.is_resumed) {
         claim->session->has_cookie = false;
-        sessions_send_done(auth->env.sessions, claim->session, claim->correlation);
+        struct outgoing done = {.kind = KIND_DONE,
+                                .correlation = claim->correlation,
+                                .body = session_table_principal(claim->session)};
+        sessions_send(auth->env.sessions, claim->session, &done);
     }
 }
 

@@ -47,7 +47,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (15, "takes_deltas", "bool", False, False, 0),
         (16, "takes_emit", "bool", False, False, 0),
         (17, "is_resumed", "bool", False, False, 0),
-        (18, "expiry_s", "uint", False, False, 4294967295)],
+        (18, "expiry_s", "uint", False, False, 4294967295),
+        (19, "principal", "text", False, False, 256)],
     "client_refused": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024)],

@@ -98,6 +98,7 @@ export const TABLES = {
         '16 takes_emit bool',
         '17 is_resumed bool',
         '18 expiry_s uint 4294967295',
+        '19 principal text 256',
     ],
     client_refused: [
         '1 code! uint 65535',
