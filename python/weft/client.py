@@ -114,6 +114,12 @@ class Client(Logins, Messages, Rooms, Grants):
         return self._session.id
 
     @property
+    def principal(self) -> str:
+        """The session's user as the node authenticated it, also from a token; empty if anonymous.
+        With a node older than 0.4.0, it is the name that the client gave."""
+        return self._session.principal
+
+    @property
     def node(self) -> str:
         """The name of the node that hosts the session."""
         return self._session.here.node

@@ -71,6 +71,8 @@ class Session:
             raise RuntimeError("a client needs a running event loop: create it in the coroutine "
                                "passed to asyncio.run()") from None
         self.id: wire.SessionId | None = None
+        self.principal = ""
+        self.takes_emit = False  # the node has version 0.4.0 or later
         self.message_bytes_max = MESSAGE_BYTES  # that the node takes
         self.failure = ""  # why the last attempt to connect failed
         self.opened: asyncio.Future[None] = self.loop.create_future()
@@ -180,6 +182,9 @@ class Session:
         answer = await self.call(Kind.REAUTHENTICATE, fields, b"", timeout)
         if answer.kind == Kind.ERROR:
             raise error_of(answer)
+        if not is_renewal:
+            claimed = "" if self.takes_emit else principal
+            self.principal = answer.body.decode(errors="replace") or claimed
 
     def _asked_to_renew(self) -> None:
         if self._renewal is None:
@@ -329,6 +334,11 @@ class Session:
             for standing in self.standings.all:
                 self.former.streams.pop(standing.number, None)
         self.id, self._epoch = fields["session"], epoch
+        self.takes_emit = fields.get("takes_emit", False)
+        if "principal" in fields or self.takes_emit:
+            self.principal = fields.get("principal", "")
+        elif not is_resumed:
+            self.principal = self._credentials.principal
         self.message_bytes_max = fields.get("message_bytes_max", 0) or MESSAGE_BYTES
         channel.node, channel.is_open = fields["node"], True
         if is_same_node:

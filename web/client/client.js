@@ -143,6 +143,10 @@ export class Client {
         return this.#session.mesh;
     }
 
+    get principal() {
+        return this.#session.principal;
+    }
+
     get state() {
         return this.#session.state;
     }
@@ -316,7 +320,7 @@ export class Client {
         const call = this.#calls.call('REAUTHENTICATE', { principal, credentials }, undefined,
             { timeout, signal });
         await (this.#retries?.login(call) ?? call);
-        this.#session.become(principal, credentials);
+        this.#session.become(principal, credentials, (await call).body);
     }
 
     close() {

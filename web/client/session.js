@@ -60,6 +60,8 @@ export class Session {
     id = '';
     node = '';
     mesh = '';
+    principal = '';
+    takesEmit = false; // the node has version 0.4.0 or later
     failure = '';
     /** @type {string[]} */ dropped = [];
     /** @type {import('./weft.js').Options} */ #options;
@@ -201,8 +203,9 @@ export class Session {
     }
 
     /** The program has logged in as another user. @param {string} principal
-     *  @param {string | Uint8Array} credentials */
-    become(principal, credentials) {
+     *  @param {string | Uint8Array} credentials @param {Uint8Array} confirmed body of DONE */
+    become(principal, credentials, confirmed) {
+        this.principal = new TextDecoder().decode(confirmed) || (this.takesEmit ? '' : principal);
         const { credentials: given } = this.#options;
         this.#user = { principal, credentials: typeof given === 'function' ? given : credentials };
     }
@@ -323,6 +326,9 @@ export class Session {
     /** Notes what WELCOME says. @param {Fields} fields */
     #adopt(fields) {
         const { outbox } = this.here;
+        this.takesEmit = !!fields.takes_emit;
+        if (fields.principal || this.takesEmit) this.principal = fields.principal ?? '';
+        else if (fields.session !== this.id) this.principal = this.#user.principal ?? '';
         this.id = fields.session;
         this.node = fields.node;
         this.mesh = fields.mesh ?? '';

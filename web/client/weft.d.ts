@@ -82,6 +82,9 @@ export interface Client {
     /** The name of the node that has the session. */
     readonly node: string;
     readonly mesh: string;
+    /** The session's user as the node authenticated it, also from a token; '' if anonymous. With a
+     *  node older than 0.4.0, it is the name that the client gave. */
+    readonly principal: string;
     readonly state: State['state'];
     /** Why the last connection failed. */
     readonly failure: string;
