@@ -26,6 +26,14 @@ enum bench_route {
 
 enum bench_transport { TRANSPORT_ZMQ, TRANSPORT_WEBSOCKET }; /* of the clients' sessions */
 
+enum bench_protocol { PROTOCOL_WEFT, PROTOCOL_MQTT, PROTOCOL_NATS };
+
+enum bench_shape {
+    SHAPE_PAIRS,  /* each publisher has one subscriber */
+    SHAPE_FANOUT, /* every subscriber gets every message */
+    SHAPE_SHARED, /* the subscribers form one group, and one of them gets each message */
+};
+
 enum bench_exit { BENCH_PASSED = 0, BENCH_FAILED = 1, BENCH_USAGE = 2, BENCH_NOT_RUN = 3 };
 
 struct bench_settings {
@@ -59,9 +67,18 @@ struct bench_settings {
     uint32_t timeout_ms;
     const char *json_file;
     const char *compare_file; /* an earlier result */
+    /* of emit, mqtt and nats: */
+    enum bench_protocol protocol;
+    enum bench_shape shape;
+    uint32_t level;              /* QoS */
+    uint32_t mqtt_version;       /* 3 or 5 */
+    uint32_t spare;              /* the last servers get no clients */
+    bool is_persistent;          /* sessions are named and durable */
+    const char *user, *password; /* NULL: none */
 };
 
 const char *report_route_name(enum bench_route route);
+const char *report_shape_name(enum bench_shape shape);
 
 /* Returns a server's address without ws:// or wss://, as results name it. */
 static inline const char *bench_server_name(const char *server)

@@ -25,10 +25,11 @@ static const struct {
 };
 
 static const char *const settings[] = {
-    "settings.loop",       "settings.rate",       "settings.clients",  "settings.handlers",
-    "settings.procs",      "settings.pipeline",   "settings.route",    "settings.size_bytes",
-    "settings.transport",  "settings.duration_s", "settings.warmup_s", "settings.check",
-    "receipts.publishers", "receipts.topics",     "receipts.conflate",
+    "settings.loop",       "settings.rate",       "settings.clients",      "settings.handlers",
+    "settings.procs",      "settings.pipeline",   "settings.route",        "settings.size_bytes",
+    "settings.transport",  "settings.duration_s", "settings.warmup_s",     "settings.check",
+    "receipts.publishers", "receipts.topics",     "receipts.conflate",     "receipts.shape",
+    "receipts.qos",        "receipts.persistent", "receipts.mqtt_version",
 };
 
 enum {

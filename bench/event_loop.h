@@ -11,4 +11,7 @@ enum { REPORT_INTERVAL_MS = 200 }; /* longest wait, and the report interval */
  * ready or the pipe is closed. */
 bool event_loop_poll(struct weft_context *context, int commands, uint64_t until_ns);
 
+/* Only waits, for any descriptor. Returns the same. */
+bool event_loop_wait(int fd, int commands, uint64_t until_ns);
+
 #endif

@@ -10,6 +10,7 @@
 #include "bench/req.h"
 #include "bench/spawn.h"
 #include "bench/stop.h"
+#include "bench/traffic.h"
 
 enum {
     MAPPED_BYTES_MIN = 4 * 1024 * 1024, /* larger than any frame */
@@ -21,8 +22,8 @@ static const struct {
     const char *name;
     enum bench_exit (*run)(const struct bench_settings *settings, struct spawn *spawn);
 } verbs[] = {
-    {"req", req_run},    {"pubsub", pubsub_run}, {"conn", conn_run},
-    {"churn", conn_run}, {"cmd", cmd_run},
+    {"req", req_run}, {"pubsub", pubsub_run}, {"conn", conn_run},    {"churn", conn_run},
+    {"cmd", cmd_run}, {"mqtt", traffic_run},  {"nats", traffic_run},
 };
 
 static enum bench_exit run(const struct bench_settings *settings, struct spawn *spawn)

@@ -43,9 +43,15 @@ enum option_key {
     KEY_CONFLATE,
     KEY_TRANSPORT,
     KEY_RETRY,
+    KEY_SHAPE,
+    KEY_QOS,
+    KEY_MQTT_VERSION,
+    KEY_PERSISTENT,
+    KEY_SPARE,
+    KEY_USER,
 };
 
-enum { SPAWN_MAX = 32, TOPICS_MAX = 100000 };
+enum { SPAWN_MAX = 32, TOPICS_MAX = 100000, PUBLISHERS_MAX = 1000000, LOGIN_BYTES_MAX = 65535 };
 
 static const uint64_t SECOND_NS = 1000000000;
 static const uint64_t CHURN_MARGIN_NS = 30000000000; /* for the last ones, in a stall */
@@ -65,26 +71,33 @@ static const struct {
 } particular[] = {
     {KEY_NUMBER, "--number", "req, pubsub and conn"},
     {KEY_HANDLERS, "--handlers", "req"},
-    {KEY_PIPELINE, "--pipeline", "req and pubsub"},
-    {KEY_SIZE, "--size", "req and pubsub"},
-    {KEY_WARMUP, "--warmup", "req and pubsub"},
-    {KEY_ROUTE, "--route", "req and pubsub"},
-    {KEY_CHECK, "--check", "req and pubsub"},
-    {KEY_TIMEOUT, "--timeout", "req and pubsub"},
-    {KEY_PUBLISHERS, "--publishers", "pubsub"},
+    {KEY_PIPELINE, "--pipeline", "req, pubsub, emit, mqtt and nats"},
+    {KEY_SIZE, "--size", "req, pubsub, emit, mqtt and nats"},
+    {KEY_WARMUP, "--warmup", "req, pubsub, emit, mqtt and nats"},
+    {KEY_ROUTE, "--route", "req, pubsub, emit, mqtt and nats"},
+    {KEY_CHECK, "--check", "req, pubsub, emit, mqtt and nats"},
+    {KEY_TIMEOUT, "--timeout", "req, pubsub, emit, mqtt and nats"},
+    {KEY_PUBLISHERS, "--publishers", "pubsub, emit, mqtt and nats"},
     {KEY_TOPICS, "--topics", "pubsub"},
     {KEY_CONFLATE, "--conflate", "pubsub"},
-    {KEY_RETRY, "--retry", "pubsub"},
+    {KEY_RETRY, "--retry", "pubsub and emit"},
     {KEY_PROPERTY, "--prop", "conn, churn and cmd"},
     {KEY_HOLD, "--hold", "conn"},
     {KEY_RUNS, "--repeat", "cmd"},
+    {KEY_SHAPE, "--shape", "emit, mqtt and nats"},
+    {KEY_SPARE, "--spare", "emit, mqtt and nats"},
+    {KEY_QOS, "--qos", "emit and mqtt"},
+    {KEY_PERSISTENT, "--persistent", "emit and mqtt"},
+    {KEY_USER, "--user", "emit and mqtt"},
+    {KEY_MQTT_VERSION, "--mqtt-version", "mqtt"},
 };
 
 enum { PARTICULAR = sizeof particular / sizeof particular[0] };
 
 static const struct argp_option options[] = {
     {"servers", KEY_SERVERS, "HOST:PORT,..", 0,
-     "node addresses, one per node (default host 127.0.0.1; default :7310); also ws:// and wss://",
+     "node addresses, one per node (default host 127.0.0.1; default :7310, mqtt :1883, nats "
+     ":4222); also ws:// and wss://",
      0},
     {"transport", KEY_TRANSPORT, "TRANSPORT", 0,
      "transport of all sessions: zmq (default), or websocket, for which --servers lists web ports "
@@ -102,7 +115,7 @@ static const struct argp_option options[] = {
      "open loop: total requests, updates or sessions per second (default: closed loop; churn: 100)",
      0},
     {"duration", KEY_DURATION, "TIME", 0,
-     "req, pubsub, churn: how long to measure: 500ms 10s 5m (default 10s); conn: time limit for "
+     "how long to measure: 500ms 10s 5m (default 10s); conn: time limit for "
      "opening the sessions (default 2m)",
      0},
     {"number", KEY_NUMBER, "N", 0,
@@ -119,7 +132,7 @@ static const struct argp_option options[] = {
      0},
     {"reconnect", KEY_RECONNECT, NULL, 0,
      "reconnect a session that lost its connection (default: count it as lost)", 0},
-    {NULL, 0, NULL, 0, "Options of req and pubsub:", 2},
+    {NULL, 0, NULL, 0, "Options of req, pubsub, emit, mqtt and nats:", 2},
     {"handlers", KEY_HANDLERS, "N", 0, "echo handlers on each node (default 1)", 0},
     {"pipeline", KEY_PIPELINE, "N", 0,
      "closed loop: outstanding requests or updates per caller or publisher (default 1)", 0},
@@ -132,17 +145,30 @@ static const struct argp_option options[] = {
      0},
     {"check", KEY_CHECK, NULL, 0, "verify every payload: sequence, sender, checksum", 0},
     {"timeout", KEY_TIMEOUT, "TIME", 0, "timeout of a request or update (default 10s)", 0},
-    {"publishers", KEY_PUBLISHERS, "N", 0, "pubsub: total publishers (default 1)", 0},
+    {"publishers", KEY_PUBLISHERS, "N", 0,
+     "total publishers (default 1; pairs: as many as --clients)", 0},
     {"topics", KEY_TOPICS, "N", 0,
      "pubsub: total topics, each with one publisher (default 1); every subscriber subscribes to "
      "all",
      0},
-    {"retry", KEY_RETRY, NULL, 0, "pubsub: publishers retry their updates idempotently", 0},
+    {"retry", KEY_RETRY, NULL, 0, "pubsub, emit: publishers retry their updates idempotently", 0},
     {"conflate", KEY_CONFLATE, NULL, 0,
      "pubsub: use the topic policy always and enable conflation for subscribers; the last update "
      "of each topic must arrive",
      0},
-    {NULL, 0, NULL, 0, "Options of conn, churn and cmd:", 3},
+    {NULL, 0, NULL, 0, "Options of emit, mqtt and nats:", 3},
+    {"shape", KEY_SHAPE, "SHAPE", 0,
+     "pairs: each publisher has one subscriber, with --route remote on another node (default); "
+     "fanout: every subscriber gets every message; shared: one subscriber of a group gets each "
+     "message",
+     0},
+    {"qos", KEY_QOS, "N", 0, "emit, mqtt: delivery level 0 (default), 1 or 2", 0},
+    {"mqtt-version", KEY_MQTT_VERSION, "VERSION", 0, "3.1.1 or 5 (default)", 0},
+    {"persistent", KEY_PERSISTENT, NULL, 0,
+     "emit, mqtt: use durable sessions, and remove them afterwards", 0},
+    {"user", KEY_USER, "NAME", 0, "emit, mqtt: log in, with the password in WEFT_PASSWORD", 0},
+    {"spare", KEY_SPARE, "N", 0, "give the last N nodes no clients, but report their CPU time", 0},
+    {NULL, 0, NULL, 0, "Options of conn, churn and cmd:", 4},
     {"prop", KEY_PROPERTY, "KEY=VALUE", 0,
      "a property of each session, in addition to bench_run (the seed), bench_number (from 0) and "
      "bench_half (a, b: half of each node's); may be repeated",
@@ -204,6 +230,44 @@ static void parse_property(struct argp_state *state, char *text, struct bench_se
     settings->properties[settings->properties_count++] = (struct weft_property){text, equals + 1};
 }
 
+static error_t parse_traffic(int key, const char *text, struct argp_state *state)
+{
+    struct bench_settings *settings = ((struct arguments *)state->input)->settings;
+    switch (key) {
+    case KEY_SHAPE:
+        for (int i = SHAPE_PAIRS; i <= SHAPE_SHARED; i++) {
+            settings->shape = (enum bench_shape)i;
+            if (strcmp(text, report_shape_name(settings->shape)) == 0)
+                return 0;
+        }
+        argp_error(state, "--shape takes pairs, fanout or shared, not '%s'", text);
+        return 0;
+    case KEY_QOS:
+        settings->level = (uint32_t)parse_number(state, text, "--qos", 0, 2);
+        return 0;
+    case KEY_MQTT_VERSION:
+        if (strcmp(text, "5") != 0 && strcmp(text, "3.1.1") != 0)
+            argp_error(state, "--mqtt-version takes 3.1.1 or 5, not '%s'", text);
+        settings->mqtt_version = text[0] == '5' ? 5 : 3;
+        return 0;
+    case KEY_PERSISTENT:
+        settings->is_persistent = true;
+        return 0;
+    case KEY_SPARE:
+        settings->spare = (uint32_t)parse_number(state, text, "--spare", 0, BENCH_NODES_MAX);
+        return 0;
+    case KEY_USER:
+        settings->user = text;
+        settings->password = getenv("WEFT_PASSWORD");
+        if (strlen(text) > LOGIN_BYTES_MAX ||
+            (settings->password != NULL && strlen(settings->password) > LOGIN_BYTES_MAX))
+            argp_error(state, "--user and WEFT_PASSWORD take at most %d bytes", LOGIN_BYTES_MAX);
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
 static error_t parse_size(int key, char *text, struct argp_state *state)
 {
     struct bench_settings *settings = ((struct arguments *)state->input)->settings;
@@ -222,7 +286,8 @@ static error_t parse_size(int key, char *text, struct argp_state *state)
         settings->procs = (uint32_t)parse_number(state, text, "--procs", 1, BENCH_PROCS_MAX);
         return 0;
     case KEY_PUBLISHERS:
-        settings->publishers = (uint32_t)parse_number(state, text, "--publishers", 1, 1000);
+        settings->publishers =
+            (uint32_t)parse_number(state, text, "--publishers", 1, PUBLISHERS_MAX);
         return 0;
     case KEY_TOPICS:
         settings->topics = (uint32_t)parse_number(state, text, "--topics", 1, TOPICS_MAX);
@@ -244,7 +309,7 @@ static error_t parse_size(int key, char *text, struct argp_state *state)
         settings->number = (uint64_t)parse_number(state, text, "--number", 1, 1e12);
         return 0;
     default: /* not one of the sizes */
-        return ARGP_ERR_UNKNOWN;
+        return parse_traffic(key, text, state);
     }
 }
 
@@ -277,7 +342,7 @@ static error_t parse_time(int key, char *text, struct argp_state *state)
 static void parse_argument(struct argp_state *state, const char *text,
                            struct bench_settings *settings)
 {
-    static const char *const verbs[] = {"req", "pubsub", "conn", "churn", "cmd"};
+    static const char *const verbs[] = {"req", "pubsub", "mqtt", "nats", "conn", "churn", "cmd"};
     if (settings->subcommand != NULL) {
         if (strcmp(settings->subcommand, "cmd") != 0 || settings->command != NULL ||
             !cmd_is_known(text))
@@ -292,7 +357,10 @@ static void parse_argument(struct argp_state *state, const char *text,
         if (strcmp(text, verbs[i]) == 0)
             settings->subcommand = verbs[i];
     if (settings->subcommand == NULL)
-        argp_error(state, "the subcommand must be req, pubsub, conn, churn or cmd, not '%s'", text);
+        argp_error(
+            state,
+            "the subcommand must be req, pubsub, emit, mqtt, nats, conn, churn or cmd, not '%s'",
+            text);
 }
 
 static error_t parse_option(int key, char *text, struct argp_state *state)
@@ -347,7 +415,8 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         if (settings->subcommand == NULL)
-            argp_error(state, "missing subcommand: req, pubsub, conn, churn or cmd");
+            argp_error(state,
+                       "missing subcommand: req, pubsub, emit, mqtt, nats, conn, churn or cmd");
         if (strcmp(settings->subcommand, "cmd") == 0 && settings->command == NULL)
             argp_error(state, "missing command: close, conflate, roles, set or ls");
         return 0;
@@ -367,6 +436,7 @@ static bool has_port(const char *address)
 /* "a:1,:2" -> full addresses. Those with ws:// or wss:// are complete. */
 static bool split_servers(struct bench_settings *settings, char *list)
 {
+    static const char *const ports[] = {":7310", ":1883", ":4222"};
     if (strstr(list, "://") != NULL)
         settings->transport = TRANSPORT_WEBSOCKET;
     bool is_web = settings->transport == TRANSPORT_WEBSOCKET;
@@ -375,7 +445,9 @@ static bool split_servers(struct bench_settings *settings, char *list)
         bool is_complete = strstr(word, "://") != NULL;
         const char *scheme = is_web && !is_complete ? "ws://" : "";
         const char *host = word[0] == ':' ? "127.0.0.1" : "";
-        const char *port = strchr(word, ':') != NULL ? "" : is_web ? ":8310" : ":7310";
+        const char *port = strchr(word, ':') != NULL ? ""
+                           : is_web                  ? ":8310"
+                                                     : ports[settings->protocol];
         char *address = NULL;
         if (settings->servers_count == BENCH_NODES_MAX ||
             asprintf(&address, "%s%s%s%s", scheme, host, word, port) < 0)
@@ -392,14 +464,26 @@ static bool is_subcommand(const struct bench_settings *settings, const char *sub
     return strcmp(settings->subcommand, subcommand) == 0;
 }
 
+static bool is_traffic(const struct bench_settings *settings)
+{
+    return settings->protocol != PROTOCOL_WEFT || is_subcommand(settings, "emit");
+}
+
 /* Applies the subcommand's defaults. */
 static void apply_defaults(struct arguments *arguments)
 {
     struct bench_settings *settings = arguments->settings;
     bool is_req = is_subcommand(settings, "req") || is_subcommand(settings, "pubsub");
     bool is_churn = is_subcommand(settings, "churn");
+    settings->protocol = is_subcommand(settings, "mqtt")   ? PROTOCOL_MQTT
+                         : is_subcommand(settings, "nats") ? PROTOCOL_NATS
+                                                           : PROTOCOL_WEFT;
+    if (settings->publishers == 0)
+        settings->publishers =
+            is_traffic(settings) && settings->shape == SHAPE_PAIRS ? settings->clients : 1;
     if (!arguments->has_duration)
-        settings->duration_ns = is_req || is_churn ? 10 * SECOND_NS : 120 * SECOND_NS;
+        settings->duration_ns =
+            is_req || is_churn || is_traffic(settings) ? 10 * SECOND_NS : 120 * SECOND_NS;
     if (settings->procs == 0)
         settings->procs = is_req ? 2 : 1;
     settings->opening_ns = settings->duration_ns;
@@ -434,6 +518,8 @@ static const char *validate_pubsub(const struct bench_settings *settings)
     uint32_t hearing = settings->procs == 1 ? 1 : settings->procs - 1;
     if (settings->size_bytes < PAYLOAD_TIMED_BYTES_MIN)
         return "pubsub needs a --size of at least 40: each value carries its scheduled time";
+    if (settings->publishers > 1000)
+        return "pubsub takes at most 1000 --publishers";
     if (settings->topics < settings->publishers)
         return "each topic has one publisher: give at least as many --topics as --publishers";
     if ((uint64_t)settings->topics * settings->clients > 100000000)
@@ -443,10 +529,37 @@ static const char *validate_pubsub(const struct bench_settings *settings)
     return NULL;
 }
 
+static const char *validate_traffic(const struct bench_settings *settings, uint32_t nodes)
+{
+    uint64_t connections = (uint64_t)settings->publishers + settings->clients;
+    if (settings->size_bytes < PAYLOAD_TIMED_BYTES_MIN)
+        return "--size must be at least 40: each message carries its scheduled time";
+    if (settings->shape == SHAPE_PAIRS && settings->publishers != settings->clients)
+        return "--shape pairs has as many publishers as --clients: omit --publishers";
+    if (settings->procs > settings->publishers || settings->procs > settings->clients)
+        return "each process needs a publisher and a subscriber: lower --procs";
+    if (settings->shape != SHAPE_PAIRS &&
+        (uint64_t)settings->publishers * settings->clients > 100000000)
+        return "at most 100000000 --publishers times --clients: each pair is kept in memory";
+    if (settings->spare + (settings->route == ROUTE_REMOTE) >= nodes)
+        return "--spare must leave a node for the clients, and two for --route remote";
+    if (settings->protocol == PROTOCOL_WEFT)
+        return connections > (uint64_t)settings->procs * conn_worker_sessions_max(settings)
+                   ? "a process holds at most 4000 sessions, over WebSocket 10000: raise --procs"
+                   : NULL;
+    if (settings->transport != TRANSPORT_ZMQ || settings->server_keys != NULL ||
+        settings->key_file != NULL || settings->reconnects)
+        return "mqtt and nats use plain TCP connections: give --servers as HOST:PORT, and omit "
+               "--transport, --key, --server-key and --reconnect";
+    if (settings->protocol == PROTOCOL_NATS && settings->spawn > 0)
+        return "--spawn starts weft nodes: give NATS servers with --servers";
+    return NULL;
+}
+
 /* Returns an error for an option that does not apply to the subcommand, or NULL. */
 static const char *validate_applicable(const struct arguments *arguments)
 {
-    static char text[96];
+    static char text[128];
     for (uint32_t i = 0; i < PARTICULAR; i++) {
         if ((arguments->given >> i & 1) == 0 ||
             strstr(particular[i].verbs, arguments->settings->subcommand) != NULL)
@@ -474,6 +587,8 @@ static const char *validate_options(const struct arguments *arguments)
         return "--route remote needs two nodes";
     if (settings->route == ROUTE_NOWHERE && (!is_subcommand(settings, "req") || settings->checks))
         return "--route nowhere is only for req, and returns no payload that --check could verify";
+    if (is_traffic(settings))
+        return validate_traffic(settings, nodes);
     if (is_subcommand(settings, "pubsub"))
         return validate_pubsub(settings);
     if (!is_subcommand(settings, "req"))
@@ -526,9 +641,11 @@ void options_parse(int count, char **words, struct bench_settings *settings)
     static const struct argp parser = {
         .options = options,
         .parser = parse_option,
-        .args_doc = "req\npubsub\nconn\nchurn\ncmd close|conflate|roles|set|ls",
+        .args_doc = "req\npubsub\nemit\nmqtt\nnats\nconn\nchurn\ncmd close|conflate|roles|set|ls",
         .doc = "Benchmarks a weft cluster. req: requests between callers and built-in echo "
-               "handlers. pubsub: topic updates, from publishing to each delivery. conn: opens and "
+               "handlers. pubsub: topic updates, from publishing to each delivery. emit: the same "
+               "for emitted messages. mqtt, nats: the load of emit on any MQTT broker or NATS "
+               "server. conn: opens and "
                "holds sessions. churn: opens sessions at --rate, closing the oldest beyond "
                "--clients; can run alongside other load. cmd: one filter command on --clients "
                "sessions among twice as many, until the last response.\v"
@@ -536,6 +653,8 @@ void options_parse(int count, char **words, struct bench_settings *settings)
                "  weftbench req --spawn 3 -c 1 -P 64 -z 64 --route remote --check --json new.json "
                "--compare old.json\n"
                "  weftbench pubsub --spawn 3 -c 3000 -r 20 -d 30s\n"
+               "  weftbench emit --spawn 5 -c 100 -r 50000 --route remote\n"
+               "  weftbench mqtt -s :1883 --shape shared --publishers 1000 -c 5 --qos 1\n"
                "  weftbench churn -s :7310,:7320,:7330 -c 100 -r 200 -d 1m\n"
                "  weftbench conn --spawn 5 -c 20000 --procs 5 -r 2000\n"
                "  weftbench cmd close --spawn 3 -c 10000 --procs 5 --repeat 3\n\n"
@@ -546,7 +665,7 @@ void options_parse(int count, char **words, struct bench_settings *settings)
     struct arguments arguments = {.settings = settings};
     *settings = (struct bench_settings){.clients = 10,
                                         .handlers = 1,
-                                        .publishers = 1,
+                                        .mqtt_version = 5,
                                         .topics = 1,
                                         .runs = 20,
                                         .pipeline = 1,

@@ -9,51 +9,31 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "bench/cost.h"
 #include "bench/machine.h"
-#include "bench/procs.h"
+#include "bench/measurement.h"
 #include "bench/pubsub_worker.h"
 #include "bench/report.h"
 #include "bench/stop.h"
 
-static const uint64_t HEAD_START_NS = 50000000; /* so that all processes begin together */
-static const uint64_t SETTLE_NS = 15000000000;  /* for confirmed updates to arrive */
-
-enum { POLL_MS = 50 };
+static const uint64_t SETTLE_NS = 15000000000; /* for confirmed updates to arrive */
 
 struct pubsub {
     const struct bench_settings *settings;
     struct worker_job job;
     struct procs *procs;
-    uint64_t measure_ns;
-    bool is_on_terminal;
+    struct measurement measurement;
     uint64_t *sums; /* PUBSUB_MARKS for each topic, of all processes */
-    char nodes[BENCH_NODES_MAX][BENCH_NAME_BYTES];
     struct tally tally;
     uint64_t received, resyncs;
     uint32_t closed[SUBSCRIBERS_REASONS]; /* ended sessions of subscribers */
     double seconds, receiving_seconds;    /* to the last confirmation; to the last receipt */
-    struct meter meter;
 };
 
 static const struct pubsub_report *report_of(const struct pubsub *pubsub, uint32_t number)
 {
     return procs_head(pubsub->procs, number);
-}
-
-static const struct worker_report *common_of(const struct pubsub *pubsub, uint32_t number)
-{
-    return &report_of(pubsub, number)->common;
-}
-
-static bool have_reached(const struct pubsub *pubsub, enum worker_stage stage)
-{
-    for (uint32_t i = 0; i < pubsub->settings->procs; i++)
-        if (common_of(pubsub, i)->stage < stage)
-            return false;
-    return true;
 }
 
 /* ---- per-topic results ---- */
@@ -110,36 +90,6 @@ static uint64_t missing_in_all(struct pubsub *pubsub)
 
 /* ---- the run ---- */
 
-/* Reads the processes' reports until all have reached this stage. Returns false if one has
- * failed, or a signal came. */
-static bool pump_until(struct pubsub *pubsub, enum worker_stage stage)
-{
-    while (!have_reached(pubsub, stage)) {
-        if (!procs_pump(pubsub->procs, POLL_MS) || stop_is_requested())
-            return false;
-        if (pubsub->is_on_terminal && stage == WORKER_DONE)
-            fprintf(stderr, "\r%" PRIu64 " updates sent   ", common_of(pubsub, 0)->tally.sent);
-    }
-    if (pubsub->is_on_terminal)
-        fprintf(stderr, "\r%40s\r", "");
-    return true;
-}
-
-static bool start_workers(struct pubsub *pubsub)
-{
-    const struct worker_start command = {machine_now_ns() + HEAD_START_NS};
-    pubsub->measure_ns = command.start_ns + pubsub->settings->warmup_ns;
-    return procs_command(pubsub->procs, &command, sizeof command);
-}
-
-static void take_names(struct pubsub *pubsub)
-{
-    for (uint32_t i = 0; i < pubsub->settings->procs; i++)
-        for (uint32_t j = 0; j < pubsub->settings->servers_count; j++)
-            if (common_of(pubsub, i)->nodes[j][0] != '\0')
-                memcpy(pubsub->nodes[j], common_of(pubsub, i)->nodes[j], BENCH_NAME_BYTES);
-}
-
 /* Subscribers whose session has ended get no more updates. */
 static bool is_any_closed(const struct pubsub *pubsub)
 {
@@ -154,64 +104,29 @@ static bool wait_for_delivery(struct pubsub *pubsub)
 {
     uint64_t deadline_ns = machine_now_ns() + SETTLE_NS;
     while (missing_in_all(pubsub) > 0 && !is_any_closed(pubsub) && machine_now_ns() < deadline_ns)
-        if (!procs_pump(pubsub->procs, POLL_MS) || stop_is_requested())
+        if (!procs_pump(pubsub->procs, MEASUREMENT_POLL_MS) || stop_is_requested())
             return false;
     return true;
-}
-
-/* Reads reports until measuring begins, then reads the meters. */
-static bool pump_to_measuring(struct pubsub *pubsub, const pid_t *clients)
-{
-    for (;;) {
-        uint64_t now_ns = machine_now_ns();
-        if (now_ns >= pubsub->measure_ns)
-            break;
-        uint64_t left_ms = (pubsub->measure_ns - now_ns) / 1000000 + 1;
-        if (!procs_pump(pubsub->procs, left_ms < POLL_MS ? (int)left_ms : POLL_MS) ||
-            stop_is_requested())
-            return false;
-    }
-    meter_read(&pubsub->meter, clients, pubsub->settings->procs);
-    return true;
-}
-
-/* Returns false if the result is unknown. */
-static bool run_measurement(struct pubsub *pubsub, const struct spawn *spawn)
-{
-    pid_t clients[BENCH_PROCS_MAX], nodes[BENCH_NODES_MAX] = {0};
-    for (uint32_t i = 0; i < spawn->count; i++)
-        nodes[i] = spawn->nodes[i].pid;
-    for (uint32_t i = 0; i < pubsub->settings->procs; i++)
-        clients[i] = procs_pid(pubsub->procs, i);
-    if (!pump_until(pubsub, WORKER_READY))
-        return false;
-    take_names(pubsub);
-    meter_begin(&pubsub->meter, pubsub->settings, nodes, pubsub->nodes);
-    bool is_whole = start_workers(pubsub) && pump_to_measuring(pubsub, clients) &&
-                    pump_until(pubsub, WORKER_DONE);
-    if (is_whole)
-        meter_read(&pubsub->meter, clients, pubsub->settings->procs);
-    meter_end(&pubsub->meter);
-    return is_whole && wait_for_delivery(pubsub);
 }
 
 static void add_up(struct pubsub *pubsub)
 {
     const struct bench_settings *settings = pubsub->settings;
-    uint64_t received_ns = pubsub->measure_ns;
+    uint64_t received_ns = pubsub->measurement.measure_ns;
     for (uint32_t i = 0; i < settings->procs; i++) {
         const struct pubsub_report *report = report_of(pubsub, i);
         tally_add(&pubsub->tally, &report->common.tally);
         pubsub->received += report->received;
         pubsub->resyncs += report->resyncs;
-        if (report->common.stopped_ns > pubsub->measure_ns)
-            pubsub->seconds = (double)(report->common.stopped_ns - pubsub->measure_ns) / 1e9;
+        if (report->common.stopped_ns > pubsub->measurement.measure_ns)
+            pubsub->seconds =
+                (double)(report->common.stopped_ns - pubsub->measurement.measure_ns) / 1e9;
         if (report->received_ns > received_ns)
             received_ns = report->received_ns;
         for (uint32_t j = 0; j < SUBSCRIBERS_REASONS; j++)
             pubsub->closed[j] += report->closed[j];
     }
-    pubsub->receiving_seconds = (double)(received_ns - pubsub->measure_ns) / 1e9;
+    pubsub->receiving_seconds = (double)(received_ns - pubsub->measurement.measure_ns) / 1e9;
     if (pubsub->receiving_seconds < pubsub->seconds)
         pubsub->receiving_seconds = pubsub->seconds;
     pubsub->tally.checks.lost = missing_in_all(pubsub);
@@ -250,21 +165,15 @@ static void print_table(const struct pubsub *pubsub)
            " topics%s\n",
            tally->sent, ok, per_second(ok, pubsub->seconds), settings->publishers, settings->topics,
            settings->conflates ? ", conflated" : "");
-    for (uint32_t i = 1; i < BENCH_OUTCOMES; i++)
-        if (tally->outcomes[i] != 0)
-            printf("           %" PRIu64 " %s\n", tally->outcomes[i],
-                   weft_error_name((enum weft_error)i));
+    report_print_failures(tally);
     printf("receipts   %" PRIu64 " at %" PRIu32 " subscribers, %.0f/s; %" PRIu64 " marked resync\n",
            pubsub->received, settings->clients,
            per_second(pubsub->received, pubsub->receiving_seconds), pubsub->resyncs);
     print_closed(pubsub);
     report_print_latency(settings, &tally->latency);
-    cost_print(&pubsub->meter, pubsub->received, "receipt");
-    printf("checks     %" PRIu64 " %s, %" PRIu64 " duplicate, %" PRIu64 " reordered, %" PRIu64
-           " corrupt, %" PRIu64 " without outcome\n",
-           tally->checks.lost, settings->conflates ? "topics without their last value" : "lost",
-           tally->checks.duplicate, tally->checks.reordered, tally->checks.corrupt,
-           tally->checks.no_outcome);
+    cost_print(&pubsub->measurement.meter, pubsub->received, "receipt");
+    report_print_checks(&tally->checks,
+                        settings->conflates ? "topics without their last value" : "lost");
     report_print_verdict(has_passed(pubsub));
 }
 
@@ -272,13 +181,8 @@ static bool write_json(struct pubsub *pubsub)
 {
     const struct bench_settings *settings = pubsub->settings;
     const struct tally *tally = &pubsub->tally;
-    cJSON *object = report_json_begin(settings, pubsub->nodes);
-    cJSON_AddNumberToObject(object, "sent", (double)tally->sent);
-    cJSON *outcomes = cJSON_AddObjectToObject(object, "outcomes");
-    for (uint32_t i = 0; i < BENCH_OUTCOMES; i++)
-        if (tally->outcomes[i] != 0)
-            cJSON_AddNumberToObject(outcomes, weft_error_name((enum weft_error)i),
-                                    (double)tally->outcomes[i]);
+    cJSON *object = report_json_begin(settings, pubsub->measurement.nodes);
+    report_json_tally(object, tally);
     cJSON_AddNumberToObject(object, "rate_offered", settings->rate);
     cJSON_AddNumberToObject(object, "rate_done",
                             per_second(tally->outcomes[WEFT_OK], pubsub->seconds));
@@ -297,13 +201,7 @@ static bool write_json(struct pubsub *pubsub)
             cJSON_AddNumberToObject(closed, weft_close_reason_name((enum weft_close_reason)i),
                                     pubsub->closed[i]);
     report_json_latency(object, settings, &tally->latency);
-    cost_json(object, &pubsub->meter, pubsub->received, "receipt");
-    cJSON *checks = cJSON_AddObjectToObject(object, "checks");
-    cJSON_AddNumberToObject(checks, "lost", (double)tally->checks.lost);
-    cJSON_AddNumberToObject(checks, "duplicate", (double)tally->checks.duplicate);
-    cJSON_AddNumberToObject(checks, "reordered", (double)tally->checks.reordered);
-    cJSON_AddNumberToObject(checks, "corrupt", (double)tally->checks.corrupt);
-    cJSON_AddNumberToObject(checks, "no_outcome", (double)tally->checks.no_outcome);
+    cost_json(object, &pubsub->measurement.meter, pubsub->received, "receipt");
     return report_json_end(object, settings, has_passed(pubsub));
 }
 
@@ -319,8 +217,7 @@ static enum bench_exit report_results(struct pubsub *pubsub)
 enum bench_exit pubsub_run(const struct bench_settings *settings, struct spawn *spawn)
 {
     static struct pubsub pubsub;
-    pubsub = (struct pubsub){
-        .settings = settings, .job = {settings}, .is_on_terminal = isatty(STDERR_FILENO) != 0};
+    pubsub = (struct pubsub){.settings = settings, .job = {settings}};
     pubsub.sums = calloc((size_t)PUBSUB_MARKS * settings->topics, sizeof *pubsub.sums);
     if (pubsub.sums != NULL)
         pubsub.procs = procs_begin(settings->procs, sizeof(struct pubsub_report), pubsub_worker_run,
@@ -329,7 +226,9 @@ enum bench_exit pubsub_run(const struct bench_settings *settings, struct spawn *
         free(pubsub.sums);
         return BENCH_NOT_RUN;
     }
-    bool has_run = run_measurement(&pubsub, spawn);
+    pubsub.measurement =
+        (struct measurement){.settings = settings, .procs = pubsub.procs, .unit = "updates"};
+    bool has_run = measurement_run(&pubsub.measurement, spawn) && wait_for_delivery(&pubsub);
     procs_end(pubsub.procs);
     enum bench_exit code = BENCH_NOT_RUN;
     if (has_run) {

@@ -27,6 +27,12 @@ const char *report_route_name(enum bench_route route)
     return names[route];
 }
 
+const char *report_shape_name(enum bench_shape shape)
+{
+    static const char *const names[] = {"pairs", "fanout", "shared"};
+    return names[shape];
+}
+
 const char *report_transport_name(enum bench_transport transport)
 {
     return transport == TRANSPORT_ZMQ ? "zmq" : "websocket";
@@ -75,7 +81,39 @@ void report_print_latency(const struct bench_settings *settings, const struct hi
                               : "from send; closed loop: latency understates stalls");
 }
 
+void report_print_failures(const struct tally *tally)
+{
+    for (uint32_t i = 1; i < BENCH_OUTCOMES; i++)
+        if (tally->outcomes[i] != 0)
+            printf("           %" PRIu64 " %s\n", tally->outcomes[i],
+                   weft_error_name((enum weft_error)i));
+}
+
+void report_print_checks(const struct bench_checks *checks, const char *lost)
+{
+    printf("checks     %" PRIu64 " %s, %" PRIu64 " duplicate, %" PRIu64 " reordered, %" PRIu64
+           " corrupt, %" PRIu64 " without outcome\n",
+           checks->lost, lost, checks->duplicate, checks->reordered, checks->corrupt,
+           checks->no_outcome);
+}
+
 /* ---- JSON ---- */
+
+void report_json_tally(cJSON *to, const struct tally *tally)
+{
+    cJSON_AddNumberToObject(to, "sent", (double)tally->sent);
+    cJSON *outcomes = cJSON_AddObjectToObject(to, "outcomes");
+    for (uint32_t i = 0; i < BENCH_OUTCOMES; i++)
+        if (tally->outcomes[i] != 0)
+            cJSON_AddNumberToObject(outcomes, weft_error_name((enum weft_error)i),
+                                    (double)tally->outcomes[i]);
+    cJSON *checks = cJSON_AddObjectToObject(to, "checks");
+    cJSON_AddNumberToObject(checks, "lost", (double)tally->checks.lost);
+    cJSON_AddNumberToObject(checks, "duplicate", (double)tally->checks.duplicate);
+    cJSON_AddNumberToObject(checks, "reordered", (double)tally->checks.reordered);
+    cJSON_AddNumberToObject(checks, "corrupt", (double)tally->checks.corrupt);
+    cJSON_AddNumberToObject(checks, "no_outcome", (double)tally->checks.no_outcome);
+}
 
 void report_json_latency(cJSON *to, const struct bench_settings *settings,
                          const struct histogram *latency)
@@ -96,7 +134,9 @@ static void add_settings(cJSON *to, const struct bench_settings *settings)
     char seed[24];
     snprintf(seed, sizeof seed, "%" PRIu64, settings->seed);
     cJSON *object = cJSON_AddObjectToObject(to, "settings");
-    cJSON_AddStringToObject(object, "transport", report_transport_name(settings->transport));
+    cJSON_AddStringToObject(
+        object, "transport",
+        settings->protocol == PROTOCOL_WEFT ? report_transport_name(settings->transport) : "tcp");
     cJSON_AddStringToObject(object, "loop", settings->rate > 0 ? "open" : "closed");
     cJSON_AddNumberToObject(object, "rate", settings->rate);
     cJSON_AddNumberToObject(object, "clients", settings->clients);

@@ -4,13 +4,20 @@
 
 #include <cjson/cJSON.h>
 
-#include "bench/bench.h"
+#include "bench/tally.h"
 
 /* Prints the line with the machine and "; N nodes", without an end of line. */
 void report_print_machine(const struct bench_settings *settings);
 
 /* Prints the line with the quantiles of a latency. */
 void report_print_latency(const struct bench_settings *settings, const struct histogram *latency);
+
+/* Prints a line for each outcome other than OK. */
+void report_print_failures(const struct tally *tally);
+
+/* Prints the line with the failed checks.
+ *   lost  what checks->lost counts */
+void report_print_checks(const struct bench_checks *checks, const char *lost);
 
 /* Creates the JSON object with version, time, machine, placement and settings. report_json_end
  * frees it.
@@ -20,6 +27,9 @@ cJSON *report_json_begin(const struct bench_settings *settings,
 
 void report_json_latency(cJSON *to, const struct bench_settings *settings,
                          const struct histogram *latency);
+
+/* Adds "sent", "outcomes" and "checks". */
+void report_json_tally(cJSON *to, const struct tally *tally);
 
 /* Adds the verdict and frees the object. Before that, writes it to settings->json_file ("-":
  * stdout) and compares it with settings->compare_file, if they are set. Returns false and prints

@@ -14,7 +14,7 @@
 
 static const uint64_t READY_LIMIT_NS = 30000000000;
 
-enum { PATH_BYTES = 512, WORD_BYTES = 96, LOG_BYTES = 4096, WORDS = 12 };
+enum { PATH_BYTES = 512, WORD_BYTES = 96, LOG_BYTES = 4096, WORDS = 16 };
 
 static void log_path(const struct spawn *spawn, uint32_t number, char path[PATH_BYTES])
 {
@@ -54,6 +54,11 @@ static void become_node(const struct spawn *spawn, uint32_t number, const char *
         words[count++] = "--set";
         words[count++] = "web.port=0";
     }
+    if (spawn->has_mqtt) {
+        words[count++] = "--mqtt";
+        words[count++] = "--set";
+        words[count++] = "mqtt.port=0";
+    }
     if (seed != NULL) {
         words[count++] = "--seed";
         words[count] = seed;
@@ -92,13 +97,13 @@ static bool wait_ready(struct spawn *spawn, uint32_t number)
     static const char scheme[] = "ws://";
     char text[LOG_BYTES] = "", *address = spawn->nodes[number].address;
     size_t before = spawn->has_web ? sizeof scheme - 1 : 0;
+    const char *key = spawn->has_mqtt ? " mqtt=" : spawn->has_web ? " web=" : " clients=";
     memcpy(address, scheme, before);
     const struct timespec pause = {.tv_sec = 0, .tv_nsec = 10000000};
     uint64_t deadline_ns = machine_now_ns() + READY_LIMIT_NS;
     while (machine_now_ns() < deadline_ns) {
         read_log(spawn, number, text);
-        if (find_word(text, spawn->has_web ? " web=" : " clients=", address + before,
-                      sizeof spawn->nodes[number].address - before) &&
+        if (find_word(text, key, address + before, sizeof spawn->nodes[number].address - before) &&
             find_word(text, " gossip=", spawn->nodes[number].gossip,
                       sizeof spawn->nodes[number].gossip) &&
             strstr(text, " ready\n") != NULL)
@@ -123,6 +128,7 @@ bool spawn_begin(struct spawn *spawn, struct bench_settings *settings)
         return false;
     }
     spawn->has_web = settings->transport == TRANSPORT_WEBSOCKET;
+    spawn->has_mqtt = settings->protocol == PROTOCOL_MQTT;
     settings->servers_count = settings->spawn;
     for (uint32_t i = 0; i < settings->spawn; i++) {
         spawn->nodes[i].pid = fork();

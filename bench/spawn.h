@@ -10,6 +10,7 @@
 struct spawn {
     uint32_t count;
     bool has_web;    /* clients use the nodes' web ports */
+    bool has_mqtt;   /* or their MQTT ports */
     char folder[64]; /* holds their logs; removed at the end */
     struct {
         pid_t pid;

@@ -30,6 +30,8 @@ bool worker_prepare(struct worker *worker, uint32_t sessions, uint64_t own, cons
 
 bool worker_poll(struct worker *worker, uint64_t until_ns)
 {
+    if (worker->poll != NULL)
+        return worker->poll(worker, until_ns);
     if (worker->settings->rate > 0) /* what was due leaves now; in a closed loop it has left */
         (void)weft_context_progress(worker->context);
     return event_loop_poll(worker->context, worker->commands, until_ns);

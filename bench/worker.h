@@ -1,6 +1,6 @@
-/* worker.h - the life cycle shared by the worker processes of `req` and `pubsub`: raise limits,
+/* worker.h - the life cycle shared by the worker processes of timed runs: raise limits,
  * open sessions, report READY, wait for the start, and report progress five times a second.
- * req_worker and pubsub_worker embed struct worker as their first member and do the measuring.
+ * Each workload embeds struct worker as its first member and does the measuring.
  * Memory: the worker owns its context and marks. */
 #ifndef WEFT_BENCH_WORKER_H
 #define WEFT_BENCH_WORKER_H
@@ -42,6 +42,7 @@ struct worker {
     bool always_sends_marks;                /* with each report, not only with the last */
     void (*refresh)(struct worker *worker); /* updates the report before it is sent; NULL: always
                                                up to date */
+    bool (*poll)(struct worker *worker, uint64_t until_ns); /* replaces the context; NULL: no */
 };
 
 /* Reserves descriptors for `own` of the run's sessions, and creates a context for them and the
