@@ -128,6 +128,9 @@
     X(topic_values_unreadable,                                                                     \
       "Values with invalid UTF-8 or JSON, sampled at most once per millisecond.")                  \
     X(topic_updates_told, "Topic updates and messages delivered to subscribers on this node.")     \
+    X(topic_deltas_computed, "Changes of large values that this node encoded as a delta.") \
+    X(topic_deltas_sent, "Topic updates delivered as a delta instead of the whole value.") \
+    X(topic_deltas_throttled, "Searches for a delta skipped at the limit of 32 MiB per second.") \
     X(topics_adopted, "Topic entries that this node copied into its own replication log.")         \
     X(topic_collects_cut,                                                                          \
       "Sequencer takeovers that stopped waiting for other nodes after a timeout.")                 \

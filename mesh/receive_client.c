@@ -183,6 +183,10 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_FETCH:
     case KIND_KEEP:
         return topics_from_session(mesh->topics, session, message);
+    case KIND_DELTAS_OFF:
+        session->supports_deltas = false;
+        sessions_send_done(mesh->sessions, session, message->correlation);
+        return ERROR_OK;
     case KIND_REQUESTS: /* packs that could not be read */
     case KIND_RESPONSES:
     case KIND_HELLO: /* a second HELLO */
@@ -211,7 +215,6 @@ KIND_CASES_OF_GOSSIP:
         return ERROR_INVALID_MESSAGE; /* only nodes send these */
     case KIND_EMIT:
     case KIND_ACK:
-    case KIND_DELTAS_OFF:
         break;
     }
     return skip_unknown_kind(mesh, message);

@@ -240,6 +240,17 @@ enum error conflation_send(struct send_queue *queue, const struct update *update
     return error;
 }
 
+bool conflation_is_due(struct send_queue *queue, const struct update *update)
+{
+    if (queue->merging == MERGING_OFF)
+        return false;
+    if (update->policy == TOPIC_POLICY_ALWAYS)
+        return !conflation_merge_prepare(queue) ||
+               conflation_merge_find(queue, update->key) != NULL;
+    return update->policy == TOPIC_POLICY_CONFLATE &&
+           (queue->messages >= queue->messages_max / 4 || queue->bytes >= queue->bytes_max / 4);
+}
+
 /* Sends updates of a batch one by one. */
 static enum error send_each(struct send_queue *queue, const struct batch *batch, uint32_t from,
                             uint32_t to)

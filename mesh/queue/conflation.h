@@ -50,6 +50,10 @@ void conflation_unshare(struct outbox *outbox, struct shared_message **message);
  * queued if merging freed no space or memory is exhausted. */
 enum error conflation_send(struct send_queue *queue, const struct update *update);
 
+/* Returns whether the queue would merge this update now, or is a quarter full and may have to soon.
+ * Updates that cannot merge, such as deltas, should then give way to one that can. */
+bool conflation_is_due(struct send_queue *queue, const struct update *update);
+
 /* Queues the updates from .. to of a batch, as one record unless the queue merges on arrival. */
 struct batch;
 enum error conflation_send_batch(struct send_queue *queue, struct batch *batch, uint32_t from,

@@ -100,7 +100,8 @@ struct session {
     bool is_connection_lost;    /* nothing can be sent now; if OPEN, it is disconnected */
     bool is_announced;          /* it is in the event queue */
     bool supports_packs;        /* its client understands REQUESTS */
-    bool supports_deltas;       /* its client understands appended deltas */
+    bool supports_pieces;       /* its client understands appended pieces */
+    bool supports_deltas;       /* its client retains large values, and applies deltas to them */
     uint8_t transport;          /* enum mesh_transport; see transport_traits_of */
     bool can_move;              /* its client supports failover to other nodes */
     bool returns_at_once;       /* its client reconnects as soon as its connection is lost */

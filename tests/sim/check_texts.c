@@ -6,15 +6,17 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "proto/delta.h"
+#include "proto/hash.h"
 
-static const char *const paths[CHECK_TEXTS_PATHS] = {"x/a", "x/b", "x/c"};
+static const char *const paths[CHECK_TEXTS_PATHS] = {"x/a", "x/b", "x/c", "x/d"};
 
 enum question { QUESTION_CHANGE, QUESTION_SUBSCRIBE, QUESTIONS };
 
-enum { PIECE_BYTES = 16 };
+enum { PIECE_BYTES = 16, DOCUMENT_BYTES_MAX = 6000, NOTED_BYTES_MAX = 200 };
 
-/* Readers that take no pieces: one in so many sessions. */
-enum { RELEASED_SHARE = 3 };
+/* Readers that take no pieces, and no deltas: one in so many sessions. */
+enum { RELEASED_SHARE = 3, PIECES_ONLY_SHARE = 5 };
 
 static void on_hello(void *state, struct world *world, uint32_t client, struct client_hello *hello)
 {
@@ -23,6 +25,8 @@ static void on_hello(void *state, struct world *world, uint32_t client, struct c
     (void)world;
     hello->takes_pieces = (client + visit) % RELEASED_SHARE != 0;
     check->readers[client].takes_pieces = hello->takes_pieces;
+    hello->takes_deltas = hello->takes_pieces && (client + visit) % PIECES_ONLY_SHARE != 0;
+    check->readers[client].takes_deltas = hello->takes_deltas;
 }
 
 static void subscribe(void *state, struct world *world, uint32_t client);
@@ -72,6 +76,24 @@ static void say(struct check_texts *check, struct world *world, uint32_t client,
                     fields, body);
 }
 
+/* Returns what the change with that number sets on the edited path: the number, and a fixed text
+ * with up to four edits. Some texts are rotated, too small for a delta, or unlike all others. */
+static struct span document_of(uint32_t number)
+{
+    static char text[PIECE_BYTES + DOCUMENT_BYTES_MAX];
+    uint64_t draw = hash_mix(number), variant = draw % 16;
+    size_t start = (size_t)snprintf(text, PIECE_BYTES, "%" PRIu32 ";", number);
+    size_t bytes = variant == 0 ? 100 : DOCUMENT_BYTES_MAX - draw / 16 % 2000;
+    size_t rotation = variant == 1 ? draw % bytes : 0;
+    for (size_t i = 0; i < bytes; i++)
+        text[start + i] =
+            (char)('a' + hash_mix((i + rotation) % bytes + (variant == 2 ? draw : 0)) % 26);
+    for (uint64_t edit = 0; edit < variant % 5; edit++)
+        text[start + hash_mix(draw + edit) % bytes] = 'X';
+    text[start + bytes - 1] = ';';
+    return span_of(text, start + bytes);
+}
+
 void check_texts_change(struct check_texts *check, struct world *world, uint32_t client,
                         uint32_t path, enum text_way way)
 {
@@ -94,7 +116,10 @@ void check_texts_change(struct check_texts *check, struct world *world, uint32_t
             &topic_remove_schema, &removal, (struct span){0});
     else
         say(check, world, client, KIND_SET, QUESTION_CHANGE, check->changes_count,
-            &topic_set_schema, &set, span_text(piece));
+            &topic_set_schema, &set,
+            path == CHECK_TEXTS_EDITED && way == TEXT_BEGINS_ANEW
+                ? document_of(check->changes_count)
+                : span_text(piece));
 }
 
 static void subscribe(void *state, struct world *world, uint32_t client)
@@ -123,6 +148,8 @@ static void answered(struct check_texts *check, uint32_t client, const struct me
                schema_decode(&topic_result_schema, message->fields, &result) == ERROR_OK) {
         check->changes[number - 1].is_told = true;
         check->changes[number - 1].code = (enum error)result.code;
+        check->changes[number - 1].version =
+            (struct topic_version){result.term, result.instance, result.n};
     }
 }
 
@@ -148,6 +175,43 @@ static void compare(struct check_texts *check, struct world *world, uint32_t cli
         (struct text_seen){.path = path, .version = has->version, .hash = hash};
 }
 
+/* A text that begins with a document has exactly the bytes that were set. */
+static void verify_document(struct check_texts *check, struct world *world, uint32_t client)
+{
+    const struct reader_text *has = &check->readers[client].texts[CHECK_TEXTS_EDITED];
+    uint32_t number = 0;
+    for (uint32_t i = 0; i < has->bytes && has->text[i] >= '0' && has->text[i] <= '9'; i++)
+        number = 10 * number + (uint32_t)(has->text[i] - '0');
+    bool is_known = number > 0 && number <= check->changes_count;
+    if (is_known && check->changes[number - 1].way == TEXT_GROWS)
+        return;
+    struct span document = document_of(number);
+    if (!is_known || has->bytes < document.bytes ||
+        !span_equal(document, span_of(has->text, document.bytes)))
+        fail_unless_forged(check->faults, world, "texts",
+                           "client %u has a document that change %" PRIu32 " did not set", client,
+                           number);
+}
+
+/* Returns the value that a delta yields. It is empty if the reader lacks the base, which is only
+ * right while it awaits the whole value. */
+static struct span apply_delta(struct check_texts *check, struct world *world, uint32_t client,
+                               const struct reader_text *has, const struct topic_update *update,
+                               struct span delta)
+{
+    static char value[CHECK_TEXTS_BYTES];
+    const struct topic_version base = {update->base_term, update->base_instance, update->base_n};
+    struct writer writer;
+    writer_init(&writer, value, sizeof value);
+    if (topic_version_compare(&base, &has->version) == 0 && has->bytes >= DELTA_VALUE_BYTES_MIN &&
+        delta_apply(span_of(has->text, has->bytes), delta, &writer))
+        return span_of(value, sizeof value - writer.left);
+    if (has->version.term != 0)
+        fail_unless_forged(check->faults, world, "texts", "client %u lacks the base of a delta",
+                           client);
+    return (struct span){0};
+}
+
 static uint32_t path_find(struct span path)
 {
     uint32_t at = 0;
@@ -165,16 +229,23 @@ static void heard_value(struct check_texts *check, struct world *world, uint32_t
     if (schema_decode(&topic_update_schema, message->fields, &update) == ERROR_OK)
         path = path_find(update.path);
     if (path == CHECK_TEXTS_PATHS || update.from + message->body.bytes > CHECK_TEXTS_BYTES ||
-        (!reader->takes_pieces && (update.from > 0 || update.grows))) {
+        (!reader->takes_pieces && (update.from > 0 || update.grows)) ||
+        (!reader->takes_deltas && update.base_term != 0)) {
         fail_unless_forged(check->faults, world, "texts", "client %u hears what it can't read",
                            client);
         return;
     }
     struct reader_text *has = &reader->texts[path];
     const struct topic_version version = {update.term, update.instance, update.n};
+    struct span body = message->body;
+    if (update.base_term != 0) {
+        body = apply_delta(check, world, client, has, &update, body);
+        if (body.bytes == 0)
+            return;
+    }
     world_note(world, "client %u hears of %s: term %" PRIu64 " n %" PRIu64 " from %" PRIu32 " %.*s",
-               client, paths[path], update.term, update.n, update.from, (int)message->body.bytes,
-               message->body.data);
+               client, paths[path], update.term, update.n, update.from,
+               (int)(body.bytes < NOTED_BYTES_MAX ? body.bytes : NOTED_BYTES_MAX), body.data);
     if (update.from > 0 && topic_version_compare(&version, &has->version) <= 0)
         return;
     if (update.from > has->bytes) {
@@ -184,10 +255,12 @@ static void heard_value(struct check_texts *check, struct world *world, uint32_t
                                "client %u lacks what is before a piece of %s", client, paths[path]);
         return;
     }
-    memcpy(has->text + update.from, message->body.data, message->body.bytes);
-    has->bytes = update.from + (uint32_t)message->body.bytes;
+    memcpy(has->text + update.from, body.data, body.bytes);
+    has->bytes = update.from + (uint32_t)body.bytes;
     has->version = version;
     compare(check, world, client, path);
+    if (path == CHECK_TEXTS_EDITED && update.from == 0)
+        verify_document(check, world, client);
 }
 
 static void heard_end(struct check_texts *check, uint32_t client, const struct message *message)
@@ -268,7 +341,11 @@ const char *check_texts_lacks(const void *state, const struct world *world)
         for (uint32_t i = check->strict == 0 ? check->changes_count : check->strict - 1;
              i < check->changes_count; i++) {
             const struct text_change *change = &check->changes[i];
-            uint32_t found = occurrences(&reader->texts[change->path], i + 1);
+            const struct reader_text *has = &reader->texts[change->path];
+            /* A later edit replaces this one. */
+            uint32_t found = change->path == CHECK_TEXTS_EDITED
+                                 ? topic_version_compare(&has->version, &change->version) >= 0
+                                 : occurrences(has, i + 1);
             if (found > 1 || (change->is_told && change->code == ERROR_OK && found == 0)) {
                 snprintf(line, sizeof line, "client %u has piece %" PRIu32 " of %s %u times",
                          client, i + 1, paths[change->path], found);

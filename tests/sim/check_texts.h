@@ -1,8 +1,9 @@
 /* check_texts.h - checks that all readers of a value that grows have the same text, and all that
- * was added to it (I53).
- * Readers do what client libraries do: they join pieces, and forget what they had when messages are
- * lost. Some read no pieces, as released clients.
- * A piece is its number here and a semicolon.
+ * was added to it (I53), and that deltas yield exactly the value that was set.
+ * Readers do what client libraries do: they join pieces, apply deltas, and forget what they had when
+ * messages are lost. Some read neither, as released clients.
+ * A piece is its number here and a semicolon. On the path CHECK_TEXTS_EDITED, a value that is set
+ * continues with a document that follows from that number.
  * Memory: check_texts_clear frees it. */
 #ifndef WEFT_TESTS_SIM_CHECK_TEXTS_H
 #define WEFT_TESTS_SIM_CHECK_TEXTS_H
@@ -11,7 +12,7 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/sim_clients.h"
 
-enum { CHECK_TEXTS_PATHS = 3, CHECK_TEXTS_BYTES = 64 * 1024 };
+enum { CHECK_TEXTS_PATHS = 4, CHECK_TEXTS_EDITED = 3, CHECK_TEXTS_BYTES = 64 * 1024 };
 
 enum text_way { TEXT_GROWS, TEXT_BEGINS_ANEW, TEXT_REMOVED };
 
@@ -21,6 +22,7 @@ struct text_change {
     enum text_way way;
     bool is_told;
     enum error code;
+    struct topic_version version; /* as acknowledged */
 };
 
 struct reader_text {
@@ -30,7 +32,7 @@ struct reader_text {
 };
 
 struct text_reader {
-    bool takes_pieces;
+    bool takes_pieces, takes_deltas;
     bool must_subscribe; /* its session is new, or may have lost messages */
     uint32_t asked;      /* number of the SUBSCRIBE under way; 0: none */
     struct reader_text texts[CHECK_TEXTS_PATHS];

@@ -1,6 +1,6 @@
 #include "tests/sim/concern.h"
 
-/* With --texts observers add pieces to a few values, and visitors read them: they are slow, lose
+/* With --texts observers add pieces to a few values and edit a large one, and visitors read them: they are slow, lose
  * their lines, come back at any node, and start anew. Nobody does anything else.
  * In quiet nothing disturbs the mesh but what is done here: all readers must get all pieces. */
 
@@ -15,6 +15,7 @@ enum {
     BURST_MOST = 12,
     ANEW_PERCENT = 4, /* of changes */
     REMOVE_PERCENT = 2,
+    EDIT_PERCENT = 70, /* of the changes of the edited path */
     SETTLE_MS = 2500,
     STEPS = 3,
     PIECES_MOST = 40,
@@ -44,6 +45,12 @@ static void destroy(void *state)
     free(work);
 }
 
+static enum text_way draw_way(struct world *world, uint32_t path)
+{
+    return path == CHECK_TEXTS_EDITED && movers_draw(world, 100) < EDIT_PERCENT ? TEXT_BEGINS_ANEW
+                                                                                : TEXT_GROWS;
+}
+
 /* ---- in a storm ------------------------------------------------------------------------------*/
 
 static void change(struct texts_work *work, struct world *world, uint32_t client)
@@ -57,7 +64,7 @@ static void change(struct texts_work *work, struct world *world, uint32_t client
         check_texts_change(&work->check, world, client, path, TEXT_REMOVED);
     uint32_t open = check_texts_open(&work->check, client);
     for (uint32_t i = open; i < 1 + movers_draw(world, BURST_MOST); i++)
-        check_texts_change(&work->check, world, client, path, TEXT_GROWS);
+        check_texts_change(&work->check, world, client, path, draw_way(world, path));
 }
 
 static void alarm(void *state, struct world *world, uint32_t client)
@@ -79,7 +86,8 @@ static void add(struct texts_work *work, struct world *world)
     for (uint32_t i = 0; i < pieces * CHECK_TEXTS_PATHS && !world_has_failed(world); i++) {
         uint32_t client = movers_draw_node(world, UINT32_MAX);
         if (sim_clients_is_present(work->movers.clients, world, client))
-            check_texts_change(&work->check, world, client, i % CHECK_TEXTS_PATHS, TEXT_GROWS);
+            check_texts_change(&work->check, world, client, i % CHECK_TEXTS_PATHS,
+                               draw_way(world, i % CHECK_TEXTS_PATHS));
         if (movers_draw(world, 4) == 0)
             world_run_ms(world, 1 + movers_draw(world, MOVERS_STEP_MS));
     }

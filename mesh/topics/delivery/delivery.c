@@ -135,31 +135,51 @@ static void send_missed(struct topics *topics, struct session *session,
         sessions_send(topics->sessions, session, &outgoing);
 }
 
+/* Queues the message as a delta, if that is possible and worthwhile. */
+static bool send_delta(struct topics *topics, struct session *session,
+                       const struct topic_message *message)
+{
+    if (!topic_delta_is_accepted(topics, session) ||
+        conflation_is_due(&session->outbound, &message->update))
+        return false;
+    const struct update *delta =
+        topic_delta_get(topics, message->delta, &message->outgoing, &message->update);
+    if (delta == NULL)
+        return false;
+    count(topics->context, COUNTER_topic_updates_told);
+    count(topics->context, COUNTER_topic_deltas_sent);
+    sessions_send_update(topics->sessions, session, delta);
+    return true;
+}
+
 void delivery_send(struct topics *topics, struct session *session, struct topic_message *message)
 {
     if (message->outgoing.kind == KIND_MISSED) {
         send_missed(topics, session, message);
         return;
     }
-    if (message->append != NULL && !session->supports_deltas)
+    if (message->append != NULL && !session->supports_pieces)
         message = message->plain;
     else if (message->append != NULL &&
              topic_append_skips(topics, message->append, session, message->value.from))
         return;
-    send_update(topics, session, message);
+    if (message->delta == NULL || !send_delta(topics, session, message))
+        send_update(topics, session, message);
 }
 
 void delivery_message_clear(struct topics *topics, struct topic_message *message)
 {
     if (message->update.message != NULL)
         conflation_unshare(topics->context->outbox, &message->update.message);
+    if (message->delta != NULL)
+        topic_delta_clear(topics, message->delta);
 }
 
 void delivery_send_snapshot(struct topics *topics, struct session *session,
                             const struct topic *topic)
 {
     struct topic_message message;
-    if (topic->append != NULL && session->supports_deltas)
+    if (topic->append != NULL && session->supports_pieces)
         topic_append_message(&message, topic, 0, TOPIC_MARK_SNAPSHOT);
     else
         delivery_message_of_value(&message, topic, TOPIC_MARK_SNAPSHOT);
@@ -240,6 +260,19 @@ static void send_to_group(struct topics *topics, struct group *group, struct top
     }
 }
 
+/* Returns whether a member of the group can receive the message as a delta. */
+static bool group_takes_delta(struct topics *topics, const struct group *group,
+                              const struct topic_message *message)
+{
+    for (struct follower *at = group->followers; at != NULL; at = at->next) {
+        if (topic_delta_is_accepted(
+                topics, sessions_at(topics->sessions, subscription_index_of_follower(at)->session)))
+            return topic_delta_get(topics, message->delta, &message->outgoing, &message->update) !=
+                   NULL;
+    }
+    return false;
+}
+
 /* Sends to a selector's groups, in one batch if the update is the same for all and may be
  * deferred. */
 static void send_to_groups(struct topics *topics, struct groups *groups,
@@ -252,7 +285,9 @@ static void send_to_groups(struct topics *topics, struct groups *groups,
     if (message->outgoing.kind == KIND_UPDATE && message->update.marks == 0 &&
         message->append == NULL &&
         (message->update.policy == TOPIC_POLICY_CONFLATE ||
-         message->update.policy == TOPIC_POLICY_OFF)) {
+         message->update.policy == TOPIC_POLICY_OFF) &&
+        (message->delta == NULL || !(group_takes_delta(topics, &groups->ready, message) ||
+                                     group_takes_delta(topics, &groups->slow, message)))) {
         if (message->update.message == NULL)
             message->update.message = conflation_share(outbox, &message->outgoing);
         if (message->update.message != NULL) {
@@ -285,16 +320,29 @@ void delivery_fanout(struct topics *topics, struct topic_message *message)
     delivery_message_clear(topics, message);
 }
 
-void delivery_fanout_value(struct topics *topics, const struct topic *topic, bool is_resync)
+struct topic_delta delivery_delta_from(struct topic *topic)
+{
+    struct topic_message base;
+    delivery_message_of_value(&base, topic, 0);
+    return (struct topic_delta){.base_version = {.term = base.value.term,
+                                                 .instance = base.value.instance,
+                                                 .n = base.value.n},
+                                .base = base.outgoing.body,
+                                .backoff = &topic->backoff};
+}
+
+void delivery_fanout_value(struct topics *topics, const struct topic *topic, bool is_resync,
+                           struct topic_delta *delta)
 {
     struct topic_message message;
     if (topic->append != NULL) {
-        topic_append_deliver_replaced(topics, topic, is_resync);
+        topic_append_deliver_replaced(topics, topic, is_resync, delta);
         return;
     }
     if (topics->subscriptions.count == 0)
         return;
     delivery_message_of_value(&message, topic, is_resync ? TOPIC_MARK_RESYNC : 0);
+    message.delta = delta;
     delivery_fanout(topics, &message);
 }
 

@@ -4,7 +4,7 @@
 #ifndef WEFT_MESH_TOPICS_DELIVERY_DELIVERY_H
 #define WEFT_MESH_TOPICS_DELIVERY_DELIVERY_H
 
-#include "mesh/topics/delivery/subscriber_state.h"
+#include "mesh/topics/delivery/topic_delta.h"
 #include "mesh/topics/index/history.h"
 
 struct topic_message {
@@ -13,9 +13,10 @@ struct topic_message {
     const struct topic *late;      /* of a MISSED: the first entry with HISTORY_LATE */
     /* of a MISSED that only advances the cursor: what sessions with `amendments` get instead */
     struct topic_message *amendment;
-    /* For an appended value: its buffer, and the full value for clients without delta support. */
+    /* For an appended value: its buffer, and the full value for clients without pieces. */
     struct append_buffer *append;
     struct topic_message *plain;
+    struct topic_delta *delta; /* of a value that replaces a large one; otherwise NULL */
     struct topic_update value;
     struct unsubscribed ended;
     struct topic_missed missed;
@@ -49,8 +50,13 @@ void delivery_message_clear(struct topics *topics, struct topic_message *message
 /* Sends a message to all subscribers of its path and clears it. */
 void delivery_fanout(struct topics *topics, struct topic_message *message);
 
-/* Send a new value, or the removal of a topic or history, to all its subscribers. */
-void delivery_fanout_value(struct topics *topics, const struct topic *topic, bool is_resync);
+/* Returns a delta whose base is the topic's value as last delivered. */
+struct topic_delta delivery_delta_from(struct topic *topic);
+
+/* Send a new value, or the removal of a topic or history, to all its subscribers. `delta` may be
+ * NULL. */
+void delivery_fanout_value(struct topics *topics, const struct topic *topic, bool is_resync,
+                           struct topic_delta *delta);
 void delivery_fanout_removed(struct topics *topics, const struct topic *topic);
 
 /* Sends a published message to all subscribers that are not catching up on its history.

@@ -88,6 +88,7 @@ struct subscribers {
     struct subscriber *list; /* by session slot */
     uint32_t capacity;
     uint64_t changes;              /* counts delivered changes */
+    uint64_t search_tat_ns;        /* rate limiter of topic_delta.c */
     struct past_permissions *past; /* those of the last check */
     struct past_permissions pasts[PASTS];
     struct snapshot_delivery delivery;

@@ -1,7 +1,7 @@
-/* topic_append.c - coalescing of deltas. A header has about 60 bytes and leaves once per reader,
- * while a delta may have five, so values with many readers wait longer.
+/* topic_append.c - coalescing of pieces. A header has about 60 bytes and leaves once per reader,
+ * while a piece may have five, so values with many readers wait longer.
  *
- * (P1) While a topic has undelivered deltas or late readers, it is queued and the timer is set.
+ * (P1) While a topic has undelivered pieces or late readers, it is queued and the timer is set.
  * (P2) A session that is not late has the first `delivered_bytes` of the value. */
 #include "mesh/topics/delivery/topic_append.h"
 
@@ -57,11 +57,11 @@ static struct append_buffer *buffer_new(struct topics *topics, struct topic *top
     return buffer;
 }
 
-bool topic_append_add(struct topics *topics, struct topic *topic, struct span delta)
+bool topic_append_add(struct topics *topics, struct topic *topic, struct span piece)
 {
     struct append_buffer *buffer =
         topic->append == NULL ? buffer_new(topics, topic) : topic->append;
-    size_t needed = topic->rest_bytes + delta.bytes;
+    size_t needed = topic->rest_bytes + piece.bytes;
     if (buffer == NULL)
         return false;
     if (needed > buffer->capacity) {
@@ -73,8 +73,8 @@ bool topic_append_add(struct topics *topics, struct topic *topic, struct span de
         topic->rest = rest;
         buffer->capacity = (uint32_t)capacity;
     }
-    if (delta.bytes > 0)
-        memcpy(topic->rest + topic->rest_bytes, delta.data, delta.bytes);
+    if (piece.bytes > 0)
+        memcpy(topic->rest + topic->rest_bytes, piece.data, piece.bytes);
     topic->rest_bytes = (uint32_t)needed;
     return true;
 }
@@ -121,7 +121,7 @@ void topic_append_end(struct topics *topics, struct topic *topic)
     memory_free(&topics->context->memory, MEMORY_TOPICS, buffer, sizeof *buffer);
 }
 
-/* Returns whether a delta for this session would have to queue behind other messages. */
+/* Returns whether a piece for this session would have to queue behind other messages. */
 static bool is_congested(const struct session *session)
 {
     const struct send_queue *queue = &session->outbound;
@@ -148,7 +148,7 @@ bool topic_append_skips(struct topics *topics, struct append_buffer *buffer,
     struct late_reader *reader =
         memory_new(&topics->context->memory, MEMORY_TABLES, sizeof *reader);
     if (reader == NULL)
-        return false; /* the delta waits in the queue */
+        return false; /* the piece waits in the queue */
     *reader = (struct late_reader){
         .next = buffer->late, .session = session->id, .slot = session->slot, .from = from};
     buffer->late = reader;
@@ -199,13 +199,13 @@ void topic_append_message(struct topic_message *message, const struct topic *top
     message->value.grows = from == 0;
     message->value.is_snapshot = (marks & TOPIC_MARK_SNAPSHOT) != 0;
     message->value.is_resync = (marks & TOPIC_MARK_RESYNC) != 0;
-    message->update.is_start = true; /* deltas are never conflated */
+    message->update.is_start = true; /* pieces are never conflated */
     message->outgoing.body = span_of(value.data + from, value.bytes - from);
 }
 
 /* Delivers the current value to all subscribers, which have its first `from` bytes. */
 static void deliver_from(struct topics *topics, struct append_buffer *buffer, uint32_t from,
-                         bool is_resync)
+                         bool is_resync, struct topic_delta *delta)
 {
     const struct topic *topic = buffer->topic;
     struct topic_message message, plain;
@@ -221,12 +221,13 @@ static void deliver_from(struct topics *topics, struct append_buffer *buffer, ui
     delivery_message_of_value(&plain, topic, is_gap ? TOPIC_MARK_RESYNC : 0);
     message.append = buffer;
     message.plain = &plain;
+    message.delta = delta;
     delivery_fanout(topics, &message);
     delivery_message_clear(topics, &plain);
     buffer->readers = (uint32_t)(*sent - before);
 }
 
-/* Returns whether the readers are many and waiting longer may yield a larger delta. */
+/* Returns whether the readers are many and waiting longer may yield a larger piece. */
 static bool should_coalesce(const struct topics *topics, const struct append_buffer *buffer)
 {
     size_t bytes = topic_tree_value(buffer->topic).bytes - buffer->delivered_bytes;
@@ -238,8 +239,12 @@ static void deliver_now(struct topics *topics, struct append_buffer *buffer)
 {
     bool is_first = buffer->delivered_ns == 0;
     cancel_delivery(&topics->appends, buffer);
-    if (is_first || topic_append_value(buffer->topic).bytes > buffer->delivered_bytes)
-        deliver_from(topics, buffer, is_first ? 0 : buffer->delivered_bytes, false);
+    if (is_first) { /* readers have retained the value only if it is the base of a delta */
+        struct topic_delta delta = delivery_delta_from(buffer->topic);
+        deliver_from(topics, buffer, 0, false, &delta);
+    } else if (topic_append_value(buffer->topic).bytes > buffer->delivered_bytes) {
+        deliver_from(topics, buffer, buffer->delivered_bytes, false, NULL);
+    }
     send_to_late_readers(topics, buffer);
     if (buffer->late != NULL)
         schedule_delivery(topics, buffer);
@@ -261,13 +266,14 @@ void topic_append_flush(struct topics *topics, const struct topic *topic)
         deliver_now(topics, topic->append);
 }
 
-void topic_append_deliver_replaced(struct topics *topics, const struct topic *topic, bool is_resync)
+void topic_append_deliver_replaced(struct topics *topics, const struct topic *topic, bool is_resync,
+                                   struct topic_delta *delta)
 {
     struct append_buffer *buffer = topic->append;
     buffer->capacity = topic->rest_bytes;
     for (struct late_reader *at = buffer->late; at != NULL; at = at->next)
         at->from = 0;
-    deliver_from(topics, buffer, 0, is_resync);
+    deliver_from(topics, buffer, 0, is_resync, delta);
     if (buffer->late != NULL)
         schedule_delivery(topics, buffer);
 }

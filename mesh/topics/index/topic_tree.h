@@ -25,6 +25,12 @@ struct topic_owner;
 struct history;
 struct append_buffer;
 
+/* Exponential backoff of the search for a value's delta; see topic_delta.c. */
+struct delta_backoff {
+    uint8_t skips; /* searches still to skip */
+    uint8_t doublings;
+};
+
 /* A current entry, one that no later version supersedes: a value (SET), a tombstone (REMOVED), the
  * head of a history, a MESSAGE, FLOOR or RULE, or a type from a later release. */
 struct topic {
@@ -39,8 +45,11 @@ struct topic {
     uint16_t path_bytes;
     uint16_t value_at; /* in rest */
     uint32_t rest_bytes;
-    uint32_t arrived_s; /* MESSAGE, RULE: local arrival time, on the monotonic clock */
-    uint8_t *rest;      /* as encoded in the log entry, value last; see topic_append.h */
+    union {
+        uint32_t arrived_s; /* MESSAGE, RULE: local arrival time, on the monotonic clock */
+        struct delta_backoff backoff; /* SET */
+    };
+    uint8_t *rest; /* as encoded in the log entry, value last; see topic_append.h */
     union {
         uint64_t path_hash; /* topic_path_hash; for a MESSAGE, use its history's head */
         uint64_t number;    /* MESSAGE: its number within the path, see history.h */

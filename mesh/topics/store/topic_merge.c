@@ -19,6 +19,7 @@
 #include "mesh/topics/store/grant_store.h"
 #include "mesh/topics/store/history_merge.h"
 #include "mesh/topics/store/topic_quota.h"
+#include "proto/delta.h"
 
 enum { PARTS_MADE_BYTES = 512 }; /* this version writes at most about 440 */
 
@@ -99,7 +100,7 @@ static void list_enter(struct topic *topic, struct log_writer *log_writer)
 }
 
 /* Removes the entry's current state from all counters and lists. */
-static void withdraw_entry(struct topics *topics, struct topic *topic)
+static void unlist_entry(struct topics *topics, struct topic *topic)
 {
     if (topic_tree_has_value(topic)) {
         topics->topic_count--;
@@ -115,6 +116,11 @@ static void withdraw_entry(struct topics *topics, struct topic *topic)
     }
     topics->quota.bytes -= topic_quota_cost(topic);
     list_leave(topic);
+}
+
+static void withdraw_entry(struct topics *topics, struct topic *topic)
+{
+    unlist_entry(topics, topic);
     rest_free(topics, topic->rest, topic_append_block_bytes(topic));
     topic->rest = NULL;
     topic->rest_bytes = 0;
@@ -133,6 +139,7 @@ static void install_entry(struct topics *topics, struct topic *topic, struct log
     bool exists = entry->type == TOPIC_ENTRY_SET;
     if (exists && !existed) {
         topic->append = NULL;
+        topic->backoff = (struct delta_backoff){0};
         topic->expires_ns = 0;
     }
     topic->type = is_message(entry) ? (uint8_t)TOPIC_ENTRY_MESSAGE : entry->type;
@@ -265,9 +272,9 @@ static enum error allocate_entry(struct topics *topics, const struct topic_entry
     return ERROR_LIMIT_REACHED;
 }
 
-/* Merges a delta, whose base value precedes it in the same log. If the base is absent, a later
- * version from another log has superseded it, and therefore the delta too. */
-static enum error merge_delta(struct topics *topics, struct log_writer *log_writer,
+/* Merges a piece, whose base value precedes it in the same log. If the base is absent, a later
+ * version from another log has superseded it, and therefore the piece too. */
+static enum error merge_piece(struct topics *topics, struct log_writer *log_writer,
                               const struct topic_entry *entry, struct topic *topic)
 {
     if (!topic_tree_has_value(topic) || !is_successor(&topic->version, entry) ||
@@ -295,6 +302,23 @@ static void merged_rule(struct topics *topics, struct topic *topic)
     history_merge_rules_changed(topics);
 }
 
+/* Replaces a large value, and frees it only after it has served as the base of a delta. */
+static void replace_large_value(struct topics *topics, struct topic *topic,
+                                struct log_writer *log_writer, const struct topic_entry *entry,
+                                struct topic_owner *owner, uint8_t *rest)
+{
+    struct topic_delta delta = delivery_delta_from(topic);
+    bool is_resync = !is_successor(&topic->version, entry);
+    uint8_t *block = topic->rest;
+    size_t block_bytes = topic_append_block_bytes(topic);
+    unlist_entry(topics, topic);
+    topic->rest = rest;
+    topic->rest_bytes = (uint32_t)topic_entry_stored_bytes(entry);
+    install_entry(topics, topic, log_writer, entry, owner, true);
+    delivery_fanout_value(topics, topic, is_resync, &delta);
+    rest_free(topics, block, block_bytes);
+}
+
 enum error topic_merge_entry(struct topics *topics, struct log_writer *log_writer,
                              const struct topic_entry *entry)
 {
@@ -306,11 +330,11 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         return ERROR_OK;
     if (entry->term > topics->term)
         topics->term = entry->term;
-    bool is_delta = entry->type == TOPIC_ENTRY_PIECE;
+    bool is_piece = entry->type == TOPIC_ENTRY_PIECE;
     struct topic *topic =
         is_message(entry)
             ? topic_tree_find_message(&topics->tree, entry->path, &version)
-            : topic_tree_find(&topics->tree, is_delta ? TOPIC_ENTRY_SET : entry->type, entry->path);
+            : topic_tree_find(&topics->tree, is_piece ? TOPIC_ENTRY_SET : entry->type, entry->path);
     int order = topic == NULL ? 1 : topic_version_compare(&version, &topic->version);
     if (entry->type == TOPIC_ENTRY_AGE && order != 0 && topic != NULL)
         eras_compare_age(topics, topic, entry->term);
@@ -322,8 +346,8 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         count(topics->context, COUNTER_log_rejected);
         return ERROR_OK; /* the rest of its log is still merged */
     }
-    if (is_delta)
-        return merge_delta(topics, log_writer, entry, topic);
+    if (is_piece)
+        return merge_piece(topics, log_writer, entry, topic);
     if (topic_tree_has_value(topic) && topic->append != NULL)
         topic_append_flush(topics, topic);
     enum history_verdict verdict =
@@ -334,6 +358,10 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
     if (error != ERROR_OK)
         return error;
     bool existed = topic->log_writer != NULL && topic_tree_has_value(topic);
+    if (existed && entry->type == TOPIC_ENTRY_SET && topic->rest_bytes >= DELTA_VALUE_BYTES_MIN) {
+        replace_large_value(topics, topic, log_writer, entry, owner, rest);
+        return ERROR_OK;
+    }
     bool is_resync = existed ? !is_successor(&topic->version, entry) : entry->n != 1;
     if (history_at(topic) != NULL)
         history_merge_end(topics, topic, entry);
@@ -345,7 +373,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
     topic->rest_bytes = (uint32_t)topic_entry_stored_bytes(entry);
     install_entry(topics, topic, log_writer, entry, owner, existed);
     if (topic_tree_has_value(topic))
-        delivery_fanout_value(topics, topic, is_resync);
+        delivery_fanout_value(topics, topic, is_resync, NULL);
     else if (existed)
         delivery_fanout_removed(topics, topic);
     else if (is_history_entry(entry))
