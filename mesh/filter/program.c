@@ -5,6 +5,7 @@
  * (P1) a test's exits lead only to later tests, so evaluation terminates */
 #include "mesh/filter/program.h"
 
+#include "mesh/base/heapsort.h"
 #include "mesh/filter/roles.h"
 
 static const struct program_exits no_exits = {PROGRAM_UNMET, PROGRAM_UNMET};
@@ -54,35 +55,14 @@ static int compare_values(const struct program_builder *builder, bool by_hash,
     return span_compare(value_span(builder, a), value_span(builder, b));
 }
 
-/* Sifts the value at `at` down in a max-heap of `count` elements. */
-static void sift_down(const struct program_builder *builder, bool by_hash,
-                      struct program_value *heap, uint32_t at, uint32_t count)
+static int compare_texts(const void *a, const void *b, const void *builder)
 {
-    struct program_value sinking = heap[at];
-    for (uint32_t child = 2 * at + 1; child < count; child = 2 * at + 1) {
-        if (child + 1 < count &&
-            compare_values(builder, by_hash, &heap[child], &heap[child + 1]) < 0)
-            child++;
-        if (compare_values(builder, by_hash, &sinking, &heap[child]) >= 0)
-            break;
-        heap[at] = heap[child];
-        at = child;
-    }
-    heap[at] = sinking;
+    return compare_values(builder, false, a, b);
 }
 
-/* Heap sort needs no recursion, and n log n steps for any input. */
-static void values_heap_sort(const struct program_builder *builder, bool by_hash,
-                             struct program_value *values, uint32_t count)
+static int compare_hashes(const void *a, const void *b, const void *builder)
 {
-    for (uint32_t i = count / 2; i > 0; i--)
-        sift_down(builder, by_hash, values, i - 1, count);
-    for (uint32_t end = count; end > 1; end--) {
-        struct program_value greatest = values[0];
-        values[0] = values[end - 1];
-        values[end - 1] = greatest;
-        sift_down(builder, by_hash, values, 0, end - 1);
-    }
+    return compare_values(builder, true, a, b);
 }
 
 void program_values_sort(struct program_builder *builder)
@@ -91,7 +71,8 @@ void program_values_sort(struct program_builder *builder)
     struct program_value *values = &builder->values[step->first];
     bool by_hash = step->test != PROGRAM_HAS_ROLES;
     uint32_t kept = 0;
-    values_heap_sort(builder, by_hash, values, step->count);
+    heapsort_items(values, step->count, sizeof *values, by_hash ? compare_hashes : compare_texts,
+                   builder);
     for (uint32_t i = 0; i < step->count; i++) {
         if (kept == 0 || compare_values(builder, by_hash, &values[kept - 1], &values[i]) != 0)
             values[kept++] = values[i];

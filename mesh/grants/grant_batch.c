@@ -3,6 +3,7 @@
 #include "mesh/grants/grant_batch.h"
 
 #include "mesh/base/blake2b.h"
+#include "mesh/base/heapsort.h"
 #include "proto/client.h"
 #include "proto/grant.h"
 #include "proto/selector.h"
@@ -27,30 +28,15 @@ static int compare_pairs(const struct pair *a, const struct pair *b)
     return order != 0 ? order : span_compare(a->value, b->value);
 }
 
-static void sift_down(struct pair *pairs, uint32_t root, uint32_t count)
+static int compare_items(const void *a, const void *b, const void *context)
 {
-    struct pair moved = pairs[root];
-    for (uint32_t child; (child = 2 * root + 1) < count; root = child) {
-        if (child + 1 < count && compare_pairs(&pairs[child], &pairs[child + 1]) < 0)
-            child++;
-        if (compare_pairs(&moved, &pairs[child]) >= 0)
-            break;
-        pairs[root] = pairs[child];
-    }
-    pairs[root] = moved;
+    (void)context;
+    return compare_pairs(a, b);
 }
 
-/* Heapsort, whose worst case does not depend on what a client sends. */
 static void sort_pairs(struct pair *pairs, uint32_t count)
 {
-    for (uint32_t root = count / 2; root > 0; root--)
-        sift_down(pairs, root - 1, count);
-    for (; count > 1; count--) {
-        struct pair largest = pairs[0];
-        pairs[0] = pairs[count - 1];
-        pairs[count - 1] = largest;
-        sift_down(pairs, 0, count - 1);
-    }
+    heapsort_items(pairs, count, sizeof *pairs, compare_items, NULL);
 }
 
 void grant_batch_start_error(struct strbuf *errmsg, struct span principal)

@@ -7,6 +7,7 @@
  * (M4) An entry's peer, if there is one, points back to it. */
 #include "mesh/membership/members.h"
 
+#include "mesh/base/heapsort.h"
 #include "proto/hash.h"
 
 enum {
@@ -421,35 +422,11 @@ void members_roster_clear(struct roster *roster, struct memory *memory)
     *roster = (struct roster){0};
 }
 
-static bool is_before(const struct roster_row *a, const struct roster_row *b)
+static int compare_rows(const void *a, const void *b, const void *context)
 {
-    return strcmp(a->name, b->name) < 0;
-}
-
-/* Moves a row down in the heap of the first `count` rows. The last name is on top. */
-static void sift_down(struct roster_row *rows, uint32_t index, uint32_t count)
-{
-    struct roster_row row = rows[index];
-    for (uint32_t child; (child = 2 * index + 1) < count; index = child) {
-        if (child + 1 < count && is_before(&rows[child], &rows[child + 1]))
-            child++;
-        if (!is_before(&row, &rows[child]))
-            break;
-        rows[index] = rows[child];
-    }
-    rows[index] = row;
-}
-
-static void sort_rows(struct roster_row *rows, uint32_t count)
-{
-    for (uint32_t index = count / 2; index > 0; index--)
-        sift_down(rows, index - 1, count);
-    for (uint32_t last = count; last > 1; last--) {
-        struct roster_row top = rows[0];
-        rows[0] = rows[last - 1];
-        rows[last - 1] = top;
-        sift_down(rows, 0, last - 1);
-    }
+    const struct roster_row *first = a, *second = b;
+    (void)context;
+    return strcmp(first->name, second->name);
 }
 
 static bool roster_reserve(struct roster *roster, struct memory *memory, uint32_t count)
@@ -476,7 +453,7 @@ static bool roster_refresh(struct roster *roster, const struct members *members)
         uint32_t index = slot == members->self ? 0 : count++;
         roster->rows[index] = (struct roster_row){members_descriptor(members, slot)->name, slot};
     }
-    sort_rows(roster->rows + 1, count - 1);
+    heapsort_items(roster->rows + 1, count - 1, sizeof *roster->rows, compare_rows, NULL);
     roster->count = count;
     roster->changes = members->changes;
     return true;

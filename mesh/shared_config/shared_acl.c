@@ -5,6 +5,7 @@
  * (R2) a role has `configure` if and only if the local files grant it */
 #include "mesh/shared_config/shared_acl.h"
 
+#include "mesh/base/heapsort.h"
 #include "mesh/sessions/permissions.h"
 #include "mesh/shared_config/shared_index.h"
 #include "mesh/shared_config/shared_text.h"
@@ -221,31 +222,16 @@ static void logins_make(struct maker *builder)
     }
 }
 
-/* Sifts a login down in a max-heap by name. */
-static void sift_down(struct shared_login *logins, uint32_t at, uint32_t count)
+static int compare_logins(const void *a, const void *b, const void *context)
 {
-    const struct shared_login login = logins[at];
-    for (uint32_t below = 2 * at + 1; below < count; below = 2 * at + 1) {
-        if (below + 1 < count && span_compare(logins[below].name, logins[below + 1].name) < 0)
-            below++;
-        if (span_compare(login.name, logins[below].name) >= 0)
-            break;
-        logins[at] = logins[below];
-        at = below;
-    }
-    logins[at] = login;
+    const struct shared_login *first = a, *second = b;
+    (void)context;
+    return span_compare(first->name, second->name);
 }
 
 static void logins_sort(struct shared_login *logins, uint32_t count)
 {
-    for (uint32_t i = count / 2; i > 0; i--)
-        sift_down(logins, i - 1, count);
-    for (uint32_t left = count; left > 1; left--) {
-        const struct shared_login last = logins[0];
-        logins[0] = logins[left - 1];
-        logins[left - 1] = last;
-        sift_down(logins, 0, left - 1);
-    }
+    heapsort_items(logins, count, sizeof *logins, compare_logins, NULL);
 }
 
 /* -- the block -- */
