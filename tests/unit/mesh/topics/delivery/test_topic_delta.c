@@ -47,6 +47,8 @@ static void apply_update(struct subscriber *to, const struct message *message)
     struct topic_update update;
     struct span body = message->body;
     cr_assert_eq(schema_decode(&topic_update_schema, message->fields, &update), ERROR_OK);
+    if (!span_equal(update.path, span_text("doc")))
+        return;
     const struct topic_version base = {update.base_term, update.base_instance, update.base_n};
     const struct topic_version version = {update.term, update.instance, update.n};
     if (base.term != 0) {
@@ -208,6 +210,22 @@ Test(topic_delta, a_stalled_reader_stays_open_and_returns_to_deltas)
     edit(0);
     expect_value(&reader, document);
     cr_assert_eq(reader.deltas, deltas + 1);
+}
+
+Test(topic_delta, deltas_stay_apart_when_another_topic_fills_the_queue)
+{
+    start(TOPIC_POLICY_CONFLATE);
+    cr_assert_eq(pubsub_subscribe(reader.client, "other"), ERROR_OK);
+    cluster_tell(reader.client, MESH_CONNECTION_FULL);
+    for (size_t i = 0; i < 3; i++)
+        edit(i);
+    for (size_t i = 0; i < QUEUE_MESSAGES; i++) {
+        cluster_forget(writer);
+        cr_assert_eq(pubsub_set(writer, "other", "x").code, ERROR_OK);
+    }
+    cluster_tell(reader.client, MESH_CONNECTION_WRITABLE);
+    expect_value(&reader, document);
+    cr_assert_eq(reader.deltas, 3);
 }
 
 Test(topic_delta, the_policy_always_queues_one_update)
