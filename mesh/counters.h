@@ -61,6 +61,14 @@
     X(copies_due, "Replicas of this node's sessions waiting to be sent.")                          \
     X(copies_refused,                                                                              \
       "Session replicas that could not be stored, usually because of memory.copies.")              \
+    X(sessions_replaced, "Connections ended by another login with the same session name.")         \
+    X(sessions_adopted, "Named sessions adopted from a lost node or from the sessions file.")      \
+    X(sessions_merged, "Named sessions that existed on two nodes and were merged on this one.")    \
+    X(sessions_offline, "Named sessions on this node that have no connection.")                    \
+    X(sessions_unreplicated,                                                                       \
+      "Durable sessions, and sessions with a will, on this node that have no replica.")            \
+    X(wills_emitted, "Wills that this node emitted.")                                              \
+    X(wills_denied, "Wills that were due but not permitted or not valid.")                         \
     X(drain_cut, "Requests aborted because drain.limit expired.")                                  \
     X(updates_merged, "Topic updates conflated with an older queued update.")                      \
     X(subscriptions_ended, "Subscriptions ended to relieve a full queue.")                         \

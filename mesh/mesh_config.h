@@ -68,9 +68,11 @@ struct mesh_config {
     struct gossip_config gossip;
     uint32_t sessions_max;
     uint32_t session_queue_messages, session_queue_bytes;
-    uint32_t session_reconnect_ms; /* upper limit; 0: no session outlives its connection */
-    uint32_t copies_number;        /* replicas of each session: 0 to 3 */
-    uint32_t request_timeout_ms;   /* when the caller names none */
+    uint32_t session_reconnect_ms;  /* upper limit; 0: no session outlives its connection */
+    uint32_t session_expiry_max_ms; /* upper limit of a durable session's expiry */
+    uint32_t will_grace_ms;      /* how long wills wait after their node was lost or has stopped */
+    uint32_t copies_number;      /* replicas of each session: 0 to 3 */
+    uint32_t request_timeout_ms; /* when the caller names none */
     uint32_t requests_in_flight_max;
     uint32_t sync_grace_ms;  /* how long a lookup waits for the first synchronization */
     uint32_t stop_delay_ms;  /* after MESH_DRAIN the node keeps serving for this long */

@@ -165,6 +165,12 @@ enum config_type {
     X(RECONNECT, "sessions.reconnect", DURATION, mesh.session_reconnect_ms, 0, 86400000,           \
       "Longest time that a session may outlive its connection. 0 ends each session with its "      \
       "connection.")                                                                               \
+    X(EXPIRY_MAX, "sessions.expiry_max", DURATION, mesh.session_expiry_max_ms, 0, 4233600000,      \
+      "Longest time that a durable session may outlive its connection. With 0, no session is "     \
+      "durable.")                                                                                  \
+    X(WILL_GRACE, "sessions.will_grace", DURATION, mesh.will_grace_ms, 0, 3600000,                 \
+      "How long clients may take to reconnect after their node was lost or has stopped, before "   \
+      "their wills are emitted.")                                                                  \
     X(QUEUE_MESSAGES, "sessions.queue_messages", NUMBER, mesh.session_queue_messages, 16, 1000000, \
       "Maximum queued or unacknowledged messages per session. A full queue is conflated, and "     \
       "then its session is closed with `queue_limit_reached`.")                                    \

@@ -86,6 +86,8 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_grants_suspended] = "grants_suspended",
     [COUNTER_copies_held] = "copies_held",
     [COUNTER_copies_due] = "copies_due",
+    [COUNTER_sessions_offline] = "sessions_offline",
+    [COUNTER_sessions_unreplicated] = "sessions_unreplicated",
     [COUNTER_shared_versions] = "shared_versions",
     [COUNTER_jwks_age_s] = "jwks_age_seconds",
 };

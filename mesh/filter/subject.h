@@ -23,6 +23,7 @@
     X(LANGUAGE, "$Language")                                                                       \
     X(LATITUDE, "$Latitude")                                                                       \
     X(LONGITUDE, "$Longitude")                                                                     \
+    X(NAME, "$Name")                                                                               \
     X(PRINCIPAL, "$Principal")                                                                     \
     X(ROLES, "$Roles")                                                                             \
     X(SERVER_NAME, "$ServerName")                                                                  \
@@ -69,7 +70,7 @@ struct subject {
     uint8_t fixed_count;         /* of these, with fixed keys; they come first */
     uint8_t mask;                /* the table's size - 1; the table is at most half full */
     uint8_t fixed_entries[KEYS]; /* entry number of each fixed key, from 1; 0: none */
-    uint8_t table[];             /* the same for a client's own keys, by their hash */
+    _Alignas(8) uint8_t table[]; /* the same for a client's own keys, by their hash */
 };
 
 _Static_assert(offsetof(struct subject, table) % 8 == 0, "entries are aligned");

@@ -359,7 +359,10 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (13, "selectors_total", "uint", False, False, 4294967295),
         (14, "rooms", "groups", False, False, 1048576),
         (15, "peak_calls", "uint", False, False, 4294967295),
-        (16, "peak_bytes", "uint", False, False, 4294967295)],
+        (16, "peak_bytes", "uint", False, False, 4294967295),
+        (17, "inbox_messages", "uint", False, False, 4294967295),
+        (18, "inbox_bytes", "uint", False, False, 18446744073709551615),
+        (19, "expiry_s", "uint", False, False, 4294967295)],
     "member_row": [
         (1, "name", "text", True, False, 128),
         (2, "zone", "text", False, False, 128),

@@ -447,6 +447,9 @@ export const TABLES = {
         '14 rooms groups 1048576',
         '15 peak_calls uint 4294967295',
         '16 peak_bytes uint 4294967295',
+        '17 inbox_messages uint 4294967295',
+        '18 inbox_bytes uint',
+        '19 expiry_s uint 4294967295',
     ],
     member_row: [
         '1 name! text 128',
