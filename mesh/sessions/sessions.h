@@ -95,21 +95,22 @@ struct session {
     uint32_t slot;
     uint32_t connection;
     enum session_phase phase;
-    enum close_reason reason;   /* ENDED */
-    struct span goodbye;        /* ENDED: text for the client; valid until sessions_free */
-    bool is_connection_lost;    /* nothing can be sent now; if OPEN, it is disconnected */
-    bool is_announced;          /* it is in the event queue */
-    bool supports_packs;        /* its client understands REQUESTS */
-    bool supports_pieces;       /* its client understands appended pieces */
-    bool supports_deltas;       /* its client retains large values, and applies deltas to them */
-    uint8_t transport;          /* enum mesh_transport; see transport_traits_of */
-    bool can_move;              /* its client supports failover to other nodes */
-    bool returns_at_once;       /* its client reconnects as soon as its connection is lost */
-    bool has_cookie;            /* it logged in with a cookie, which each connection resends */
-    bool has_served;            /* it has registered a handler of any kind */
-    bool has_missed;            /* a request to it ended while it was disconnected */
-    bool is_over_rate;          /* exceeding its rate limit has been logged */
-    uint8_t changes;            /* pending bits of enum session_change */
+    enum close_reason reason; /* ENDED */
+    struct span goodbye;      /* ENDED: text for the client; valid until sessions_free */
+    bool is_connection_lost;  /* nothing can be sent now; if OPEN, it is disconnected */
+    bool is_announced;        /* it is in the event queue */
+    bool supports_packs;      /* its client understands REQUESTS */
+    bool supports_pieces;     /* its client understands appended pieces */
+    bool supports_deltas;     /* its client retains large values, and applies deltas to them */
+    uint8_t transport;        /* enum mesh_transport; see transport_traits_of */
+    bool can_move;            /* its client supports failover to other nodes */
+    bool returns_at_once;     /* its client reconnects as soon as its connection is lost */
+    bool has_cookie;          /* it logged in with a cookie, which each connection resends */
+    bool has_served;          /* it has registered a handler of any kind */
+    bool has_missed;          /* a request to it ended while it was disconnected */
+    bool is_over_rate;        /* exceeding its rate limit has been logged */
+    bool is_durable; /* it has a name and an expiry, so its inbox outlives its connection */
+    uint8_t changes; /* pending bits of enum session_change */
     struct send_queue outbound; /* to its client; use sessions_send */
     struct properties properties;
     /* when its properties last changed, and the bytes rewritten at that timestamp */
