@@ -23,7 +23,7 @@ static const struct {
     enum bench_exit (*run)(const struct bench_settings *settings, struct spawn *spawn);
 } verbs[] = {
     {"req", req_run}, {"pubsub", pubsub_run}, {"conn", conn_run},    {"churn", conn_run},
-    {"cmd", cmd_run}, {"mqtt", traffic_run},  {"nats", traffic_run},
+    {"cmd", cmd_run}, {"emit", traffic_run},  {"mqtt", traffic_run}, {"nats", traffic_run},
 };
 
 static enum bench_exit run(const struct bench_settings *settings, struct spawn *spawn)

@@ -342,7 +342,8 @@ static error_t parse_time(int key, char *text, struct argp_state *state)
 static void parse_argument(struct argp_state *state, const char *text,
                            struct bench_settings *settings)
 {
-    static const char *const verbs[] = {"req", "pubsub", "mqtt", "nats", "conn", "churn", "cmd"};
+    static const char *const verbs[] = {"req",  "pubsub", "emit",  "mqtt",
+                                        "nats", "conn",   "churn", "cmd"};
     if (settings->subcommand != NULL) {
         if (strcmp(settings->subcommand, "cmd") != 0 || settings->command != NULL ||
             !cmd_is_known(text))

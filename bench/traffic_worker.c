@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "bench/driver_emit.h"
 #include "bench/driver_mqtt.h"
 #include "bench/driver_nats.h"
 #include "bench/machine.h"
@@ -29,6 +30,12 @@ static bool prepare_driver(struct traffic_worker *self)
     const struct bench_settings *settings = self->worker.settings;
     uint32_t connections = self->load.publishers + self->load.subscribers;
     bool is_mqtt = settings->protocol == PROTOCOL_MQTT;
+    if (settings->protocol == PROTOCOL_WEFT) {
+        bool is_prepared = worker_prepare(&self->worker, connections, connections, "sessions");
+        self->load.driver = &driver_emit;
+        self->load.transport = self->worker.context;
+        return is_prepared;
+    }
     if (!procs_reserve_descriptors(connections + DESCRIPTORS_SPARE, "the connections"))
         return false;
     self->sockets = sockets_new(settings, is_mqtt ? driver_mqtt_receive : driver_nats_receive);

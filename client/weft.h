@@ -351,6 +351,11 @@ WEFT_EXPORT struct weft_session_id weft_session(const struct weft_client *client
  * next progress. */
 WEFT_EXPORT const char *weft_node(const struct weft_client *client);
 
+/* Returns the principal of the current or last session, also one that a token has named; "" if it
+ * is anonymous. Nodes up to 0.3.0 do not report it, so it is then the one that was claimed. Valid
+ * until the next progress call. */
+WEFT_EXPORT const char *weft_principal(const struct weft_client *client);
+
 /* Returns the comma-separated keys of the properties in weft_options that the node dropped; the
  * setting auth.client_properties lists those that clients may set. "": none, or an older node that
  * does not report them. Valid until the next progress call. */

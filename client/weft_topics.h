@@ -96,8 +96,11 @@ struct weft_topic_result {
     struct weft_text text;       /* human-readable; may be empty */
     struct weft_version version; /* of weft_set_topic: the topic's version now, also after an error;
                                     none if it does not exist */
-    uint32_t removed;            /* of weft_remove_topics: how many topics */
-    uint64_t took_us;            /* from the call until the result */
+    union {
+        uint32_t removed; /* of weft_remove_topics: how many topics */
+        uint32_t dropped; /* of weft_emit: subscribers whose inbox was full */
+    };
+    uint64_t took_us; /* from the call until the result */
 };
 
 typedef void weft_topic_result_fn(struct weft_client *client,
@@ -155,7 +158,7 @@ WEFT_EXPORT enum weft_error weft_remove_topics(struct weft_client *client, const
 /* Enables or disables idempotent retries of weft_set_topic, weft_append, weft_write, weft_publish
  * and weft_amend; they are off by default. Call it before the first write. Each write is then
  * copied, and resent after a lost connection, WEFT_CLUSTER_REPARTITION or WEFT_OUTCOME_UNKNOWN. It
- * is executed at most once, and the writes to one path keep their order.
+ * is executed at most once, and the writes to one path keep their order. See also weft_emit.
  * - The call's timeout covers all attempts, and the wait for a session. It then ends with the last
  *   refusal if every attempt was refused, else with WEFT_TIMEOUT.
  * - weft_remove_topics waits for earlier writes, and is not retried. Other calls may overtake them.
@@ -341,6 +344,12 @@ struct weft_watcher {
  * (<weft_control.h>). Call it before the first weft_subscribe. A topic that matches several
  * selectors is delivered once. The struct is copied. watcher NULL: no callbacks. */
 WEFT_EXPORT void weft_watch(struct weft_client *client, const struct weft_watcher *watcher);
+
+/* Enables or disables delta updates; they are on by default. Nodes then send only the changes to
+ * values of 4 KiB or more, and the library keeps a copy of each such value to rebuild it. Watchers
+ * see whole values either way. The library turns deltas off once its copies exceed 32 MiB. Turning
+ * them on takes effect with the next session. */
+WEFT_EXPORT void weft_set_deltas(struct weft_client *client, bool deltas);
 
 /* Called when the session has received the snapshots of all topics that match its selectors. */
 typedef void weft_snapshots_fn(struct weft_client *client, void *user);

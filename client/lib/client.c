@@ -77,6 +77,7 @@ static bool store_hello(struct weft_client *client, const struct weft_options *o
         .version_max = WIRE_VERSION_MAX,
         .takes_packs = true,
         .takes_pieces = true,
+        .takes_deltas = true,
         .returns_at_once = !options->no_reconnect,
         .can_move = true,
         .mesh = span_text(options->mesh),
@@ -204,14 +205,6 @@ void weft_destroy(struct weft_client **client_in)
         context->is_doomed = true;
     else
         weft_context_destroy(&context);
-}
-
-void weft_close(struct weft_client *client)
-{
-    if (client->state == CLIENT_CLOSED)
-        return;
-    client->is_closing = true;
-    reactor_make_ready(client->context, client);
 }
 
 struct weft_context *weft_context_of(struct weft_client *client)

@@ -3,7 +3,7 @@
  * Each directory calls only itself and those below it:
  *     .        construction, event loop, message dispatch, blocking calls
  *     session  handshake, keepalive, failover, migration, teardown
- *     api      handlers, topics, subscriptions, rooms, events, control commands
+ *     api      handlers, topics, subscriptions, emitted messages, rooms, events, control commands
  *     core     calls in flight, send buffer, dialling, timers
  *     net      transports, TLS, name resolution, server list
  * Memory: the client owns all of its state; teardown_free frees it. */
@@ -11,9 +11,12 @@
 #define WEFT_CLIENT_LIB_CLIENT_H
 
 #include "client/lib/api/credentials.h"
+#include "client/lib/api/deltas.h"
+#include "client/lib/api/emit_subscriptions.h"
 #include "client/lib/api/events.h"
 #include "client/lib/api/handlers.h"
 #include "client/lib/api/hints.h"
+#include "client/lib/api/inbox.h"
 #include "client/lib/api/rooms.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/core/connection.h"
@@ -63,6 +66,13 @@ struct wait_result {
     struct weft_topics topics;
 };
 
+/* The options of weft_set_name and weft_set_will, to which `hello` points. */
+struct named_session {
+    char *name; /* NULL: the session has none */
+    uint8_t *will;
+    bool is_resumed, detaches;
+};
+
 struct weft_client {
     struct timer timer; /* must be first; its meaning depends on the state */
     struct weft_context *context;
@@ -86,6 +96,9 @@ struct weft_client {
     struct handlers handlers;
     struct listening listening[LISTENINGS];
     struct subscriptions subscriptions;
+    struct deltas deltas;
+    struct emit_subscriptions emit_subscriptions;
+    struct inbox inbox;
     struct rooms rooms;
     struct hints hints;
 
@@ -96,6 +109,10 @@ struct weft_client {
     size_t hello_bytes;
     struct span hello_properties;
     char *dropped; /* comma-separated keys of properties that the node dropped, or NULL */
+
+    struct named_session named;
+    bool takes_emit;       /* of the last WELCOME */
+    bool has_queued_emits; /* without a callback, and waiting for a WELCOME */
 
     uint32_t resumes; /* consecutive resume attempts that lost their connection */
     bool has_session; /* one that can be resumed, with this token */
@@ -121,6 +138,13 @@ struct weft_client {
 static inline bool client_is_in_session(const struct weft_client *client)
 {
     return client->state == CLIENT_OPEN || (client->has_session && client->state != CLIENT_CLOSED);
+}
+
+/* Queues the pending ACK of emitted messages, if there is one. */
+static inline void client_flush_acks(struct weft_client *client)
+{
+    if (client->inbox.run.position != 0)
+        inbox_send_ack(client);
 }
 
 /* Returns the connection that a slot's route names. */

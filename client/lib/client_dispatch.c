@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "client/lib/api/credentials.h"
+#include "client/lib/api/emit.h"
 #include "client/lib/api/events.h"
 #include "client/lib/api/handlers.h"
 #include "client/lib/api/subscriptions.h"
@@ -54,6 +55,9 @@ static void dispatch_reply(struct weft_client *client, const struct message *mes
     struct slot *slot = slot_table_find_any(&client->slots, message->correlation);
     if (slot != NULL && slot->on_reply != NULL)
         slot->on_reply(slot, &reply);
+    else if (message->correlation == SEND_BUFFER_UNANSWERED && message->kind == KIND_ERROR &&
+             client->takes_emit)
+        emit_on_refusal(client, &reply);
 }
 
 /* Passes RESPONSE to its request, which may be a scatter request. */
@@ -69,6 +73,19 @@ static void dispatch_topic_message(struct weft_client *client, const struct mess
     uint64_t seq = client->reading_from == SLOT_FORMER ? 0 : client->connection.credit.received_seq;
     if (client->migration == NULL || migration_merge_accept(client, message))
         subscriptions_deliver(client, message, seq);
+}
+
+/* Handles the kinds of emitted messages, and rejects unknown ones. */
+static void dispatch_emit(struct weft_client *client, const struct message *message)
+{
+    if (message->kind == KIND_DELIVER)
+        inbox_on_deliver(client, message);
+    else if (message->kind == KIND_EMITTED)
+        emit_on_result(client, message);
+    else if (message->kind == KIND_SUBSCRIPTIONS)
+        emit_subscriptions_on_list(client, message->body);
+    else
+        reject_unknown(client, message);
 }
 
 static void receive_pack(struct weft_client *client, const struct message *message);
@@ -128,7 +145,7 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
             credentials_renew(client);
         break;
     case KIND_DONE:
-        credentials_on_done(client, message->correlation);
+        credentials_on_done(client, message->correlation, message->body);
         dispatch_reply(client, message);
         break;
     case KIND_ERROR:
@@ -138,7 +155,7 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
         migration_begin(client, message->body);
         break;
     default:
-        reject_unknown(client, message);
+        dispatch_emit(client, message);
         break;
     }
 }
@@ -368,6 +385,7 @@ static void exchange_frames(struct weft_client *client)
         if (!has_transport(client))
             return;
         if (client->state == CLIENT_OPEN) {
+            client_flush_acks(client);
             connection_grant(client, &client->connection);
             (void)send_buffer_flush(&client->connection.buffer, &client->connection.transport);
             client->context->hold_until_ns = 0;
@@ -413,6 +431,7 @@ static void poll_former(struct weft_client *client)
     if (migration_is_aborted(client))
         return;
     struct connection *former = &client->migration->former;
+    client_flush_acks(client);
     connection_grant(client, former);
     (void)send_buffer_flush(&former->buffer, &former->transport);
     transport_check(&former->transport);
@@ -429,7 +448,9 @@ void client_dispatch_poll(struct weft_client *client)
         session_close_poll(client);
         return;
     }
-    if (client->pending.bytes > 0)
+    if (client->inbox.is_releasing)
+        inbox_release(client);
+    if (client->pending.bytes > 0 && !client->is_destroyed)
         client_dispatch_pending(client);
     if (client->migration != NULL)
         poll_former(client);

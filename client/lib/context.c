@@ -269,6 +269,7 @@ void weft_context_destroy(struct weft_context **context_in)
     close_descriptor(context->wake);
     close_descriptor(context->clock);
     timer_heap_clear(&context->timers);
+    free(context->scratch.data);
     free(context);
 }
 

@@ -596,6 +596,15 @@ const struct weft_topic_result *weft_write_wait(struct weft_client *client, cons
     return wait_for_topic(client, weft_write(client, path, value, options, on_topic, NULL));
 }
 
+const struct weft_topic_result *weft_emit_wait(struct weft_client *client, const char *path,
+                                               const struct weft_value *value,
+                                               const struct weft_emit_options *options)
+{
+    if (!may_wait(client))
+        return &topic_in_callback;
+    return wait_for_topic(client, weft_emit(client, path, value, options, on_topic, NULL));
+}
+
 const struct weft_topic_result *weft_amend_wait(struct weft_client *client, const char *path,
                                                 struct weft_version version,
                                                 const struct weft_value *value, uint32_t timeout_ms)
@@ -664,22 +673,26 @@ const struct weft_topics *weft_rules_wait(struct weft_client *client, uint32_t t
 
 /* ---- handlers and subscriptions ---- */
 
-/* Waits until is_answered returns true. Returns the node's answer, or the error if none came. */
-static enum weft_error wait_until_answered(struct weft_client *client, const char *name,
-                                           bool (*is_answered)(const struct weft_client *client,
-                                                               const char *name,
-                                                               enum weft_error *answer))
+/* Waits until a subscription is answered, and ends it after an error. Returns the node's answer, or
+ * the error if none came. emitted: NULL for an ordinary subscription. */
+static enum weft_error wait_for_subscription(struct weft_client *client, const char *selector,
+                                             const struct weft_emitted_options *emitted)
 {
-    enum weft_error error = WEFT_OK;
+    enum weft_error error = WEFT_TIMEOUT;
     uint64_t end_ns = reactor_now_ns() + client_ms_to_ns(client->options.request_timeout_ms);
-    while (!is_answered(client, name, &error)) {
+    while (emitted == NULL
+               ? !subscriptions_is_answered(client, selector, &error)
+               : !emit_subscriptions_is_answered(client, selector, emitted->group, &error)) {
         if (client->state == CLIENT_CLOSED)
             return WEFT_SESSION_CLOSED;
         if (reactor_now_ns() >= end_ns)
-            return WEFT_TIMEOUT;
+            break;
         if (!wait_run(client, 100))
             return WEFT_SESSION_CLOSED;
     }
+    if (error != WEFT_OK)
+        (void)(emitted == NULL ? weft_unsubscribe(client, selector)
+                               : weft_unsubscribe_emitted(client, selector, emitted->group));
     return error;
 }
 
@@ -720,13 +733,19 @@ enum weft_error weft_subscribe_wait(struct weft_client *client, const char *sele
     if (!may_wait(client))
         return WEFT_INVALID_ARGUMENT;
     enum weft_error error = weft_subscribe(client, selector, NULL, NULL);
-    if (error != WEFT_OK)
-        return error;
-    error = wait_until_answered(client, selector, subscriptions_is_answered);
-    if (error != WEFT_OK &&
-        error != WEFT_SESSION_CLOSED) /* after SESSION_CLOSED the client may be gone */
-        (void)weft_unsubscribe(client, selector);
-    return error;
+    return error != WEFT_OK ? error : wait_for_subscription(client, selector, NULL);
+}
+
+enum weft_error weft_subscribe_emitted_wait(struct weft_client *client, const char *selector,
+                                            const struct weft_emitted_options *options,
+                                            weft_emitted_fn *callback, void *user)
+{
+    static const struct weft_emitted_options defaults;
+    if (!may_wait(client))
+        return WEFT_INVALID_ARGUMENT;
+    options = options == NULL ? &defaults : options;
+    enum weft_error error = weft_subscribe_emitted(client, selector, options, callback, NULL, user);
+    return error != WEFT_OK ? error : wait_for_subscription(client, selector, options);
 }
 
 void wait_abandon(struct weft_client *client)
@@ -747,7 +766,8 @@ enum weft_error weft_close_wait(struct weft_client *client, int timeout_ms)
     uint64_t until_ns =
         timeout_ms < 0 ? UINT64_MAX : reactor_now_ns() + client_ms_to_ns((uint64_t)timeout_ms);
     bool has_data = client->has_session || !send_buffer_is_empty(&client->connection.buffer) ||
-                    write_retry_has_waiting(client);
+                    write_retry_has_waiting(client) ||
+                    (client->named.name != NULL && client->node[0] != '\0');
     enum weft_error error = WEFT_OK;
     if (client->context->is_progressing || client->state == CLIENT_CLOSED ||
         (has_data && client->state != CLIENT_CLOSING))

@@ -50,6 +50,7 @@ void credentials_clear(struct credentials *credentials)
     login_clear(&credentials->given);
     login_clear(&credentials->pending);
     login_clear(&credentials->current);
+    free(credentials->principal);
 }
 
 static struct weft_client *owner_of(struct weft_client *client)
@@ -117,6 +118,22 @@ bool credentials_are_long(struct weft_client *client)
     struct span principal, secret;
     choose_login(owner_of(client), &principal, &secret);
     return secret.bytes > PASSWORD_BYTES_MAX;
+}
+
+void credentials_set_principal(struct weft_client *client, struct span reported)
+{
+    struct credentials *credentials = &client->credentials;
+    if (reported.bytes == 0 && !client->takes_emit)
+        reported = credentials->current.memory != NULL ? credentials->current.principal
+                                                       : client->hello.principal;
+    free(credentials->principal);
+    credentials->principal =
+        reported.bytes == 0 ? NULL : strndup((const char *)reported.data, reported.bytes);
+}
+
+const char *weft_principal(const struct weft_client *client)
+{
+    return client->credentials.principal == NULL ? "" : client->credentials.principal;
 }
 
 /* ---- renewal ---- */
@@ -198,7 +215,7 @@ void credentials_begin_login(struct weft_client *client, uint64_t number, struct
         client->credentials.login = number;
 }
 
-void credentials_on_done(struct weft_client *client, uint64_t number)
+void credentials_on_done(struct weft_client *client, uint64_t number, struct span principal)
 {
     struct credentials *credentials = &client->credentials;
     if (credentials->login == 0 || credentials->login != number)
@@ -209,6 +226,7 @@ void credentials_on_done(struct weft_client *client, uint64_t number)
     credentials->login = 0;
     if (credentials->provider == NULL)
         login_clear(&credentials->given); /* they were for the last login */
+    credentials_set_principal(client, principal);
 }
 
 void credentials_forget_login(struct weft_client *client)

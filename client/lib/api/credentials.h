@@ -22,6 +22,7 @@ struct credentials {
     uint64_t login;                 /* number of the pending weft_reauthenticate; 0: none */
     struct credentials_login given; /* from weft_give_credentials; no principal */
     struct credentials_login pending, current; /* weft_reauthenticate: unanswered, accepted */
+    char *principal;                           /* of the session; NULL: anonymous */
 };
 
 void credentials_clear(struct credentials *credentials);
@@ -50,10 +51,13 @@ bool credentials_are_long(struct weft_client *client);
 /* Handles RENEW. A callback may have destroyed the client. */
 void credentials_renew(struct weft_client *client);
 
+/* Records the session's principal: the node's, or the claimed one if the node is too old. */
+void credentials_set_principal(struct weft_client *client, struct span reported);
+
 /* Track a reauthentication: its login applies from the node's DONE until a new session opens. */
 void credentials_begin_login(struct weft_client *client, uint64_t number, struct span principal,
                              struct span credentials);
-void credentials_on_done(struct weft_client *client, uint64_t number);
+void credentials_on_done(struct weft_client *client, uint64_t number, struct span principal);
 void credentials_forget_login(struct weft_client *client);
 
 #endif

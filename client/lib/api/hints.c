@@ -42,11 +42,19 @@ void hints_selector(struct weft_client *client, struct span selector)
     if (hash == hints->last)
         return;
     hints->last = hash;
-    hints->given++;
     (void)snprintf(message, sizeof message,
                    "\"%.*s\" does not use weft's wildcards. Use \"%s\": + matches one segment, and "
                    "a final ** matches everything at and below",
                    (int)selector.bytes, (const char *)selector.data, own);
+    hints_report(client, message);
+}
+
+void hints_report(struct weft_client *client, const char *message)
+{
+    struct hints *hints = &client->hints;
+    if ((hints->is_chosen && hints->callback == NULL) || hints->given == HINTS_MAX)
+        return;
+    hints->given++;
     if (hints->callback == NULL)
         (void)fprintf(stderr, "weft: %s\n", message);
     else

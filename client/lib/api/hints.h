@@ -1,4 +1,5 @@
-/* hints.h - warns about selectors that use MQTT or NATS wildcards, and suggests the equivalent. */
+/* hints.h - warns about selectors that use MQTT or NATS wildcards, and suggests the equivalent;
+ * also reports refusals for which no callback exists. */
 #ifndef WEFT_CLIENT_LIB_API_HINTS_H
 #define WEFT_CLIENT_LIB_API_HINTS_H
 
@@ -20,6 +21,9 @@ struct hints {
 
 /* Emits a hint if the selector has an MQTT or NATS wildcard, or `*` as a segment. */
 void hints_selector(struct weft_client *client, struct span selector);
+
+/* Emits any hint, within the limit. */
+void hints_report(struct weft_client *client, const char *message);
 
 /* Writes the equivalent weft selector. Returns false if there is nothing to translate. */
 bool hints_translate(struct span selector, char own[HINTS_SELECTOR_BYTES]);

@@ -139,7 +139,6 @@ void subscriptions_clear(struct subscriptions *subscriptions)
     }
     free(subscriptions->entries);
     cursors_clear(&subscriptions->common.cursors);
-    append_buffers_clear(&subscriptions->appends);
     path_map_clear(&subscriptions->selectors);
     path_map_clear(&subscriptions->known);
     *subscriptions = (struct subscriptions){0};
@@ -268,8 +267,6 @@ void subscriptions_renew(struct weft_client *client)
 {
     struct subscriptions *subscriptions = &client->subscriptions;
     subscriptions->round++;
-    if (client->migration == NULL)
-        append_buffers_clear(&subscriptions->appends); /* deltas may be lost; snapshots follow */
     if (!wants_removed(subscriptions) || subscriptions->known.count == 0)
         subscriptions->compared = subscriptions->round; /* no removals to report */
     for (uint32_t i = 0; i < subscriptions->count; i++)
@@ -376,15 +373,6 @@ static bool is_left(const struct path_entry *topic, void *user)
     return !is_subscribed(user, span_of(topic->path, topic->path_bytes));
 }
 
-static void free_all(struct path_entry *topic)
-{
-    while (topic != NULL) {
-        struct path_entry *next = topic->next;
-        free(topic);
-        topic = next;
-    }
-}
-
 enum weft_error weft_unsubscribe(struct weft_client *client, const char *selector)
 {
     struct span normal;
@@ -401,9 +389,9 @@ enum weft_error weft_unsubscribe(struct weft_client *client, const char *selecto
     remove_entry(&client->subscriptions, entry);
     cursors_drop_matching(&client->subscriptions.common.cursors, normal, is_still_subscribed,
                           &client->subscriptions);
-    append_buffers_drop_matching(&client->subscriptions.appends, normal, is_still_subscribed,
-                                 &client->subscriptions);
-    free_all(path_map_extract(&client->subscriptions.known, is_left, &client->subscriptions));
+    deltas_drop_matching(&client->deltas, normal, is_still_subscribed, &client->subscriptions);
+    path_map_free_list(
+        path_map_extract(&client->subscriptions.known, is_left, &client->subscriptions));
     return WEFT_OK;
 }
 
@@ -557,37 +545,45 @@ static void deliver_late(struct weft_client *client, const struct topic_update *
         report_missed(client, fields->path, 1, false);
 }
 
-static void on_update(struct weft_client *client, const struct message *message, uint64_t seq)
+void subscriptions_on_update(struct weft_client *client, const struct topic_update *fields,
+                             struct span body, uint64_t seq)
 {
     struct subscriptions *all = &client->subscriptions;
-    struct topic_update decoded;
-    if ((all->common.watcher.value == NULL && all->made_with == 0) ||
-        schema_decode(&topic_update_schema, message->fields, &decoded) != ERROR_OK)
-        return;
     struct weft_topic_value topic = {
-        .path = client_text(decoded.path),
-        .version = {decoded.term, decoded.instance, decoded.n},
-        .is_snapshot = decoded.is_snapshot,
-        .is_resync = decoded.is_resync,
+        .path = client_text(fields->path),
+        .version = {fields->term, fields->instance, fields->n},
+        .is_snapshot = fields->is_snapshot,
+        .is_resync = fields->is_resync,
     };
-    struct span value = message->body;
-    if ((decoded.is_snapshot || decoded.is_resync || decoded.n == 1) && decoded.number == 0 &&
-        wants_removed(all))
-        (void)path_map_put(&all->known, decoded.path, all->round);
-    if ((decoded.grows || decoded.from > 0 || all->appends.count > 0) &&
-        !append_buffers_apply(&all->appends, &decoded, &value))
+    if (deltas_are_involved(&client->deltas, fields, body) &&
+        !deltas_apply(client, fields, seq == 0, true, &body))
         return;
-    calls_value_decode(&topic.value, decoded.type, value);
-    if (decoded.is_late) {
-        deliver_late(client, &decoded, &topic, seq);
+    calls_value_decode(&topic.value, fields->type, body);
+    if (client->emit_subscriptions.count > 0 && inbox_on_update(client, fields, &topic.value) &&
+        (client->is_destroyed || !is_subscribed(all, fields->path)))
+        return;
+    if (all->common.watcher.value == NULL && all->made_with == 0)
+        return;
+    if ((fields->is_snapshot || fields->is_resync || fields->n == 1) && fields->number == 0 &&
+        wants_removed(all))
+        (void)path_map_put(&all->known, fields->path, all->round);
+    if (fields->is_late) {
+        deliver_late(client, fields, &topic, seq);
         return;
     }
-    if (decoded.number > 0 || all->made_with > 0) {
-        deliver_to_all(client, &decoded, &topic, seq);
+    if (fields->number > 0 || all->made_with > 0) {
+        deliver_to_all(client, fields, &topic, seq);
         return;
     }
     all->message.number = 0; /* fast path for high-rate value updates */
     all->common.watcher.value(client, &topic, all->common.watcher.user);
+}
+
+static void on_update(struct weft_client *client, const struct message *message, uint64_t seq)
+{
+    struct topic_update decoded;
+    if (schema_decode(&topic_update_schema, message->fields, &decoded) == ERROR_OK)
+        subscriptions_on_update(client, &decoded, message->body, seq);
 }
 
 void subscriptions_buffer_value(struct weft_client *client, const struct message *message)
@@ -595,9 +591,8 @@ void subscriptions_buffer_value(struct weft_client *client, const struct message
     struct topic_update decoded;
     struct span value = message->body;
     if (message->kind == KIND_UPDATE &&
-        schema_decode(&topic_update_schema, message->fields, &decoded) == ERROR_OK &&
-        (decoded.grows || decoded.from > 0))
-        (void)append_buffers_apply(&client->subscriptions.appends, &decoded, &value);
+        schema_decode(&topic_update_schema, message->fields, &decoded) == ERROR_OK)
+        (void)deltas_apply(client, &decoded, false, false, &value);
 }
 
 /* Returns whether the subscriber's cursor is before the version in MISSED. */
@@ -644,6 +639,10 @@ static void on_missed(struct weft_client *client, const struct message *message,
     uint64_t count = 0;
     if (schema_decode(&topic_missed_schema, message->fields, &decoded) != ERROR_OK)
         return;
+    if (decoded.term == 0 && decoded.number == 0 && client->emit_subscriptions.count > 0) {
+        report_missed(client, decoded.path, decoded.count, decoded.is_unknown); /* emitted ones */
+        return;
+    }
     struct search search = search_begin(all, decoded.path, seq, true);
     while ((subscriber = next_subscriber(all, &search)) != NULL)
         is_one_lagging = is_one_lagging || is_lagging(subscriber, &decoded);
@@ -691,7 +690,7 @@ static void deliver_unsubscribed(struct weft_client *client,
     }
 }
 
-static void on_unsubscribed(struct weft_client *client, const struct message *message)
+static void on_unsubscribed(struct weft_client *client, const struct message *message, uint64_t seq)
 {
     struct subscriptions *all = &client->subscriptions;
     struct unsubscribed decoded;
@@ -699,10 +698,11 @@ static void on_unsubscribed(struct weft_client *client, const struct message *me
         return;
     if (decoded.path.bytes > 0) {
         path_map_remove(&all->known, decoded.path);
-        append_buffers_drop(&all->appends, decoded.path);
+        deltas_drop(&client->deltas, decoded.path, seq == 0);
     }
     if (decoded.reason == UNSUBSCRIBED_REMOVED) {
-        deliver_removal(client, &decoded);
+        if (!inbox_on_removal(client, decoded.path) || is_subscribed(all, decoded.path))
+            deliver_removal(client, &decoded);
         return;
     }
     const struct weft_topic_unsubscribed topic = {
@@ -743,7 +743,7 @@ static void report_vanished(struct weft_client *client)
             deliver_removal(client, &fields);
         free(topic);
     }
-    free_all(gone);
+    path_map_free_list(gone);
 }
 
 static void on_snapshots_sent(struct weft_client *client)
@@ -766,7 +766,7 @@ void subscriptions_deliver(struct weft_client *client, const struct message *mes
     else if (message->kind == KIND_MISSED)
         on_missed(client, message, seq);
     else if (message->kind == KIND_UNSUBSCRIBED)
-        on_unsubscribed(client, message);
+        on_unsubscribed(client, message, seq);
     else
         on_snapshots_sent(client);
 }

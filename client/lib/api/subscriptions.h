@@ -3,7 +3,6 @@
 #ifndef WEFT_CLIENT_LIB_API_SUBSCRIPTIONS_H
 #define WEFT_CLIENT_LIB_API_SUBSCRIPTIONS_H
 
-#include "client/lib/api/append_buffers.h"
 #include "client/lib/api/cursors.h"
 #include "client/lib/core/path_map.h"
 #include "client/weft.h"
@@ -43,11 +42,10 @@ struct subscriptions {
     struct path_map selectors; /* each value is an index into entries, from 1 */
     uint32_t patterns;         /* entries with wildcards */
     uint64_t last_number;
-    struct subscriber common; /* its watcher is that of weft_watch */
-    uint32_t made_with;       /* entries made by weft_subscribe_with */
-    uint32_t removed_wanted;  /* own subscribers with a `removed` callback */
-    uint64_t search_round;    /* counts searches for subscribers */
-    struct append_buffers appends;
+    struct subscriber common;        /* its watcher is that of weft_watch */
+    uint32_t made_with;              /* entries made by weft_subscribe_with */
+    uint32_t removed_wanted;         /* own subscribers with a `removed` callback */
+    uint64_t search_round;           /* counts searches for subscribers */
     struct weft_message_row message; /* the one being delivered; number 0: none */
     struct weft_marks marks;         /* of that message */
     bool is_unknown;                 /* of the loss being reported */
@@ -78,6 +76,10 @@ void subscriptions_deliver(struct weft_client *client, const struct message *mes
 
 /* Stores an UPDATE's value as the base for later deltas, without delivering it. */
 void subscriptions_buffer_value(struct weft_client *client, const struct message *message);
+
+/* Delivers a decoded UPDATE. seq: as in subscriptions_deliver. */
+void subscriptions_on_update(struct weft_client *client, const struct topic_update *fields,
+                             struct span body, uint64_t seq);
 
 /* Returns whether a watcher's cursor for the path is before this version. */
 bool subscriptions_is_lagging(struct weft_client *client, struct span path,

@@ -36,7 +36,7 @@ static uint64_t took_us(const struct slot *slot)
     return (reactor_now_ns() - slot->started_ns) / 1000;
 }
 
-static void end_topic(struct slot *slot, struct weft_topic_result *result)
+void topics_end_write(struct slot *slot, struct weft_topic_result *result)
 {
     struct weft_client *client = slot->client;
     weft_topic_result_fn *callback = slot->of.topic;
@@ -66,7 +66,7 @@ static void on_write_reply(struct slot *slot, const struct client_error *reply)
         .error = (enum weft_error)reply->code,
         .text = client_text(reply->text),
     };
-    end_topic(slot, &result);
+    topics_end_write(slot, &result);
 }
 
 static void on_fetch_reply(struct slot *slot, const struct client_error *reply)
@@ -94,7 +94,7 @@ void topics_on_result(struct weft_client *client, const struct message *message)
         .version = {decoded.term, decoded.instance, decoded.n},
         .removed = decoded.count,
     };
-    end_topic(slot, &result);
+    topics_end_write(slot, &result);
 }
 
 void topics_on_fetched(struct weft_client *client, const struct message *message)
@@ -191,17 +191,18 @@ static enum weft_error put_setting(const struct weft_client *client, struct sett
     return setting->value.bytes > TOPIC_VALUE_BYTES_MAX ? WEFT_LIMIT_REACHED : WEFT_OK;
 }
 
-static enum weft_error send_write(struct weft_client *client, struct call *call,
+enum weft_error topics_send_write(struct weft_client *client, struct call *call,
                                   weft_topic_result_fn *callback)
 {
     struct slot *slot = NULL;
     call->slot_kind = SLOT_TOPIC;
-    call->on_reply = on_write_reply;
+    if (call->on_reply == NULL)
+        call->on_reply = on_write_reply;
     if (call->timeout_ms == 0)
         call->timeout_ms = client->options.request_timeout_ms;
     if (callback == NULL)
         return last_error_callback(client);
-    if (write_retry_applies(client, call->kind))
+    if (write_retry_applies(client, call))
         return write_retry_add(client, call, callback);
     enum weft_error error = calls_send_in(client, connection_write_buffer(client), call, &slot);
     if (error == WEFT_OK)
@@ -223,7 +224,7 @@ static enum weft_error send_compare_and_set(struct weft_client *client,
     writer_span(&writer, setting->expected);
     writer_span(&writer, setting->value);
     call->body = span_of(body, bytes);
-    enum weft_error error = send_write(client, call, callback);
+    enum weft_error error = topics_send_write(client, call, callback);
     free(body);
     return error;
 }
@@ -248,7 +249,7 @@ static enum weft_error send_setting(struct weft_client *client, const char *path
     };
     if (setting.expected.bytes > 0)
         return send_compare_and_set(client, &setting, &call, callback);
-    return send_write(client, &call, callback);
+    return topics_send_write(client, &call, callback);
 }
 
 enum weft_error weft_set_topic(struct weft_client *client, const char *path,
@@ -304,7 +305,7 @@ enum weft_error weft_remove_topics(struct weft_client *client, const char *selec
         .timeout_ms = timeout_ms,
         .user = user,
     };
-    return send_write(client, &call, callback);
+    return topics_send_write(client, &call, callback);
 }
 
 /* ---- messages ---- */
@@ -327,7 +328,7 @@ static enum weft_error send_message(struct weft_client *client, const char *path
     if (!arguments_normalize_path(path, &fields->path))
         return last_error_path(client, path);
     return call.body.bytes > TOPIC_VALUE_BYTES_MAX ? WEFT_LIMIT_REACHED
-                                                   : send_write(client, &call, callback);
+                                                   : topics_send_write(client, &call, callback);
 }
 
 enum weft_error weft_publish(struct weft_client *client, const char *path,
@@ -373,7 +374,7 @@ static enum weft_error send_rule(struct weft_client *client, const char *selecto
         return last_error_path(client, selector);
     if (!rule->is_removed)
         hints_selector(client, rule->selector);
-    return send_write(client, &call, callback);
+    return topics_send_write(client, &call, callback);
 }
 
 enum weft_error weft_keep(struct weft_client *client, const char *selector, uint32_t last,
@@ -395,8 +396,8 @@ enum weft_error weft_unkeep(struct weft_client *client, const char *selector, ui
 
 /* ---- fetching ---- */
 
-static enum weft_error send_fetch(struct weft_client *client, const struct topic_fetch *fields,
-                                  uint32_t timeout_ms, weft_topics_fn *callback, void *user)
+enum weft_error topics_fetch(struct weft_client *client, const struct topic_fetch *fields,
+                             uint32_t timeout_ms, weft_topics_fn *callback, void *user)
 {
     struct slot *slot = NULL;
     if (callback == NULL)
@@ -430,7 +431,7 @@ enum weft_error weft_fetch_topics(struct weft_client *client, const char *select
     hints_selector(client, fields.selector);
     if (options->after != NULL && !arguments_normalize_path(options->after, &fields.after))
         return last_error_path(client, options->after);
-    return send_fetch(client, &fields, options->timeout_ms, callback, user);
+    return topics_fetch(client, &fields, options->timeout_ms, callback, user);
 }
 
 enum weft_error weft_history(struct weft_client *client, const char *path,
@@ -445,7 +446,7 @@ enum weft_error weft_history(struct weft_client *client, const char *path,
         fields.instance = before->instance;
         fields.n = before->n;
     }
-    return send_fetch(client, &fields, timeout_ms, callback, user);
+    return topics_fetch(client, &fields, timeout_ms, callback, user);
 }
 
 enum weft_error weft_rules(struct weft_client *client, uint32_t timeout_ms,
@@ -453,5 +454,5 @@ enum weft_error weft_rules(struct weft_client *client, uint32_t timeout_ms,
 {
     const struct topic_fetch fields = {
         .selector = span_text("**"), .limit = UINT32_MAX, .rules = true};
-    return send_fetch(client, &fields, timeout_ms, callback, user);
+    return topics_fetch(client, &fields, timeout_ms, callback, user);
 }

@@ -12,7 +12,9 @@
  *      ordered by the sequencer, through `after`.
  * (W3) A REMOVE is sent once, after all earlier writes have ended and before any later one.
  * (W4) After an uncertain attempt, only the sequencer can report that nothing was executed.
- * (W5) Sending runs no callback: a write that cannot be sent ends through its timer. */
+ * (W5) Sending runs no callback: a write that cannot be sent ends through its timer.
+ * (W6) All EMITs share one lane, because their order spans paths. One of level 2 is resent only to
+ *      the inbox generation that knows its key. */
 #include "client/lib/api/write_retry.h"
 
 #include <stdio.h>
@@ -25,6 +27,7 @@
 #include "client/lib/core/path_map.h"
 #include "client/lib/core/reactor.h"
 #include "common/list.h"
+#include "proto/emit.h"
 #include "proto/error.h"
 #include "proto/topic.h"
 
@@ -43,6 +46,7 @@ struct write {
     struct slot *attempt;       /* NULL: it waits */
     uint32_t attempts;          /* that were sent, or are queued */
     struct session_id session;  /* of the first attempt */
+    uint32_t generation;        /* of the inbox, at the last attempt */
     uint64_t started_ns, first_attempt_ns, deadline_ns;
     /* The first uncertain outcome, or else the last refusal; WEFT_OK: none yet. */
     enum weft_error error;
@@ -52,8 +56,11 @@ struct write {
     weft_topic_result_fn *callback;
     void *user;
     struct topic_set fields; /* of a REMOVE: its selector in `path`, and the next write's seq */
+    uint8_t kind;
+    struct span emit; /* the encoded fields of an EMIT, whose `fields` have only lane and seq */
+    uint64_t key;     /* of an EMIT of level 2 */
     struct span body;
-    uint8_t memory[]; /* the path, then the body */
+    uint8_t memory[]; /* the path, the fields of an EMIT, then the body */
 };
 
 /* The unanswered writes to one path. */
@@ -69,6 +76,7 @@ struct write_retry {
     bool is_enabled;
     struct session_id producer;
     uint64_t last_seq;
+    uint64_t last_key;  /* begins at random, because a durable session outlives its program */
     struct list writes; /* in the order of the calls */
     size_t bytes;       /* of their paths and bodies */
     uint32_t waiting, removals;
@@ -175,7 +183,7 @@ static void free_write(struct write *write)
     else
         leave_lane(retry, write);
     list_remove(&retry->writes, &write->link);
-    retry->bytes -= write->fields.path.bytes + write->body.bytes;
+    retry->bytes -= write->fields.path.bytes + write->emit.bytes + write->body.bytes;
     timer_heap_remove(timers, &write->timer);
     timer_heap_release(timers, 1);
     free(write->errmsg);
@@ -183,6 +191,18 @@ static void free_write(struct write *write)
 }
 
 /* ---- results ---- */
+
+static void release_key(const struct write *write)
+{
+    struct weft_client *client = write->client;
+    const struct emit_ack ack = {.key = write->key};
+    if (write->key == 0 || write->attempts == 0 || write->generation != client->inbox.generation ||
+        client->state == CLIENT_CLOSED || client->state == CLIENT_CLOSING)
+        return;
+    (void)send_buffer_put(&client->connection.buffer, &emit_ack_schema, &ack, KIND_ACK,
+                          SEND_BUFFER_UNANSWERED, (struct span){0});
+    reactor_make_ready(client->context, client);
+}
 
 /* Frees the write, then calls its callback. */
 static void end_write(struct write *write, struct weft_topic_result result)
@@ -194,6 +214,7 @@ static void end_write(struct write *write, struct weft_topic_result result)
     uint64_t now_ns = reactor_now_ns();
     bool was_barrier = is_removal(write);
     result.took_us = (now_ns - write->started_ns) / 1000;
+    release_key(write);
     free_write(write);
     if (was_barrier || (retry->removals > 0 && is_removal(oldest_write(retry))))
         schedule_sending(retry, now_ns);
@@ -238,7 +259,8 @@ static bool is_transient(const struct write *write, enum weft_error error)
     if (write->client->state == CLIENT_CLOSED || write->client->is_closing)
         return false;
     if (error == WEFT_SESSION_CLOSED || error == WEFT_CLUSTER_REPARTITION ||
-        error == WEFT_OUTCOME_UNKNOWN)
+        error == WEFT_OUTCOME_UNKNOWN ||
+        (error == WEFT_CLUSTER_ROUTING && write->kind == KIND_EMIT))
         return true;
     return is_uncertain(write) &&
            (error == WEFT_LIMIT_REACHED || error == WEFT_OVERLOADED || error == WEFT_NOT_READY);
@@ -289,9 +311,12 @@ static bool can_send(const struct weft_client *client)
            (client->migration == NULL || client->migration->pending_writes == 0);
 }
 
-/* Returns whether the write would tie its topic to another session than its caller meant. */
+/* Returns whether the write would tie its topic to another session than its caller meant, or could
+ * be delivered twice at level 2 (W6). */
 static bool has_lost_session(const struct write *write)
 {
+    if (write->key != 0)
+        return is_uncertain(write) && write->generation != write->client->inbox.generation;
     return write->fields.remove_with_session && write->attempts > 0 &&
            !session_id_equal(write->session, write->client->session);
 }
@@ -316,9 +341,9 @@ static struct call prepare_attempt(struct write *write, struct topic_remove *rem
     write->fields.settled = oldest_write(write->client->write_retry)->fields.seq;
     write->fields.age_ms =
         write->attempts == 0 ? 0 : 1 + (now_ns - write->first_attempt_ns) / 1000000U;
-    return (struct call){
+    struct call call = {
         .slot_kind = SLOT_TOPIC,
-        .kind = is_removal(write) ? KIND_REMOVE : KIND_SET,
+        .kind = write->kind,
         .schema = is_removal(write) ? &topic_remove_schema : &topic_set_schema,
         .fields = is_removal(write) ? (const void *)removal : &write->fields,
         .body = write->body,
@@ -326,6 +351,11 @@ static struct call prepare_attempt(struct write *write, struct topic_remove *rem
         .on_reply = write->on_reply,
         .user = is_removal(write) ? write->user : write,
     };
+    if (write->kind == KIND_EMIT) {
+        call.schema = &encoded_schema;
+        call.fields = &write->emit;
+    }
+    return call;
 }
 
 /* Sends a waiting write. A REMOVE becomes an ordinary call, and is freed. Returns false if the send
@@ -351,6 +381,7 @@ static bool send_attempt(struct write *write, uint64_t now_ns)
     slot->of.topic = on_attempt_result;
     end_waiting(write);
     write->attempt = slot;
+    write->generation = write->client->inbox.generation;
     if (write->attempts++ == 0) {
         write->first_attempt_ns = now_ns;
         write->session = write->client->session;
@@ -400,8 +431,10 @@ enum weft_error weft_set_retry(struct weft_client *client, bool retry)
             free(state);
             return WEFT_OVERLOADED;
         }
-        *state = (struct write_retry){
-            .timer.fire = on_send_timer, .client = client, .producer = producer};
+        *state = (struct write_retry){.timer.fire = on_send_timer,
+                                      .client = client,
+                                      .producer = producer,
+                                      .last_key = producer.serial >> 8};
         client->write_retry = state;
     }
     if (client->write_retry != NULL)
@@ -409,37 +442,42 @@ enum weft_error weft_set_retry(struct weft_client *client, bool retry)
     return WEFT_OK;
 }
 
-bool write_retry_applies(const struct weft_client *client, uint8_t kind)
+bool write_retry_applies(const struct weft_client *client, const struct call *call)
 {
     const struct write_retry *retry = client->write_retry;
     if (retry == NULL)
         return false;
-    return kind == KIND_SET ? retry->is_enabled : kind == KIND_REMOVE && retry->writes.count > 0;
+    if (call->kind == KIND_EMIT)
+        return retry->is_enabled && ((const struct emit *)call->fields)->delivery > 0;
+    return call->kind == KIND_SET ? retry->is_enabled
+                                  : call->kind == KIND_REMOVE && retry->writes.count > 0;
 }
 
 /* Checks the limits of calls_send for the largest attempt, and those of the retained copies. */
 static enum weft_error check_limits(const struct weft_client *client, const struct call *call,
-                                    struct topic_set fields)
+                                    struct topic_set fields, size_t emit_bytes)
 {
     const struct write_retry *retry = client->write_retry;
     fields.after = fields.settled = fields.age_ms = UINT64_MAX;
     if (call->timeout_ms > REQUEST_TIMEOUT_MS_MAX)
         return last_error_timeout(client, call->timeout_ms);
-    enum weft_error error =
-        calls_check(client, message_measure(&topic_set_schema, &fields) + call->body.bytes);
+    size_t head_bytes = emit_bytes > 0 ? MESSAGE_HEADER_BYTES + emit_bytes
+                                       : message_measure(&topic_set_schema, &fields);
+    enum weft_error error = calls_check(client, head_bytes + call->body.bytes);
     if (error != WEFT_OK)
         return error;
-    bool is_full =
-        client->slots.used + retry->waiting >= client->options.in_flight_max ||
-        retry->bytes + fields.path.bytes + call->body.bytes > client->options.queue_bytes_max;
+    bool is_full = client->slots.used + retry->waiting >= client->options.in_flight_max ||
+                   retry->bytes + fields.path.bytes + emit_bytes + call->body.bytes >
+                       client->options.queue_bytes_max;
     return is_full ? WEFT_OVERLOADED : WEFT_OK;
 }
 
 /* Allocates a write with copies of its path and body, and reserves its timer. NULL: no memory. */
 static struct write *copy_write(struct weft_client *client, const struct call *call,
-                                const struct topic_set *fields)
+                                const struct topic_set *fields, const struct emit *emit,
+                                size_t emit_bytes)
 {
-    size_t bytes = fields->path.bytes + call->body.bytes;
+    size_t bytes = fields->path.bytes + emit_bytes + call->body.bytes;
     struct write *write = malloc(sizeof *write + bytes);
     if (write == NULL || !timer_heap_reserve(&client->context->timers, 1)) {
         free(write);
@@ -454,13 +492,18 @@ static struct write *copy_write(struct weft_client *client, const struct call *c
         .on_reply = call->on_reply,
         .user = call->user,
         .fields = *fields,
+        .kind = call->kind,
+        .key = emit->key,
     };
     struct writer writer;
     writer_init(&writer, write->memory, bytes);
     writer_span(&writer, fields->path);
+    write->emit = span_of(writer.next, emit_bytes);
+    if (emit_bytes > 0)
+        schema_encode(&emit_schema, emit, &writer);
+    write->body = span_of(writer.next, call->body.bytes);
     writer_span(&writer, call->body);
     write->fields.path = span_of(write->memory, fields->path.bytes);
-    write->body = span_of(write->memory + fields->path.bytes, call->body.bytes);
     return write;
 }
 
@@ -468,32 +511,37 @@ enum weft_error write_retry_add(struct weft_client *client, const struct call *c
                                 weft_topic_result_fn *callback)
 {
     struct write_retry *retry = client->write_retry;
-    bool is_set = call->kind == KIND_SET;
-    struct topic_set fields = {0};
-    if (is_set)
+    bool has_lane = call->kind != KIND_REMOVE;
+    struct topic_set fields = {.path = span_text("/")}; /* no path has this lane */
+    struct emit emit = {0};
+    if (call->kind == KIND_SET)
         fields = *(const struct topic_set *)call->fields;
+    else if (call->kind == KIND_EMIT)
+        emit = *(const struct emit *)call->fields;
     else
         fields.path = ((const struct topic_remove *)call->fields)->selector;
+    emit.key = emit.delivery == EMIT_EXACTLY_ONCE ? ++retry->last_key : 0;
+    size_t emit_bytes = call->kind == KIND_EMIT ? schema_measure(&emit_schema, &emit) : 0;
     fields.producer = retry->producer;
     fields.seq = retry->last_seq + 1;
-    enum weft_error error = check_limits(client, call, fields);
+    enum weft_error error = check_limits(client, call, fields, emit_bytes);
     if (error != WEFT_OK)
         return error;
-    struct write *write = copy_write(client, call, &fields);
+    struct write *write = copy_write(client, call, &fields, &emit, emit_bytes);
     if (write == NULL)
         return WEFT_OVERLOADED;
-    if (is_set && (write->lane = acquire_lane(retry, fields.path)) == 0) {
+    if (has_lane && (write->lane = acquire_lane(retry, fields.path)) == 0) {
         timer_heap_release(&client->context->timers, 1);
         free(write);
         return WEFT_OVERLOADED;
     }
     write->callback = callback;
-    if (is_set)
+    if (has_lane)
         list_append(&lane_of(write)->writes, &write->lane_link);
     list_append(&retry->writes, &write->link);
-    retry->bytes += fields.path.bytes + call->body.bytes;
-    retry->last_seq += is_set;
-    retry->removals += !is_set;
+    retry->bytes += fields.path.bytes + emit_bytes + call->body.bytes;
+    retry->last_seq += call->kind == KIND_SET;
+    retry->removals += !has_lane;
     begin_waiting(write);
     if (retry->removals > 0)
         return WEFT_OK;
@@ -517,7 +565,7 @@ static void drop_attempt(struct write *write)
 static bool keep_message(void *user, uint8_t kind, uint64_t correlation)
 {
     const struct weft_client *client = user;
-    if (kind != KIND_SET)
+    if ((kind != KIND_SET && kind != KIND_EMIT) || correlation == SEND_BUFFER_UNANSWERED)
         return true;
     const struct slot *slot = slot_table_find(&client->slots, correlation, SLOT_TOPIC);
     if (slot == NULL || slot->of.topic != on_attempt_result)

@@ -9,11 +9,11 @@
 
 struct write_retry;
 
-/* Returns whether a call of this kind must go through write_retry_add: a SET while the option is
- * on, or a REMOVE that has earlier writes to wait for. */
-bool write_retry_applies(const struct weft_client *client, uint8_t kind);
+/* Returns whether a call must go through write_retry_add: a SET or an EMIT above level 0 while the
+ * option is on, or a REMOVE that has earlier writes to wait for. */
+bool write_retry_applies(const struct weft_client *client, const struct call *call);
 
-/* Copies a SET or REMOVE, and sends it now or when its turn comes. Returns the errors of
+/* Copies a SET, EMIT or REMOVE, and sends it now or when its turn comes. Returns the errors of
  * calls_send; after an error the callback is never called. */
 enum weft_error write_retry_add(struct weft_client *client, const struct call *call,
                                 weft_topic_result_fn *callback);

@@ -122,3 +122,20 @@ struct path_entry *path_map_extract(struct path_map *map,
     }
     return taken;
 }
+
+void path_map_free_list(struct path_entry *entry)
+{
+    while (entry != NULL) {
+        struct path_entry *next = entry->next;
+        free(entry);
+        entry = next;
+    }
+}
+
+const struct path_entry *path_map_any(const struct path_map *map)
+{
+    for (size_t i = 0; i < map->buckets_count; i++)
+        if (map->buckets[i] != NULL)
+            return map->buckets[i];
+    return NULL;
+}

@@ -32,6 +32,12 @@ struct path_entry *path_map_extract(struct path_map *map,
                                     bool (*is_wanted)(const struct path_entry *entry, void *user),
                                     void *user);
 
+/* Frees a list of path_map_extract. */
+void path_map_free_list(struct path_entry *entry);
+
+/* Returns some entry, or NULL if the map is empty. O(buckets). */
+const struct path_entry *path_map_any(const struct path_map *map);
+
 uint64_t path_map_hash(struct span path);
 
 #endif

@@ -4,6 +4,7 @@
 #ifndef WEFT_CLIENT_LIB_CORE_REACTOR_H
 #define WEFT_CLIENT_LIB_CORE_REACTOR_H
 
+#include "client/lib/api/bases.h"
 #include "client/lib/core/dial_limiter.h"
 #include "client/lib/core/task_queue.h"
 #include "client/lib/core/timer_heap.h"
@@ -46,6 +47,7 @@ struct weft_context {
     uint64_t hold_until_ns; /* messages are batched until then; 0: none wait */
     uint64_t delay_ns;      /* how long callbacks have delayed the current frame */
     struct task_queue tasks;
+    struct bases_scratch scratch;
     struct tls_ca *cas;                /* loaded for wss:// */
     char last_error[LAST_ERROR_BYTES]; /* see last_error.h */
 };

@@ -208,10 +208,11 @@ static void block_commit(struct send_buffer *buffer, struct send_block *block, u
 }
 
 /* Returns the flags of a kind. A node that does not know a kind answers it if the sender waits. */
-static uint8_t flags_of(uint8_t kind)
+static uint8_t flags_of(uint8_t kind, uint64_t correlation)
 {
     bool wants_answer = kind == KIND_HELLO || kind == KIND_REQUEST || kind == KIND_COMMAND ||
-                        kind == KIND_REGISTER || kind == KIND_UNREGISTER || kind == KIND_KEEP;
+                        kind == KIND_REGISTER || kind == KIND_UNREGISTER || kind == KIND_KEEP ||
+                        (kind == KIND_EMIT && correlation != SEND_BUFFER_UNANSWERED);
     return wants_answer ? MESSAGE_WANTS_ANSWER : 0;
 }
 
@@ -296,7 +297,7 @@ static bool put_encoded(struct send_buffer *buffer, struct span fields, uint8_t 
         return false;
     struct writer writer;
     writer_init(&writer, block->bytes + block->used, bytes);
-    message_forward(kind, flags_of(kind), correlation, fields, body.bytes, &writer);
+    message_forward(kind, flags_of(kind, correlation), correlation, fields, body.bytes, &writer);
     writer_span(&writer, body);
     if (writer.is_bad)
         return false;
@@ -324,7 +325,8 @@ bool send_buffer_put(struct send_buffer *buffer, const struct schema *schema, co
         return false;
     struct writer writer;
     writer_init(&writer, block->bytes + block->used, bytes);
-    message_encode(schema, fields, kind, flags_of(kind), correlation, body.bytes, &writer);
+    message_encode(schema, fields, kind, flags_of(kind, correlation), correlation, body.bytes,
+                   &writer);
     writer_span(&writer, body);
     if (writer.is_bad)
         return false;

@@ -10,6 +10,10 @@
 
 struct send_block;
 
+/* The correlation of an EMIT without a callback, or of an ACK that releases a key. No slot has it,
+ * and such a message stays queued for the next node if it is unsent. */
+enum { SEND_BUFFER_UNANSWERED = 2 };
+
 struct send_buffer {
     struct send_block *first, *last;
     size_t bytes; /* of unsent messages */

@@ -19,7 +19,7 @@ enum slot_kind {
     SLOT_REQUEST,  /* ended by RESPONSE */
     SLOT_MATCHING, /* a request to a filter, ended by RESPONSE */
     SLOT_COMMAND,  /* ended by RESULT */
-    SLOT_TOPIC,    /* ended by TOPIC */
+    SLOT_TOPIC,    /* a write, ended by TOPIC or EMITTED */
     SLOT_TOPICS,   /* ended by TOPICS */
     /* Resent to each new node. */
     SLOT_REGISTRATION, /* ended by DONE */
@@ -58,7 +58,7 @@ struct slot {
         weft_topic_result_fn *topic;
         weft_topics_fn *topics;
         uint64_t handler;      /* REGISTRATION: handler number; 0: UNREGISTER */
-        uint64_t subscription; /* SUBSCRIPTION: entry number; 0: UNSUBSCRIBE */
+        uint64_t subscription; /* SUBSCRIPTION: entry number or tag; 0: UNSUBSCRIBE */
         uint64_t correlation;  /* INCOMING, LOGIN: the node's number for it */
     } of;
     void *user;

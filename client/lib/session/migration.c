@@ -226,6 +226,8 @@ bool migration_merge_accept(struct weft_client *client, const struct message *me
     struct merge *merge = &client->migration->merge;
     struct change change;
     bool has_change = read_change(message, &change);
+    if (has_change && change.is_missed && change.version.term == 0) /* of emitted messages */
+        return true;
     if (has_change && change.is_late)
         return record_late(merge, &change);
     if (migration->scout == NULL && client->reading_from == SLOT_CURRENT)
@@ -413,8 +415,11 @@ void migration_end_former(struct weft_client *client)
     bool must_move_again = client->migration->must_move_again;
     send_buffer_append(&client->connection.buffer, &client->migration->held);
     migration_clear(client);
+    bases_clear(&client->deltas.former);
     reactor_make_ready(client->context, client);
-    session_end_calls(client, WEFT_SESSION_CLOSED, true);
+    inbox_release(client);
+    if (!client->is_destroyed)
+        session_end_calls(client, WEFT_SESSION_CLOSED, true);
     if (must_move_again && !client->is_destroyed && client->state == CLIENT_OPEN)
         migration_begin(client, (struct span){0});
 }
@@ -424,7 +429,7 @@ static bool is_call(void *user, uint8_t kind, uint64_t correlation)
     (void)user;
     (void)correlation;
     return kind == KIND_REQUEST || kind == KIND_COMMAND || kind == KIND_SET ||
-           kind == KIND_REMOVE || kind == KIND_KEEP;
+           kind == KIND_REMOVE || kind == KIND_KEEP || kind == KIND_EMIT;
 }
 
 void migration_return_unsent(struct weft_client *client)

@@ -18,6 +18,7 @@
 #include <string.h>
 
 #include "client/lib/api/credentials.h"
+#include "client/lib/api/emit.h"
 #include "client/lib/api/events.h"
 #include "client/lib/api/handlers.h"
 #include "client/lib/api/subscriptions.h"
@@ -224,6 +225,14 @@ void session_send_hello(struct weft_client *client)
     client->state = CLIENT_GREETING;
 }
 
+void weft_close(struct weft_client *client)
+{
+    if (client->state == CLIENT_CLOSED)
+        return;
+    client->is_closing = true;
+    reactor_make_ready(client->context, client);
+}
+
 void session_close(struct weft_client *client)
 {
     client->failure[0] = '\0';
@@ -259,7 +268,7 @@ static struct slot *call_of(const struct weft_client *client, uint8_t kind, uint
 {
     bool is_call = kind == KIND_REQUEST || kind == KIND_CANCEL || kind == KIND_COMMAND ||
                    kind == KIND_SET || kind == KIND_REMOVE || kind == KIND_FETCH ||
-                   kind == KIND_KEEP;
+                   kind == KIND_KEEP || kind == KIND_EMIT;
     return is_call ? slot_table_find_any(&client->slots, correlation) : NULL;
 }
 
@@ -268,7 +277,8 @@ static bool keep_unsent(void *user, uint8_t kind, uint64_t correlation)
 {
     struct slot *slot = call_of(user, kind, correlation);
     if (slot == NULL || (kind == KIND_CANCEL && slot->route == SLOT_LOST))
-        return kind == KIND_UNSUBSCRIBE;
+        return kind == KIND_UNSUBSCRIBE ||
+               ((kind == KIND_EMIT || kind == KIND_ACK) && correlation == SEND_BUFFER_UNANSWERED);
     slot->route = SLOT_CURRENT;
     return true;
 }
@@ -290,8 +300,11 @@ static void forget_node(struct weft_client *client)
         slot->route = slot->route == SLOT_CURRENT ? SLOT_LOST : slot->route;
     send_buffer_filter(&client->connection.buffer, keep_unsent, client);
     if (client->connection.buffer.unacked_first != NULL) {
+        struct send_buffer unsent = {0};
+        send_buffer_append(&unsent, &client->connection.buffer);
         send_buffer_rewind(&client->connection.buffer, client->connection.buffer.unacked_seq);
         send_buffer_filter(&client->connection.buffer, keep_valid, client);
+        send_buffer_append(&client->connection.buffer, &unsent);
     }
     client->connection.credit = (struct client_credit){0};
 }
@@ -315,7 +328,8 @@ static void begin_session(struct weft_client *client, const struct client_welcom
         session_store_dropped(client, welcome->dropped);
         credentials_forget_login(client);
     }
-    client->has_session = (has_token || is_own) && welcome->reconnect_ms > 0;
+    client->has_session =
+        (has_token || is_own) && welcome->reconnect_ms > 0 && client->named.name == NULL;
     send_buffer_retain_unacked(&client->connection.buffer, client->has_session);
 }
 
@@ -342,11 +356,35 @@ static void mark_open(struct weft_client *client, const struct client_welcome *w
     copy_text(client->node, sizeof client->node, welcome->node);
     dialer_on_success(client);
     credentials_accepted(&client->credentials);
+    emit_on_open(client, welcome->takes_emit);
+    credentials_set_principal(client, welcome->principal);
+    client->named.is_resumed = welcome->is_resumed;
+    client->hello.is_fresh = false;
     client->resumes = 0;
     client->servers.rounds = 0;
     client->failure[0] = '\0';
     client->refusal = WEFT_OK;
     client->connection.credit.bytes = UINT32_MAX; /* the first grant is due at once */
+}
+
+/* Restores at the node what it may lack. Runs no callback. */
+static void restore_state(struct weft_client *client, const struct client_welcome *welcome,
+                          bool is_same_node, bool has_moved)
+{
+    bool has_gap = !has_moved && !(is_same_node && welcome->recovered);
+    if (!is_same_node) {
+        handlers_register_all(client);
+        events_resubscribe(client);
+    }
+    deltas_on_open(client, welcome->takes_deltas, has_moved, has_gap);
+    inbox_on_open(&client->inbox, is_same_node, is_same_node || welcome->is_resumed);
+    if (has_moved || has_gap) {
+        subscriptions_renew(client);
+        emit_subscriptions_renew(client, has_moved             ? EMIT_RENEW_MOVED
+                                         : welcome->is_resumed ? EMIT_RENEW_RESUMED
+                                                               : EMIT_RENEW_AFTER_GAP);
+    }
+    write_retry_on_open(client);
 }
 
 void session_on_welcome(struct weft_client *client, const struct message *message)
@@ -385,16 +423,10 @@ void session_on_welcome(struct weft_client *client, const struct message *messag
         .node = client_text(welcome.node),
         .mesh = client_text(welcome.mesh),
         .address = client_text(span_text(address)),
-        .is_resumed = is_resumed,
+        .is_resumed = is_resumed || welcome.is_resumed,
         .is_recovered = has_moved || (is_same_node && welcome.recovered),
     };
-    if (!is_same_node) {
-        handlers_register_all(client);
-        events_resubscribe(client);
-    }
-    if (has_moved || !opened.is_recovered)
-        subscriptions_renew(client);
-    write_retry_on_open(client);
+    restore_state(client, &welcome, is_same_node, has_moved);
     if (is_resumed && !is_same_node) {
         connection_grant(client, &client->connection);
         (void)send_buffer_flush(&client->connection.buffer, &client->connection.transport);
@@ -428,6 +460,10 @@ void session_on_refused(struct weft_client *client, const struct message *messag
     if (is_too_old) {
         refusal.code = ERROR_VERSION_MISMATCH;
         refusal.text = span_text("credentials of more than 4 KiB need a node of 0.4.0 or later");
+    }
+    if (client->named.name != NULL && refusal.code == ERROR_VERSION_MISMATCH) {
+        is_too_old = true;
+        refusal.text = span_text("a named session needs a node of 0.4.0 or later");
     }
     dialer_set_failure(client, "%s: %s: %.*s", servers_current(&client->servers),
                        error_name(refusal.code), (int)refusal.text.bytes,
@@ -474,8 +510,14 @@ void session_on_goodbye(struct weft_client *client, const struct message *messag
     }
     client->has_session = false;
     dialer_set_failure(client, "%.*s", (int)decoded.text.bytes, (const char *)decoded.text.data);
-    if (decoded.reason == CLOSE_REASON_MOVED && !client->options.no_reconnect)
-        reconnect(client, false); /* another client took it over: open a new one */
+    /* After MOVED another client has the session, so open a new one. A durable one outlives the
+     * connection of a slow reader, and any named one is reopened by its name. */
+    bool continues =
+        decoded.reason == CLOSE_REASON_MOVED ||
+        (decoded.reason == CLOSE_REASON_QUEUE_LIMIT_REACHED && client->hello.expiry_s > 0) ||
+        (decoded.reason == CLOSE_REASON_CONNECTION_LOST && client->named.name != NULL);
+    if (continues && !client->options.no_reconnect)
+        reconnect(client, false);
     else
         close_permanently(client, (enum weft_close_reason)decoded.reason, WEFT_SESSION_CLOSED);
 }
@@ -515,9 +557,11 @@ static bool is_flushed(const struct connection *connection, const struct traffic
 
 bool session_close_begin(struct weft_client *client)
 {
-    const struct client_goodbye goodbye = {.reason = CLOSE_REASON_CLOSED_BY_CLIENT};
+    const struct client_goodbye goodbye = {.reason = CLOSE_REASON_CLOSED_BY_CLIENT,
+                                           .detach = client->named.detaches};
     struct connection *connection = &client->connection;
     struct session_close *closing = &client->closing;
+    client_flush_acks(client);
     migration_return_unsent(client);
     write_retry_flush(client);
     closing->seen = transport_traffic(&connection->transport);

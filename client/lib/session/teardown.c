@@ -27,6 +27,11 @@ void teardown_free(struct weft_client *client)
     handlers_clear(&client->handlers);
     events_clear(client);
     subscriptions_clear(&client->subscriptions);
+    deltas_clear(&client->deltas);
+    emit_subscriptions_clear(&client->emit_subscriptions);
+    inbox_clear(&client->inbox);
+    free(client->named.name);
+    free(client->named.will);
     free(client->wait_result.memory);
     free(client->dropped);
     free(client->pending.data);
@@ -59,6 +64,7 @@ void teardown_release(struct weft_client *client)
     slot_table_clear(&client->slots, &context->timers);
     calls_retry_clear(client);
     write_retry_clear(client);
+    deltas_stop(client);
     rooms_clear(client);
     task_queue_drop(&context->tasks, client);
     if (client->state == CLIENT_CLOSING) {

@@ -1,0 +1,397 @@
+/* emit_subscriptions.c - subscriptions to emitted messages.
+ *
+ * A tag is the hash of group and selector, so the entries of a resumed inbox find their
+ * subscription in a new process, and a path finds its exact subscription with one lookup.
+ *
+ * (S1) Entries are removed only while a reply or WELCOME is handled, never in a callback, so a
+ *      delivery can iterate by index.
+ * (S2) An ended entry stays until its UNSUBSCRIBE is answered, because a durable session would
+ *      otherwise keep it. */
+#include "client/lib/api/emit_subscriptions.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/lib/api/emit.h"
+#include "client/lib/api/inbox.h"
+#include "client/lib/client.h"
+#include "client/lib/core/arguments.h"
+#include "client/lib/core/last_error.h"
+#include "proto/hash.h"
+#include "proto/selector.h"
+
+_Static_assert((int)WEFT_REPLAY_IF_NEW == (int)TOPIC_REPLAY_IF_NEW &&
+                   (int)WEFT_REPLAY_NEVER == (int)TOPIC_REPLAY_NEVER,
+               "the public numbers are those of the wire");
+
+/* ---- the list ---- */
+
+static uint64_t tag_of(struct span group, struct span selector)
+{
+    uint64_t hash = hash_fnv1a(hash_fnv1a(HASH_FNV1A_SEED, group), span_of("", 1));
+    return hash_fnv1a(hash, selector) & ((UINT64_C(1) << 53) - 1); /* as in JavaScript */
+}
+
+static struct emit_subscription *find_tagged(const struct emit_subscriptions *all, uint64_t tag)
+{
+    uint32_t index = path_map_get(&all->tags, span_of(&tag, sizeof tag));
+    return index == 0 ? NULL : &all->entries[index - 1];
+}
+
+static struct emit_subscription *find_entry(const struct emit_subscriptions *all, struct span group,
+                                            struct span selector)
+{
+    struct emit_subscription *entry = find_tagged(all, tag_of(group, selector));
+    bool is_same = entry != NULL && span_equal(entry->fields.selector, selector) &&
+                   span_equal(entry->fields.group, group);
+    return is_same ? entry : NULL;
+}
+
+static bool map_tag(struct emit_subscriptions *all, uint64_t tag, uint32_t index)
+{
+    return path_map_put(&all->tags, span_of(&tag, sizeof tag), index + 1) != NULL;
+}
+
+static bool is_unclaimed(const struct emit_subscription *entry)
+{
+    return entry->claim == 0 && !entry->is_ending;
+}
+
+static void set_state(struct emit_subscriptions *all, struct emit_subscription *entry,
+                      uint64_t claim, bool is_ending)
+{
+    all->unclaimed -= is_unclaimed(entry);
+    entry->claim = claim;
+    entry->is_ending = is_ending;
+    all->unclaimed += is_unclaimed(entry);
+}
+
+/* Adds an entry in the state `ending`. Returns NULL at the limit or without memory. */
+static struct emit_subscription *add_entry(struct emit_subscriptions *all, struct span group,
+                                           struct span selector)
+{
+    uint64_t tag = tag_of(group, selector);
+    if (all->count == SUBSCRIPTIONS_MAX || find_tagged(all, tag) != NULL)
+        return NULL;
+    if (all->count == all->capacity) {
+        uint32_t capacity = all->capacity == 0 ? 1 : 2 * all->capacity;
+        struct emit_subscription *entries = realloc(all->entries, capacity * sizeof *entries);
+        if (entries == NULL)
+            return NULL;
+        all->entries = entries;
+        all->capacity = capacity;
+    }
+    char *memory = calloc(1, selector.bytes + group.bytes + 2);
+    if (memory == NULL || !map_tag(all, tag, all->count)) {
+        free(memory);
+        return NULL;
+    }
+    struct writer writer;
+    writer_init(&writer, memory, selector.bytes + 1 + group.bytes);
+    writer_span(&writer, selector);
+    writer_u8(&writer, 0);
+    writer_span(&writer, group);
+    struct emit_subscription *entry = &all->entries[all->count++];
+    *entry = (struct emit_subscription){
+        .fields = {.selector = span_of(memory, selector.bytes),
+                   .group = span_of(memory + selector.bytes + 1, group.bytes),
+                   .emitted = true,
+                   .tag = tag},
+        .memory = memory,
+        .is_pattern = group.bytes == 0 && !selector_is_path(selector),
+        .is_ending = true,
+    };
+    all->patterns += entry->is_pattern;
+    return entry;
+}
+
+static void remove_entry(struct emit_subscriptions *all, struct emit_subscription *entry)
+{
+    all->unclaimed -= is_unclaimed(entry);
+    all->patterns -= entry->is_pattern;
+    path_map_remove(&all->tags, span_of(&entry->fields.tag, sizeof entry->fields.tag));
+    free(entry->memory);
+    *entry = all->entries[--all->count]; /* the last one fills the gap */
+    if (entry != &all->entries[all->count])
+        (void)map_tag(all, entry->fields.tag, (uint32_t)(entry - all->entries));
+}
+
+void emit_subscriptions_clear(struct emit_subscriptions *all)
+{
+    for (uint32_t i = 0; i < all->count; i++)
+        free(all->entries[i].memory);
+    free(all->entries);
+    path_map_clear(&all->tags);
+    *all = (struct emit_subscriptions){0};
+}
+
+/* ---- subscribing ---- */
+
+static void on_reply(struct slot *slot, const struct client_error *reply)
+{
+    struct weft_client *client = slot->client;
+    struct emit_subscriptions *all = &client->emit_subscriptions;
+    struct emit_subscription *entry = find_tagged(all, slot->of.subscription);
+    bool is_latest = entry != NULL && entry->slot == slot_table_number(slot);
+    slot_table_release(&client->slots, slot);
+    if (!is_latest)
+        return;
+    client->inbox.is_releasing = client->inbox.first != NULL; /* even if a callback throws */
+    if (entry->is_ending) {
+        remove_entry(all, entry);
+    } else {
+        char selector[PATH_BYTES_MAX + 1];
+        if (entry->claim == 0)
+            set_state(all, entry, ++all->claims, false);
+        entry->is_answered = true;
+        entry->answer = (enum weft_error)reply->code;
+        entry->has_begun = entry->has_begun || entry->answer == WEFT_OK;
+        (void)snprintf(selector, sizeof selector, "%s", entry->memory);
+        if (entry->subscribed != NULL)
+            entry->subscribed(client, client_text(span_text(selector)), entry->answer,
+                              emit_error_text(client, reply), entry->user);
+    }
+    inbox_release(client);
+}
+
+/* Sends SUBSCRIBE or UNSUBSCRIBE. Returns false without a free slot or memory. */
+static bool send_entry(struct weft_client *client, struct emit_subscription *entry, enum kind kind,
+                       const struct subscription *fields)
+{
+    struct slot *slot = calls_send_untimed(client, SLOT_SUBSCRIPTION, on_reply, kind,
+                                           &subscription_schema, fields, (struct span){0});
+    if (slot == NULL)
+        return false;
+    slot->of.subscription = fields->tag;
+    entry->slot = slot_table_number(slot);
+    return true;
+}
+
+static bool send_subscribe(struct weft_client *client, struct emit_subscription *entry,
+                           struct subscription fields)
+{
+    fields.wants_end = client->subscriptions.snapshots_sent != NULL && fields.group.bytes == 0;
+    return send_entry(client, entry, KIND_SUBSCRIBE, &fields);
+}
+
+static bool send_unsubscribe(struct weft_client *client, struct emit_subscription *entry)
+{
+    const struct subscription fields = {.selector = entry->fields.selector,
+                                        .group = entry->fields.group,
+                                        .emitted = true,
+                                        .tag = entry->fields.tag};
+    return send_entry(client, entry, KIND_UNSUBSCRIBE, &fields);
+}
+
+void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal renewal)
+{
+    struct emit_subscriptions *all = &client->emit_subscriptions;
+    for (uint32_t i = all->count; i > 0; i--) /* SUBSCRIPTIONS lists them again */
+        if (all->entries[i - 1].callback == NULL && !all->entries[i - 1].is_ending)
+            remove_entry(all, &all->entries[i - 1]);
+    for (uint32_t i = 0; i < all->count; i++) {
+        struct emit_subscription *entry = &all->entries[i];
+        struct subscription fields = entry->fields;
+        if (entry->has_begun && renewal != EMIT_RENEW_AFTER_GAP)
+            fields.replay = TOPIC_REPLAY_NEVER;
+        entry->is_answered = false;
+        (void)(entry->is_ending ? send_unsubscribe(client, entry)
+                                : send_subscribe(client, entry, fields));
+    }
+}
+
+void emit_subscriptions_on_list(struct weft_client *client, struct span groups)
+{
+    struct emit_subscriptions *all = &client->emit_subscriptions;
+    struct subscription listed;
+    enum error error;
+    while (schema_group_next(&subscription_schema, &groups, &listed, &error)) {
+        struct emit_subscription *entry = add_entry(all, listed.group, listed.selector);
+        if (entry != NULL)
+            set_state(all, entry, 0, false);
+    }
+}
+
+static enum weft_error check_options(const struct weft_client *client, struct span selector,
+                                     const struct weft_emitted_options *options)
+{
+    static const uint64_t zeroes[4];
+    const struct span group = span_text(options->group);
+    if (memcmp(options->reserved, zeroes, sizeof zeroes) != 0)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the reserved subscription options are not 0; zero the struct first");
+    if ((unsigned)options->delivery >= EMIT_LEVELS || (unsigned)options->replay >= TOPIC_REPLAYS)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "delivery and replay must be 0, 1 or 2");
+    if (group.bytes + selector.bytes > PATH_BYTES_MAX || !span_is_text(group))
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the group is not valid UTF-8, or exceeds %d bytes with its selector",
+                              PATH_BYTES_MAX);
+    return client->state == CLIENT_CLOSED || client->is_closing ? WEFT_SESSION_CLOSED : WEFT_OK;
+}
+
+enum weft_error weft_subscribe_emitted(struct weft_client *client, const char *selector,
+                                       const struct weft_emitted_options *options,
+                                       weft_emitted_fn *callback, weft_subscribed_fn *subscribed,
+                                       void *user)
+{
+    static const struct weft_emitted_options defaults;
+    struct emit_subscriptions *all = &client->emit_subscriptions;
+    struct span normal;
+    options = options == NULL ? &defaults : options;
+    if (!arguments_normalize_path(selector, &normal))
+        return last_error_path(client, selector);
+    if (callback == NULL)
+        return last_error_callback(client);
+    enum weft_error error = check_options(client, normal, options);
+    if (error != WEFT_OK)
+        return error;
+    hints_selector(client, normal);
+    struct emit_subscription *entry = find_entry(all, span_text(options->group), normal);
+    if (entry == NULL && (entry = add_entry(all, span_text(options->group), normal)) == NULL)
+        return WEFT_LIMIT_REACHED;
+    struct subscription fields = entry->fields;
+    fields.delivery = (uint8_t)options->delivery;
+    fields.replay = (uint8_t)options->replay;
+    fields.skip_own = options->skip_own;
+    if (client_is_in_session(client) && !send_subscribe(client, entry, fields))
+        return WEFT_LIMIT_REACHED;
+    entry->fields = fields;
+    entry->callback = callback;
+    entry->subscribed = subscribed;
+    entry->user = user;
+    entry->is_answered = entry->has_begun = false;
+    if (entry->is_ending) /* an unclaimed one waits for the reply, which releases its messages */
+        set_state(all, entry, ++all->claims, false);
+    return WEFT_OK;
+}
+
+static struct emit_subscription *find_active(const struct weft_client *client, const char *selector,
+                                             const char *group)
+{
+    struct span normal;
+    struct emit_subscription *entry = NULL;
+    if (arguments_normalize_path(selector, &normal))
+        entry = find_entry(&client->emit_subscriptions, span_text(group), normal);
+    return entry == NULL || entry->is_ending ? NULL : entry;
+}
+
+enum weft_error weft_unsubscribe_emitted(struct weft_client *client, const char *selector,
+                                         const char *group)
+{
+    struct span normal;
+    if (!arguments_normalize_path(selector, &normal))
+        return last_error_path(client, selector);
+    struct emit_subscription *entry = find_active(client, selector, group);
+    if (entry == NULL)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "there is no subscription to emitted messages of '%.100s' %s",
+                              selector, group == NULL ? "outside a group" : "in that group");
+    if (client_is_in_session(client) && !send_unsubscribe(client, entry))
+        return WEFT_LIMIT_REACHED;
+    set_state(&client->emit_subscriptions, entry, 0, true);
+    entry->callback = NULL;
+    return WEFT_OK;
+}
+
+bool emit_subscriptions_is_answered(const struct weft_client *client, const char *selector,
+                                    const char *group, enum weft_error *answer)
+{
+    const struct emit_subscription *entry = find_active(client, selector, group);
+    if (entry == NULL || !entry->is_answered)
+        return false;
+    *answer = entry->answer;
+    return true;
+}
+
+bool weft_unclaimed(const struct weft_client *client, size_t index, const char **selector,
+                    const char **group)
+{
+    const struct emit_subscriptions *all = &client->emit_subscriptions;
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct emit_subscription *entry = &all->entries[i];
+        if (entry->callback != NULL || entry->is_ending || index-- > 0)
+            continue;
+        *selector = entry->memory;
+        *group = entry->fields.group.bytes == 0 ? NULL : (const char *)entry->fields.group.data;
+        return true;
+    }
+    return false;
+}
+
+/* ---- delivery ---- */
+
+static bool matches_pattern(struct span selector, struct span path)
+{
+    struct span rest = selector;
+    struct span first = selector_segment(&rest);
+    bool is_hidden = path.bytes > 0 && path.data[0] == '$' &&
+                     (selector_is_any(first) || selector_is_rest(first));
+    return !is_hidden && selector_matches(selector, path);
+}
+
+/* Finds the subscription of a tagged message. A session that an MQTT client began has other tags. */
+static const struct emit_subscription *find_addressed(const struct emit_subscriptions *all,
+                                                      const struct emit_audience *audience)
+{
+    const struct emit_subscription *entry = find_tagged(all, audience->tag);
+    for (uint32_t i = 0; entry == NULL && i < all->count; i++) {
+        const struct subscription *fields = &all->entries[i].fields;
+        if ((fields->group.bytes > 0) == audience->is_group &&
+            matches_pattern(fields->selector, audience->path))
+            entry = &all->entries[i];
+    }
+    return entry;
+}
+
+/* Returns the next subscription of the audience, or NULL. *step starts at 0. */
+static const struct emit_subscription *next_entry(const struct emit_subscriptions *all,
+                                                  const struct emit_audience *audience,
+                                                  uint32_t *step)
+{
+    if (*step == 0) {
+        const struct emit_subscription *entry =
+            audience->is_tagged           ? find_addressed(all, audience)
+            : all->count == all->patterns ? NULL
+                                          : find_entry(all, (struct span){0}, audience->path);
+        *step = 1;
+        if (entry != NULL && (audience->is_tagged || !entry->is_pattern))
+            return entry;
+    }
+    while (!audience->is_tagged && all->patterns > 0 && *step <= all->count) {
+        const struct emit_subscription *entry = &all->entries[(*step)++ - 1];
+        if (entry->is_pattern && matches_pattern(entry->fields.selector, audience->path))
+            return entry;
+    }
+    return NULL;
+}
+
+bool emit_subscriptions_has_unclaimed(const struct emit_subscriptions *all,
+                                      const struct emit_audience *audience)
+{
+    const struct emit_subscription *entry;
+    uint32_t step = 0;
+    while (all->unclaimed > 0 && (entry = next_entry(all, audience, &step)) != NULL)
+        if (is_unclaimed(entry))
+            return true;
+    return false;
+}
+
+bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_audience *audience,
+                                const struct weft_emitted *message, uint64_t after_claim)
+{
+    const struct emit_subscriptions *all = &client->emit_subscriptions;
+    const struct emit_subscription *entry;
+    uint64_t last_claim = all->claims; /* a subscription made in a callback begins later */
+    uint32_t step = 0;
+    bool has_any = false;
+    while (!client->is_destroyed && (entry = next_entry(all, audience, &step)) != NULL) {
+        has_any = true;
+        bool is_refused = entry->is_answered && entry->answer != WEFT_OK;
+        if (message != NULL && entry->claim > after_claim && entry->claim <= last_claim &&
+            !is_refused)
+            entry->callback(client, message, entry->user);
+    }
+    return has_any;
+}

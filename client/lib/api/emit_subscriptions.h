@@ -1,0 +1,72 @@
+/* emit_subscriptions.h - subscriptions to emitted messages, renewed at each new node, and the
+ * search for the callbacks that a message reaches.
+ * Memory: owns the list; a slot until the node has answered. */
+#ifndef WEFT_CLIENT_LIB_API_EMIT_SUBSCRIPTIONS_H
+#define WEFT_CLIENT_LIB_API_EMIT_SUBSCRIPTIONS_H
+
+#include "client/lib/core/path_map.h"
+#include "client/weft_emit.h"
+#include "proto/topic.h"
+
+struct emit_subscription {
+    struct subscription fields; /* its texts are in `memory`, each with NUL */
+    char *memory;
+    weft_emitted_fn *callback; /* NULL: unclaimed or ending */
+    weft_subscribed_fn *subscribed;
+    void *user;
+    uint64_t claim; /* numbers the claims, from 1; 0: its messages are held */
+    uint64_t slot;  /* of the SUBSCRIBE or UNSUBSCRIBE whose reply counts */
+    bool is_pattern;
+    bool is_ending; /* until the node has answered UNSUBSCRIBE */
+    bool has_begun; /* a node has accepted it */
+    bool is_answered;
+    enum weft_error answer;
+};
+
+struct emit_subscriptions {
+    struct emit_subscription *entries;
+    uint32_t count, capacity;
+    struct path_map tags; /* each value is an index into entries, from 1 */
+    uint32_t patterns;    /* entries with wildcards, outside groups */
+    uint32_t unclaimed;   /* entries whose `claim` is 0, unless they are ending */
+    uint64_t claims;
+};
+
+/* The subscriptions that a message is for. */
+struct emit_audience {
+    struct span path;
+    bool is_tagged; /* only the one with `tag`; else all outside groups that match the path */
+    bool is_group;
+    uint64_t tag;
+};
+
+void emit_subscriptions_clear(struct emit_subscriptions *all);
+
+/* How the subscriptions continue after a WELCOME. */
+enum emit_renewal {
+    EMIT_RENEW_AFTER_GAP, /* messages may be lost, so current values are replayed */
+    EMIT_RENEW_MOVED,     /* the former node still delivers, and a replay could be older */
+    EMIT_RENEW_RESUMED,   /* a durable session has kept them */
+};
+
+/* Sends all subscriptions, and all unconfirmed ends, again. Runs no callback. */
+void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal renewal);
+
+/* Handles SUBSCRIPTIONS: adds those that the program has not made as unclaimed. */
+void emit_subscriptions_on_list(struct weft_client *client, struct span groups);
+
+/* Returns whether the node has answered the subscription; *answer is then its answer. */
+bool emit_subscriptions_is_answered(const struct weft_client *client, const char *selector,
+                                    const char *group, enum weft_error *answer);
+
+/* Returns whether an unclaimed subscription is among the audience. */
+bool emit_subscriptions_has_unclaimed(const struct emit_subscriptions *all,
+                                      const struct emit_audience *audience);
+
+/* Calls the callbacks of the audience that were claimed after `after_claim`. message NULL: calls
+ * none. Returns whether the audience has any subscription, even an ending one. A callback may have
+ * destroyed the client. */
+bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_audience *audience,
+                                const struct weft_emitted *message, uint64_t after_claim);
+
+#endif

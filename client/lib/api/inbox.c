@@ -1,0 +1,342 @@
+/* inbox.c - delivery and acknowledgement of emitted messages.
+ *
+ * A message is held, unacknowledged, for one of two reasons:
+ * - It is for an unclaimed subscription of a resumed session. Other subscriptions get it at once.
+ * - It comes from the new node of a migration, while the former node still delivers the same
+ *   messages and may lag. Holding keeps the order, and origin and seq identify the duplicates.
+ *
+ * (I1) A position joins the pending ACK before its callbacks, so that one which throws or destroys
+ *      the client has consumed the message. The ACK is queued only after them. */
+#include "client/lib/api/inbox.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/lib/api/emit_subscriptions.h"
+#include "client/lib/client.h"
+#include "client/lib/core/calls.h"
+
+enum { SEEN_MAX = 128 * 1024 }; /* per table; the older one is dropped when the newer is full */
+
+/* How long the new node of a migration may still send what the former one has delivered. */
+#define SEEN_NS (UINT64_C(30) * 1000000000)
+
+struct inbox_held {
+    struct inbox_held *next;
+    struct emit_delivery fields; /* its spans point into `bytes` */
+    struct span body;
+    uint32_t generation;
+    uint64_t claims; /* the subscriptions up to this claim have received it */
+    uint8_t bytes[];
+};
+
+static struct span position_key(const uint64_t *position)
+{
+    return span_of(position, sizeof *position);
+}
+
+static void forget_seen(struct inbox *inbox)
+{
+    path_map_clear(&inbox->seen[0]);
+    path_map_clear(&inbox->seen[1]);
+}
+
+void inbox_clear(struct inbox *inbox)
+{
+    while (inbox->first != NULL) {
+        struct inbox_held *held = inbox->first;
+        inbox->first = held->next;
+        free(held);
+    }
+    path_map_clear(&inbox->received);
+    forget_seen(inbox);
+}
+
+void inbox_on_open(struct inbox *inbox, bool is_same_node, bool is_kept)
+{
+    inbox->has_overflowed = false;
+    inbox->is_releasing = false;
+    if (!is_same_node)
+        inbox->run.position = 0;
+    if (is_kept)
+        return;
+    inbox->generation++;
+    path_map_clear(&inbox->received);
+}
+
+/* ---- acknowledgements ---- */
+
+void inbox_send_ack(struct weft_client *client)
+{
+    struct inbox *inbox = &client->inbox;
+    if (inbox->run_route == SLOT_CURRENT || client->migration != NULL)
+        (void)send_buffer_put(&client_connection(client, inbox->run_route)->buffer,
+                              &emit_ack_schema, &inbox->run, KIND_ACK, 0, (struct span){0});
+    inbox->run.position = 0;
+    reactor_make_ready(client->context, client);
+}
+
+static void acknowledge(struct weft_client *client, const struct emit_delivery *fields,
+                        enum slot_route route)
+{
+    struct inbox *inbox = &client->inbox;
+    struct emit_ack *run = &inbox->run;
+    bool is_received = fields->delivery == EMIT_EXACTLY_ONCE && !fields->is_stub;
+    if (fields->position == 0)
+        return;
+    if (is_received && route == SLOT_CURRENT)
+        (void)path_map_put(&inbox->received, position_key(&fields->position), 1);
+    if (run->position != 0 && fields->position == run->position + run->more + 1 &&
+        run->more < UINT16_MAX && run->is_received == is_received && inbox->run_route == route) {
+        run->more++;
+        return;
+    }
+    if (run->position != 0)
+        inbox_send_ack(client);
+    *run = (struct emit_ack){.position = fields->position, .is_received = is_received};
+    inbox->run_route = route;
+    inbox->run_ns = client->context->recent_ns;
+}
+
+/* ---- duplicates of a migration ---- */
+
+struct identity {
+    uint64_t origin, seq, scope;
+};
+
+static bool is_seen(const struct inbox *inbox, const struct identity *identity)
+{
+    const struct span key = span_of(identity, sizeof *identity);
+    return path_map_get(&inbox->seen[0], key) != 0 || path_map_get(&inbox->seen[1], key) != 0;
+}
+
+/* Returns whether the other node of a migration has delivered the message, and records it. */
+static bool is_duplicate(struct weft_client *client, struct identity identity)
+{
+    struct inbox *inbox = &client->inbox;
+    if (client->migration == NULL && inbox->seen[0].count == 0)
+        return false;
+    if (is_seen(inbox, &identity))
+        return true;
+    if (client->migration == NULL) {
+        if (client->last_seen_ns - inbox->seen_ns > SEEN_NS)
+            forget_seen(inbox);
+        return false;
+    }
+    if (inbox->seen[0].count == SEEN_MAX) {
+        path_map_clear(&inbox->seen[1]);
+        inbox->seen[1] = inbox->seen[0];
+        inbox->seen[0] = (struct path_map){0};
+    }
+    (void)path_map_put(&inbox->seen[0], span_of(&identity, sizeof identity), 1);
+    inbox->seen_ns = client->last_seen_ns;
+    return false;
+}
+
+static struct emit_audience audience_of(const struct emit_delivery *fields)
+{
+    return (struct emit_audience){fields->path, fields->is_group || fields->is_replay,
+                                  fields->is_group, fields->tag};
+}
+
+/* Returns whether both nodes of a migration may send the message. */
+static bool is_sent_by_both(const struct emit_delivery *fields)
+{
+    return !fields->is_group && !fields->is_replay;
+}
+
+static struct identity identity_of(const struct emit_delivery *fields)
+{
+    return (struct identity){fields->origin, fields->seq, 0};
+}
+
+static bool has_former(const struct weft_client *client)
+{
+    return client->migration != NULL && client->migration->scout == NULL &&
+           !client->inbox.has_overflowed;
+}
+
+/* ---- delivery ---- */
+
+static void deliver(struct weft_client *client, const struct emit_delivery *fields,
+                    struct span body, uint64_t after_claim)
+{
+    const struct emit_audience audience = audience_of(fields);
+    struct weft_emitted message = {
+        .path = client_text(fields->path),
+        .headers = client_rows(fields->headers),
+        .delivery = (enum weft_delivery)fields->delivery,
+        .ttl_ms = fields->ttl_ms > fields->age_ms ? fields->ttl_ms - fields->age_ms
+                                                  : (uint64_t)(fields->ttl_ms > 0),
+        .is_emitted = !fields->is_replay,
+        .is_replay = fields->is_replay,
+        .is_retained = fields->is_retained,
+        .is_removed = fields->clears,
+        .is_redelivery = fields->is_redelivery,
+    };
+    calls_value_decode(&message.value, fields->type, body);
+    (void)emit_subscriptions_deliver(client, &audience, &message, after_claim);
+    /* Slow callbacks are acknowledged one by one, so that a crash repeats few of them. */
+    if (!client->is_destroyed && client->inbox.run.position != 0 &&
+        reactor_recent_ns(client->context) != client->inbox.run_ns)
+        inbox_send_ack(client);
+}
+
+/* Appends a copy to the held messages. Returns false without memory. */
+static bool hold(struct inbox *inbox, const struct emit_delivery *fields, struct span body,
+                 uint64_t claims)
+{
+    size_t bytes = fields->path.bytes + fields->headers.bytes + body.bytes;
+    struct inbox_held *held = malloc(sizeof *held + bytes);
+    if (held == NULL)
+        return false;
+    *held = (struct inbox_held){
+        .fields = *fields, .body = body, .generation = inbox->generation, .claims = claims};
+    struct span *const spans[] = {&held->fields.path, &held->fields.headers, &held->body};
+    struct writer writer;
+    writer_init(&writer, held->bytes, bytes);
+    for (size_t i = 0; i < sizeof spans / sizeof spans[0]; i++) {
+        const uint8_t *copy = writer.next;
+        writer_span(&writer, *spans[i]);
+        spans[i]->data = copy;
+    }
+    *(inbox->last == NULL ? &inbox->first : &inbox->last->next) = held;
+    inbox->last = held;
+    inbox->held_bytes += sizeof *held + bytes;
+    return true;
+}
+
+/* Unlinks the held message after `previous` (NULL: the first), and acknowledges it. */
+static void settle_held(struct weft_client *client, struct inbox_held *previous,
+                        const struct inbox_held *held)
+{
+    struct inbox *inbox = &client->inbox;
+    *(previous == NULL ? &inbox->first : &previous->next) = held->next;
+    if (inbox->last == held)
+        inbox->last = previous;
+    inbox->held_bytes -=
+        sizeof *held + held->fields.path.bytes + held->fields.headers.bytes + held->body.bytes;
+    if (held->generation == inbox->generation)
+        acknowledge(client, &held->fields, SLOT_CURRENT);
+}
+
+static void free_held(struct inbox_held **held)
+{
+    free(*held);
+}
+
+void inbox_release(struct weft_client *client)
+{
+    struct inbox *inbox = &client->inbox;
+    struct inbox_held *previous = NULL;
+    struct inbox_held *held = has_former(client) ? NULL : inbox->first;
+    inbox->is_releasing = true;
+    while (held != NULL && !client->is_destroyed && !client->is_closing) {
+        __attribute__((cleanup(free_held))) struct inbox_held *settled = NULL;
+        const struct emit_audience audience = audience_of(&held->fields);
+        uint64_t claims = held->claims;
+        held->claims = client->emit_subscriptions.claims;
+        if (held->generation == inbox->generation &&
+            emit_subscriptions_has_unclaimed(&client->emit_subscriptions, &audience))
+            previous = held;
+        else
+            settle_held(client, previous, settled = held);
+        if (!is_sent_by_both(&held->fields) || !is_duplicate(client, identity_of(&held->fields)))
+            deliver(client, &held->fields, held->body, claims);
+        held = held->next;
+    }
+    inbox->is_releasing = false;
+}
+
+/* Drops the held messages that the former node has delivered, so that the new node's window moves
+ * on. */
+static void drop_seen(struct weft_client *client)
+{
+    struct inbox_held *held;
+    while ((held = client->inbox.first) != NULL) {
+        const struct identity identity = identity_of(&held->fields);
+        if (!is_seen(&client->inbox, &identity))
+            return;
+        settle_held(client, NULL, held);
+        free(held);
+    }
+}
+
+static bool is_held(const struct inbox *inbox, uint64_t position)
+{
+    const struct inbox_held *held = inbox->first;
+    while (held != NULL &&
+           (held->fields.position != position || held->generation != inbox->generation))
+        held = held->next;
+    return held != NULL;
+}
+
+/* Holds a message of a migration's new node. Returns false if it is to be delivered now. */
+static bool hold_for_former(struct weft_client *client, const struct emit_delivery *fields,
+                            struct span body)
+{
+    struct inbox *inbox = &client->inbox;
+    if (inbox->held_bytes < MERGE_BYTES_MAX && hold(inbox, fields, body, 0)) {
+        drop_seen(client);
+        return true;
+    }
+    inbox->has_overflowed = true; /* nothing is lost, but the order may change */
+    inbox_release(client);
+    return client->is_destroyed || client->is_closing;
+}
+
+void inbox_on_deliver(struct weft_client *client, const struct message *message)
+{
+    struct inbox *inbox = &client->inbox;
+    const enum slot_route route = client->reading_from;
+    struct emit_delivery fields;
+    if (schema_decode(&emit_delivery_schema, message->fields, &fields) != ERROR_OK)
+        return;
+    bool is_current = route == SLOT_CURRENT, is_repeat = is_current && fields.is_redelivery;
+    if (fields.is_stub && is_current)
+        path_map_remove(&inbox->received, position_key(&fields.position));
+    if (fields.is_stub ||
+        (is_repeat && path_map_get(&inbox->received, position_key(&fields.position)) != 0)) {
+        acknowledge(client, &fields, route);
+        return;
+    }
+    if ((is_repeat && is_held(inbox, fields.position)) ||
+        (is_current && has_former(client) && is_sent_by_both(&fields) &&
+         hold_for_former(client, &fields, message->body)))
+        return;
+    const struct emit_audience audience = audience_of(&fields);
+    if (fields.position != 0 &&
+        emit_subscriptions_has_unclaimed(&client->emit_subscriptions, &audience))
+        (void)hold(inbox, &fields, message->body, client->emit_subscriptions.claims);
+    else
+        acknowledge(client, &fields, route);
+    if (!is_sent_by_both(&fields) || !is_duplicate(client, identity_of(&fields)))
+        deliver(client, &fields, message->body, 0);
+    if (!is_current && !client->is_destroyed)
+        drop_seen(client);
+}
+
+/* ---- values and published messages ---- */
+
+bool inbox_on_update(struct weft_client *client, const struct topic_update *fields,
+                     const struct weft_value *value)
+{
+    const struct emit_audience audience = {.path = fields->path};
+    const struct weft_emitted message = {.path = client_text(fields->path), .value = *value};
+    /* Snapshots, late messages and amendments are for the session's other subscriptions. */
+    bool is_wanted =
+        !fields->is_emitted && !fields->is_snapshot && !fields->is_late && fields->amends_term == 0;
+    if (is_wanted && fields->number > 0) /* the merge has removed duplicate values */
+        is_wanted =
+            !is_duplicate(client, (struct identity){fields->instance + fields->term, fields->n,
+                                                    path_map_hash(fields->path)});
+    return emit_subscriptions_deliver(client, &audience, is_wanted ? &message : NULL, 0);
+}
+
+bool inbox_on_removal(struct weft_client *client, struct span path)
+{
+    const struct emit_audience audience = {.path = path};
+    const struct weft_emitted message = {
+        .path = client_text(path), .value.type = WEFT_BINARY, .is_removed = true};
+    return emit_subscriptions_deliver(client, &audience, &message, 0);
+}

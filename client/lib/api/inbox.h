@@ -1,0 +1,50 @@
+/* inbox.h - receives emitted messages: deduplicates, holds, delivers and acknowledges them.
+ * Memory: the held messages, about 50 bytes per unsettled level 2 position, and during a migration
+ * and for 30 s after it the identities of up to 262,144 messages. */
+#ifndef WEFT_CLIENT_LIB_API_INBOX_H
+#define WEFT_CLIENT_LIB_API_INBOX_H
+
+#include "client/lib/core/path_map.h"
+#include "client/lib/core/slot_table.h"
+#include "proto/emit.h"
+#include "proto/message.h"
+
+struct inbox_held;
+
+struct inbox {
+    uint32_t generation; /* counts the session's inboxes; level 2 keys have the same lifetime */
+    struct emit_ack run; /* consecutive positions whose ACK is not queued yet; position 0: none */
+    enum slot_route run_route;
+    uint64_t run_ns;
+    struct path_map received; /* level 2 positions that were delivered, until their stub */
+    struct inbox_held *first, *last;
+    size_t held_bytes;
+    bool is_releasing;       /* inbox_release is due, or an exception has interrupted it */
+    bool has_overflowed;     /* this migration holds no more */
+    struct path_map seen[2]; /* identities delivered during a migration; the newer ones first */
+    uint64_t seen_ns;
+};
+
+void inbox_clear(struct inbox *inbox);
+
+/* Continues after a WELCOME.
+ *   is_same_node  message numbers continue, so ACKs that are not queued yet stay valid
+ *   is_kept       the node has the same inbox as before */
+void inbox_on_open(struct inbox *inbox, bool is_same_node, bool is_kept);
+
+/* Handles DELIVER. A callback may have destroyed the client. */
+void inbox_on_deliver(struct weft_client *client, const struct message *message);
+
+/* Deliver an UPDATE, with its whole value, or a topic's removal to the subscriptions to emitted
+ * messages. Return whether one of them matches. A callback may have destroyed the client. */
+bool inbox_on_update(struct weft_client *client, const struct topic_update *fields,
+                     const struct weft_value *value);
+bool inbox_on_removal(struct weft_client *client, struct span path);
+
+/* Delivers the held messages that no longer have to wait. A callback may destroy the client. */
+void inbox_release(struct weft_client *client);
+
+/* Queues the pending ACK, of which there must be one. */
+void inbox_send_ack(struct weft_client *client);
+
+#endif
