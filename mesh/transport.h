@@ -7,6 +7,7 @@ enum mesh_transport {
     MESH_TRANSPORT_ZMQ,
     MESH_TRANSPORT_WEBSOCKET,
     MESH_TRANSPORT_HTTP, /* calls and event streams */
+    MESH_TRANSPORT_MQTT,
 };
 
 #endif

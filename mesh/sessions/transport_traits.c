@@ -32,6 +32,14 @@ static const struct transport_traits traits[] = {
             /* A request with a Bearer token skips the Host and Origin checks. */
             .requires_valid_credentials = true,
         },
+    [MESH_TRANSPORT_MQTT] =
+        {
+            .name = "mqtt",
+            .connector = "mqtt",
+            .heartbeat_ns = SESSION_HEARTBEAT_NS,
+            .has_descending_connections = true,
+            .joins_everyone = true,
+        },
 };
 
 const struct transport_traits *transport_traits_of(enum mesh_transport transport)

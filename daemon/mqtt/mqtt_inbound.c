@@ -1,0 +1,278 @@
+#include "daemon/mqtt/mqtt_inbound.h"
+
+#include "daemon/mqtt/mqtt_message.h"
+#include "daemon/mqtt/mqtt_output.h"
+#include "daemon/mqtt/mqtt_topic.h"
+
+#include <stdlib.h>
+
+enum { RING_CAPACITY_MIN = 4, QOS2_IDS_BYTES = (UINT16_MAX + 1) / 8 };
+
+struct mqtt_reply {
+    uint16_t id;
+    uint8_t reason;
+    uint8_t type : 4;
+    uint8_t is_ready : 1;
+    uint8_t ends_exchange : 1; /* it frees a slot of Receive Maximum */
+};
+
+/* ---- packet identifiers of QoS 2 ---- */
+
+static bool is_unreleased(const struct mqtt_session *session, uint16_t id)
+{
+    return session->qos2_ids != NULL && (session->qos2_ids[id / 8] >> id % 8 & 1) != 0;
+}
+
+/* Returns false without memory. */
+static bool add_unreleased(struct mqtt_session *session, uint16_t id)
+{
+    if (session->qos2_ids == NULL)
+        session->qos2_ids = calloc(1, QOS2_IDS_BYTES);
+    if (session->qos2_ids == NULL)
+        return false;
+    session->qos2_ids[id / 8] |= (uint8_t)(1 << id % 8);
+    session->unreleased++;
+    return true;
+}
+
+/* Returns whether the identifier was unreleased. */
+static bool remove_unreleased(struct mqtt_session *session, uint16_t id)
+{
+    if (!is_unreleased(session, id))
+        return false;
+    session->qos2_ids[id / 8] &= (uint8_t) ~(1 << id % 8);
+    if (--session->unreleased == 0) {
+        free(session->qos2_ids);
+        session->qos2_ids = NULL;
+    }
+    return true;
+}
+
+/* ---- replies ---- */
+
+static struct mqtt_reply *reply_at(const struct mqtt_replies *replies, uint32_t serial)
+{
+    return &replies->ring[serial & (replies->capacity - 1)];
+}
+
+static bool grow_ring(struct mqtt_replies *replies)
+{
+    struct mqtt_replies grown = *replies;
+    grown.capacity = replies->capacity == 0 ? RING_CAPACITY_MIN : 2 * replies->capacity;
+    grown.ring = calloc(grown.capacity, sizeof(*grown.ring));
+    if (grown.ring == NULL)
+        return false;
+    for (uint32_t serial = replies->first; serial != replies->end; serial++)
+        *reply_at(&grown, serial) = *reply_at(replies, serial);
+    free(replies->ring);
+    *replies = grown;
+    return true;
+}
+
+/* Returns the correlation of the new reply; 0 after it has ended the session. */
+static uint64_t add_reply(struct mqtt_session *session, struct mqtt_reply reply)
+{
+    struct mqtt_replies *replies = &session->replies;
+    if (replies->end - replies->first == replies->capacity && !grow_ring(replies)) {
+        mqtt_output_end(session, MQTT_SERVER_BUSY, span_text("out of memory"));
+        return 0;
+    }
+    *reply_at(replies, replies->end) = reply;
+    return mqtt_output_call(MQTT_CALL_REPLY, replies->end++);
+}
+
+/* Completes a reply, and sends all that no earlier one holds up. */
+static void complete_reply(struct mqtt_session *session, uint32_t serial, enum mqtt_reason reason)
+{
+    struct mqtt_replies *replies = &session->replies;
+    reply_at(replies, serial)->is_ready = true;
+    if (reason != MQTT_SUCCESS)
+        reply_at(replies, serial)->reason = (uint8_t)reason;
+    while (replies->first != replies->end && reply_at(replies, replies->first)->is_ready) {
+        struct mqtt_reply reply = *reply_at(replies, replies->first++);
+        /* A refusal ends a QoS 2 exchange [MQTT-4.3.3-9]. */
+        if (reply.ends_exchange || (reply.type == MQTT_PUBREC && reply.reason != MQTT_SUCCESS &&
+                                    remove_unreleased(session, reply.id)))
+            session->inflight--;
+        mqtt_output_ack(session, (enum mqtt_type)reply.type,
+                        (struct mqtt_ack){.id = reply.id, .reason = reply.reason});
+    }
+}
+
+/* ---- PUBLISH ---- */
+
+static void report_rejection(struct mqtt_session *session, enum mqtt_reason reason, struct span why)
+{
+    struct mqtt_context *context = session->context;
+    context->counters[MQTT_COUNT_REJECTED]++;
+    if (context->report != NULL)
+        context->report(session, MQTT_INCIDENT_REJECTED, reason, why);
+}
+
+/* Assigns or looks up the topic alias. Returns false after it has ended the session. */
+static bool resolve_alias(struct mqtt_session *session, struct mqtt_publish *publish)
+{
+    struct mqtt_aliases *aliases = &session->aliases_in;
+    uint16_t alias = (uint16_t)mqtt_packet_number(&publish->properties, MQTT_TOPIC_ALIAS, 0);
+    /* One byte over the limit of a path is enough to refuse the name again. */
+    struct span stored =
+        span_of(publish->topic.data,
+                publish->topic.bytes > PATH_BYTES_MAX ? PATH_BYTES_MAX + 1 : publish->topic.bytes);
+    if (alias == 0 || alias > aliases->max)
+        mqtt_output_fail(session, MQTT_TOPIC_ALIAS_INVALID,
+                         "a topic alias is 0 or above Topic Alias Maximum (mqtt.aliases_max)");
+    else if (stored.bytes == 0)
+        publish->topic = mqtt_aliases_get(aliases, alias);
+    else if (!mqtt_aliases_set(aliases, alias, stored))
+        mqtt_output_end(session, MQTT_SERVER_BUSY, span_text("out of memory"));
+    return session->state != MQTT_ENDED;
+}
+
+/* Counts a QoS 1 or 2 publish against Receive Maximum, and returns as add_reply does. Earlier
+ * versions have no such limit: their clients are not read while many replies are pending. */
+static uint64_t begin_exchange(struct mqtt_session *session, const struct mqtt_publish *publish)
+{
+    bool is_counted =
+        session->version == MQTT_V5 && (publish->qos == 1 || !is_unreleased(session, publish->id));
+    if (is_counted && ++session->inflight > session->settings.receive_max) {
+        mqtt_output_fail(session, MQTT_RECEIVE_MAX_EXCEEDED,
+                         "more unacknowledged publishes than Receive Maximum (mqtt.receive_max)");
+        return 0;
+    }
+    if (is_counted && publish->qos == 2 && !add_unreleased(session, publish->id)) {
+        mqtt_output_end(session, MQTT_SERVER_BUSY, span_text("out of memory"));
+        return 0;
+    }
+    return add_reply(session,
+                     (struct mqtt_reply){.id = publish->id,
+                                         .type = publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC,
+                                         .ends_exchange = is_counted && publish->qos == 1});
+}
+
+static void refuse_publish(struct mqtt_session *session, uint8_t qos, enum mqtt_reason reason)
+{
+    const char *why = "the properties exceed 32 KiB, or 3 KiB if retained, or the message 1 MiB";
+    if (reason == MQTT_NOT_AUTHORIZED)
+        why = "clients may not publish under $SYS";
+    else if (reason == MQTT_TOPIC_NAME_INVALID)
+        why = "a topic name exceeds 1,024 bytes, or 255 per level";
+    report_rejection(session, reason, span_text(why));
+    if (qos > 0)
+        complete_reply(session, session->replies.end - 1, reason);
+}
+
+static void emit_publish(struct mqtt_session *session, const struct mqtt_publish *publish)
+{
+    struct mqtt_topic_buffer buffer;
+    struct emit emit;
+    enum mqtt_reason reason = mqtt_message_to_emit(publish, session->settings.detects_types,
+                                                   &session->context->scratch, &emit);
+    enum mqtt_topic_result result = mqtt_topic_to_path(publish->topic, &buffer, &emit.path);
+    if (result == MQTT_TOPIC_INVALID || reason == MQTT_PROTOCOL_ERROR) {
+        mqtt_output_fail(session, MQTT_PROTOCOL_ERROR,
+                         "a topic name or response topic is empty or contains a wildcard");
+        return;
+    }
+    const struct mqtt_native message = {
+        .kind = KIND_EMIT,
+        .wants_answer = publish->qos > 0,
+        .correlation = publish->qos > 0 ? begin_exchange(session, publish) : MQTT_CALL_QOS0,
+        .schema = &emit_schema,
+        .fields = &emit,
+        .body = publish->payload,
+    };
+    if (message.correlation == 0)
+        return;
+    session->context->counters[MQTT_COUNT_RECEIVED]++;
+    emit.key = publish->qos == 2 ? publish->id : 0;
+    if (result == MQTT_TOPIC_TOO_LONG)
+        reason = MQTT_TOPIC_NAME_INVALID;
+    else if (mqtt_topic_is_system(emit.path))
+        reason = MQTT_NOT_AUTHORIZED;
+    else if (reason == MQTT_SUCCESS && !mqtt_output_to_core(session, &message))
+        reason = MQTT_QUOTA_EXCEEDED;
+    if (reason != MQTT_SUCCESS)
+        refuse_publish(session, publish->qos, reason);
+}
+
+void mqtt_inbound_on_publish(struct mqtt_session *session, const struct mqtt_packet *packet)
+{
+    struct mqtt_publish publish;
+    enum mqtt_reason reason = mqtt_packet_decode_publish(packet, session->version, &publish);
+    if (reason != MQTT_SUCCESS)
+        mqtt_output_fail(session, reason, "invalid PUBLISH");
+    else if (mqtt_packet_has(&publish.properties, MQTT_SUBSCRIPTION_ID))
+        mqtt_output_fail(session, MQTT_PROTOCOL_ERROR,
+                         "a client's PUBLISH has a subscription identifier");
+    else if (!mqtt_packet_has(&publish.properties, MQTT_TOPIC_ALIAS) ||
+             resolve_alias(session, &publish))
+        emit_publish(session, &publish);
+}
+
+void mqtt_inbound_on_pubrel(struct mqtt_session *session, struct mqtt_ack ack)
+{
+    const struct emit_ack release = {.key = ack.id};
+    bool is_known = remove_unreleased(session, ack.id);
+    /* A resumed session may have identifiers that only the core knows. */
+    const struct mqtt_reply reply = {
+        .id = ack.id,
+        .type = MQTT_PUBCOMP,
+        .reason = is_known || session->is_resumed ? MQTT_SUCCESS : MQTT_PACKET_ID_NOT_FOUND,
+        .ends_exchange = is_known,
+    };
+    const struct mqtt_native message = {.kind = KIND_ACK,
+                                        .wants_answer = true,
+                                        .correlation = add_reply(session, reply),
+                                        .schema = &emit_ack_schema,
+                                        .fields = &release};
+    if (message.correlation != 0)
+        (void)mqtt_output_to_core(session, &message);
+}
+
+/* ---- answers ---- */
+
+static enum mqtt_reason reason_of_error(unsigned code)
+{
+    switch (code) {
+    case ERROR_ACCESS_DENIED:
+    case ERROR_DENIED:
+        return MQTT_NOT_AUTHORIZED;
+    case ERROR_INVALID_PATH:
+    case ERROR_TOPIC_EXISTS_MISMATCH:
+        return MQTT_TOPIC_NAME_INVALID;
+    case ERROR_LIMIT_REACHED:
+    case ERROR_OVERLOADED:
+        return MQTT_QUOTA_EXCEEDED;
+    case ERROR_INVALID_ARGUMENT:
+    case ERROR_VERSION_MISMATCH:
+        return MQTT_IMPLEMENTATION_ERROR;
+    default: /* such as OUTCOME_UNKNOWN and CLUSTER_ROUTING: a retry may succeed */
+        return MQTT_SERVER_BUSY;
+    }
+}
+
+/* Clients resend only after a reconnect, so a transient failure closes the connection without an
+ * acknowledgment. Before version 5 a permanent one is acknowledged, or it would be resent
+ * forever. */
+void mqtt_inbound_on_answer(struct mqtt_session *session, uint64_t serial, enum error code,
+                            struct span text)
+{
+    const struct mqtt_replies *replies = &session->replies;
+    enum mqtt_reason reason = code == ERROR_OK ? MQTT_SUCCESS : reason_of_error(code);
+    if ((uint32_t)serial - replies->first >= replies->end - replies->first)
+        return;
+    if (reason != MQTT_SUCCESS && reply_at(replies, (uint32_t)serial)->type == MQTT_PUBCOMP)
+        reason = MQTT_SERVER_BUSY;
+    if (reason != MQTT_SUCCESS)
+        report_rejection(session, reason, text);
+    if (reason == MQTT_SERVER_BUSY ||
+        (reason == MQTT_QUOTA_EXCEEDED && session->version != MQTT_V5))
+        mqtt_output_end(session, reason, text);
+    else
+        complete_reply(session, (uint32_t)serial, reason);
+}
+
+void mqtt_inbound_on_loss(struct mqtt_session *session, enum error code, struct span text)
+{
+    report_rejection(session, reason_of_error(code), text);
+}

@@ -1,0 +1,175 @@
+#include "daemon/mqtt/mqtt_outbound.h"
+
+#include "daemon/mqtt/mqtt_message.h"
+#include "daemon/mqtt/mqtt_output.h"
+#include "daemon/mqtt/mqtt_topic.h"
+
+_Static_assert((int)EMIT_POSITIONS_SPAN <= (int)MQTT_PACKET_IDS, "identifiers must be unique");
+
+enum { NUMBER_PROPERTY_BYTES = 5 };
+
+static uint16_t id_of_position(uint64_t position)
+{
+    return (uint16_t)(1 + position % MQTT_PACKET_IDS);
+}
+
+/* Returns the latest delivered position that has this identifier; 0: none. */
+static uint64_t position_of_id(const struct mqtt_session *session, uint16_t id)
+{
+    uint64_t top = session->top_position;
+    uint64_t distance = (uint64_t)(id_of_position(top) + MQTT_PACKET_IDS - id) % MQTT_PACKET_IDS;
+    return distance < top ? top - distance : 0;
+}
+
+/* ---- PUBLISH ---- */
+
+static void apply_tag(uint64_t tag, const struct emit_delivery *delivery,
+                      struct mqtt_publish *publish, struct writer *properties)
+{
+    uint32_t id = (uint32_t)(tag & MQTT_TAG_ID_MASK);
+    publish->retain |= delivery->is_retained && (tag & MQTT_TAG_RETAIN_AS_PUBLISHED) != 0;
+    if (id != 0)
+        mqtt_packet_put_property(properties,
+                                 &(struct mqtt_property){.id = MQTT_SUBSCRIPTION_ID, .number = id});
+}
+
+/* Applies the options of the subscriptions that the delivery is for [MQTT-3.3.4-4]. */
+static void apply_tags(const struct mqtt_session *session, const struct emit_delivery *delivery,
+                       struct mqtt_publish *publish, struct writer *properties)
+{
+    uint32_t cursor = 0;
+    uint64_t tag = 0;
+    if (delivery->is_replay || delivery->is_group) {
+        apply_tag(delivery->tag, delivery, publish, properties);
+        return;
+    }
+    while (cursor < session->filters.count &&
+           (tag = mqtt_filters_next(&session->filters, delivery->path, &cursor)) != 0)
+        apply_tag(tag, delivery, publish, properties);
+}
+
+/* Replaces the topic by its alias, or assigns the next free one. Aliases are never reassigned,
+ * because a client with more topics than aliases would then get none that it knows. */
+static void apply_alias(struct mqtt_session *session, struct mqtt_publish *publish,
+                        struct writer *properties)
+{
+    struct mqtt_aliases *aliases = &session->aliases_out;
+    struct mqtt_publish aliased = *publish;
+    uint16_t known = mqtt_aliases_find(aliases, publish->topic);
+    uint16_t alias = known != 0 ? known : (uint16_t)(aliases->count + 1);
+    size_t left = properties->left;
+    if (known == 0 && aliases->count == aliases->max)
+        return;
+    mqtt_packet_put_property(properties,
+                             &(struct mqtt_property){.id = MQTT_TOPIC_ALIAS, .number = alias});
+    aliased.properties.encoded.bytes += left - properties->left;
+    if (known != 0)
+        aliased.topic = (struct span){0};
+    if (mqtt_packet_measure_publish(&aliased, MQTT_V5) <= session->packet_bytes_max &&
+        (known != 0 || mqtt_aliases_set(aliases, alias, publish->topic)))
+        *publish = aliased;
+}
+
+/* Adds RETAIN and the properties, which point into the scratch buffer. False: out of memory. */
+static bool apply_options(struct mqtt_session *session, const struct emit_delivery *delivery,
+                          struct mqtt_publish *publish)
+{
+    struct bytebuf *scratch = &session->context->scratch;
+    size_t bytes_max =
+        2 * delivery->headers.bytes + ((size_t)session->filters.count + 3) * NUMBER_PROPERTY_BYTES;
+    struct writer properties = mqtt_output_begin(scratch, bytes_max);
+    apply_tags(session, delivery, publish, &properties);
+    if (session->version == MQTT_V5)
+        mqtt_message_put_properties(delivery, &properties);
+    publish->properties.encoded = span_of(scratch->data, bytes_max - properties.left);
+    if (!properties.is_bad && session->aliases_out.max > 0)
+        apply_alias(session, publish, &properties);
+    return !properties.is_bad;
+}
+
+/* Returns false if the client cannot receive the delivery. */
+static bool write_publish(struct mqtt_session *session, const struct emit_delivery *delivery,
+                          struct span value)
+{
+    struct mqtt_context *context = session->context;
+    char number[MQTT_MESSAGE_NUMBER_BYTES];
+    struct mqtt_topic_buffer buffer;
+    struct mqtt_publish publish = {.payload = mqtt_message_payload(delivery->type, value, number),
+                                   .retain = delivery->is_replay};
+    if (delivery->position != 0) {
+        publish.id = id_of_position(delivery->position);
+        publish.qos = delivery->delivery == EMIT_EXACTLY_ONCE ? 2 : 1;
+        publish.is_duplicate = delivery->is_redelivery;
+    }
+    if (!mqtt_topic_of_path(delivery->path, &buffer, &publish.topic))
+        return false;
+    bool has_options = !mqtt_outbound_is_plain(session) || delivery->headers.bytes > 0 ||
+                       delivery->ttl_ms > 0 || delivery->tag != 0;
+    if (has_options && !apply_options(session, delivery, &publish)) {
+        context->to_client.has_failed = true;
+        return true;
+    }
+    size_t bytes = mqtt_packet_measure_publish(&publish, session->version);
+    if (bytes > session->packet_bytes_max) {
+        context->counters[MQTT_COUNT_OVERSIZED]++;
+        return false;
+    }
+    struct writer writer = mqtt_output_begin(&context->to_client, bytes);
+    mqtt_packet_encode_publish(&publish, session->version, &writer);
+    mqtt_output_commit(&context->to_client, &writer);
+    context->counters[MQTT_COUNT_SENT]++;
+    return true;
+}
+
+void mqtt_outbound_publish(struct mqtt_session *session, const struct emit_delivery *delivery,
+                           struct span value)
+{
+    if (!write_publish(session, delivery, value) && delivery->position != 0)
+        mqtt_output_settle(session, delivery->position); /* [MQTT-3.1.2-25] */
+}
+
+bool mqtt_outbound_on_deliver(struct mqtt_session *session, const struct message *message)
+{
+    struct emit_delivery delivery;
+    if (schema_decode(&emit_delivery_schema, message->fields, &delivery) != ERROR_OK)
+        return false;
+    if (delivery.position > session->top_position)
+        session->top_position = delivery.position;
+    if (delivery.is_stub)
+        mqtt_output_ack(session, MQTT_PUBREL,
+                        (struct mqtt_ack){.id = id_of_position(delivery.position)});
+    else
+        mqtt_outbound_publish(session, &delivery, message->body);
+    return delivery.position == 0 && !delivery.is_stub;
+}
+
+void mqtt_outbound_on_update(struct mqtt_session *session, const struct message *message)
+{
+    struct topic_update update;
+    if (schema_decode(&topic_update_schema, message->fields, &update) != ERROR_OK ||
+        update.is_emitted)
+        return;
+    const struct emit_delivery delivery = {.path = update.path,
+                                           .type = update.type,
+                                           .is_retained = update.number == 0,
+                                           .is_replay = update.is_snapshot && update.number == 0};
+    mqtt_outbound_publish(session, &delivery, message->body);
+}
+
+/* ---- acknowledgments ---- */
+
+void mqtt_outbound_on_ack(struct mqtt_session *session, enum mqtt_type type, struct mqtt_ack ack)
+{
+    const struct emit_ack received = {.position = position_of_id(session, ack.id),
+                                      .is_received = true};
+    bool is_first_stage = type == MQTT_PUBREC && ack.reason < MQTT_UNSPECIFIED_ERROR;
+    if (received.position != 0 && is_first_stage)
+        (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_ACK,
+                                                                 .schema = &emit_ack_schema,
+                                                                 .fields = &received});
+    else if (received.position != 0)
+        mqtt_output_settle(session, received.position); /* also on an error [MQTT-4.4.0-2] */
+    else if (is_first_stage && !session->is_resumed) /* otherwise a redelivery may be under way */
+        mqtt_output_ack(session, MQTT_PUBREL,
+                        (struct mqtt_ack){.id = ack.id, .reason = MQTT_PACKET_ID_NOT_FOUND});
+}

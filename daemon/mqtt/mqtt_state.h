@@ -1,0 +1,124 @@
+/* mqtt_state.h - the state of an MQTT connection, and what the connections of one thread share.
+ * Memory: see mqtt_session.h. A context is zeroed, except for its settings. */
+#ifndef WEFT_DAEMON_MQTT_MQTT_STATE_H
+#define WEFT_DAEMON_MQTT_MQTT_STATE_H
+
+#include "daemon/base/bytebuf.h"
+#include "daemon/mqtt/mqtt_aliases.h"
+#include "daemon/mqtt/mqtt_filters.h"
+#include "daemon/mqtt/mqtt_packet.h"
+#include "proto/envelope.h"
+
+enum {
+    /* The announced Maximum Packet Size. A native message has 1 MiB, and needs space for an escaped
+     * path and the headers of a retained value. */
+    MQTT_PACKET_BYTES_MAX = CLIENT_MESSAGE_BYTES_MAX - 8 * 1024,
+    MQTT_CONNECT_BYTES_MAX = 128 * 1024, /* a client that has not logged in gets less memory */
+};
+
+/* A connection uses the values from when it was opened. */
+struct mqtt_settings {
+    uint16_t keepalive_max_s; /* 0: no cap */
+    uint16_t receive_max, inflight_max, aliases_max;
+    bool detects_types;
+};
+
+#define MQTT_SETTINGS_DEFAULT                                                                      \
+    {                                                                                              \
+        .receive_max = 1024, .inflight_max = 1024, .aliases_max = 32, .detects_types = true        \
+    }
+
+enum mqtt_counter {
+    MQTT_COUNT_CONNECTS,  /* that were accepted */
+    MQTT_COUNT_REFUSED,   /* connections that ended before they had a session */
+    MQTT_COUNT_INVALID,   /* malformed or oversized packets, and protocol errors */
+    MQTT_COUNT_TIMEOUTS,  /* of the keepalive */
+    MQTT_COUNT_RECEIVED,  /* PUBLISH packets */
+    MQTT_COUNT_SENT,      /* PUBLISH packets */
+    MQTT_COUNT_REJECTED,  /* publishes that failed */
+    MQTT_COUNT_OVERSIZED, /* deliveries above the client's Maximum Packet Size */
+    MQTT_COUNTERS,
+};
+
+/* The node's statistics for $SYS. */
+struct mqtt_stats {
+    const char *version;
+    uint64_t uptime_s, clients, received, sent;
+};
+
+enum mqtt_incident { MQTT_INCIDENT_CLOSED, MQTT_INCIDENT_REJECTED, MQTT_INCIDENTS };
+
+struct mqtt_session;
+
+/* The translation of the latest frame that was the same for several sessions. */
+struct mqtt_cache {
+    uint64_t content; /* 0: empty */
+    uint32_t messages, publishes;
+    struct bytebuf packets;
+};
+
+struct mqtt_context {
+    struct mqtt_settings settings;
+    struct mqtt_stats stats;
+    struct bytebuf to_client, to_core;
+    uint64_t counters[MQTT_COUNTERS];
+    /* Optional: called for the log when a client is at fault. */
+    void (*report)(struct mqtt_session *session, enum mqtt_incident incident,
+                   enum mqtt_reason reason, struct span why);
+    size_t buffered_bytes; /* the capacity of all sessions' input buffers */
+    struct bytebuf scratch;
+    struct mqtt_cache caches[2]; /* before version 5, and version 5 */
+};
+
+enum mqtt_state { MQTT_NEW, MQTT_CONNECTING, MQTT_OPEN, MQTT_ENDED };
+
+/* What a correlation number stands for: one of these in its low bits, and a serial above. */
+enum mqtt_call {
+    MQTT_CALL_NONE,    /* its answer is ignored */
+    MQTT_CALL_QOS0,    /* answered only if it fails */
+    MQTT_CALL_REPLY,   /* an entry of `replies` */
+    MQTT_CALL_FILTER,  /* a filter of one of `requests` */
+    MQTT_CALL_STATS,   /* checks the permission to view $SYS */
+    MQTT_CALL_BARRIER, /* a PING; the serial is `sent_bytes` */
+    MQTT_CALL_BITS = 3,
+};
+
+/* The acknowledgments that the client is owed, in the order of its packets. */
+struct mqtt_replies {
+    struct mqtt_reply *ring;
+    uint32_t capacity;   /* a power of two */
+    uint32_t first, end; /* serials; they wrap around */
+};
+
+struct mqtt_session {
+    /* What each message needs comes first, to share a cache line. */
+    struct mqtt_context *context;
+    uint8_t state, version; /* enum mqtt_state, enum mqtt_version */
+    bool is_bridge, is_resumed, has_assigned_id;
+    bool has_stats; /* it has subscribed to $SYS */
+    uint16_t keepalive_s;
+    uint32_t packet_bytes_max; /* that the client accepts */
+    uint32_t pending_filters;  /* of `requests` */
+    uint64_t received_seq;     /* numbered messages from the core */
+    uint64_t top_position;     /* the highest that was delivered */
+    /* Bytes of messages for the core: all, up to the latest barrier, and as far as processed. */
+    uint64_t sent_bytes, barrier_bytes, processed_bytes;
+    struct mqtt_settings settings;
+    uint16_t acks_count; /* consecutive positions from acks_first that the core must be sent */
+    uint64_t acks_first;
+    struct bytebuf input; /* what could not be handled yet */
+    struct mqtt_replies replies;
+    uint32_t inflight;   /* QoS 1 and 2 publishes that count against Receive Maximum */
+    uint32_t unreleased; /* bits that are set in `qos2_ids` */
+    uint8_t *qos2_ids;   /* version 5: packet identifiers that await PUBREL; NULL: none */
+    struct mqtt_aliases aliases_in, aliases_out;
+    struct mqtt_filters filters;
+    struct mqtt_request *requests, *last_request; /* SUBSCRIBE and UNSUBSCRIBE, oldest first */
+    uint64_t filter_serials;
+    uint32_t expiry_s; /* as the client requested it */
+    bool has_capped_keepalive;
+    struct session_id random;
+    void *user; /* the driver's */
+};
+
+#endif

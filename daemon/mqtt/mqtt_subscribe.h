@@ -1,0 +1,25 @@
+/* mqtt_subscribe.h - SUBSCRIBE and UNSUBSCRIBE, which take one native call per filter, and the
+ * node's statistics under $SYS.
+ * Memory: one block per unanswered packet. */
+#ifndef WEFT_DAEMON_MQTT_MQTT_SUBSCRIBE_H
+#define WEFT_DAEMON_MQTT_MQTT_SUBSCRIBE_H
+
+#include "daemon/mqtt/mqtt_state.h"
+
+void mqtt_subscribe_on_packet(struct mqtt_session *session, const struct mqtt_packet *packet);
+
+/* Handles the answer to a MQTT_CALL_FILTER. */
+void mqtt_subscribe_on_answer(struct mqtt_session *session, uint64_t serial, enum error code);
+
+/* Handles the SUBSCRIPTIONS of a resumed session. */
+void mqtt_subscribe_on_resumed(struct mqtt_session *session, const struct message *message);
+
+/* Checks that the client may view the statistics; the answer has this correlation. */
+void mqtt_subscribe_check_stats(struct mqtt_session *session, uint64_t correlation);
+
+/* Publishes the statistics that the client has subscribed to. */
+void mqtt_subscribe_send_stats(struct mqtt_session *session, bool is_retained);
+
+void mqtt_subscribe_clear(struct mqtt_session *session);
+
+#endif
