@@ -2,9 +2,11 @@
 
 from .client import Client
 from .control import Matching, Target
+from .emit_fields import Will
 from .errors import Closed, Error, Reject
 from .events import MemberHappened, SessionHappened
 from .grants import GrantRecord, GrantsPage, GrantsResult, StaleGrant
+from .inbox import Subscription
 from .logins import Decision, Login, Missing
 from .messages import Rule
 from .numbers import (VERSION, Code, Ended, MemberEvent, MemberState, Policy, Reason, SessionEvent,
@@ -15,7 +17,7 @@ from .records import (CounterRow, HandlerRow, LogRow, MemberRow, NodeAnswer, Pre
 from .requests import Part, Parts, Request
 from .room_users import RoomEvent, User
 from .rooms import Room
-from .topics import Update
+from .updates import Update
 from .values import Json, Value
 from .wire import SessionId
 
@@ -26,6 +28,6 @@ __all__ = [
     "MemberEvent", "MemberHappened", "MemberRow", "MemberState", "Missing", "NodeAnswer", "Opened",
     "Options", "Part", "Parts", "Policy", "Previous", "Reason", "Reject", "Request", "Result",
     "Room", "RoomEvent", "RoomRow", "Rule", "SessionEvent", "SessionHappened", "SessionId",
-    "SessionRow", "SessionState", "StaleGrant", "StatusRow", "Target", "TopicRow", "Type", "Update",
-    "User", "Value", "VerdictRow", "Version", "Withdrawn",
+    "SessionRow", "SessionState", "StaleGrant", "StatusRow", "Subscription", "Target", "TopicRow",
+    "Type", "Update", "User", "Value", "VerdictRow", "Version", "Will", "Withdrawn",
 ]

@@ -8,6 +8,7 @@ from types import TracebackType
 from typing import Any
 
 from .durations import Duration, seconds
+from .emitter import Emitter
 from .errors import Closed, Error
 from .grants import Grants
 from .logins import Logins
@@ -23,7 +24,7 @@ _OPTIONS = {"user": "principal", "username": "principal", "password": "credentia
             "token": "credentials"}
 
 
-class Client(Logins, Messages, Rooms, Grants):
+class Client(Logins, Messages, Emitter, Rooms, Grants):
     """A session in the mesh.
 
         async with weft.Client("127.0.0.1:7310") as client:
@@ -43,6 +44,7 @@ class Client(Logins, Messages, Rooms, Grants):
         self._init_requests()
         self._init_logins()
         self._init_topics()
+        self._init_emitter()
         self._init_events()
         self._init_rooms()
         self._task: asyncio.Task[None] | None = None
@@ -85,8 +87,16 @@ class Client(Logins, Messages, Rooms, Grants):
         await self._session.login(principal, credentials, seconds(timeout))
 
     async def close(self) -> None:
-        """Ends the session. Calls in flight end with CANCELLED."""
-        await self._session.leave()
+        """Ends the session, also a durable one. Calls in flight end with CANCELLED."""
+        await self._close(False)
+
+    async def detach(self) -> None:
+        """Like close(), but a durable session remains. Messages whose callbacks have not finished
+        are delivered again. The end of `async with` calls this."""
+        await self._close(self._session.is_durable)
+
+    async def _close(self, detach: bool) -> None:
+        await self._session.leave(detach)
         if self._task is not None:
             self._task.cancel()
             await asyncio.wait([self._task])
@@ -104,7 +114,7 @@ class Client(Logins, Messages, Rooms, Grants):
 
     async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
                         trace: TracebackType | None) -> None:
-        await self.close()
+        await (self.detach() if self._session.is_durable else self.close())
 
     @property
     def session(self) -> SessionId:
@@ -123,6 +133,11 @@ class Client(Logins, Messages, Rooms, Grants):
     def node(self) -> str:
         """The name of the node that hosts the session."""
         return self._session.here.node
+
+    @property
+    def resumed(self) -> bool:
+        """Whether the last connection continued an existing session."""
+        return self._session.is_resumed
 
     @property
     def is_open(self) -> bool:

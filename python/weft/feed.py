@@ -78,6 +78,10 @@ class Feed(Generic[Item]):
         if self._task is not None:
             await asyncio.wait([self._task])
 
+    def is_current(self) -> bool:
+        """Whether the caller is the callback itself."""
+        return self._task is not None and self._task is asyncio.current_task()
+
     def stop(self) -> None:
         """Ends it. The callback is cancelled if it is at work."""
         self._session.stops.discard(self.stop)
@@ -127,12 +131,18 @@ class Feed(Generic[Item]):
 Begin = Callable[[Callable[[Item], Any]], Awaitable[tuple[Feed[Item], Stop]]]
 
 
-async def iterate(session: Session, begin: Begin[Item], is_last: Callable[[Item], bool]
-                  ) -> AsyncGenerator[Item, None]:
+async def iterate(session: Session, begin: Begin[Item], is_last: Callable[[Item], bool],
+                  is_acknowledged: bool = False) -> AsyncGenerator[Item, None]:
     """Yields what a callback would get, until the loop is left, or the session or the feed ends.
-    begin(callback) returns the callback's feed, and what ends it."""
+    begin(callback) returns the callback's feed, and what ends it.
+    is_acknowledged: the callback finishes only when the loop's body has"""
     waiting: asyncio.Queue[Item] = asyncio.Queue(1)
-    feed, end = await begin(waiting.put)
+
+    async def put_and_wait(item: Item) -> None:
+        await waiting.put(item)
+        await waiting.join()
+
+    feed, end = await begin(put_and_wait if is_acknowledged else waiting.put)
     closed, stopped, is_over = session.closed, feed.stopped, False
     try:
         while not is_over:
@@ -146,6 +156,7 @@ async def iterate(session: Session, begin: Begin[Item], is_last: Callable[[Item]
             if not is_over:
                 item = following.result()
                 yield item
+                waiting.task_done()
                 is_over = is_last(item)
     finally:
         await end()

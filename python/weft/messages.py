@@ -11,7 +11,8 @@ from .numbers import Code, Kind
 from .paths import normal_path, normal_selector
 from .records import Version, version_of
 from .session import fields_of
-from .topics import PAGE, Topics, Update, update_of
+from .topics import PAGE, Topics
+from .updates import Update, update_of
 from .values import Value, value_encode
 
 PUBLISH = 4  # mode of a SET

@@ -9,6 +9,8 @@ from datetime import timedelta
 from math import inf
 from typing import Any, Union
 
+from .durations import Duration
+from .emit_fields import Will
 from .errors import Error
 from .wire import SessionId
 
@@ -72,7 +74,18 @@ class Options:
     wait: bool = False  # open() goes on until a node is there
     # Resends set, append, publish, erase and replace after a lost connection or node, in order,
     # until the call's timeout. Each is executed at most once. Requires weft 0.4.0 on all nodes.
+    # It also resends emit at level 1, which may then be delivered twice, and at level 2 while the
+    # node has the message's key: on the same node, or in a durable session.
     retry: bool = False
+    # Names the session. It replaces the principal's session of that name on any node, whose client
+    # closes with the reason REPLACED. Requires weft 0.4.0. The next three require it.
+    name: str = ""
+    # How long the session outlives its connection, rounded up to seconds. Above 0 it is durable: it
+    # keeps its subscriptions with `emitted`, and queues their messages of levels 1 and 2.
+    expiry: Duration = 0
+    fresh: bool = False  # the first connection discards the existing session
+    will: Will | None = None  # is emitted if the connection is lost; not after close() or detach()
+    deltas: bool = True  # False: the node sends large values whole, and the client keeps no copy
 
     def __post_init__(self) -> None:
         """Takes a timedelta for a time, and None for a default. Raises ValueError, which names the

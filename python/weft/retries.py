@@ -8,7 +8,9 @@ answered. The cluster executes each identity at most once.
 (R3) A removal has no identity. It waits for all earlier writes, and later ones wait until it is
      sent.
 (R4) All attempts in flight use one connection, which keeps their order during a migration.
-(R5) An error has may_have_run if any attempt may have been executed."""
+(R5) An error has may_have_run if any attempt may have been executed.
+(R6) Emitted messages share one lane, because they are ordered across paths. Level 1 may be
+     delivered twice. Level 2 is resent only to a node that has its key."""
 
 from __future__ import annotations
 
@@ -35,17 +37,23 @@ FIELDS_BYTES = 128  # counted for each waiting write, beside its path and value
 _TRANSIENT = {Code.CLUSTER_REPARTITION, Code.OUTCOME_UNKNOWN, Code.SESSION_CLOSED, Code.MOVED}
 # The sequencer returns these only after it has looked for an earlier attempt.
 _CONCLUSIVE = {Code.TOPIC_EXISTS_MISMATCH, Code.NO_SUCH_TOPIC, Code.UNSATISFIED_CONSTRAINT}
-SCHEMAS = {Kind.SET: "topic_set", Kind.REMOVE: "topic_remove"}
+SCHEMAS = {Kind.SET: "topic_set", Kind.REMOVE: "topic_remove", Kind.EMIT: "emit"}
 
 
 def result_of(answer: Message) -> dict[str, Any]:
-    """Returns the fields of the answer to a SET or REMOVE, or raises its Error."""
+    """Returns the fields of the answer to a SET, REMOVE or EMIT, or raises its Error."""
+    if answer.kind == Kind.EMITTED:
+        return wire.decode("emit_result", answer.fields)
     if answer.kind != Kind.TOPIC:
         raise error_of(answer)
     fields = wire.decode("topic_result", answer.fields)
     if fields["code"] != Code.OK:
         raise Error(fields["code"], fields.get("text", ""))
     return fields
+
+
+def _lane_key(kind: Kind, fields: dict[str, Any]) -> str | Kind:
+    return str(fields["path"]) if kind == Kind.SET else kind
 
 
 @dataclass(slots=True, eq=False, repr=False)
@@ -80,6 +88,7 @@ class _Write:
     first_at: float = 0.0
     session: SessionId | None = None
     user: object = None
+    key_epoch: int = 0
 
     def size(self) -> int:
         return FIELDS_BYTES + len(self.fields.get("path", "")) + len(self.body)
@@ -92,7 +101,7 @@ class Retries:
         self._session, self._loop = session, session.loop
         self._producer = SessionId(secrets.randbits(64), secrets.randbits(64))
         self._writes: dict[int, _Write] = {}  # by seq
-        self._lanes: dict[str | None, _Lane] = {}  # by path; removals share one
+        self._lanes: dict[str | Kind, _Lane] = {}  # SETs by path, others by kind
         self._last, self._settled = 0, 1
         self._in_flight, self._channel = 0, session.here
         self._waiting_bytes = self._waiting_removals = 0
@@ -106,7 +115,7 @@ class Retries:
         """Sends a write or a removal, and returns its result. The timeout covers all attempts."""
         session = self._session
         session.check(len(body), self._waiting_bytes)
-        lane = self._lanes.setdefault(fields.get("path"), _Lane())
+        lane = self._lanes.setdefault(_lane_key(kind, fields), _Lane())
         self._last += 1
         write = _Write(self._last, kind, fields, bytes(body), self._loop.time() + timeout,
                        self._loop.create_future(), lane, lane.last)
@@ -150,6 +159,7 @@ class Retries:
         session, now, fields = self._session, self._loop.time(), write.fields
         if write.error is None:
             write.first_at, write.session, write.user = now, session.id, session.user
+            write.key_epoch = session.key_epoch
         if write.kind == Kind.SET:
             fields = {**fields, "producer": self._producer, "seq": write.seq,
                       "after": write.previous and write.previous.seq, "settled": self._settled,
@@ -160,7 +170,7 @@ class Retries:
         except Error as why:
             self._fail(write, why)
             return
-        if write.kind == Kind.SET:
+        if write.kind != Kind.REMOVE:
             session.resent.add(number)
         self._channel = session.here
         write.attempt = session.here, number
@@ -198,7 +208,8 @@ class Retries:
         if error.code == Code.VERSION_MISMATCH and write.error is not None:
             self._fail(write, write.error)
             return
-        if error.code not in _TRANSIENT or write.kind == Kind.REMOVE:
+        is_unrouted = write.kind == Kind.EMIT and error.code == Code.CLUSTER_ROUTING
+        if not (error.code in _TRANSIENT or is_unrouted) or write.kind == Kind.REMOVE:
             self._fail(write, error)
             return
         if error.code != Code.MOVED and not (write.error and write.error.may_have_run):
@@ -258,7 +269,7 @@ class Retries:
         else:
             lane.last = write.previous
         if lane.last is None:
-            del self._lanes[write.fields.get("path")]
+            del self._lanes[_lane_key(write.kind, write.fields)]
         while self._settled <= self._last and self._settled not in self._writes:
             self._settled += 1
         if not self._writes:
@@ -303,6 +314,9 @@ class Retries:
     def _may_resend(self, write: _Write, now: float) -> bool:
         """Identities are per principal, so an attempt is not resent after a login."""
         session = self._session
+        if (write.kind == Kind.EMIT and "key" in write.fields and write.error is not None and
+                write.error.may_have_run and write.key_epoch != session.key_epoch):
+            return False
         return (write.user is not None and write.user is session.user and
                 now - write.first_at < RECEIPT_S and
                 (not write.fields.get("remove_with_session") or write.session == session.id))

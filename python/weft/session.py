@@ -4,7 +4,10 @@
 
 If the same node takes the session back, each side repeats what the other has not received. At
 another node the session goes on with its properties and topics; calls that were under way end, and
-what stands (handlers, subscriptions, listeners) is said again."""
+what stands (handlers, subscriptions, listeners) is said again.
+
+A named session has no token. Each connection logs in by name, and continues the session only if
+that is durable. REPLACED is final, so two clients never take turns."""
 
 from __future__ import annotations
 
@@ -20,6 +23,7 @@ from .channel import Channel
 from .credentials import Credentials, NoCredentials
 from .credit import Window
 from .dialer import Dialer
+from .emit_fields import named_encode
 from .errors import Closed, Error, code_of, error_of
 from .link import NoSocket, Unreachable
 from .numbers import VERSION, Code, Kind, Reason
@@ -48,7 +52,9 @@ _TRANSIENT = {Code.NOT_READY, Code.LIMIT_REACHED, Code.OVERLOADED, Code.CLUSTER_
 # was sent: the next node may have the session's topics.
 _UNSUBSCRIBE = frozenset({Kind.UNSUBSCRIBE})
 _CALLS = _UNSUBSCRIBE | {Kind.REQUEST, Kind.CANCEL, Kind.COMMAND, Kind.SET, Kind.REMOVE,
-                         Kind.FETCH, Kind.KEEP, Kind.REAUTHENTICATE}
+                         Kind.FETCH, Kind.KEEP, Kind.REAUTHENTICATE, Kind.EMIT}
+# These end only the connection of a durable session.
+_DETACHING = {Reason.CONNECTION_LOST, Reason.QUEUE_LIMIT_REACHED}
 
 
 class Refused(Exception):
@@ -73,6 +79,9 @@ class Session:
         self.id: wire.SessionId | None = None
         self.principal = ""
         self.takes_emit = False  # the node has version 0.4.0 or later
+        self.takes_deltas = self.is_durable = False
+        self.is_resumed = self.is_resumed_by_name = False  # by the last connection
+        self.key_epoch = 0  # changes when the node lacks the keys of earlier level 2 messages
         self.message_bytes_max = MESSAGE_BYTES  # that the node takes
         self.failure = ""  # why the last attempt to connect failed
         self.opened: asyncio.Future[None] = self.loop.create_future()
@@ -89,9 +98,11 @@ class Session:
         self.connected: list[Callable[[], None]] = []  # called for each connection with a session
         self.resent: set[int] = set()  # calls that their owner encodes again for another node
         self.user: object = object()  # replaced by each login; None during one
+        self.leaving: list[Callable[[], None]] = []  # called before GOODBYE, and at the end
         self.stops: set[Callable[[], None]] = set()  # called when the client closes
         self._last = 0  # correlation
         self._credentials = Credentials(options)
+        self._named = named_encode(options.name, options.fresh, options.expiry, options.will)
         self._dialer = Dialer(options, self.servers.given)
         self._token, self._epoch = b"", 0
         self._over: asyncio.Future[bool] = self.loop.create_future()  # True: try the node last
@@ -132,10 +143,23 @@ class Session:
             raise Error(Code.LIMIT_REACHED, f"the message has {size} bytes; the limit is "
                         f"{self.message_bytes_max}")
 
-    def send(self, kind: int, fields: bytes, body: bytes, timeout: float
+    def check_emit(self) -> None:
+        """Raises Error if the node does not support emitted messages."""
+        if not self.takes_emit:
+            self.check()
+            raise Error(Code.VERSION_MISMATCH, "emitted messages require weft 0.4.0, and the node "
+                        f"{self.here.node} is older")
+
+    def is_moving(self) -> bool:
+        """Whether two nodes may send messages, now or soon."""
+        return self._move is not None or self.former is not None
+
+    def send(self, kind: int, fields: bytes, body: bytes, timeout: float, is_exempt: bool = False
              ) -> tuple[int, asyncio.Future[Message]]:
-        """Sends a call over the current channel. Returns its correlation and its answer."""
-        self.check(len(fields) + len(body))
+        """Sends a call over the current channel. Returns its correlation and its answer.
+        is_exempt: the client's own call, which must not fail because the outbox is full"""
+        if not is_exempt:
+            self.check(len(fields) + len(body))
         channel = self.here
         self._last = number = self._last + 1
         future: asyncio.Future[Message] = self.loop.create_future()
@@ -262,7 +286,7 @@ class Session:
         except Closed as why:
             self.end(why)
         except asyncio.CancelledError:  # also if the program ends without close()
-            self._say_goodbye()
+            self._say_goodbye(self.is_durable)
             self._credentials.stop()
             if self.opened.done():
                 self.end(Closed(Reason.CLOSED_BY_CLIENT))
@@ -297,6 +321,8 @@ class Session:
             self._asked_to_renew()
         elif message.correlation:
             channel.answer(message)
+        elif kind == Kind.ERROR:
+            LOG.warning("an emitted message was not delivered: %s", error_of(message))
 
     async def _hello(self) -> bytes:
         is_known = self.id is not None and bool(self._token)
@@ -308,7 +334,8 @@ class Session:
             "client_type": options.client_type, "environment": options.environment or environment,
             "principal": self._credentials.principal, "credentials": credentials,
             "reconnect_ms": int(options.reconnect * 1000), "takes_packs": True,
-            "takes_pieces": True, "can_move": True, "returns_at_once": True}
+            "takes_pieces": True, "takes_deltas": options.deltas, "can_move": True,
+            "returns_at_once": True, **self._named}
         if self.id is not None and self._token:
             fields.update(session=self.id, token=self._token, epoch=self._epoch,
                           received_seq=self.here.credit.received)
@@ -333,19 +360,14 @@ class Session:
             self.loop.call_later(FORMER_SILENCE_S, self._check_former, self.former)
             for standing in self.standings.all:
                 self.former.streams.pop(standing.number, None)
-        self.id, self._epoch = fields["session"], epoch
-        self.takes_emit = fields.get("takes_emit", False)
-        if "principal" in fields or self.takes_emit:
-            self.principal = fields.get("principal", "")
-        elif not is_resumed:
-            self.principal = self._credentials.principal
-        self.message_bytes_max = fields.get("message_bytes_max", 0) or MESSAGE_BYTES
+        self._adopt(fields, is_resumed)
         channel.node, channel.is_open = fields["node"], True
         if is_same_node:
             channel.credit.begin(fields.get("resumed_seq", 0))
             channel.outbox.rewind(fields.get("received_seq", 0))
         else:
-            self._token = token or (self._token if is_resumed else b"")
+            self._token = b"" if self._named else token or (self._token if is_resumed else b"")
+            self.key_epoch += not self.is_resumed_by_name
             self._begin(channel, fields.get("reconnect_ms", 0) > 0, is_resumed)
         channel.grant()  # at once: only then another node takes the session over
         if is_same_node and not is_recovered:
@@ -353,8 +375,23 @@ class Session:
                 callback()
         channel.flush()
         self._opened(channel, Opened(
-            fields["session"], channel.node, fields.get("mesh", ""), channel.address, is_resumed,
-            is_recovered, self._dropped(fields.get("dropped", b""))), message.body)
+            fields["session"], channel.node, fields.get("mesh", ""), channel.address,
+            self.is_resumed, is_recovered, self._dropped(fields.get("dropped", b""))), message.body)
+
+    def _adopt(self, fields: dict[str, Any], is_resumed: bool) -> None:
+        """Notes the fields of WELCOME. is_resumed: by the token"""
+        self.id, self._epoch = fields["session"], fields.get("epoch", 0)
+        self.message_bytes_max = fields.get("message_bytes_max", 0) or MESSAGE_BYTES
+        self.takes_emit = fields.get("takes_emit", False)
+        self.takes_deltas = fields.get("takes_deltas", False)
+        self.is_durable = fields.get("expiry_s", 0) > 0
+        self.is_resumed_by_name = fields.get("is_resumed", False)
+        self.is_resumed = is_resumed or self.is_resumed_by_name
+        self._named.pop("is_fresh", None)
+        if "principal" in fields or self.takes_emit:
+            self.principal = fields.get("principal", "")
+        elif not is_resumed:
+            self.principal = self._credentials.principal
 
     def _opened(self, channel: Channel, opened: Opened, nodes: bytes) -> None:
         self.servers.opened()
@@ -393,7 +430,7 @@ class Session:
         for standing in self.standings.all:
             self.standings.repeat(standing)
         for message in waiting:
-            if message[0] == Kind.SET and number_of(message) in self.resent:
+            if message[0] in (Kind.SET, Kind.EMIT) and number_of(message) in self.resent:
                 channel.end_call(number_of(message), Code.MOVED, "no node has received it")
             elif message[0] != Kind.UNSUBSCRIBE:
                 channel.outbox.put(message)
@@ -413,6 +450,11 @@ class Session:
                 self.servers.again()
             elif code == Code.ACCESS_DENIED and (pause := self._credentials.denied()) is not None:
                 self.servers.delay(pause)
+            elif code == Code.VERSION_MISMATCH and self._named:
+                text = f"named sessions require weft 0.4.0: {text}"
+                if self.id is None:
+                    channel.greeting.set_exception(Closed(Reason.ACCESS_DENIED, text, code))
+                    return
             elif code not in _TRANSIENT:
                 channel.greeting.set_exception(Closed(Reason.ACCESS_DENIED, text, code))
                 return
@@ -473,6 +515,8 @@ class Session:
         elif reason == Reason.MOVED:
             self._token = b""  # another client has gone on with it
             self._break(channel, "another client took the session over")
+        elif self.is_durable and reason in _DETACHING:
+            self._break(channel, text or str(Reason(reason)))
         elif not self._over.done():
             self._token = b""
             self._over.set_exception(Closed(reason, text))
@@ -493,15 +537,18 @@ class Session:
         self._is_hurried = True
         self._break(self.here, why, is_last=True)
 
-    def _say_goodbye(self) -> None:
+    def _say_goodbye(self, detach: bool) -> None:
         if self.here.is_open:
+            for callback in self.leaving:
+                callback()
             self.here.flush()
-            self.here.tell(Kind.GOODBYE, "client_goodbye", reason=Reason.CLOSED_BY_CLIENT)
+            self.here.tell(Kind.GOODBYE, "client_goodbye", reason=Reason.CLOSED_BY_CLIENT,
+                           detach=detach)
 
-    async def leave(self) -> None:
-        """Ends the session, and waits shortly for the node to agree."""
+    async def leave(self, detach: bool) -> None:
+        """Ends the session or only its connection, and waits shortly for the node to agree."""
         if self.here.is_open:
-            self._say_goodbye()
+            self._say_goodbye(detach)
             await asyncio.wait([self._over], timeout=GOODBYE_S)
             if self._over.done():
                 self._over.exception()  # read, so that asyncio does not report it
@@ -518,6 +565,8 @@ class Session:
         if self.closed.done():
             return
         self.closed.set_result(why)
+        for callback in self.leaving:
+            callback()
         answered = [standing.number for standing in self.standings.all if standing.first.done()]
         self.here.end_calls(why.code_of_calls(), why.text, answered)
         for leave in self.left:

@@ -33,9 +33,10 @@ class Standing:
         self.number = 0  # the correlation it was said with last
         self.is_answered = False
         self.is_withdrawn = False  # the node has ended it; the next one may take it
+        self.is_ended_by_owner = False  # give_up() does not end it at the node
         self.first: asyncio.Future[Message] = asyncio.get_running_loop().create_future()
         self.says: Callable[[], tuple[bytes, bytes]] = lambda: (fields, b"")  # fields and body
-        self.when_withdrawn: Callable[[Error | None], None] = lambda _: None
+        self.when_withdrawn: Callable[[Error | None], object] = lambda _: None
 
     def __str__(self) -> str:
         return f"the {self.what} {self.path}"
@@ -92,7 +93,7 @@ class Standings:
         if standing not in self.all:
             return
         self.forget(standing)
-        if not standing.is_refused() and not self._is_shared(standing):
+        if not (standing.is_refused() or standing.is_ended_by_owner or self._is_shared(standing)):
             self._session.here.say(_ENDS[standing.kind], standing.fields, b"",
                                    self._session.number(), wire.WANTS_ANSWER)
 

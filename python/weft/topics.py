@@ -24,6 +24,7 @@ from .channel import Channel
 from .durations import Duration, seconds
 from .errors import Error, error_of
 from .feed import FOR_LOOP, Feed, iterate
+from .inbox import Inbox, Subscription, Wanted
 from .numbers import Code, Ended, Kind, Policy, Type, named
 from .paths import has_wildcard, is_match, may_overlap, normal_path, normal_selector
 from .places import Places, places_encode
@@ -32,8 +33,9 @@ from .retries import SCHEMAS, Retries, result_of
 from .session import Session, fields_of
 from .standing import Standing
 from .texts import Texts
-from .values import Value, is_number, value_as, value_decode, value_encode
-from .wire import Message, SessionId
+from .updates import Update, update_of
+from .values import Value, is_number, value_as, value_encode
+from .wire import Message
 
 MODES = {"set": 0, "create": 1, "update": 2}
 APPEND = 3  # mode of a SET
@@ -51,56 +53,6 @@ ALL = (1 << 32) - 1  # as `last` on the wire: all that follow the places
 PLACES_BYTES_MAX, ALL_PLACES_BYTES_MAX = 256 * 1024, 4 * 1024 * 1024
 
 _NO_VERSION = Version()
-
-
-@dataclass(slots=True)
-class Update:
-    """A topic's value or message. If there is no more of it, `ended` says why, and value is None.
-    """
-
-    path: str
-    value: Any = None
-    version: Version = Version()
-    is_snapshot: bool = False  # the value that the topic had when the subscription began
-    is_resync: bool = False  # versions between the last value and this one may be missing
-    ended: Ended | int | None = None
-    # Of a message:
-    number: int = 0  # counts those of its path, from 1
-    time: float = 0.0  # when it was published, as of time.time()
-    # Who published it, if the path's rule says `authors`. Users without a name have a session only.
-    principal: str = ""
-    session: SessionId | None = None
-    # So many messages before the next one are lost, and value is None. Only with `last`.
-    missed: int = 0
-    is_unknown: bool = False  # `missed` is a guess: the cluster lost the end of the path's history
-    # From the other side of a partition, and older than one already delivered. Only with `late`.
-    is_late: bool = False
-    # An amendment: its value replaces that of the message with this version. Only with
-    # `amendments`.
-    amends: Version | None = None
-    is_erased: bool = False  # with `amends`: that message is erased, and value is None
-    amended_at: float = 0.0  # in history(): when the message was last replaced, as of time.time()
-
-    def merged(self, later: Update) -> Update:
-        """Returns a later update of the same topic, as it is told in the place of both."""
-        return replace(later, is_snapshot=self.is_snapshot or later.is_snapshot, is_resync=True)
-
-
-def update_of(fields: dict[str, Any], body: bytes) -> Update:
-    """Makes an update of a value or message."""
-    value = None if fields.get("is_erased") else value_decode(fields["type"], body)
-    update = Update(fields["path"], value, version_of(fields),
-                    fields.get("is_snapshot", False), fields.get("is_resync", False), None,
-                    fields.get("number", 0), fields.get("at_ms", 0) / 1000,
-                    fields.get("principal", ""), fields.get("session"),
-                    is_late=fields.get("is_late", False))
-    if "amends_term" in fields:
-        update.amends = Version(fields["amends_term"], fields.get("amends_instance", 0),
-                                fields.get("amends_n", 0))
-        update.is_erased = fields.get("is_erased", False)
-    if "amended_ms" in fields:
-        update.amended_at = fields["amended_ms"] / 1000
-    return update
 
 
 def _ttl_ms(ttl: Duration | None) -> int:
@@ -231,7 +183,8 @@ class Topics:
         self._changing: dict[Channel, int] = {}  # SETs and REMOVEs that each node has to answer
         self._order, self._waiting = asyncio.Lock(), 0  # of those that wait for a draining node
         self._retries = Retries(self._session) if self._session.options.retry else None
-        self._texts = Texts()
+        self._inbox = Inbox(self._session)
+        self._texts: dict[Channel, Texts] = {}  # each node has its own bases
         self._types: dict[str, int] = {}  # of topics that did not take a number as it was
         receivers = self._session.receivers
         self._session.left.append(self._forget_removals)
@@ -348,10 +301,10 @@ class Topics:
 
     async def _change(self, kind: Kind, fields: dict[str, Any], body: bytes, timeout: Duration
                       ) -> dict[str, Any]:
-        """Changes topics."""
+        """Changes topics, or emits a message that is answered."""
         session = self._session
         limit = seconds(timeout) or session.options.timeout
-        if self._retries is not None:
+        if self._retries is not None and (kind != Kind.EMIT or fields["delivery"]):
             return await self._retries.call(kind, fields, body, limit)
         encoded = fields_of(fields, SCHEMAS[kind])
         if session.former is not None or self._waiting:
@@ -434,15 +387,20 @@ class Topics:
 
     @overload
     def subscribe(self, selector: str, callback: Callable[[Update], Any], *,
-                  last: int | None = None, late: bool = False, amendments: bool = False
-                  ) -> Coroutine[Any, Any, Stop]: ...
+                  last: int | None = None, late: bool = False, amendments: bool = False,
+                  emitted: bool = False, delivery: int = 0, group: str = "", skip_own: bool = False,
+                  replay: str = "always") -> Coroutine[Any, Any, Stop]: ...
 
     @overload
     def subscribe(self, selector: str, *, last: int | None = None, late: bool = False,
-                  amendments: bool = False) -> AsyncGenerator[Update, None]: ...
+                  amendments: bool = False, emitted: bool = False, delivery: int = 0,
+                  group: str = "", skip_own: bool = False, replay: str = "always"
+                  ) -> AsyncGenerator[Update, None]: ...
 
     def subscribe(self, selector: str, callback: Any = FOR_LOOP, *, last: int | None = None,
-                  late: bool = False, amendments: bool = False) -> Any:
+                  late: bool = False, amendments: bool = False, emitted: bool = False,
+                  delivery: int = 0, group: str = "", skip_own: bool = False, replay: str = "always"
+                  ) -> Any:
         """Calls callback(update) with the value of each topic that matches, then with each change
         and message, until unsubscribe(). `a/+/c` has any one segment for the plus; `a/**` is
         everything at and below a. If the callback is async, the next update waits for it, and a
@@ -454,8 +412,28 @@ class Topics:
         missed, also after a time away, unless `missed` says so
         late: after a partition, also deliver the other side's earlier messages, with `is_late`,
         instead of counting them in `missed`
-        amendments: also deliver erasures and replacements of messages, as updates with `amends`"""
-        wanted = _Wanted(last, late, amendments)
+        amendments: also deliver erasures and replacements of messages, as updates with `amends`
+        emitted: also deliver emitted messages. It excludes the three options above, and those below
+        require it. A leading wildcard then does not match a leading `$`
+        delivery: the highest level that is accepted. A message of level 1 or 2 is acknowledged when
+        the callback returns. If that raises, it gets the message again after 1 s, doubling to 30 s,
+        while later messages continue
+        group: each emitted message goes to one member of the group with this name and selector
+        skip_own: omit this session's emitted messages, unless an overlapping subscription wants
+        them
+        replay: whether current values come first: `always`, `never`, or `if_new`: unless the
+        session has the subscription already"""
+        wanted, of_emitted = _Wanted(last, late, amendments), Wanted(delivery, group, skip_own,
+                                                                     replay)
+        if emitted and wanted != _Wanted(None, False, False):
+            raise Error(Code.INVALID_ARGUMENT, "last, late and amendments are for subscriptions "
+                        "without `emitted`")
+        if emitted:
+            return (self._inbox.iterate(selector, of_emitted) if callback is FOR_LOOP
+                    else self._inbox.subscribe(selector, callback, of_emitted))
+        if of_emitted != Wanted():
+            raise Error(Code.INVALID_ARGUMENT, "delivery, group, skip_own and replay require "
+                        "emitted=True")
         if callback is FOR_LOOP:
             return self._iterate(selector, wanted)
         return self._subscribe(selector, callback, wanted)
@@ -524,11 +502,18 @@ class Topics:
         """Ends all subscriptions to exactly that selector. Their callbacks are not called any
         more."""
         selector = normal_path(selector)
-        if selector not in self._subscriptions:
-            raise Error(Code.INVALID_ARGUMENT, f"there is no subscription to {selector}")
-        for subscription in list(self._subscriptions[selector]):
+        sharing = list(self._subscriptions.get(selector, ()))
+        for subscription in sharing:
             self._drop(subscription)
             await self._withdraw(subscription)
+        if not await self._inbox.unsubscribe(selector) and not sharing:
+            raise Error(Code.INVALID_ARGUMENT, f"there is no subscription to {selector}")
+
+    async def drop_stale_subscriptions(self, *, timeout: Duration = 0) -> list[Subscription]:
+        """Ends the subscriptions of a durable session that have no callback, discards their
+        messages, and returns them. Until then their messages are held, and can block all others.
+        Call it after subscribing to all that the program still wants."""
+        return await self._inbox.drop_stale(seconds(timeout) or self._session.options.timeout)
 
     async def _withdraw(self, subscription: _Subscription) -> None:
         self._leaving += 1
@@ -575,7 +560,8 @@ class Topics:
             self._patterns.discard(selector)
         subscription.feed.stop()
         self._routes.clear()
-        self._texts.forget(lambda path: not self._subscribers(path))
+        for texts in self._texts.values():
+            texts.forget_unwanted()
         return True
 
     def _all(self) -> list[_Subscription]:
@@ -593,13 +579,25 @@ class Topics:
             self._routes[path] = found
         return found
 
+    def _is_wanted(self, path: str) -> bool:
+        """Whether the program receives the topic."""
+        return (bool(self._subscribers(path)) or self._inbox.matches(path) or
+                (self._is_pushed and self._session.options.pushed is not None))
+
     def _updated(self, channel: Channel, message: Message) -> None:
-        fields = wire.decode("topic_update", message.fields)
-        body = message.body if "number" in fields else self._texts.take(fields, message.body)
+        self._take_update(channel, wire.decode("topic_update", message.fields), message.body,
+                          len(message.fields))
+
+    def _take_update(self, channel: Channel, fields: dict[str, Any], sent: bytes, size: int = 0
+                     ) -> None:
+        texts = self._texts.get(channel)  # none if the channel has ended within this frame
+        body = sent if "number" in fields else texts.take(fields, sent) if texts else None
         if body is None:
             return
         update = update_of(fields, body)
-        size = len(message.fields) + len(message.body)
+        size += len(body if "base_term" in fields else sent)
+        if "is_emitted" not in fields:
+            self._inbox.update(update, size)
         if update.is_late:
             for subscription in self._subscribers(update.path):
                 subscription.take_late(update, size)
@@ -622,7 +620,7 @@ class Topics:
 
     def _missed(self, channel: Channel, message: Message) -> None:
         fields = wire.decode("topic_missed", message.fields)
-        if channel is self._session.here:
+        if not self._inbox.missed(fields) and channel is self._session.here:
             self._tell_message(channel, Update(
                 fields["path"], version=version_of(fields), number=fields.get("number", 0),
                 missed=fields.get("count", 0), is_unknown=fields.get("is_unknown", False)),
@@ -638,16 +636,18 @@ class Topics:
         found = self._subscribers(update.path)
         for subscription in found:
             subscription.put(update, size, self._session.former is not None)
-        if not found:
+        if not found and not self._inbox.matches(update.path):
             self._is_pushed = self._is_pushed or not self._leaving
             notify(self._session.options.pushed, update)
 
-    def _unsubscribed(self, _: Channel, message: Message) -> None:
+    def _unsubscribed(self, channel: Channel, message: Message) -> None:
         fields = wire.decode("unsubscribed", message.fields)
         reason = named(Ended, fields["reason"])
         if "path" in fields:
             gone: str = fields["path"]
-            self._texts.forget(lambda path: path == gone)
+            if channel in self._texts:
+                self._texts[channel].forget(gone)
+            self._inbox.forget(gone)
             self._deliver(Update(gone, None, version_of(fields), ended=reason), 0)
             return
         selector = fields.get("selector", "")
@@ -665,11 +665,22 @@ class Topics:
 
     # ---- after a lost connection, and at another node ----
 
-    def _forget_removals(self, _: Channel) -> None:
+    def _restart_texts(self) -> None:
+        """Begins without bases: the node is another one, or differences may be lost."""
+        here, former = self._session.here, self._session.former
+        for texts in self._texts.values():
+            texts.retire()
+        self._texts = {channel: texts for channel, texts in self._texts.items()
+                       if channel is former}
+        self._texts[here] = Texts(self._session, self._is_wanted, partial(self._take_update, here))
+
+    def _forget_removals(self, channel: Channel) -> None:
         """Only one node sends topics from here on. What waits there may be older than what the
         other one has told."""
         if self._session.former is None:
             self._end_merging()
+        if channel is not self._session.here:
+            self._texts.pop(channel, None)
         if any(each.removed for each in self._all()):
             self._session.loop.call_later(REMOVALS_S, self._clear_removals)
 
@@ -684,8 +695,7 @@ class Topics:
         self._is_merging = self._has_moved = self._session.former is not None
         if self._is_merging:
             self._session.loop.call_later(MERGE_S, self._end_merging)
-        else:
-            self._texts = Texts()  # pieces may be lost; whole values come
+        self._restart_texts()
         for subscription in self._all():
             if subscription.last is None and not self._is_merging:
                 subscription.places.restart()

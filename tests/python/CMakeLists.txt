@@ -6,7 +6,8 @@ if(NOT WEFT_PYTHON)
 endif()
 
 if(WEFT_PROFILE MATCHES "^(release|dev)$")
-  foreach(name tables wire_vectors units calls grants logins messages retries rooms websocket)
+  foreach(name tables wire_vectors units calls deltas emit grants logins messages retries rooms
+      websocket)
     weft_test(python_${name} LABEL fast text COMMAND
       "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   endforeach()

@@ -23,8 +23,11 @@ async def until(condition):
 class ClientTest(VirtualTimeTest):
     """A client of a mesh of three nodes; it begins at the first."""
 
+    welcome = {}  # further fields of each WELCOME
+
     async def asyncSetUp(self):
         self.mesh = self.enterContext(Mesh(3))
+        self.mesh.welcome = dict(self.welcome)
         self.nodes = self.mesh.nodes
         self.lost, self.opened, self.ended, self.seen = [], [], [], []
         self.client = self.new_client()
@@ -44,6 +47,13 @@ class ClientTest(VirtualTimeTest):
         seen = self.seen if seen is None else seen
         return await (client or self.client).subscribe(
             selector, lambda update: seen.append(update.value or update.ended))
+
+    async def taken(self, node, kind):
+        """Returns the node's messages of this kind since the last call, once the client is idle."""
+        await asyncio.sleep(0.002)
+        found = [each for each in node.heard if each.kind == kind]
+        node.heard[:] = [each for each in node.heard if each.kind != kind]
+        return found
 
     async def cut(self, node):
         """Loses the connection to the node, and waits for the next one."""

@@ -16,7 +16,7 @@ from weft.numbers import Code, Kind, Reason, Type  # noqa: E402
 from weft.wire import Message, SessionId  # noqa: E402
 
 STANDS = {Kind.REGISTER, Kind.UNREGISTER, Kind.SUBSCRIBE, Kind.UNSUBSCRIBE, Kind.LISTEN,
-          Kind.UNLISTEN, Kind.REAUTHENTICATE, Kind.KEEP}
+          Kind.UNLISTEN, Kind.REAUTHENTICATE, Kind.KEEP, Kind.DELTAS_OFF}
 TOKEN = b"t" * 32
 
 
@@ -28,6 +28,7 @@ class Mesh:
                       for at in range(count)]
         self.is_down = False  # no node can be reached
         self.homes: dict[SessionId, tuple[Node, int]] = {}  # session -> its node, its epoch
+        self.welcome: dict[str, Any] = {}  # further fields of each WELCOME
         self.topics: dict[str, tuple[int, int, bytes]] = {}  # path -> type, n, value
 
     def __enter__(self) -> Mesh:
@@ -100,12 +101,13 @@ class Node:
         self.say(Kind.WELCOME, "client_welcome", wire.groups_encode("node_address", (
             {"node": node.name, "address": node.address} for node in self.mesh.nodes)), number,
             version=1, session=session, token=b"" if "session" in hello else TOKEN, node=self.name,
-            reconnect_ms=60000, epoch=epoch, recovered=is_here,
-            received_seq=self.received[session], resumed_seq=hello.get("received_seq", 0))
+            reconnect_ms=hello.get("reconnect_ms", 0), epoch=epoch, recovered=is_here,
+            received_seq=self.received[session], resumed_seq=hello.get("received_seq", 0),
+            **self.mesh.welcome)
 
     def _answer(self, message: Message) -> None:
         number = message.correlation
-        if message.kind in STANDS:
+        if message.kind in STANDS or (message.kind == Kind.ACK and message.flags):
             self.say(Kind.DONE, number=number)
         elif message.kind == Kind.REQUEST:
             self.say(Kind.RESPONSE, "response", message.body, number, outcome=Code.OK,

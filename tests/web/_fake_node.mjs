@@ -27,6 +27,9 @@ export async function until(condition, what) {
     throw new Error(`waited 5 s for ${what}`);
 }
 
+/** Waits until the virtual clock has advanced by this much. */
+export const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
+
 export class FakeMesh {
     sockets = [];
     frames = []; // lists of messages, as they came
@@ -97,6 +100,14 @@ export class FakeMesh {
             const at = this.messages.findIndex(message => message.kind === kind);
             return at >= 0 && this.messages.splice(at, 1)[0];
         }, `a ${kind}`);
+    }
+
+    /** Returns all messages of this kind that were not returned yet, once the client is idle. */
+    async all(kind) {
+        await sleep(1);
+        const found = this.messages.filter(message => message.kind === kind);
+        this.messages = this.messages.filter(message => message.kind !== kind);
+        return found;
     }
 
     /** Answers the next message of this kind with DONE. */

@@ -16,11 +16,11 @@ export const GRACE_MS = 2000; // a node reports a timeout itself, unless its con
  * @typedef {{ resolve: (answer: Answer) => void, reject: (error: WeftError) => void, held: Held,
  *             connection: Connection, dueAt: number, isRepeatable: boolean, isChange: boolean,
  *             isRequest: boolean, ended?: Promise<Answer>, part?: (message: Incoming) => void,
- *             done?: () => void, isResent: boolean, wasCutOff?: boolean }} Call
+ *             done?: (answer: Answer) => void, isResent: boolean, wasCutOff?: boolean }} Call
  *     wasCutOff: an earlier node may have executed it
  * @typedef {import('./weft.js').CallOptions & { isRepeatable?: boolean,
  *             part?: (message: Incoming) => void, begun?: (number: number) => void,
- *             done?: () => void, isResent?: boolean }} CallOptions
+ *             done?: (answer: Answer) => void, isResent?: boolean }} CallOptions
  */
 
 /** What an aborted call is rejected with: it has the name of the signal's reason.
@@ -66,7 +66,8 @@ export class Calls {
      *  @param {Uint8Array} [body] @param {CallOptions} [options] @returns {Promise<Answer>} */
     async call(kind, fields, body, options = {}) {
         const { isRepeatable = false, isResent = false, part, signal, begun, done } = options;
-        const isChange = kind === 'SET' || kind === 'REMOVE', isRequest = kind === 'REQUEST';
+        const isChange = kind === 'SET' || kind === 'REMOVE' || kind === 'EMIT';
+        const isRequest = kind === 'REQUEST';
         const timeout = milliseconds(options.timeout ?? TIMEOUT_MS, 'timeout');
         // A node tells when a request is too late. For other calls only this client knows.
         const isExact = !isRequest && options.timeout !== undefined;
@@ -112,7 +113,7 @@ export class Calls {
         if (asked?.done && asked.connection !== connection) return true; // the new node answers
         const call = this.#take(number);
         if (code === 0) {
-            call?.done?.();
+            call?.done?.(answer);
             call?.resolve(answer);
         } else {
             call?.reject(new WeftError(errorName(code), fields.text ?? fields.message,

@@ -3,9 +3,11 @@ import { readPack, WANTS_ANSWER } from './codec.js';
 import { Calls } from './calls.js';
 import { Control } from './control.js';
 import { after, milliseconds, pause } from './durations.js';
+import { Emitter, reportRefusal } from './emitter.js';
 import { errorName, mistake, WeftError } from './errors.js';
 import { Handlers } from './handlers.js';
 import { checkEvent, checkSelector } from './hints.js';
+import { Inbox } from './inbox.js';
 import { Logins } from './logins.js';
 import { Merging } from './merging.js';
 import { Retries } from './retries.js';
@@ -45,6 +47,8 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  *     & { body?: Uint8Array }) => Promise<WireAnswer>} stand asks for something that stands until
  *     it is ended
  * @property {(kind: Kind, fields: Fields) => Promise<void>} end
+ * @property {(options?: CallOptions) => Promise<unknown>} roundTrip resolves when the node has
+ *     processed all that was sent, and the client all that the node had queued
  * @property {(connection: Connection, message: import('./codec.js').Outgoing) => void} reply
  * @property {(then: ((first: any, second: any) => unknown) | undefined, first: any,
  *     second?: any) => void} tell
@@ -66,7 +70,9 @@ export class Client {
     /** @type {Retries | undefined} */ #retries;
     #wasOpen = false;
     #isRenewing = false;
+    #emitter;
     #handlers;
+    #inbox;
     #logins;
     #rooms;
     #subscriptions;
@@ -74,13 +80,56 @@ export class Client {
 
     /** @param {string | string[]} urls @param {import('./weft.js').Options} options */
     constructor(urls, options) {
-        /** @type {Wire} */
-        const wire = {
+        const wire = this.#makeWire();
+        this.#handlers = new Handlers(wire);
+        this.#logins = new Logins(wire, this.#handlers);
+        const rooms = new Rooms(wire), rosters = new Rosters(wire);
+        this.#rooms = { client: this, wire, rooms, rosters };
+        const page = new AbortController(); // only pages hear these events
+        globalThis.addEventListener?.('pagehide', () => rooms.hide(), page);
+        globalThis.addEventListener?.('pageshow', () => rooms.show(), page);
+        this.#topics = new Topics(wire);
+        this.control = new Control(wire);
+        this.#session = new Session(urls, options, {
+            received: (message, connection) => this.#receive(message, connection),
+            isWaiting: () => this.#calls.size > 0,
+            patience: () => this.#retries?.patience() ?? Infinity,
+            leave: (connection, isOver) => this.#leave(connection, isOver),
+            parted: connection => {
+                this.#merging?.finish();
+                this.#inbox.parted();
+                return this.#leave(connection, true);
+            },
+            opened: opened => this.#opened(opened),
+            changed: state => {
+                if (state.state === 'disconnected') rosters.pause();
+                this.#emit('state', state);
+            },
+            closed: error => {
+                page.abort();
+                this.#inbox.closed();
+                this.control.listeners.end();
+                rosters.pause();
+                this.#calls.endAll(error);
+                this.#retries?.closed(error);
+            },
+        });
+        this.#emitter = new Emitter(wire, this.#session);
+        this.#inbox = new Inbox(wire, this.#session);
+        this.#subscriptions = new Subscriptions(wire, this.#inbox);
+        if (options.retry) this.#retries = new Retries(this.#calls, this.#session);
+    }
+
+    /** @returns {Wire} */
+    #makeWire() {
+        return {
             call: (kind, fields, body, options) => this.#call(kind, fields, body, options),
             stand: (kind, fields, { timeout = STANDING_MS, signal, begun, done, body } = {}) =>
                 this.#calls.call(kind, fields, body,
                     { timeout, signal, begun, done, isRepeatable: true }),
             end: (kind, fields) => this.#end(kind, fields),
+            roundTrip: ({ timeout, signal } = {}) =>
+                this.#calls.call('ACK', {}, undefined, { timeout, signal, isRepeatable: true }),
             reply: (connection, message) => {
                 if (this.state !== 'closed') this.#session.say(message, connection);
             },
@@ -96,39 +145,6 @@ export class Client {
             emit: (name, event) => this.#emit(name, event),
             isHeard: name => (this.#heard.get(name)?.size ?? 0) > 0,
         };
-        this.#handlers = new Handlers(wire);
-        this.#logins = new Logins(wire, this.#handlers);
-        const rooms = new Rooms(wire), rosters = new Rosters(wire);
-        this.#rooms = { client: this, wire, rooms, rosters };
-        const page = new AbortController(); // only pages hear these events
-        globalThis.addEventListener?.('pagehide', () => rooms.hide(), page);
-        globalThis.addEventListener?.('pageshow', () => rooms.show(), page);
-        this.#subscriptions = new Subscriptions(wire);
-        this.#topics = new Topics(wire);
-        this.control = new Control(wire);
-        this.#session = new Session(urls, options, {
-            received: (message, connection) => this.#receive(message, connection),
-            isWaiting: () => this.#calls.size > 0,
-            patience: () => this.#retries?.patience() ?? Infinity,
-            leave: (connection, isOver) => this.#leave(connection, isOver),
-            parted: connection => {
-                this.#merging?.finish();
-                return this.#leave(connection, true);
-            },
-            opened: opened => this.#opened(opened),
-            changed: state => {
-                if (state.state === 'disconnected') rosters.pause();
-                this.#emit('state', state);
-            },
-            closed: error => {
-                page.abort();
-                this.control.listeners.end();
-                rosters.pause();
-                this.#calls.endAll(error);
-                this.#retries?.closed(error);
-            },
-        });
-        if (options.retry) this.#retries = new Retries(this.#calls, this.#session);
     }
 
     get id() {
@@ -149,6 +165,10 @@ export class Client {
 
     get state() {
         return this.#session.state;
+    }
+
+    get resumed() {
+        return this.#session.resumed;
     }
 
     get failure() {
@@ -240,14 +260,26 @@ export class Client {
     /** @param {string} selector @param {any[]} more a function and options; without a function it
      *  is for a loop. One that is undefined is a mistake. @returns {any} */
     subscribe(selector, ...more) {
-        const options = loopOptions(more), subscriptions = this.#subscriptions;
+        const options = loopOptions(more);
+        const subscriptions = (options ?? more[1])?.emitted ? this.#inbox : this.#subscriptions;
         checkSelector(selector);
         if (!options) return subscriptions.subscribe(selector, more[0], more[1]);
         return iterate(this,
             (/** @type {(update: import('./weft.js').Update) => Promise<void>} */ then) =>
-                subscriptions.subscribe(selector, (_, update) => then(update), options),
+                subscriptions.subscribe(selector, (_, update) => then(update), options, true),
             ({ what, path }) => what === 'subscription' && path === trimmed(selector),
-            options.signal);
+            options);
+    }
+
+    /** @param {CallOptions} [options] */
+    dropStaleSubscriptions(options) {
+        return this.#inbox.dropStale(options);
+    }
+
+    /** @param {string} path @param {any} [value]
+     *  @param {import('./weft.js').EmitOptions} [options] */
+    emit(path, value, options) {
+        return this.#emitter.emit(path, value, options);
     }
 
     /** @param {string} path */
@@ -324,7 +356,13 @@ export class Client {
     }
 
     close() {
+        this.#inbox.flush();
         return this.#session.close();
+    }
+
+    detach() {
+        this.#inbox.flush();
+        return this.#session.close(this.#session.isDurable);
     }
 
     /** Waits until the first session is open. @param {number} ms */
@@ -376,7 +414,8 @@ export class Client {
     /** @param {Kind} kind @param {Fields} fields @param {Uint8Array} [body]
      *  @param {CallOptions} [options] */
     #call(kind, fields, body, { timeout, signal } = {}) {
-        if (this.#retries && (kind === 'SET' || kind === 'REMOVE'))
+        const isAcknowledged = kind === 'EMIT' && fields.delivery > 0;
+        if (this.#retries && (kind === 'SET' || kind === 'REMOVE' || isAcknowledged))
             return this.#retries.call(kind, fields, body, { timeout, signal });
         return this.#calls.call(kind, fields, body, { timeout, signal });
     }
@@ -398,7 +437,8 @@ export class Client {
     }
 
     /** @param {import('./session.js').Opened} opened */
-    #opened({ isSameNode, isRecovered, isResumed, isMoved }) {
+    #opened(opened) {
+        const { isSameNode, isRecovered, isResumed, isMoved } = opened;
         const { rooms, rosters } = this.#rooms;
         if (!isSameNode) {
             rooms.renew();
@@ -408,6 +448,8 @@ export class Client {
             rosters.resume();
         }
         if (!isSameNode || !isRecovered) this.control.listeners.renew();
+        if (isMoved || !isRecovered)
+            this.#subscriptions.restartTexts(this.#session.takesDeltas, isMoved);
         if (isMoved) {
             this.#subscriptions.isMerging = true;
             this.#merging = new Merging(this.#subscriptions, () => {
@@ -415,6 +457,7 @@ export class Client {
             });
         }
         if ((isMoved || !isRecovered) && this.#wasOpen) this.#subscriptions.renew(!isResumed);
+        this.#inbox.opened(opened);
         this.#retries?.opened(isResumed);
         this.#wasOpen = true;
     }
@@ -422,6 +465,7 @@ export class Client {
     /** Takes a message about topics. After a move only one of two nodes is heard in the end.
      *  @param {Incoming} message @param {boolean} isFormer */
     #takeTopic(message, isFormer) {
+        if (message.kind === 'MISSED' && this.#inbox.missed(message)) return;
         if (message.fields.is_late) {
             this.#subscriptions.takeLate(message);
             return;
@@ -456,6 +500,10 @@ export class Client {
         case 'UNSUBSCRIBED':
         case 'SNAPSHOTS_SENT':
             return this.#takeTopic(message, isFormer);
+        case 'DELIVER':
+            return this.#inbox.deliver(message, connection);
+        case 'SUBSCRIPTIONS':
+            return this.#inbox.resumed(message);
         case 'EVENT':
             if (!message.fields.room) return this.control.listeners.event(message);
             return isFormer ? undefined : this.#rooms.rosters.event(message);
@@ -480,6 +528,8 @@ export class Client {
             if (flags & WANTS_ANSWER)
                 this.#session.say(
                     { kind: 'ERROR', correlation, fields: { code: VERSION_MISMATCH, text } });
+        } else if (kind === 'ERROR' && number === 0) {
+            reportRefusal(new WeftError(errorName(message.fields.code), message.fields.text));
         } else if (!this.#calls.answer(number, message, connection) && kind === 'ERROR') {
             this.control.listeners.ended(message);
             this.#rooms.rosters.ended(message);

@@ -4,7 +4,8 @@ const HINTS_MAX = 100; // a program may make selectors of what its users type
 /** @type {Set<string>} */ const given = new Set();
 
 const OPTIONS = new Set(['principal', 'credentials', 'properties', 'reconnect', 'inOrder',
-    'connectTimeout', 'wait', 'retry', 'timeout', 'signal', 'WebSocket']);
+    'connectTimeout', 'wait', 'retry', 'timeout', 'signal', 'WebSocket', 'name', 'fresh', 'expiry',
+    'will', 'deltas']);
 const OTHER_OPTIONS = /** @type {Record<string, string>} */ ({
     user: 'principal', username: 'principal', password: 'credentials', token: 'credentials',
 });

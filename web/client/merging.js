@@ -33,7 +33,7 @@ export class Merging {
     take(message, isFormer) {
         const { kind, fields } = message;
         if (isFormer) {
-            this.#topics.take(message);
+            this.#topics.take(message, true);
             this.#compare(fields.path);
         } else {
             this.#held.push(message);

@@ -5,7 +5,8 @@ import { WeftError } from './errors.js';
 
 const FRAME_BYTES = 256 * 1024, MESSAGE_BYTES_MAX = 1024 * 1024, BYTES_MAX = 16 * 1024 * 1024;
 
-/** @typedef {{ bytes: Uint8Array, wasWritten: boolean }} Held */
+/** @typedef {{ bytes: Uint8Array, wasWritten: boolean, isPortable?: boolean }} Held
+ *      isPortable: it is not a call, but the next node gets it if no node has */
 
 export class Outbox {
     /** @type {Held[]} */ #held = [];
@@ -79,8 +80,12 @@ export class Outbox {
         for (const held of this.#held) held.wasWritten = false;
     }
 
-    /** Begins to count anew, with these messages. @param {Held[]} held */
-    restart(held) {
+    /** Begins to count anew, with these calls and the portable messages, in their order.
+     *  @param {Held[]} calls */
+    restart(calls) {
+        const kept = new Set(calls), own = new Set(this.#held);
+        const held = [...calls.filter(each => !own.has(each)), ...this.#held.filter(each =>
+            kept.has(each) || (each.isPortable && !each.wasWritten))];
         this.#held = held;
         this.#before = this.#written = 0;
         this.#bytes = held.reduce((sum, { bytes }) => sum + bytes.length, 0);

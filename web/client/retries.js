@@ -9,11 +9,14 @@
 //      sent.
 // (R4) All attempts in flight use one connection, which keeps their order during a migration.
 // (R5) An error has mayHaveRun if any attempt may have been executed.
+// (R6) Emitted messages share one lane, because they are ordered across paths. Level 1 may be
+//      delivered twice. Level 2 is resent only to a node that has its key.
 import { cancelled, checkSignal, GRACE_MS, TIMEOUT_MS } from './calls.js';
 import { after, milliseconds } from './durations.js';
 import { WeftError } from './errors.js';
 
 const TRANSIENT = new Set(['CLUSTER_REPARTITION', 'OUTCOME_UNKNOWN']);
+const EMIT_LANE = Symbol('emit');
 // The sequencer returns these only after it has looked for an earlier attempt.
 const CONCLUSIVE = new Set(['TOPIC_EXISTS_MISMATCH', 'NO_SUCH_TOPIC', 'UNSATISFIED_CONSTRAINT']);
 // The first retry is immediate. Later pauses double, up to about the duration of a takeover.
@@ -28,7 +31,7 @@ const WAITING_BYTES_MAX = 16 * 1024 * 1024, FIELDS_BYTES = 128; // like the outb
  *     Lane the unanswered writes to one path
  * @typedef {object} Write
  * @property {number} seq
- * @property {'SET' | 'REMOVE'} kind
+ * @property {'SET' | 'REMOVE' | 'EMIT'} kind
  * @property {Fields} fields
  * @property {Uint8Array} body
  * @property {Lane} lane
@@ -41,7 +44,7 @@ const WAITING_BYTES_MAX = 16 * 1024 * 1024, FIELDS_BYTES = 128; // like the outb
  * @property {(answer: Answer) => void} resolve
  * @property {(error: unknown) => void} reject
  * @property {() => void} [stopWaiting] present while it waits to be sent
- * @property {{ at: number, session: string, user: number }} [first] its first attempt
+ * @property {{ at: number, session: string, user: number, keyEpoch: number }} [first] attempt
  * @property {WeftError} [error] the first uncertain outcome, or else the last refusal
  */
 
@@ -51,6 +54,11 @@ function randomId() {
     else words.forEach((_, at) => (words[at] = Math.random() * 2 ** 32)); // Node 18
     const hex = [...words].map(word => word.toString(16).padStart(8, '0'));
     return `${hex[0]}${hex[1]}-${hex[2]}${hex[3]}`;
+}
+
+/** @param {Write['kind']} kind @param {Fields} fields */
+function laneKey(kind, { path }) {
+    return kind === 'EMIT' ? EMIT_LANE : path;
 }
 
 /** @param {Write} write */
@@ -67,7 +75,7 @@ function timedOut({ error }) {
 
 export class Retries {
     /** Unanswered, by `seq`. @type {Map<number, Write>} */ #writes = new Map();
-    /** By path; removals share one. @type {Map<string | undefined, Lane>} */ #lanes = new Map();
+    /** By path; removals share one. @type {Map<unknown, Lane>} */ #lanes = new Map();
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
     /** Of the attempts in flight. @type {unknown} */ #connection;
     #producer = randomId();
@@ -90,7 +98,7 @@ export class Retries {
     }
 
     /** Sends a write or a removal, and returns its answer. The timeout covers all attempts.
-     *  @param {'SET' | 'REMOVE'} kind @param {Fields} fields @param {Uint8Array | undefined} body
+     *  @param {Write['kind']} kind @param {Fields} fields @param {Uint8Array | undefined} body
      *  @param {import('./weft.js').CallOptions} options @returns {Promise<Answer>} */
     call(kind, fields, body, options) {
         return new Promise((resolve, reject) => {
@@ -100,7 +108,7 @@ export class Retries {
             if (signal?.aborted) throw cancelled(signal, false);
             if (this.#waitingBytes > WAITING_BYTES_MAX)
                 throw new WeftError('OVERLOADED', `${this.#waitingBytes} bytes wait to be sent`);
-            const lane = this.#lanes.get(fields.path)
+            const lane = this.#lanes.get(laneKey(kind, fields))
                 ?? { inFlight: 0, waiting: 0, pauseMs: 0, dueAt: 0 };
             const madeAt = performance.now();
             /** @type {Write} */
@@ -111,7 +119,7 @@ export class Retries {
             };
             if (lane.last) lane.last.next = write;
             lane.last = write;
-            this.#lanes.set(fields.path, lane);
+            this.#lanes.set(laneKey(kind, fields), lane);
             this.#writes.set(write.seq, write);
             this.#isPaused ||= !this.#isConnected();
             const isBlocked = this.#isPaused || this.#waitingRemovals > 0 || lane.waiting > 0
@@ -165,16 +173,16 @@ export class Retries {
     /** @param {Write} write @param {number} [timeout] of this attempt */
     #send(write, timeout) {
         const { kind, lane, first, signal } = write, now = performance.now();
-        const fields = kind === 'REMOVE' ? write.fields : {
+        const fields = kind !== 'SET' ? write.fields : {
             ...write.fields, producer: this.#producer, seq: write.seq, after: write.previous?.seq,
             settled: this.#settled, age_ms: first && 1 + Math.ceil(now - first.at),
         };
-        write.first ??=
-            { at: now, session: this.#session.id, user: this.#logins > 0 ? NaN : this.#user };
+        const { id: session, keyEpoch } = this.#session;
+        write.first ??= { at: now, session, user: this.#logins > 0 ? NaN : this.#user, keyEpoch };
         lane.inFlight++;
         this.#inFlight++;
         this.#connection = this.#session.here;
-        const options = { timeout, signal, isResent: kind === 'SET' };
+        const options = { timeout, signal, isResent: kind !== 'REMOVE' };
         this.#calls.call(kind, fields, write.body, options).then(answer => {
             this.#endAttempt(write);
             this.#settle(write);
@@ -197,7 +205,9 @@ export class Retries {
         const { code, mayHaveRun } = error, { lane } = write;
         if (code === 'TIMEOUT' && !mayHaveRun) return this.#fail(write, timedOut(write));
         if (code === 'VERSION_MISMATCH' && write.error) return this.#fail(write, write.error);
-        if (!TRANSIENT.has(code) || write.kind === 'REMOVE' || this.#session.state === 'closed')
+        const isUnrouted = write.kind === 'EMIT' && code === 'CLUSTER_ROUTING';
+        if (!(TRANSIENT.has(code) || isUnrouted) || write.kind === 'REMOVE'
+            || this.#session.state === 'closed')
             return this.#fail(write, error);
         if (code === 'OUTCOME_UNKNOWN' && !mayHaveRun) { // no node has received this attempt
             if (!write.error) write.first = undefined;
@@ -250,7 +260,7 @@ export class Retries {
         else lane.pauseMs = lane.dueAt = 0;
         if (next) next.previous = previous;
         else lane.last = previous;
-        if (!lane.last) this.#lanes.delete(write.fields.path);
+        if (!lane.last) this.#lanes.delete(laneKey(write.kind, write.fields));
         this.#writes.delete(write.seq);
         while (this.#settled <= this.#last && !this.#writes.has(this.#settled)) this.#settled++;
         if (this.#writes.size === 0) {
@@ -296,7 +306,9 @@ export class Retries {
     }
 
     /** @param {Write} write @param {number} now */
-    #mayResend({ first, fields }, now) {
+    #mayResend({ kind, first, fields, error }, now) {
+        const hasKey = kind === 'EMIT' && fields.delivery === 2 && error?.mayHaveRun;
+        if (hasKey && first?.keyEpoch !== this.#session.keyEpoch) return false;
         return first?.user === this.#user && this.#logins === 0 && now - first.at < RECEIPT_MS
             && (!fields.remove_with_session || first.session === this.#session.id);
     }

@@ -51,7 +51,7 @@ export class Room {
             (/** @type {(event: RoomEvent) => Promise<void>} */ then) =>
                 rosters.watch(path, then, options),
             ended => ended.what === 'listener' && ended.path === path
-                && !(ended.error && isOldNode(ended.error)), options.signal);
+                && !(ended.error && isOldNode(ended.error)), options);
     }
 
     /** @param {import('./weft.js').RoomsOptions} [options] */

@@ -9,6 +9,8 @@
 //      if a frame comes soon. So a GRANT leaves before any callback runs.
 // (S3) After MOVE the session goes to another node while its connection still works. That one, now
 //      `former`, ends what it began.
+// (S4) A named session has no token. Each connection logs in by name, and continues the session
+//      only if that is durable. `replaced` is final, so two clients never take turns.
 import { Addresses } from './addresses.js';
 import { encodeMessage, writeGroups } from './codec.js';
 import { Connection } from './connection.js';
@@ -17,6 +19,7 @@ import { errorName, WeftError } from './errors.js';
 import { hint } from './hints.js';
 import { findWebSocket, Link } from './link.js';
 import { Search } from './moving.js';
+import { namedFields } from './named.js';
 import { entriesOf } from './properties.js';
 import { REASONS } from './wire.js';
 
@@ -34,6 +37,8 @@ const TRANSIENT = new Set(['NOT_READY', 'LIMIT_REACHED', 'OVERLOADED', 'CLUSTER_
 // token until they have refreshed it. Retries are few, so that a revoked user is logged out soon
 // and does not use up auth.failures_per_address.
 const DENIED_PAUSES_MS = [1000, 3000, 9000];
+// These end only the connection of a durable session.
+const DETACHING = new Set(['connection_lost', 'queue_limit_reached']);
 
 /**
  * @typedef {import('./codec.js').Fields} Fields
@@ -42,7 +47,8 @@ const DENIED_PAUSES_MS = [1000, 3000, 9000];
  * @typedef {import('./outbox.js').Held} Held
  * @typedef {import('./weft.js').State} State
  * @typedef {{ isResumed: boolean, isSameNode: boolean, isRecovered: boolean,
- *             isMoved: boolean }} Opened isMoved: the former connection still works
+ *             isMoved: boolean, isResumedByName?: boolean }} Opened
+ *     isResumed: by its token. isMoved: the former connection still works
  * @typedef {object} SessionOwner
  * @property {(message: Incoming, connection: Connection) => void} received
  * @property {() => boolean} isWaiting as for Credit
@@ -62,6 +68,10 @@ export class Session {
     mesh = '';
     principal = '';
     takesEmit = false; // the node has version 0.4.0 or later
+    takesDeltas = false;
+    isDurable = false;
+    resumed = false;
+    keyEpoch = 0; // changes when the node lacks the keys of earlier level 2 messages
     failure = '';
     /** @type {string[]} */ dropped = [];
     /** @type {import('./weft.js').Options} */ #options;
@@ -79,6 +89,7 @@ export class Session {
     #epoch = 0;
     #isFlushing = false;
     #reconnectMs;
+    #named;
     /** Whose session it is: as connect() said, or login() since.
      *  @type {Pick<import('./weft.js').Options, 'principal' | 'credentials'>} */ #user;
     #patience = isService ? SERVICE_PATIENCE_MS : PATIENCE_MS;
@@ -90,9 +101,15 @@ export class Session {
         this.#options = this.#user = options;
         this.#reconnectMs = Math.min(RECONNECT_MAX_MS,
             Math.ceil(milliseconds(options.reconnect ?? RECONNECT_MS, 'reconnect')));
+        this.#named = namedFields(options);
         this.#owner = owner;
         this.here = new Connection(owner.isWaiting);
         this.#dialNext();
+    }
+
+    /** Whether two nodes may send messages, now or soon. */
+    get isMoving() {
+        return this.#search !== null || this.#former !== null;
     }
 
     /** Sends a message now, or once the session is open again. All that is said in one turn of the
@@ -101,7 +118,9 @@ export class Session {
     say(message, connection = this.here) {
         if (this.state === 'closed')
             throw new WeftError('SESSION_CLOSED', 'the session is closed', { mayHaveRun: false });
-        const held = connection.outbox.add(encodeMessage(message));
+        const { outbox } = connection, bytes = encodeMessage(message);
+        const held = message.kind === 'ACK' // a full outbox must not stop deliveries for good
+            ? outbox.addHeld({ bytes, wasWritten: false }) : outbox.add(bytes);
         if (!this.#isFlushing && this.state === 'open') {
             this.#isFlushing = true;
             queueMicrotask(() => this.#flush());
@@ -127,11 +146,11 @@ export class Session {
     }
 
     /** Ends the session. The promise is resolved when the node has all that was said, or does not
-     *  answer. */
-    async close() {
+     *  answer. @param {boolean} [detach] ends only the connection of a durable session */
+    async close(detach = false) {
         if (this.state === 'open') {
             this.#flush();
-            this.here.link?.say({ kind: 'GOODBYE', fields: { reason: 1 } });
+            this.here.link?.say({ kind: 'GOODBYE', fields: { reason: 1, detach } });
         }
         const links = [this.here.link, this.#former?.link];
         this.#finish(new WeftError('SESSION_CLOSED', 'this client closed the session',
@@ -239,7 +258,7 @@ export class Session {
     /** @param {{ principal?: string, credentials?: string | Uint8Array }} user
      *  @returns {Outgoing} */
     #hello(user) {
-        const { properties = {} } = this.#options;
+        const { properties = {}, deltas = true } = this.#options;
         const resumed = this.#token && {
             session: this.id, token: this.#token, epoch: this.#epoch,
             received_seq: this.here.credit.received,
@@ -249,9 +268,9 @@ export class Session {
             fields: {
                 version_min: 1, version_max: 1, client_type: 'javascript',
                 environment: (globalThis.navigator?.userAgent ?? 'Node').slice(0, 300),
-                ...user, takes_packs: true, takes_pieces: true,
+                ...user, takes_packs: true, takes_pieces: true, takes_deltas: deltas,
                 reconnect_ms: this.#reconnectMs,
-                can_move: true, returns_at_once: true, ...resumed,
+                can_move: true, returns_at_once: true, ...resumed, ...this.#named,
             },
             body: writeGroups(entriesOf(properties).map(([key, value]) =>
                 ({ key, value: String(value) })), 'property'),
@@ -282,7 +301,8 @@ export class Session {
             this.#wanted = isStopping ? '' : this.node;
             this.#change({ state: 'disconnected', why });
         }
-        if (!this.#token) this.#user = this.#options; // a new session begins as the first one did
+        // A new session begins as the first one did. A name belongs to the present principal.
+        if (!this.#token && !this.#named) this.#user = this.#options;
         if (this.state !== 'closed') this.#dialNext(pauseMinMs);
     }
 
@@ -320,13 +340,17 @@ export class Session {
         if (!isResumed) this.dropped = this.#readDropped(fields.dropped);
         this.#adopt(fields);
         const isRecovered = isSameNode && !!fields.recovered;
-        this.#begin({ isResumed, isSameNode, isRecovered, isMoved: false });
+        const isResumedByName = !!fields.is_resumed;
+        this.#begin({ isResumed, isSameNode, isRecovered, isMoved: false, isResumedByName });
     }
 
     /** Notes what WELCOME says. @param {Fields} fields */
     #adopt(fields) {
         const { outbox } = this.here;
         this.takesEmit = !!fields.takes_emit;
+        this.takesDeltas = !!fields.takes_deltas;
+        this.isDurable = fields.expiry_s > 0;
+        if (this.#named) this.#named.is_fresh = false;
         if (fields.principal || this.takesEmit) this.principal = fields.principal ?? '';
         else if (fields.session !== this.id) this.principal = this.#user.principal ?? '';
         this.id = fields.session;
@@ -334,7 +358,7 @@ export class Session {
         this.mesh = fields.mesh ?? '';
         this.#epoch = fields.epoch ?? 0;
         if (fields.token) this.#token = fields.token.slice();
-        outbox.isKept = (fields.reconnect_ms ?? 0) > 0;
+        outbox.isKept = (fields.reconnect_ms ?? 0) > 0 && !this.#named;
         if (!outbox.isKept) this.#token = null;
         outbox.messageBytesMax = fields.message_bytes_max || outbox.messageBytesMax;
     }
@@ -343,10 +367,12 @@ export class Session {
     #begin(opened) {
         this.state = 'open';
         this.#denials = 0;
+        this.resumed = opened.isResumed || !!opened.isResumedByName;
+        if (!opened.isSameNode && !opened.isResumedByName) this.keyEpoch++;
         this.here.grant();
         this.#owner.opened(opened);
         this.#flush();
-        this.#change({ state: 'open', resumed: opened.isResumed, recovered: opened.isRecovered });
+        this.#change({ state: 'open', resumed: this.resumed, recovered: opened.isRecovered });
     }
 
     /** Names the offered properties that the node did not take. @param {Uint8Array} [bits] */
@@ -368,6 +394,10 @@ export class Session {
             this.#lost(text, false);
         } else if (TRANSIENT.has(name)) {
             this.#lost(`${name}: ${text ?? ''}`, false);
+        } else if (name === 'VERSION_MISMATCH' && this.#named) {
+            const why = `named sessions require weft 0.4.0: ${text ?? 'the node is older'}`;
+            if (this.state === 'connecting') this.#finish(new WeftError(name, why));
+            else this.#lost(why, false);
         } else if (name === 'ACCESS_DENIED' && this.#mayRetryLogin()) {
             this.#lost(`${name}: ${text ?? ''}`, false, DENIED_PAUSES_MS[this.#denials++]);
         } else {
@@ -396,6 +426,8 @@ export class Session {
         } else if (reason === 'moved') { // another client goes on with it: open a new one
             this.#token = null;
             this.#lost('the session was resumed elsewhere', false);
+        } else if (this.isDurable && DETACHING.has(reason)) {
+            this.#lost(text || reason, false);
         } else {
             this.#finish(new WeftError('SESSION_CLOSED',
                 text || `the session was closed: ${reason}`, { reason }));

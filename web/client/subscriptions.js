@@ -16,6 +16,7 @@ import { trimmed, updateOf } from './updates.js';
 import { versionOf } from './versions.js';
 
 const GONE = ['', 'requested', 'authorization', 'back_pressure', 'removed'];
+const EMITTED_OPTIONS = /** @type {const} */ (['delivery', 'group', 'skipOwn', 'replay']);
 const FIRST = { term: 0, instance: 0, n: 0 };
 const LAST_MAX = 10000, ALL = 2 ** 32 - 1; // as `last` on the wire: all that follow the places
 // Of places: in one SUBSCRIBE, and in those of all selectors, which wait to be sent together.
@@ -71,16 +72,20 @@ export class Subscriptions {
     /** Those that the node still sends for. @type {Set<Subscription>} */ #leaving = new Set();
     /** The last ones of all topics that the node sends. @type {Map<string, Value>} */
     #values = new Map();
-    #texts = new Texts();
+    /** Of the session's node, and of the one that it left. @type {Texts | undefined} */ #texts;
+    /** @type {Texts | undefined} */ #formerTexts;
+    #inbox;
     /** What operators subscribed the session to. @type {Subscription} */ #pushed;
     /** @type {import('./client.js').Wire} */ #wire;
     #round = 0; // counts how often all selectors were subscribed again
     #hasMoved = false; // away from a node that drains, and the new one has not sent all yet
     isMerging = false; // two nodes send topics
 
-    /** @param {import('./client.js').Wire} wire */
-    constructor(wire) {
+    /** @param {import('./client.js').Wire} wire
+     *  @param {import('./inbox.js').Inbox} inbox its subscriptions get values and messages, too */
+    constructor(wire, inbox) {
         this.#wire = wire;
+        this.#inbox = inbox;
         this.#pushed = {
             selector: '', pattern: null, isReady: true, told: new Map(), places: new Places(),
             held: [],
@@ -94,6 +99,8 @@ export class Subscriptions {
         if (typeof then !== 'function') throw mistake('the second argument must be a function');
         const { last } = options, late = !!options.late, amendments = !!options.amendments;
         const path = trimmed(selector);
+        for (const name of EMITTED_OPTIONS)
+            if (options[name] !== undefined) throw mistake(`${name} requires \`emitted: true\``);
         if (last !== undefined && !(Number.isInteger(last) && last >= 0 && last <= LAST_MAX))
             throw mistake(`last is ${last}, and can be 0 to ${LAST_MAX}`);
         /** @type {Subscription} */
@@ -160,15 +167,23 @@ export class Subscriptions {
         this.#patterns.delete(subscription);
         const isThere = sharing?.delete(subscription) ?? false;
         if (sharing?.size === 0) this.#subscriptions.delete(subscription.selector);
-        for (const path of subscription.told.keys()) // of others the node sends no changes any more
-            if (this.#matching(path).length === 0) this.#forgetValue(path);
+        for (const path of subscription.told.keys()) { // of others the node sends no more changes
+            if (this.#matching(path).length > 0) continue;
+            this.#values.delete(path);
+            if (!this.#inbox.matches(path)) this.#texts?.forget(path);
+        }
         return isThere;
     }
 
-    /** @param {string} path */
-    #forgetValue(path) {
-        this.#values.delete(path);
-        this.#texts.forget(path);
+    /** Begins without bases: the node is another one, or differences may be lost.
+     *  @param {boolean} takesDeltas @param {boolean} isMoved the former node still sends */
+    restartTexts(takesDeltas, isMoved) {
+        this.#texts?.retire();
+        if (isMoved) this.#formerTexts = this.#texts;
+        this.#texts = new Texts(this.#wire, {
+            isWanted: path => this.#matching(path).length > 0 || this.#inbox.matches(path),
+            fetched: (fields, body) => this.#update(fields, body, this.#texts),
+        }, takesDeltas);
     }
 
     /** Subscribes to everything again: the node is another one, or some of its messages were lost.
@@ -176,7 +191,6 @@ export class Subscriptions {
     renew(isNewSession) {
         this.#round++;
         this.#hasMoved = this.isMerging;
-        if (!this.isMerging) this.#texts = new Texts(); // pieces may be lost; whole values come
         if (isNewSession) {
             this.#values.clear();
             for (const { told } of this.#all())
@@ -213,15 +227,17 @@ export class Subscriptions {
 
     /** @param {string} path of a topic that no subscription means */
     #isPushed(path) {
-        return this.#wire.isHeard('pushed')
+        return this.#wire.isHeard('pushed') && !this.#inbox.matches(path)
             && ![...this.#leaving].some(subscription => isMeant(subscription, path));
     }
 
-    /** @param {Incoming} message */
-    take(message) {
-        if (message.kind === 'UPDATE') this.#update(message);
-        else if (message.kind === 'UNSUBSCRIBED') this.#unsubscribed(message);
-        else if (message.kind === 'SNAPSHOTS_SENT') this.#snapshotsSent();
+    /** @param {Incoming} message @param {boolean} [isFormer] */
+    take(message, isFormer = false) {
+        const { kind, fields, body } = message, texts = isFormer ? this.#formerTexts : this.#texts;
+        if (kind === 'UPDATE' && fields.number) this.#message(message);
+        else if (kind === 'UPDATE') this.#update(fields, body, texts);
+        else if (kind === 'UNSUBSCRIBED') this.#unsubscribed(message, texts);
+        else if (kind === 'SNAPSHOTS_SENT') this.#snapshotsSent();
     }
 
     /** Whether all that want the topic were told this version or a newer one.
@@ -283,6 +299,7 @@ export class Subscriptions {
     #message({ fields, body }) {
         const { path, number } = fields, matching = this.#matching(path);
         const others = matching.filter(({ last }) => last === undefined);
+        this.#inbox.update(fields, body);
         if (fields.is_snapshot && others.length < matching.length) return; // for one with `last`
         for (const subscription of others) {
             const { places } = subscription, known = places.get(path);
@@ -295,12 +312,12 @@ export class Subscriptions {
         }
     }
 
-    /** @param {Incoming} message */
-    #update(message) {
-        const { fields } = message;
-        if (fields.number) return this.#message(message);
-        const body = this.#texts.take(message);
+    /** @param {import('./codec.js').Fields} fields @param {Uint8Array} sent
+     *  @param {Texts} [texts] of the node that sent it */
+    #update(fields, sent, texts) {
+        const body = texts?.take(fields, sent);
         if (!body) return;
+        this.#inbox.update(fields, body);
         const { path, type, term, instance, n } = fields, version = { term, instance, n };
         const last = this.#values.get(path), round = this.#round;
         if (last) last.round = round;
@@ -318,14 +335,17 @@ export class Subscriptions {
         }
     }
 
-    /** A topic is gone, or another session has ended a subscription. @param {Incoming} message */
-    #unsubscribed({ fields }) {
+    /** A topic is gone, or another session has ended a subscription.
+     *  @param {Incoming} message @param {Texts} [texts] */
+    #unsubscribed({ fields }, texts) {
         const { path, selector, reason } = fields, gone = GONE[reason] ?? String(reason);
         if (selector) {
             this.#subscriptions.get(selector)?.forEach(subscription => this.#drop(subscription));
             this.#wire.ended('subscription', selector);
         } else {
             const version = fields.term ? /** @type {Version} */ (fields) : undefined;
+            texts?.forget(path);
+            this.#inbox.forget(path);
             for (const subscription of this.#matching(path))
                 this.#forget(subscription, path, gone, version);
         }
@@ -344,13 +364,14 @@ export class Subscriptions {
         if (this.isMerging)
             Object.assign(known, { isGone: true, version: version ?? known.version });
         else subscription.told.delete(path);
-        this.#forgetValue(path);
+        this.#values.delete(path);
         this.#wire.tell(subscription.then, undefined, { path, gone });
     }
 
     /** Only one node sends topics from here on. */
     endMerging() {
         this.isMerging = false;
+        this.#formerTexts = undefined;
         for (const subscription of this.#all()) {
             const { told, held } = subscription;
             for (const [path, { isGone }] of told) if (isGone) told.delete(path);

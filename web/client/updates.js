@@ -1,9 +1,14 @@
 // updates.js - what a program gets of a topic: as an object, and one after the other in a loop.
 import { cancelled } from './calls.js';
+import { readGroups } from './codec.js';
 import { mistake } from './errors.js';
 import { Whole } from './texts.js';
 import { fromWire, typeName } from './values.js';
 import { versionOf } from './versions.js';
+
+/** What a loop's callback resolves with if the loop was left before it finished the item. */
+export const NOT_TAKEN = Symbol('not taken');
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** Returns a path or selector without `/` at its ends. @param {string} path */
 export function trimmed(path) {
@@ -20,7 +25,7 @@ export function updateOf(fields, body) {
     const { path, type, number } = fields;
     const isErased = !!fields.is_erased;
     const update = {
-        value: isErased ? undefined : body instanceof Whole ? body.value : fromWire(type, body),
+        value: isErased ? undefined : body instanceof Whole ? body.read() : fromWire(type, body),
         path, version: versionOf(fields), type: isErased ? undefined : typeName(type),
         isSnapshot: !!fields.is_snapshot, isResync: !!fields.is_resync,
     };
@@ -38,6 +43,27 @@ export function updateOf(fields, body) {
     return message;
 }
 
+/** Makes an update of a DELIVER. It has its own bytes, because other callbacks and retries need the
+ *  original. @param {import('./codec.js').Fields} fields @param {Uint8Array} body
+ *  @param {boolean} isRetry @returns {Update} */
+export function emittedUpdateOf(fields, body, isRetry) {
+    const { path, clears } = fields, type = clears ? undefined : typeName(fields.type);
+    /** @type {Update} */
+    const update = {
+        value: type === 'binary' ? body.slice() : type && fromWire(fields.type, body), path, type,
+        isEmitted: true, delivery: fields.delivery ?? 0, isSnapshot: !!fields.is_replay,
+        isRetained: !!fields.is_retained, isRedelivery: isRetry || !!fields.is_redelivery,
+        headers: fields.headers ? readGroups(fields.headers, 'emit_header').map(headerOf) : [],
+    };
+    if (clears) update.gone = 'removed';
+    return update;
+}
+
+/** @param {import('./codec.js').Fields} fields @returns {import('./weft.js').Header} */
+function headerOf({ name = '', value = new Uint8Array() }) {
+    return [name, name === ':correlation' ? value.slice() : decoder.decode(value)];
+}
+
 /** Returns the options of a call that has no function, and so is for a loop. Undefined: it has one,
  *  or one that is undefined by mistake. @param {any[]} words behind the path */
 export function loopOptions(words) {
@@ -49,9 +75,11 @@ export function loopOptions(words) {
  *  waits for the loop counts against the window, as with a slow callback.
  *  @template T @param {import('./weft.js').Client} client
  *  @param {(then: (item: T) => Promise<void>) => Promise<import('./weft.js').Stop>} begin
- *  @param {(ended: import('./weft.js').Ended) => boolean} isEnd @param {AbortSignal} [signal]
+ *  @param {(ended: import('./weft.js').Ended) => boolean} isEnd
+ *  @param {{ signal?: AbortSignal, emitted?: boolean }} options with `emitted`, what waits at the
+ *      end is not yielded, because it can no longer be acknowledged
  *  @returns {AsyncGenerator<T, void, void>} */
-export async function* iterate(client, begin, isEnd, signal) {
+export async function* iterate(client, begin, isEnd, { signal, emitted }) {
     /** @type {{ item: T, taken: (value?: any) => void }[]} */ const waiting = [];
     let wake = () => {}, isOver = false, /** @type {unknown} */ failure;
     const end = (/** @type {unknown} */ why) => {
@@ -72,7 +100,7 @@ export async function* iterate(client, begin, isEnd, signal) {
             wake();
         }));
         signal?.addEventListener('abort', abort);
-        while (waiting.length > 0 || !isOver)
+        while (!isOver || (waiting.length > 0 && !emitted))
             if (waiting.length > 0) {
                 yield waiting[0].item;
                 waiting.shift()?.taken();
@@ -85,7 +113,7 @@ export async function* iterate(client, begin, isEnd, signal) {
     } finally {
         signal?.removeEventListener('abort', abort);
         for (const off of listening) off();
-        for (const { taken } of waiting) taken();
+        for (const { taken } of waiting) taken(NOT_TAKEN);
         await stop?.().catch(() => {}); // the session is over, and so is this
     }
 }

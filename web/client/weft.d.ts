@@ -45,7 +45,7 @@ export function connect<P extends FieldsOf<P, string> = Record<string, string>>(
     urls?: string | string[] | Options<P>, options?: Options<P>): Promise<Client>;
 export function connect(urls?: string | string[] | Options, options?: Options): Promise<Client>;
 
-/** An aborted `signal` ends the session, also later. `timeout` is `connectTimeout`. */
+/** An aborted `signal` calls `detach()`, also later. `timeout` is `connectTimeout`. */
 export interface Options<P = Record<string, string>> extends CallOptions {
     principal?: string;
     /** A secret, or a function that gets a fresh one: before each connection, and before the login
@@ -70,10 +70,31 @@ export interface Options<P = Record<string, string>> extends CallOptions {
     wait?: boolean;
     /** Resends `set`, `append`, `publish`, `erase` and `replace` after a lost connection or node,
      *  in order, until the call's timeout. Each is executed at most once. Requires weft 0.4.0 on
-     *  all nodes. */
+     *  all nodes. It also resends `emit` at level 1, which may then be delivered twice, and at
+     *  level 2 while the node has the message's key: on the same node, or in a durable session. */
     retry?: boolean;
+    /** Names the session. It replaces the principal's session of that name on any node, whose
+     *  client closes with the reason `replaced`. Requires weft 0.4.0. */
+    name?: string;
+    /** With `name`: how long the session outlives its connection, rounded up to seconds. Above 0
+     *  it is durable: it keeps its subscriptions with `emitted`, and queues their messages of
+     *  levels 1 and 2. */
+    expiry?: Duration;
+    /** With `name`: the first connection discards the existing session. */
+    fresh?: boolean;
+    /** With `name`: is emitted if the connection is lost, but not after `close` or `detach`. */
+    will?: Will;
+    /** false: the node sends large values whole, and the client keeps no copy of them. */
+    deltas?: boolean;
     /** Another WebSocket class, for example one that sends cookies. */
     WebSocket?: typeof WebSocket;
+}
+export interface Will extends Omit<EmitOptions, keyof CallOptions> {
+    path: string;
+    /** At most 32 KiB. */
+    value?: Value;
+    /** It waits this long, or until the session ends. Returning meanwhile cancels it. */
+    delay?: Duration;
 }
 export type Secret = string | Uint8Array | undefined;
 
@@ -86,6 +107,8 @@ export interface Client {
      *  node older than 0.4.0, it is the name that the client gave. */
     readonly principal: string;
     readonly state: State['state'];
+    /** Whether the last connection continued an existing session. */
+    readonly resumed: boolean;
     /** Why the last connection failed. */
     readonly failure: string;
     /** Offered properties that the node did not take. */
@@ -122,6 +145,14 @@ export interface Client {
     /** The same for `for await`. Leaving the loop ends the subscription. If the subscription ends,
      *  so does the loop. */
     subscribe(selector: string, options?: SubscribeOptions): AsyncGenerator<Update, void, void>;
+    /** Ends the subscriptions of a durable session that have no callback, discards their messages,
+     *  and resolves with them. Until then their messages are held, and can block all others. Call
+     *  it after subscribing to all that the program still wants. */
+    dropStaleSubscriptions(options?: CallOptions): Promise<{ selector: string; group: string }[]>;
+    /** Sends a message to the subscriptions with `emitted`, through their nodes only. At level 0
+     *  without `retain` it resolves once queued, later if the node is behind, and a refusal is only
+     *  logged. `dropped` counts subscribers whose inbox was full. Requires weft 0.4.0. */
+    emit(path: string, value?: Value, options?: EmitOptions): Promise<{ dropped: number }>;
     /** A room is a path. It is there while somebody is in it. */
     room(path: string): Room;
     /** Adds to the end of a value: a text that is written while people read it, a log. Creates a
@@ -158,6 +189,9 @@ export interface Client {
         options?: CallOptions): Promise<void>;
     /** Ends the session. Resolves when the node has all that was said, or does not answer. */
     close(): Promise<void>;
+    /** Like `close`, but a durable session remains. Messages whose callbacks have not finished
+     *  are delivered again. */
+    detach(): Promise<void>;
 }
 
 export interface State {
@@ -301,14 +335,32 @@ export interface Missing {
     coalesced: number;
 }
 
-/** While a promise that it returned is pending, the node sends less, and merges what waits. */
+/** 0: at most once; 1: at least once; 2: exactly once. */
+export type Delivery = 0 | 1 | 2;
+/** Only the value of `:correlation` is bytes. */
+export type Header = [name: string, value: string | Uint8Array];
+export interface EmitOptions extends CallOptions {
+    /** Pairs may repeat a name. At most 32 KiB, or 3 KiB with `retain`. */
+    headers?: Readonly<Record<string, Header[1]>> | Iterable<Readonly<Header>>;
+    /** 0. At 1 and 2 the call resolves when all interested nodes have the message. */
+    delivery?: Delivery;
+    /** Also stores the value as the path's topic. Without a value, removes the topic. */
+    retain?: boolean;
+    /** The message is discarded if undelivered after this time, and a retained value expires; 1 s
+     *  to 10 years. */
+    ttl?: Duration;
+}
+
+/** While a promise that it returned is pending, the node sends less, and merges what waits. An
+ *  emitted message of level 1 or 2 is acknowledged when it returns or its promise resolves. If it
+ *  fails, it gets the message again after 1 s, doubling to 30 s, while later messages continue. */
 export type Watcher = (value: any, update: Update) => unknown;
 export interface Update {
     value?: any;
     path: string;
     /** Of the value. */
     type?: Type;
-    /** Absent when the topic is gone. */
+    /** Absent when the topic is gone, and with `isEmitted`. */
     version?: Version;
     isSnapshot?: boolean;
     /** Values before this one may be missing. */
@@ -324,7 +376,7 @@ export interface Update {
     principal?: string;
     session?: SessionId;
     /** The value is undefined, and so many messages before the next one are lost. Comes only if the
-     *  subscription has `last`. */
+     *  subscription has `last`, or with `isEmitted` for level 0 messages. */
     missed?: number;
     /** `missed` is a guess, because the cluster lost the end of the path's history. */
     isUnknown?: boolean;
@@ -338,6 +390,15 @@ export interface Update {
     isErased?: boolean;
     /** In `history`: when the message was last replaced, in ms since 1970. */
     amendedAt?: number;
+    /** An emitted message, or with `isSnapshot` a replayed value. Only these have the next four. */
+    isEmitted?: boolean;
+    headers?: Header[];
+    /** The lower of the message's and the subscription's level. */
+    delivery?: Delivery;
+    /** It was emitted with `retain`. If that removed the topic, `gone` is set. */
+    isRetained?: boolean;
+    /** A callback, perhaps of an earlier process, may have had it. */
+    isRedelivery?: boolean;
 }
 export interface SubscribeOptions extends CallOptions {
     /** First tells so many past messages of each path; 0 to 10000. Then no message is missed, also
@@ -348,6 +409,19 @@ export interface SubscribeOptions extends CallOptions {
     late?: boolean;
     /** Also delivers erasures and replacements of messages, as updates with `amends`. */
     amendments?: boolean;
+    /** Also delivers emitted messages. It excludes the three options above, and the four below
+     *  require it. A leading wildcard then does not match a leading `$`. */
+    emitted?: boolean;
+    /** The highest level that is accepted; 0. */
+    delivery?: Delivery;
+    /** Each emitted message goes to one member of the group with this name and selector. A group
+     *  receives nothing else. */
+    group?: string;
+    /** Omits this session's emitted messages, unless an overlapping subscription wants them. */
+    skipOwn?: boolean;
+    /** Whether current values come first; 'always'. if_new: unless the session has the
+     *  subscription already. */
+    replay?: 'always' | 'if_new' | 'never';
 }
 export interface Keeping {
     /** How many messages of each path stay; 10000 at most. 0 without `age`: none. */

@@ -21,7 +21,7 @@ export async function connect(first = '/weft', second = {}) {
         options.connectTimeout ?? options.timeout ?? CONNECT_MS, 'connectTimeout');
     checkSignal(signal);
     if (signal?.aborted) throw cancelled(signal, false);
-    const client = new Client(urls, options), close = () => void client.close();
+    const client = new Client(urls, options), close = () => void client.detach();
     signal?.addEventListener('abort', close);
     client.on('state', ({ state }) => {
         if (state === 'closed') signal?.removeEventListener('abort', close);

@@ -1,0 +1,128 @@
+"""emit_fields.py - an emitted message as the fields of EMIT, and a named session as those of HELLO.
+It checks what the node would, because level 0 gets no answer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from math import ceil, inf
+from typing import Any, Union
+
+from . import wire
+from .durations import Duration, seconds
+from .errors import Error
+from .numbers import Code, Type
+from .paths import normal_path
+from .values import Value, value_encode
+
+HEADERS_BYTES_MAX, RETAINED_HEADERS_BYTES_MAX = 32 * 1024, 3 * 1024
+TTL_S_MAX = 3653 * 86400
+BINARY_HEADER = ":correlation"
+
+Header = tuple[str, Union[str, bytes]]  # only the value of `:correlation` is bytes
+Headers = Union[Mapping[str, Union[str, bytes]], Iterable[Header]]
+
+
+class Absent(Enum):
+    """Marks a value that was not given; None is JSON's null."""
+
+    VALUE = 0
+
+
+@dataclass(frozen=True)
+class Will:
+    """What is emitted if the connection of a named session is lost. The fields are as in emit()."""
+
+    path: str
+    value: Value | Absent = Absent.VALUE  # at most 32 KiB
+    delay: Duration = 0  # it waits this long, or until the session ends; returning cancels it
+    headers: Headers = ()
+    delivery: int = 0
+    retain: bool = False
+    ttl: Duration | None = None
+
+
+def check_delivery(delivery: object) -> None:
+    """Raises Error INVALID_ARGUMENT unless it is a level of delivery."""
+    if not isinstance(delivery, int) or isinstance(delivery, bool) or not 0 <= delivery <= 2:
+        raise Error(Code.INVALID_ARGUMENT, f"delivery is {delivery!r:.60}, and can be 0, 1 or 2")
+
+
+def _header_row(pair: object) -> dict[str, Any]:
+    if isinstance(pair, (tuple, list)) and len(pair) == 2 and isinstance(pair[0], str):
+        name, value = pair
+        if isinstance(value, (str, bytes)) if name == BINARY_HEADER \
+                else isinstance(value, str) and "\0" not in value:
+            return {"name": name, "value": value}
+    raise ValueError("headers takes a dict, or (name, value) pairs, of strings")
+
+
+def _headers_encode(headers: Headers, bytes_max: int) -> bytes:
+    try:
+        pairs = headers.items() if isinstance(headers, Mapping) else headers
+        rows = [_header_row(pair) for pair in pairs]
+        if all(len(row["name"]) + len(row["value"]) <= bytes_max for row in rows):
+            encoded = wire.groups_encode("emit_header", rows)
+            if len(encoded) <= bytes_max:
+                return encoded
+    except (TypeError, ValueError) as why:
+        raise Error(Code.INVALID_ARGUMENT, f"invalid headers: {why}") from None
+    raise Error(Code.LIMIT_REACHED, f"the headers have more than {bytes_max} bytes")
+
+
+def headers_decode(encoded: bytes) -> tuple[Header, ...]:
+    """Decodes the headers of a DELIVER."""
+    pairs = ((row.get("name", ""), row.get("value", b""))
+             for row in wire.groups_decode("emit_header", encoded))
+    return tuple((name, value if name == BINARY_HEADER else value.decode(errors="replace"))
+                 for name, value in pairs)
+
+
+def emit_encode(path: str, value: Value | Absent, headers: Headers, delivery: int, retain: bool,
+                ttl: Duration | None) -> tuple[dict[str, Any], bytes]:
+    """Returns the fields and body of an EMIT. Raises Error."""
+    path = normal_path(path)
+    if "*" in path or ("+" in path and "+" in path.split("/")):
+        raise Error(Code.INVALID_PATH, f"{path[:100]!r} has a wildcard")
+    check_delivery(delivery)
+    lifetime = 0 if ttl is None or ttl == inf else seconds(ttl)
+    if lifetime and not 1 <= lifetime <= TTL_S_MAX:
+        raise Error(Code.INVALID_ARGUMENT, f"ttl is {ttl}, and can be 1 s to 10 years")
+    clears = bool(retain) and value is Absent.VALUE
+    kind, body = (Type.BINARY, b"") if clears \
+        else value_encode(None if value is Absent.VALUE else value)
+    fields = {"path": path, "type": kind, "delivery": delivery, "ttl_ms": ceil(lifetime * 1000),
+              "retain": bool(retain), "clears": clears}
+    if headers:
+        fields["headers"] = _headers_encode(
+            headers, RETAINED_HEADERS_BYTES_MAX if retain else HEADERS_BYTES_MAX)
+    return fields, body
+
+
+def _whole_seconds(given: Duration) -> int:
+    return ceil(min(seconds(given), (1 << 32) - 1))
+
+
+def named_encode(name: str, fresh: bool, expiry: Duration, will: Will | None) -> dict[str, Any]:
+    """Returns the fields of HELLO for a named session; none without a name. Raises ValueError."""
+    if not (name or fresh or expiry or will):
+        return {}
+    if not isinstance(name, str) or not name:
+        raise ValueError("name must be a string that is not empty; fresh, expiry and will "
+                         "require it")
+    if will is not None and not isinstance(will, Will):
+        raise ValueError(f"will is {will!r:.60}, and must be a weft.Will")
+    try:
+        # The name takes the place of the token.
+        named = {"name": name, "is_fresh": bool(fresh), "expiry_s": _whole_seconds(expiry),
+                 "reconnect_ms": 0}
+        if will is not None:
+            fields, body = emit_encode(will.path, will.value, will.headers, will.delivery,
+                                       will.retain, will.ttl)
+            named.update(will=wire.groups_encode("emit", [fields]), will_value=body,
+                         will_delay_s=_whole_seconds(will.delay))
+    except Error as why:
+        raise ValueError(f"will: {why.text}") from None
+    wire.encode("client_hello", named)  # checks the limits
+    return named

@@ -1,0 +1,99 @@
+"""emitter.py - sends emitted messages.
+
+Level 0 is not answered, so a round trip follows each burst, and emit() waits for that of the burst
+before. This paces the program by what the node has processed."""
+
+from __future__ import annotations
+
+import asyncio
+import secrets
+from typing import Any
+
+from . import wire
+from .durations import Duration
+from .emit_fields import Absent, Headers, emit_encode
+from .numbers import Kind
+from .session import fields_of
+from .topics import Topics
+from .values import Value
+from .wire import Message
+
+BURST_BYTES, MESSAGE_BYTES = 256 * 1024, 256  # each message counts for at least that
+YIELD_S = 0.005  # a loop that only emits lets its messages leave, and other tasks run, this often
+
+
+class Emitter(Topics):
+    """The part of a client that emits messages."""
+
+    def _init_emitter(self) -> None:
+        self._key = secrets.randbits(62)  # a durable session may hold those of an earlier process
+        self._unreleased: set[int] = set()  # keys whose release is not confirmed
+        self._burst_bytes = 0
+        self._yielded = 0.0
+        self._last_burst: asyncio.Future[Message] | None = None
+        self._burst_before: asyncio.Future[Message] | None = None
+        self._session.connected.append(self._release_again)
+
+    async def emit(self, path: str, value: Value | Absent = Absent.VALUE, *, headers: Headers = (),
+                   delivery: int = 0, retain: bool = False, ttl: Duration | None = None,
+                   timeout: Duration = 0) -> int:
+        """Sends a message to the subscriptions with `emitted`, through their nodes only. Returns
+        the number of subscribers whose inbox was full. Requires weft 0.4.0.
+        delivery  0: at most once. Without `retain`, the call returns once the message is queued,
+                  later if the node is behind, and a refusal is only logged. 1: at least once, and
+                  2: exactly once; both return when all interested nodes have the message
+        headers   a dict, or pairs that may repeat a name: at most 32 KiB, or 3 KiB with `retain`
+        retain    also store the value as the path's topic. Without a value, remove the topic
+        ttl       discard the message if it is undelivered after this time, and expire a retained
+                  value: 1 s to 10 years"""
+        fields, body = emit_encode(path, value, headers, delivery, retain, ttl)
+        self._session.check_emit()
+        if delivery == 0 and not retain:
+            await self._queue(fields, body)
+            return 0
+        if delivery == 2:
+            fields["key"] = self._key = self._key + 1
+        try:
+            dropped: int = (await self._change(Kind.EMIT, fields, body, timeout)).get("dropped", 0)
+        finally:
+            if delivery == 2:
+                self._release(fields["key"])
+        return dropped
+
+    async def _queue(self, fields: dict[str, Any], body: bytes) -> None:
+        session, encoded = self._session, fields_of(fields, "emit")
+        session.check(len(encoded) + len(body))
+        session.here.say(Kind.EMIT, encoded, body)
+        self._burst_bytes += MESSAGE_BYTES + len(encoded) + len(body)
+        if self._burst_bytes >= BURST_BYTES:
+            self._burst_bytes = 0
+            self._burst_before = self._last_burst
+            self._last_burst = session.send(Kind.ACK, b"", b"", session.options.timeout, True)[1]
+        if self._burst_before is not None and not self._burst_before.done():
+            await asyncio.shield(self._burst_before)  # after a timeout, the outbox fills
+        elif session.loop.time() - self._yielded > YIELD_S:
+            await asyncio.sleep(0)
+            self._yielded = session.loop.time()
+
+    def _release(self, key: int) -> None:
+        """Lets the node forget a key. A durable session keeps it even on another node."""
+        session = self._session
+        if session.closed.done():
+            return
+        channel, number = session.here, session.number()
+
+        def answered(answer: Message) -> None:
+            del channel.streams[number]
+            if answer.kind == Kind.DONE or not session.is_durable:
+                self._unreleased.discard(key)
+
+        self._unreleased.add(key)
+        channel.streams[number] = answered
+        channel.say(Kind.ACK, wire.encode("emit_ack", {"key": key}), b"", number, wire.WANTS_ANSWER)
+
+    def _release_again(self) -> None:
+        if self._session.is_resumed_by_name:
+            for key in list(self._unreleased):
+                self._release(key)
+        else:
+            self._unreleased.clear()

@@ -1,0 +1,495 @@
+"""inbox.py - subscriptions with `emitted`: which callback gets which delivery, and when that is
+acknowledged.
+
+The node has one subscription, here an entry, per selector and group. Each callback that shares an
+entry is a consumer. An entry without consumers is stale: a durable session still has it.
+
+(I1) A delivery is acknowledged when all of its consumers have succeeded. One that fails is called
+     again, and a stale entry holds the delivery until it has a consumer or is dropped.
+(I2) Only an explicit call removes a subscription from a durable session.
+(I3) UNSUBSCRIBE precedes the ACKs of what was not processed, so that a group can take it back."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, NamedTuple
+
+from . import wire
+from .acks import Acks
+from .callbacks import FAILURES, LOG, Stop, is_own_cancellation, must_be_callable
+from .channel import Channel
+from .emit_fields import check_delivery
+from .errors import Error, error_of
+from .feed import Feed, iterate
+from .numbers import Code, Kind
+from .overlap import Overlap
+from .paths import has_wildcard, is_match, normal_selector
+from .places import Places
+from .session import Session, fields_of
+from .standing import Standing
+from .updates import Update, emitted_update_of
+from .wire import Message
+
+REPLAYS, IF_NEW, NEVER = ("always", "if_new", "never"), 1, 2
+RETRY_S, RETRY_MAX_S = 1.0, 30.0
+WINDOW = 1024  # unacknowledged deliveries after which the node stops sending
+ROUTES_MAX = 65536  # paths whose entries are remembered
+
+
+class Subscription(NamedTuple):
+    """Identifies a subscription with `emitted`."""
+
+    selector: str
+    group: str = ""
+
+
+class Wanted(NamedTuple):
+    """The options of subscribe() that require `emitted`."""
+
+    delivery: int = 0
+    group: str = ""
+    skip_own: bool = False
+    replay: str = "always"
+
+
+def tag_of(key: Subscription) -> int:
+    """Derives a subscription's tag, so that it is the same in each process: FNV-1a, in 53 bits."""
+    value = 0xcbf29ce484222325
+    for byte in f"{key.group}\0{key.selector}".encode():
+        value = (value ^ byte) * 0x100000001b3 % (1 << 53)
+    return value
+
+
+@dataclass(slots=True)
+class _Delivery:
+    fields: dict[str, Any]
+    body: bytes
+    acks: Acks
+    pending: int = 1  # consumers and stale entries that have not finished with it
+
+    def finish(self) -> None:
+        self.pending -= 1
+        if not self.pending:
+            self.acks.settle(self.fields)
+
+
+@dataclass(slots=True, eq=False)
+class _Job:
+    """A delivery of level 1 or 2 for one consumer."""
+
+    delivery: _Delivery
+    failures: int = 0
+    timer: asyncio.TimerHandle | None = None  # until its next attempt
+    is_running: bool = False
+
+
+@dataclass(eq=False)
+class _Entry:
+    key: Subscription
+    tags: list[int]  # its own, and that of another program which made it
+    consumers: list[_Consumer] = field(default_factory=list)
+    held: list[_Job] = field(default_factory=list)
+    offered: int = 0  # a group's messages go to its consumers in rotation
+    may_exist: bool = False  # at the node
+
+    def fields(self) -> dict[str, Any]:
+        return {"selector": self.key.selector, "emitted": True, "group": self.key.group}
+
+
+class _Consumer:
+    """A callback, and the jobs that it has not finished, in their order."""
+
+    def __init__(self, session: Session, entry: _Entry, callback: Callable[[Update], Any],
+                 wanted: Wanted, give_back: Callable[[_Job], None]) -> None:
+        self.entry, self.wanted, self.replay = entry, wanted, REPLAYS.index(wanted.replay)
+        self.standing = Standing(Kind.SUBSCRIBE, fields_of(entry.fields(), "subscription"),
+                                 entry.key.selector)
+        self.standing.is_ended_by_owner = True
+        self.feed: Feed[Update | _Job] = Feed(session, self._call, str(self.standing))
+        self.jobs: dict[_Job, None] = {}
+        self._loop, self._callback, self._give_back = session.loop, callback, give_back
+
+    def put(self, job: _Job) -> None:
+        job.timer = None
+        self.jobs[job] = None
+        if not self.feed.stopped.done():
+            self.feed.put(job, len(job.delivery.body))
+
+    def stop(self) -> list[_Job]:
+        """Returns the jobs that it will not finish."""
+        is_own_wish = self.feed.is_current()  # then the running callback is not cancelled
+        self.feed.stop()
+        left = [job for job in self.jobs if not (job.is_running and is_own_wish)]
+        for job in left:
+            del self.jobs[job]
+            if job.timer is not None:
+                job.timer.cancel()
+        return [_Job(job.delivery, job.failures + job.is_running) for job in left]
+
+    def _call(self, item: Update | _Job) -> Any:
+        if isinstance(item, Update):
+            return self._callback(item)
+        item.is_running = True
+        try:
+            result = self._callback(emitted_update_of(item.delivery.fields, item.delivery.body,
+                                                      item.failures > 0))
+        except FAILURES:
+            return self._failed(item)
+        if result is not None and inspect.isawaitable(result):
+            return self._await(item, result)
+        return self._succeeded(item)
+
+    async def _await(self, job: _Job, result: Awaitable[Any]) -> None:
+        try:
+            await result
+        except FAILURES as why:
+            if is_own_cancellation(why):
+                raise
+            self._failed(job)
+        else:
+            self._succeeded(job)
+
+    def _succeeded(self, job: _Job) -> None:
+        if job in self.jobs:
+            del self.jobs[job]
+            job.delivery.finish()
+
+    def _failed(self, job: _Job) -> None:
+        LOG.exception("the callback of %s failed, so its message is not acknowledged",
+                      self.standing)
+        pause = min(RETRY_S * 2 ** min(job.failures, 5), RETRY_MAX_S)
+        job.failures, job.is_running = job.failures + 1, False
+        if not self.feed.stopped.done():
+            job.timer = self._loop.call_later(pause, self.put, job)
+        elif job in self.jobs:  # it has stopped itself
+            del self.jobs[job]
+            self._give_back(job)
+
+
+class Inbox:
+    """The subscriptions with `emitted` of one session."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._entries: dict[Subscription, _Entry] = {}
+        self._by_tag: dict[int, _Entry] = {}
+        self._scanned: dict[_Entry, None] = {}  # with wildcards or a group; _entries finds the rest
+        self._routes: dict[str, list[_Entry]] = {}
+        self._dropped: set[Subscription] = set()  # their UNSUBSCRIBE is not confirmed
+        self._acks: dict[Channel, Acks] = {}
+        self._versions = Places()  # of the last UPDATE of each path
+        self._overlap = Overlap()
+        self._is_continuous = False  # the node has the subscriptions, and nothing was lost
+        self._is_leaving = False
+        session.receivers[Kind.DELIVER] = self._deliver
+        session.receivers[Kind.SUBSCRIPTIONS] = self._resumed
+        session.begun.append(self._begun)
+        session.left.append(self._left)
+        session.resumed.append(self._subscribe_again)
+        session.leaving.append(self._leave)
+
+    # ---- subscribing ----
+
+    async def subscribe(self, selector: str, callback: Callable[[Update], Any], wanted: Wanted
+                        ) -> Stop:
+        return partial(self._end, await self._begin(selector, callback, wanted), False)
+
+    def iterate(self, selector: str, wanted: Wanted) -> AsyncGenerator[Update, None]:
+        async def begin(callback: Callable[[Update], Any]) -> tuple[Feed[Any], Stop]:
+            consumer = await self._begin(selector, callback, wanted)
+            return consumer.feed, lambda: self._end(consumer, self._session.is_durable)
+
+        return iterate(self._session, begin, lambda _: False, is_acknowledged=True)
+
+    async def unsubscribe(self, selector: str) -> bool:
+        """Ends the subscriptions to exactly this selector. Returns whether there were any."""
+        entries = [entry for entry in self._entries.values() if entry.key.selector == selector]
+        for entry in entries:
+            await self._confirm(entry.key, self._unsubscribe(entry))
+        return bool(entries)
+
+    async def drop_stale(self, timeout: float) -> list[Subscription]:
+        """Ends the subscriptions that have no consumer, and returns them."""
+        if not self._session.is_durable:
+            return []
+        answer = await self._session.call(Kind.ACK, b"", b"", timeout)  # follows SUBSCRIPTIONS
+        if answer.kind != Kind.DONE:
+            raise error_of(answer)
+        ends = {entry.key: self._unsubscribe(entry) for entry in list(self._entries.values())
+                if not entry.consumers}
+        for key, end in ends.items():
+            await self._confirm(key, end)
+        return list(ends)
+
+    async def _begin(self, selector: str, callback: Callable[[Update], Any], wanted: Wanted
+                     ) -> _Consumer:
+        session, key = self._session, Subscription(normal_selector(selector), wanted.group)
+        must_be_callable(callback)
+        check_delivery(wanted.delivery)
+        if wanted.replay not in REPLAYS:
+            raise Error(Code.INVALID_ARGUMENT, f"replay is {wanted.replay!r:.60}, not one of "
+                        f"{', '.join(REPLAYS)}")
+        if not isinstance(key.group, str):
+            raise Error(Code.INVALID_ARGUMENT, "group must be a string")
+        session.check_emit()
+        session.check()
+        entry = self._entries.get(key) or _Entry(key, [])
+        consumer = _Consumer(session, entry, callback, wanted, partial(self._give_back, entry))
+        consumer.standing.says = lambda: (self._request(consumer), b"")
+        consumer.standing.when_withdrawn = lambda _: self._remove(consumer, session.is_durable)
+        self._add(entry)
+        self._dropped.discard(key)
+        entry.consumers.append(consumer)
+        held, entry.held = entry.held, []
+        for job in held:
+            self._offer(entry, job)
+        try:
+            await session.standings.begin(consumer.standing)
+        except BaseException:
+            entry.may_exist = entry.may_exist or not consumer.standing.is_refused()
+            self._remove(consumer, session.is_durable and entry.may_exist)
+            raise
+        entry.may_exist = True
+        if consumer not in entry.consumers:
+            session.standings.forget(consumer.standing)
+        return consumer
+
+    def _request(self, consumer: _Consumer) -> bytes:
+        """Returns the fields of a SUBSCRIBE, with options that serve all consumers."""
+        entry, replay = consumer.entry, consumer.replay
+        if consumer.standing.first.done():  # a repetition: one replay serves all
+            replay = min(each.replay for each in entry.consumers)
+            if self._is_continuous or consumer is not entry.consumers[0]:
+                replay = max(replay, IF_NEW)
+        return wire.encode("subscription", {
+            **entry.fields(), "tag": entry.tags[0], "replay": replay,
+            "delivery": max(each.wanted.delivery for each in entry.consumers),
+            "skip_own": all(each.wanted.skip_own for each in entry.consumers)})
+
+    async def _end(self, consumer: _Consumer, keeps: bool) -> None:
+        await self._confirm(consumer.entry.key, self._remove(consumer, keeps))
+
+    def _remove(self, consumer: _Consumer, keeps: bool) -> asyncio.Future[Message] | None:
+        """Removes a consumer and, unless `keeps`, an entry that has no other."""
+        entry = consumer.entry
+        if consumer not in entry.consumers:
+            return None
+        self._detach(consumer)
+        return None if keeps or entry.consumers else self._unsubscribe(entry)
+
+    def _detach(self, consumer: _Consumer) -> None:
+        consumer.entry.consumers = [each for each in consumer.entry.consumers
+                                    if each is not consumer]
+        if consumer.standing.first.done():  # otherwise _begin still needs the answer
+            self._session.standings.forget(consumer.standing)
+        for job in consumer.stop():
+            self._give_back(consumer.entry, job)
+
+    def _unsubscribe(self, entry: _Entry) -> asyncio.Future[Message] | None:
+        """Returns the node's answer, if it is worth waiting for."""
+        session, answer = self._session, None
+        if self._entries.get(entry.key) is not entry:
+            return None
+        if not session.closed.done():
+            self._flush()
+            self._dropped.add(entry.key)
+            answer = session.send(Kind.UNSUBSCRIBE, wire.encode("subscription", entry.fields()),
+                                  b"", session.options.timeout, is_exempt=True)[1]
+            answer.add_done_callback(partial(self._unsubscribed, entry.key))
+        self._delete(entry)
+        return answer if session.here.is_open else None
+
+    def _unsubscribed(self, key: Subscription, answer: asyncio.Future[Message]) -> None:
+        if answer.result().kind == Kind.DONE or not self._session.is_durable:
+            self._dropped.discard(key)
+
+    async def _confirm(self, key: Subscription, answer: asyncio.Future[Message] | None) -> None:
+        if answer is not None and (await asyncio.shield(answer)).kind == Kind.ERROR:
+            LOG.info("the end of the subscription %s: %s", key.selector, error_of(answer.result()))
+
+    def _add(self, entry: _Entry) -> None:
+        if entry.key in self._entries:
+            return
+        entry.tags.append(tag_of(entry.key))
+        self._entries[entry.key] = self._by_tag[entry.tags[0]] = entry
+        if entry.key.group or has_wildcard(entry.key.selector):
+            self._scanned[entry] = None
+        self._routes.clear()
+
+    def _delete(self, entry: _Entry) -> None:
+        """Forgets an entry, and acknowledges what it holds."""
+        del self._entries[entry.key]
+        self._scanned.pop(entry, None)
+        self._routes.clear()
+        for tag in entry.tags:
+            self._by_tag.pop(tag, None)
+        for consumer in entry.consumers:
+            self._detach(consumer)
+        held, entry.held = entry.held, []
+        for job in held:
+            job.delivery.finish()
+
+    # ---- the session's side ----
+
+    def _begun(self, _: bool) -> None:
+        """Begins at a new node, or with a new session."""
+        session = self._session
+        is_moved = session.former is not None
+        self._is_continuous = is_moved or session.is_resumed_by_name
+        if is_moved:
+            self._overlap.begin()
+        else:
+            self._versions = Places()
+        if not session.is_resumed_by_name:
+            if session.here in self._acks:
+                self._acks.pop(session.here).end()
+            for entry in [entry for entry in self._entries.values() if not entry.consumers]:
+                self._delete(entry)
+
+    def _left(self, channel: Channel) -> None:
+        if channel is not self._session.here:
+            self._overlap.finish()
+            if channel in self._acks:
+                self._acks.pop(channel).end()
+
+    def _subscribe_again(self) -> None:
+        self._is_continuous = False
+        for entry in self._entries.values():
+            for consumer in entry.consumers[:1]:
+                self._session.standings.repeat(consumer.standing)
+
+    def _flush(self) -> None:
+        for acks in self._acks.values():
+            acks.flush()
+
+    def _leave(self) -> None:
+        """Acknowledges what is done, and starts nothing that could not be acknowledged."""
+        self._flush()
+        self._is_leaving = True
+        for acks in self._acks.values():
+            acks.end()
+        for entry in list(self._entries.values()):
+            self._delete(entry)
+
+    def _resumed(self, _: Channel, message: Message) -> None:
+        for row in wire.groups_decode("subscription", message.body):
+            key, tag = Subscription(row["selector"], row.get("group", "")), row.get("tag", 0)
+            entry = self._entries.get(key) or _Entry(key, [])
+            self._add(entry)
+            if tag not in entry.tags:
+                entry.tags.append(tag)
+            self._by_tag[tag], entry.may_exist = entry, True
+            if key in self._dropped:
+                self._unsubscribe(entry)
+
+    # ---- receiving ----
+
+    def _matching(self, path: str) -> list[_Entry]:
+        """Returns the entries whose selectors match, with groups."""
+        found = self._routes.get(path)
+        if found is None:
+            if len(self._routes) >= ROUTES_MAX:
+                self._routes.clear()
+            exact = self._entries.get(Subscription(path))
+            found = self._routes[path] = [exact] if exact else []
+            found += [entry for entry in self._scanned if is_match(entry.key.selector, path) and
+                      (path[:1] != "$" or entry.key.selector[0] == "$")]  # wildcards skip it
+        return found
+
+    def matches(self, path: str) -> bool:
+        """Whether the node sends a path's UPDATEs for one of these subscriptions."""
+        return bool(self._entries) and any(not entry.key.group for entry in self._matching(path))
+
+    def update(self, update: Update, size: int) -> None:
+        """Delivers a value that was set, or a published message."""
+        path, version = update.path, update.version
+        if (update.is_snapshot or update.is_late or update.amends or not self.matches(path) or
+                self._versions.has(path, version, False)):
+            return
+        self._versions.set(path, version, update.number)
+        for consumer in [each for entry in self._matching(path) if not entry.key.group
+                         for each in entry.consumers]:
+            if update.number:
+                consumer.feed.put(update, size)
+            elif not consumer.feed.merge(path, update):
+                consumer.feed.put(update, size, path)
+
+    def forget(self, path: str) -> None:
+        """A topic is gone, so its versions may start again."""
+        if not self._session.is_moving():
+            self._versions.forget(path)
+
+    def missed(self, fields: dict[str, Any]) -> bool:
+        """Reports lost level 0 messages. Returns False for a MISSED about published messages."""
+        if ("term" in fields or "is_unknown" in fields or "count" not in fields or
+                not self._session.takes_emit):
+            return False
+        for consumer in [each for entry in self._matching(fields["path"])
+                         for each in entry.consumers]:
+            consumer.feed.put(Update(fields["path"], missed=fields["count"], is_emitted=True), 0)
+        return True
+
+    def _deliver(self, channel: Channel, message: Message) -> None:
+        if self._is_leaving:
+            return
+        fields = wire.decode("emit_delivery", message.fields)
+        acks = self._acks.get(channel)
+        if acks is None:
+            acks = self._acks[channel] = Acks(channel)
+        if not acks.admit(fields):
+            return
+        delivery = _Delivery(fields, message.body, acks)
+        if self._overlap.is_holding() and channel is self._session.here:
+            self._overlap.hold(partial(self._dispatch, delivery))
+        else:
+            self._dispatch(delivery)
+
+    def _dispatch(self, delivery: _Delivery) -> None:
+        fields = delivery.fields
+        if self._overlap.is_duplicate(fields, self._session.is_moving()):
+            entries = []
+        elif fields.get("is_group") or fields.get("is_replay"):
+            tagged = self._by_tag.get(fields.get("tag", 0))
+            entries = [tagged] if tagged else []
+        else:
+            entries = [each for each in self._matching(fields.get("path", ""))
+                       if not each.key.group]
+        for entry in entries:
+            delivery.pending += 1
+            self._offer(entry, _Job(delivery))
+        delivery.finish()
+
+    def _offer(self, entry: _Entry, job: _Job) -> None:
+        """Passes a job to the entry's consumers, or holds it."""
+        delivery, chosen = job.delivery, entry.consumers
+        fields = delivery.fields
+        if not chosen and "position" in fields and self._entries.get(entry.key) is entry:
+            entry.held.append(job)
+            if len(entry.held) == WINDOW:
+                LOG.warning("the session receives nothing more until the program subscribes to %r "
+                            "again, or calls drop_stale_subscriptions()", entry.key.selector)
+            return
+        if entry.key.group and chosen:
+            entry.offered += 1
+            chosen = [chosen[entry.offered % len(chosen)]]
+        for consumer in chosen:
+            if consumer.replay == NEVER and fields.get("is_replay"):
+                continue
+            if "position" in fields:
+                delivery.pending += 1
+                consumer.put(_Job(delivery, job.failures))
+            else:
+                consumer.feed.put(emitted_update_of(fields, delivery.body, False),
+                                  len(delivery.body))
+        delivery.finish()
+
+    def _give_back(self, entry: _Entry, job: _Job) -> None:
+        """Handles a job whose consumer has stopped."""
+        if entry.key.group or not entry.consumers:
+            self._offer(entry, job)
+        else:
+            job.delivery.finish()

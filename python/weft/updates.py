@@ -1,0 +1,80 @@
+"""updates.py - what a program receives of a topic or an emitted message."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Any
+
+from .emit_fields import Header, headers_decode
+from .numbers import Ended
+from .records import Version, version_of
+from .values import value_decode
+from .wire import SessionId
+
+
+@dataclass(slots=True)
+class Update:
+    """A topic's value or message. If there is no more of it, `ended` says why, and value is None.
+    """
+
+    path: str
+    value: Any = None
+    version: Version = Version()
+    is_snapshot: bool = False  # the value that the topic had when the subscription began
+    is_resync: bool = False  # versions between the last value and this one may be missing
+    ended: Ended | int | None = None
+    # Of a message:
+    number: int = 0  # counts those of its path, from 1
+    time: float = 0.0  # when it was published, as of time.time()
+    # Who published it, if the path's rule says `authors`. Users without a name have a session only.
+    principal: str = ""
+    session: SessionId | None = None
+    # So many messages before the next one are lost, and value is None. Only with `last`, or with
+    # `is_emitted` for level 0 messages.
+    missed: int = 0
+    is_unknown: bool = False  # `missed` is a guess: the cluster lost the end of the path's history
+    # From the other side of a partition, and older than one already delivered. Only with `late`.
+    is_late: bool = False
+    # An amendment: its value replaces that of the message with this version. Only with
+    # `amendments`.
+    amends: Version | None = None
+    is_erased: bool = False  # with `amends`: that message is erased, and value is None
+    amended_at: float = 0.0  # in history(): when the message was last replaced, as of time.time()
+    # An emitted message, or with `is_snapshot` a replayed value. It has no version, but these:
+    is_emitted: bool = False
+    headers: tuple[Header, ...] = ()
+    delivery: int = 0  # the lower of the message's and the subscription's level
+    is_retained: bool = False  # emitted with `retain`; if that removed the topic, `ended` is set
+    is_redelivery: bool = False  # a callback, perhaps of an earlier process, may have had it
+
+    def merged(self, later: Update) -> Update:
+        """Returns a later update of the same topic, as it is told in the place of both."""
+        return replace(later, is_snapshot=self.is_snapshot or later.is_snapshot, is_resync=True)
+
+
+def update_of(fields: dict[str, Any], body: bytes) -> Update:
+    """Makes an update of a value or message."""
+    value = None if fields.get("is_erased") else value_decode(fields["type"], body)
+    update = Update(fields["path"], value, version_of(fields),
+                    fields.get("is_snapshot", False), fields.get("is_resync", False), None,
+                    fields.get("number", 0), fields.get("at_ms", 0) / 1000,
+                    fields.get("principal", ""), fields.get("session"),
+                    is_late=fields.get("is_late", False))
+    if "amends_term" in fields:
+        update.amends = Version(fields["amends_term"], fields.get("amends_instance", 0),
+                                fields.get("amends_n", 0))
+        update.is_erased = fields.get("is_erased", False)
+    if "amended_ms" in fields:
+        update.amended_at = fields["amended_ms"] / 1000
+    return update
+
+
+def emitted_update_of(fields: dict[str, Any], body: bytes, is_retry: bool) -> Update:
+    """Makes an update of a DELIVER."""
+    clears = fields.get("clears", False)
+    return Update(
+        fields.get("path", ""), None if clears else value_decode(fields.get("type", 0), body),
+        is_snapshot=fields.get("is_replay", False), ended=Ended.REMOVED if clears else None,
+        is_emitted=True, headers=headers_decode(fields["headers"]) if "headers" in fields else (),
+        delivery=fields.get("delivery", 0), is_retained=fields.get("is_retained", False),
+        is_redelivery=is_retry or fields.get("is_redelivery", False))

@@ -1,0 +1,372 @@
+"""emit.py - emitted messages and named sessions in the Python client, against nodes in this
+process."""
+
+import asyncio
+import contextlib
+import logging
+import unittest
+
+from _client import ClientTest, until
+
+import weft
+from weft import wire
+from weft.numbers import Code, Ended, Kind, Reason, Type
+
+JOBS_TAG = 2647275362367719  # of the group w on jobs/**; the same in every client
+
+
+def deliver(node, value, **fields):
+    node.say(Kind.DELIVER, "emit_delivery", value.encode(),
+             **{"path": "jobs/1", "type": Type.STRING, "origin": 9, **fields})
+
+
+def job(node, position, **more):
+    deliver(node, f"j{position}", **{"position": position, "seq": position, "delivery": 1, **more})
+
+
+def stub(node, position):
+    node.say(Kind.DELIVER, "emit_delivery", position=position, is_stub=True)
+
+
+class EmitTest(ClientTest):
+    welcome = {"takes_emit": True}
+    options = {}
+
+    def new_client(self, **options):
+        return super().new_client(**{**self.options, **options})
+
+    async def subscribe(self, selector, callback=None, **options):
+        return await self.client.subscribe(selector, callback or self.seen.append, emitted=True,
+                                           **options)
+
+    async def fields(self, node, kind, schema):
+        return [wire.decode(schema, each.fields) for each in await self.taken(node, kind)]
+
+    async def acks(self, node):
+        """Returns the ACKs since the last call, as "1", "1-3" and, for the first stage, "r1"."""
+        return [f"{'r' * each.get('is_received', 0)}{each['position']}" +
+                (f"-{each['position'] + each['more']}" if "more" in each else "")
+                for each in await self.fields(node, Kind.ACK, "emit_ack") if "position" in each]
+
+    def values(self):
+        values, self.seen[:] = [each.value for each in self.seen], []
+        return values
+
+    async def fail_over(self):
+        self.nodes[0].is_down = self.nodes[2].is_down = True
+        await self.cut(self.nodes[0])
+        return self.nodes[1]
+
+    async def fails(self, call, code):
+        with self.assertRaises(weft.Error) as caught:
+            await call()
+        self.assertEqual(caught.exception.code, code)
+        return caught.exception
+
+    async def check_retry(self, is_durable):
+        a = self.nodes[0]
+        calls = asyncio.gather(self.client.emit("a", 1, delivery=2),
+                               self.client.emit("b", 2, delivery=1), return_exceptions=True)
+        first = await self.taken(a, Kind.EMIT)
+        for message, code in zip(first, (Code.OUTCOME_UNKNOWN, Code.CLUSTER_ROUTING)):
+            a.say(Kind.ERROR, "client_error", number=message.correlation, code=code)
+        sent = [each.fields for each in first]
+        self.assertEqual([each.fields for each in await self.taken(a, Kind.EMIT)], sent)
+        self.mesh.welcome["is_resumed"] = is_durable
+        b = await self.fail_over()
+        third = await self.taken(b, Kind.EMIT)
+        self.assertEqual([each.fields for each in third], sent if is_durable else sent[1:])
+        for message in third:
+            b.say(Kind.EMITTED, number=message.correlation)
+        two, one = await calls
+        self.assertEqual((two if is_durable else two.may_have_run, one), (not is_durable, 0))
+
+
+class Emitting(EmitTest):
+    options = {"retry": True}
+
+    async def test_the_principal_comes_from_the_node(self):
+        for welcome, first, second in (({"takes_emit": True, "principal": "ada"}, "ada", "eve"),
+                                       ({"takes_emit": True}, "", ""), ({}, "x", "y")):
+            a, self.mesh.welcome = self.nodes[0], welcome
+            a.is_slow = True
+            async with self.new_client(principal="x") as client:
+                self.assertEqual(client.principal, first)
+                login = asyncio.ensure_future(client.login("y", "token"))
+                asked, = await self.taken(a, Kind.REAUTHENTICATE)
+                a.say(Kind.DONE, body=b"eve" * ("principal" in welcome), number=asked.correlation)
+                await login
+                self.assertEqual(client.principal, second)
+
+    async def test_options_answers_and_keys(self):
+        a, emit = self.nodes[0], self.client.emit
+        self.assertEqual(await emit("/a/b/", None, headers={"k": "v"}), 0)
+        calls = asyncio.gather(emit("a", 1, delivery=1, ttl=2, headers=[("k", "1"), ("k", "")]),
+                               emit("a", retain=True), emit("a", 2, delivery=2))
+        plain, *sent = await self.taken(a, Kind.EMIT)
+        one, clear, two = (wire.decode("emit", each.fields) for each in sent)
+        self.assertEqual((plain.flags, plain.body), (0, b"null"))
+        self.assertEqual(wire.groups_decode("emit_header", one["headers"]),
+                         [{"name": "k", "value": b"1"}, {"name": "k"}])
+        self.assertEqual((one["ttl_ms"], clear["clears"], sent[1].body), (2000, True, b""))
+        self.assertEqual(await self.taken(a, Kind.ACK), [])
+        for at, message in enumerate(sent):
+            a.say(Kind.EMITTED, "emit_result", number=message.correlation, dropped=at)
+        self.assertEqual(await calls, [0, 1, 2])
+        self.assertEqual(await self.fields(a, Kind.ACK, "emit_ack"), [{"key": two["key"]}])
+        logging.disable(logging.NOTSET)
+        with self.assertLogs("weft") as logged:
+            a.say(Kind.ERROR, "client_error", code=Code.ACCESS_DENIED)
+        self.assertIn("not delivered: ACCESS_DENIED", logged.output[0])
+
+    async def test_wrong_input_is_rejected(self):
+        emit, subscribe = self.client.emit, self.client.subscribe
+        for path in ("", "a//b", "a/+", "a/**", "a*"):
+            await self.fails(lambda: emit(path, 1), Code.INVALID_PATH)
+        for options in ({"delivery": 3}, {"delivery": "1"}, {"ttl": 0.01}, {"ttl": 1e9},
+                        {"headers": "k"}, {"headers": {"k": 1}}, {"headers": ["kv"]},
+                        {"headers": 5}, {"headers": {"k": "a\0"}}):
+            await self.fails(lambda: emit("a", 1, **options), Code.INVALID_ARGUMENT)
+        for value, options in ((1, {"retain": True, "headers": {"k": "x" * 4000}}),
+                               ("x" * 2**20, {}), (1, {"headers": {"k": "x" * 40000}})):
+            await self.fails(lambda: emit("a", value, **options), Code.LIMIT_REACHED)
+        for options in ({"group": "g"}, {"delivery": 1}, {"emitted": True, "last": 1},
+                        {"emitted": True, "replay": "ifNew"}, {"emitted": True, "group": 7},
+                        {"emitted": True, "group": "g" * 1025}):
+            await self.fails(lambda: subscribe("a", print, **options), Code.INVALID_ARGUMENT)
+        for options in ({"expiry": 1}, {"name": "n" * 257}, {"name": "n", "expiry": -1},
+                        {"name": "n", "will": {"path": "a"}}, {"name": "n", "will": weft.Will("+")},
+                        {"name": "n", "will": weft.Will("a", "x" * 40000)}):
+            self.assertRaises(ValueError, self.new_client, **options)
+        await asyncio.sleep(0.01)
+        self.assertEqual(self.nodes[0].count(Kind.EMIT, Kind.SUBSCRIBE), 0)
+
+    async def test_an_older_node_gives_a_clear_error(self):
+        self.mesh.welcome = {}
+        await self.fail_over()
+        for call in (lambda: self.client.emit("a", 1), lambda: self.subscribe("a")):
+            error = await self.fails(call, Code.VERSION_MISMATCH)
+            self.assertIn("require weft 0.4.0", error.text)
+
+    async def test_a_loop_at_level_0_waits_for_the_node(self):
+        a = self.nodes[0]
+        a.is_slow = True
+
+        async def produce():
+            for count in range(2500):
+                await self.client.emit("a", count)
+
+        loop = asyncio.ensure_future(produce())
+        first, _ = await self.taken(a, Kind.ACK)
+        self.assertTrue(1800 < a.count(Kind.EMIT) <= 2048)
+        a.say(Kind.DONE, number=first.correlation)
+        await loop
+
+    async def test_unsent_messages_fail_over(self):
+        self.mesh.is_down = True
+        self.nodes[0].is_down = self.nodes[2].is_down = True
+        self.nodes[0].links[-1].cut()
+        await self.client.emit("a", "one")
+        self.mesh.is_down = False
+        await until(lambda: self.nodes[1].count(Kind.EMIT) == 1)
+
+    async def test_retry_does_not_resend_level_2_without_its_key(self):
+        await self.check_retry(False)
+
+
+class Receiving(EmitTest):
+    async def test_deliveries_go_by_selector_tag_and_the_dollar_rule(self):
+        a, grouped = self.nodes[0], []
+        await self.subscribe("**", skip_own=True, replay="if_new")
+        await self.subscribe("jobs/**", grouped.append, group="w", delivery=2)
+        every, group = await self.fields(a, Kind.SUBSCRIBE, "subscription")
+        self.assertEqual((every["skip_own"], every["replay"], group["delivery"], group["tag"]),
+                         (True, 1, 2, JOBS_TAG))
+        deliver(a, "live", headers=wire.groups_encode("emit_header", [
+            {"name": "k", "value": "ü"}, {"name": ":correlation", "value": b"\0"}]))
+        deliver(a, "mine", is_group=True, tag=JOBS_TAG)
+        deliver(a, "system", path="$SYS/x")
+        deliver(a, "old", is_replay=True, tag=every["tag"])
+        for n, more in ((1, {"is_snapshot": True}), (2, {"is_emitted": True}), (3, {}), (3, {})):
+            a.update("jobs/1", n, f"v{n}", **more)
+        deliver(a, "", is_retained=True, clears=True)
+        a.say(Kind.MISSED, "topic_missed", path="other", count=4)
+        live, old, value, cleared, missed = self.seen
+        self.assertEqual(live.headers, (("k", "ü"), (":correlation", b"\0")))
+        self.assertEqual((old.is_snapshot, value.is_emitted, cleared.ended, missed.missed),
+                         (True, False, Ended.REMOVED, 4))
+        self.assertEqual((self.values(), [each.value for each in grouped]),
+                         (["live", "old", "v3", None, None], ["mine"]))
+
+    async def test_a_delivery_is_acknowledged_when_all_callbacks_have_finished(self):
+        a, gate, started = self.nodes[0], asyncio.Event(), []
+        await self.subscribe("jobs/+", delivery=1)
+        for position in (1, 2, 3):
+            job(a, position)
+        self.assertEqual(await self.acks(a), ["1-3"])
+        await self.subscribe("jobs/1", lambda update: started.append(update.value) or gate.wait())
+        for position in (4, 5, 4):
+            job(a, position)
+        self.assertEqual(await self.acks(a), [])
+        gate.set()
+        self.assertEqual((await self.acks(a), started), (["4-5"], ["j4", "j5"]))
+
+    async def test_a_callback_that_fails_gets_the_message_again(self):
+        a, calls = self.nodes[0], []
+
+        async def reject():
+            raise RuntimeError("later")
+
+        def callback(update):
+            calls.append((update.value, update.is_redelivery))
+            if len(calls) == 1:
+                raise RuntimeError("now")
+            return reject() if len(calls) == 3 else None
+
+        await self.subscribe("jobs/1", callback, delivery=1)
+        job(a, 1)
+        job(a, 2)
+        await asyncio.sleep(2.9)
+        self.assertEqual(await self.acks(a), ["2"])
+        await asyncio.sleep(0.2)
+        self.assertEqual(await self.acks(a), ["1"])
+        self.assertEqual(calls, [("j1", False), ("j2", False), ("j1", True), ("j1", True)])
+
+    async def test_a_position_of_a_lost_inbox_is_not_acknowledged(self):
+        gates = asyncio.Semaphore(0)
+        await self.subscribe("jobs/1", lambda _: gates.acquire(), delivery=1)
+        job(self.nodes[0], 1)
+        b = await self.fail_over()
+        self.assertNotIn("replay", (await self.fields(b, Kind.SUBSCRIBE, "subscription"))[0])
+        job(b, 1)
+        for expected in ([], ["1"]):
+            gates.release()
+            self.assertEqual(await self.acks(b), expected)
+
+    async def test_during_a_drain_each_message_arrives_once_and_in_order(self):
+        a, b = self.nodes[:2]
+        await self.subscribe("jobs/1", delivery=1)
+        await self.drain()
+        for node, seq in ((b, 2), (b, 3), (a, 1), (a, 2), (a, 3)):
+            deliver(node, f"m{seq}", seq=seq)
+        job(b, 1, seq=4)
+        deliver(b, "m5", seq=5)
+        job(a, 8, seq=4)
+        self.assertEqual(await self.acks(a), ["8"])
+        self.end_former()
+        deliver(b, "m3", seq=3)
+        self.assertEqual((self.values(), await self.acks(b)),
+                         (["m1", "m2", "m3", "j8", "m5"], ["1"]))
+
+    async def test_a_member_unsubscribes_before_it_gives_up_its_messages(self):
+        a, got = self.nodes[0], []
+        stop = await self.subscribe("jobs/**", lambda _: asyncio.Event().wait(), group="w")
+        await self.subscribe("jobs/**", lambda update: got.append(update.value) or
+                             asyncio.Event().wait(), group="w", delivery=1)
+        for position in (1, 2):
+            job(a, position, is_group=True, tag=JOBS_TAG)
+        await stop()
+        await asyncio.sleep(0.01)
+        self.assertEqual((a.count(Kind.ACK, Kind.UNSUBSCRIBE), len(got)), (0, 1))
+        await self.client.unsubscribe("jobs/**")
+        await asyncio.sleep(0.01)
+        self.assertEqual([each.kind for each in a.heard if each.kind > Kind.SUBSCRIBE],
+                         [Kind.UNSUBSCRIBE, Kind.ACK])
+
+
+class Durable(EmitTest):
+    welcome = {"takes_emit": True, "expiry_s": 3600}
+    options = {"name": "w", "expiry": 3600, "fresh": True, "retry": True,
+               "will": weft.Will("state/w", "offline", delay=1.5, retain=True)}
+
+    async def test_hello(self):
+        a = self.nodes[0]
+        await self.cut(a)
+        first, second = await self.fields(a, Kind.HELLO, "client_hello")
+        self.assertEqual(first, {**second, "is_fresh": True})
+        self.assertEqual([second.get(name) for name in (
+            "name", "is_fresh", "expiry_s", "token", "will_value", "will_delay_s")],
+            ["w", None, 3600, None, b"offline", 2])
+        self.assertEqual(wire.groups_decode("emit", second["will"]),
+                         [{"path": "state/w", "type": Type.STRING, "retain": True}])
+
+    async def test_retry_resends_level_2(self):
+        await self.check_retry(True)
+
+    async def test_level_2_is_processed_once_across_a_failover(self):
+        a = self.nodes[0]
+        await self.subscribe("jobs/1", delivery=2)
+        job(a, 1, delivery=2)
+        job(a, 2, delivery=2)
+        self.assertEqual((await self.acks(a), self.client.resumed), (["r1-2"], False))
+        self.mesh.welcome["is_resumed"] = True
+        b = await self.fail_over()
+        self.assertEqual((await self.fields(b, Kind.SUBSCRIBE, "subscription"))[0]["replay"], 1)
+        stub(b, 1)
+        job(b, 2, delivery=2, is_redelivery=True)
+        stub(b, 2)
+        stub(b, 7)
+        self.assertEqual((await self.acks(b), self.values(), self.client.resumed),
+                         (["1", "r2", "2", "7"], ["j1", "j2"], True))
+
+    async def test_a_resumed_subscription_holds_its_deliveries(self):
+        a = self.nodes[0]
+        a.say(Kind.SUBSCRIPTIONS, body=wire.groups_encode("subscription", [
+            {"selector": "jobs/**", "emitted": True, "group": "w", "tag": 77},
+            {"selector": "old/+", "emitted": True, "tag": 78}]))
+        job(a, 1, is_group=True, tag=77)
+        job(a, 2, path="old/1")
+        job(a, 3, is_group=True, tag=77)
+        self.assertEqual(await self.acks(a), [])
+        await self.subscribe("jobs/**", group="w", delivery=1)
+        self.assertEqual((self.values(), await self.acks(a)), (["j1", "j3"], ["1", "3"]))
+        self.assertEqual(await self.client.drop_stale_subscriptions(), [weft.Subscription("old/+")])
+        self.assertEqual(await self.fields(a, Kind.UNSUBSCRIBE, "subscription"),
+                         [{"selector": "old/+", "emitted": True}])
+        self.assertEqual(await self.acks(a), ["2"])
+
+    async def test_leaving_a_loop_keeps_the_subscription_and_its_messages(self):
+        a = self.nodes[0]
+
+        async def consume():
+            async with contextlib.aclosing(
+                    self.client.subscribe("jobs/1", emitted=True, delivery=1)) as updates:
+                async for update in updates:
+                    if update.value == "j2":
+                        break
+
+        loop = asyncio.ensure_future(consume())
+        await self.taken(a, Kind.SUBSCRIBE)
+        for position in (1, 2, 3):
+            job(a, position)
+        await loop
+        job(a, 4)
+        self.assertEqual((await self.acks(a), a.count(Kind.UNSUBSCRIBE)), (["1"], 0))
+        await self.subscribe("jobs/1", delivery=1)
+        self.assertEqual([each.is_redelivery for each in self.seen], [True, False, False])
+        self.assertEqual((self.values(), await self.acks(a)), (["j2", "j3", "j4"], ["2-4"]))
+
+    async def test_the_end_of_async_with_detaches_after_the_last_ack(self):
+        a = self.nodes[0]
+        async with self.client:
+            await self.subscribe("jobs/1", delivery=1)
+            job(a, 1)
+        self.assertEqual([each.kind for each in a.heard[-2:]], [Kind.ACK, Kind.GOODBYE])
+        self.assertTrue((await self.fields(a, Kind.GOODBYE, "client_goodbye"))[0]["detach"])
+        other = self.new_client()
+        await other.open()
+        await other.close()
+        self.assertEqual(await self.fields(a, Kind.GOODBYE, "client_goodbye"), [{"reason": 1}])
+
+    async def test_replaced_is_final_and_a_full_queue_is_not(self):
+        a = self.nodes[0]
+        a.say(Kind.GOODBYE, "client_goodbye", reason=Reason.QUEUE_LIMIT_REACHED)
+        await until(lambda: len(self.opened) == 2)
+        a.say(Kind.GOODBYE, "client_goodbye", reason=Reason.REPLACED)
+        self.assertEqual((await self.client.wait_closed()).reason, Reason.REPLACED)
+        await asyncio.sleep(60)
+        self.assertEqual(len(self.opened), 2)
+
+
+if __name__ == "__main__":
+    unittest.main()

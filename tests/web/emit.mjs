@@ -1,0 +1,329 @@
+// emit.mjs - emitted messages and named sessions in the JavaScript client, against a node that the
+// test plays.
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { readGroups, writeGroups } from '../../web/client/codec.js';
+import { ERRORS } from '../../web/client/wire.js';
+import { FakeMesh, sleep, text, until } from './_fake_node.mjs';
+
+const CODES = Object.fromEntries(Object.entries(ERRORS).map(([code, name]) => [name, +code]));
+const DURABLE = { name: 'w', expiry: '1h' };
+const JOBS_TAG = 2647275362367719; // of the group w on jobs/**; the same in every client
+
+async function start(context, options = {}, welcome = {}) {
+    const mesh = new FakeMesh(), seen = [];
+    Object.assign(mesh.welcome, { takes_emit: true, expiry_s: options.expiry && 3600 }, welcome);
+    const client = await mesh.connect({ inOrder: true, ...options }, ['ws://a/', 'ws://b/']);
+    context.after(() => client.close());
+    const subscribe = async (selector, more, then = (_, update) => void seen.push(update)) => {
+        const [stop, { fields }] = await Promise.all([
+            client.subscribe(selector, then, { emitted: true, ...more }), mesh.done('SUBSCRIBE')]);
+        return { stop, ...fields };
+    };
+    /** Loses the connection, and waits for the next one. */
+    const reconnect = async more => {
+        Object.assign(mesh.welcome, more);
+        mesh.cut();
+        await until(() => client.state === 'open', 'the next connection');
+    };
+    /** Returns the ACKs since the last call, as '1', '1-3' and, for the first stage, 'r1'. */
+    const acks = async () => (await mesh.all('ACK')).filter(({ fields }) => fields.position)
+        .map(({ fields: { position, more, is_received: isReceived } }) =>
+            `${isReceived ? 'r' : ''}${position}${more ? `-${position + more}` : ''}`);
+    const values = () => seen.splice(0).map(({ value }) => value);
+    return { mesh, client, seen, subscribe, reconnect, acks, values };
+}
+
+const deliver = (value, fields) => ({ kind: 'DELIVER', body: text(value),
+    fields: { path: 'jobs/1', type: 2, origin: 9, ...fields } });
+const job = (position, more) =>
+    deliver(`j${position}`, { position, seq: position, delivery: 1, ...more });
+const stub = position => ({ kind: 'DELIVER', fields: { position, is_stub: true } });
+const listed = (...rows) => ({ kind: 'SUBSCRIPTIONS',
+    body: writeGroups(rows.map(row => ({ emitted: true, ...row })), 'subscription') });
+const emitted = ({ correlation }, dropped) =>
+    ({ kind: 'EMITTED', correlation, fields: { dropped } });
+const refused = ({ correlation }, name) =>
+    ({ kind: 'ERROR', correlation, fields: { code: CODES[name] } });
+
+/** Returns what the client writes to the console. */
+function watchConsole(context) {
+    const lines = [], { warn, error } = console;
+    console.warn = console.error = (...words) => lines.push(words.join(' '));
+    context.after(() => Object.assign(console, { warn, error }));
+    return lines;
+}
+
+test('the principal comes from the node, or else is the claimed one', async context => {
+    for (const [welcome, first, second] of [[{ principal: 'ada' }, 'ada', 'eve'],
+        [{}, '', ''], [{ takes_emit: false }, 'x', 'y']]) {
+        const { mesh, client } = await start(context, { principal: 'x' }, welcome);
+        assert.equal(client.principal, first);
+        const login = client.login('y', 'token');
+        const { correlation } = await mesh.heard('REAUTHENTICATE');
+        mesh.say({ kind: 'DONE', correlation, body: text(welcome.principal ? 'eve' : '') });
+        await login;
+        assert.equal(client.principal, second);
+    }
+});
+
+test('emit sends its options, and only level 0 without retain is unanswered', async context => {
+    const { mesh, client } = await start(context);
+    assert.deepEqual(await client.emit('/a/b/', 'x', { headers: { k: 'v' } }), { dropped: 0 });
+    const calls = [
+        client.emit('a', 1, { delivery: 1, ttl: '2s', headers: [['k', '1'], ['k', '']] }),
+        client.emit('a', undefined, { retain: true }), client.emit('a', 2, { delivery: 2 })];
+    const [plain, ...sent] = await mesh.all('EMIT');
+    assert.deepEqual([plain.flags, plain.fields.path], [0, 'a/b']);
+    assert.deepEqual(readGroups(sent[0].fields.headers, 'emit_header'),
+        [{ name: 'k', value: text('1') }, { name: 'k' }]);
+    assert.equal(sent[0].fields.ttl_ms, 2000);
+    assert.deepEqual([sent[1].fields.clears, sent[1].body.length], [true, 0]);
+    assert.deepEqual(await mesh.all('ACK'), []);
+    mesh.say(...sent.map((message, at) => emitted(message, at)));
+    assert.deepEqual((await Promise.all(calls)).map(({ dropped }) => dropped), [0, 1, 2]);
+    assert.deepEqual((await mesh.done('ACK')).fields, { key: sent[2].fields.key });
+    const lines = watchConsole(context);
+    mesh.say(refused({}, 'ACCESS_DENIED'));
+    assert.match(lines[0], /not delivered: ACCESS_DENIED/);
+});
+
+test('wrong input is rejected, and nothing is sent', async context => {
+    const { mesh, client } = await start(context), big = { k: 'x'.repeat(4000) };
+    for (const path of ['', 'a//b', 'a/+', 'a/**', 'a*'])
+        await assert.rejects(client.emit(path, 1), { code: 'INVALID_PATH' });
+    for (const options of [{ qos: 1 }, { delivery: 3 }, { delivery: '1' }, { ttl: 10 },
+        { ttl: '9999d' }, { headers: 'k' }, { headers: { k: 1 } }, { headers: ['kv'] },
+        { headers: { k: 'a\0' } }])
+        await assert.rejects(client.emit('a', 1, options), { code: 'INVALID_ARGUMENT' });
+    for (const [value, options] of [[1, { retain: true, headers: big }], ['x'.repeat(2 ** 20), {}],
+        [1, { headers: { k: 'x'.repeat(40000) } }]])
+        await assert.rejects(client.emit('a', value, options), { code: 'LIMIT_REACHED' });
+    for (const options of [{ group: 'g' }, { delivery: 1 }, { emitted: true, last: 1 },
+        { emitted: true, replay: 'ifNew' }, { emitted: true, group: 7 }])
+        await assert.rejects(client.subscribe('a', () => {}, options),
+            { code: 'INVALID_ARGUMENT' });
+    for (const options of [{ expiry: 1 }, { name: '' }, { name: 'n', expiry: 'long' },
+        { name: 'n'.repeat(257) }, { name: 'n', will: { path: 'a', qos: 1 } },
+        { name: 'n', will: { path: 'a', value: 'x'.repeat(40000) } }])
+        await assert.rejects(mesh.connect(options), { code: 'INVALID_ARGUMENT' });
+    assert.deepEqual([await mesh.all('EMIT'), await mesh.all('SUBSCRIBE')], [[], []]);
+});
+
+test('an older node gives a clear error', async context => {
+    const { mesh, client } = await start(context, {}, { takes_emit: false });
+    const old = { code: 'VERSION_MISMATCH', message: /require weft 0\.4\.0/ };
+    await assert.rejects(client.emit('a', 1), old);
+    await assert.rejects(client.subscribe('a', () => {}, { emitted: true }), old);
+    mesh.greet = () => ({ kind: 'REFUSED', fields: { code: CODES.VERSION_MISMATCH } });
+    await assert.rejects(mesh.connect({ name: 'n' }), old);
+});
+
+test('a loop at level 0 waits for the node, and unsent messages fail over', async context => {
+    const { mesh, client, reconnect } = await start(context);
+    let count = 0;
+    const loop = (async () => {
+        for (; count < 2500; count++) await client.emit('a', count);
+    })();
+    const [first] = await mesh.all('ACK');
+    assert.ok(count > 2000 && count < 2048, `${count} were queued`);
+    mesh.say({ kind: 'DONE', correlation: first.correlation });
+    await loop;
+    await mesh.all('EMIT');
+    const opened = reconnect({ epoch: 1 }), calls = [client.emit('a', 'one'),
+        client.emit('a', 'two', { delivery: 1 }), client.emit('a', 'three')];
+    await opened;
+    const sent = await mesh.all('EMIT');
+    assert.deepEqual(sent.map(({ body }) => body), ['one', 'two', 'three'].map(text));
+    mesh.say(emitted(sent[1]));
+    await Promise.all(calls);
+});
+
+test('retry resends in order, and level 2 only where its key is known', async context => {
+    for (const isDurable of [false, true]) {
+        const { mesh, client, reconnect } = await start(context,
+            { retry: true, ...isDurable && DURABLE });
+        const calls = Promise.allSettled([client.emit('a', 1, { delivery: 2 }),
+            client.emit('b', 2, { delivery: 1 })]);
+        const first = await mesh.all('EMIT');
+        mesh.say(refused(first[0], 'OUTCOME_UNKNOWN'), refused(first[1], 'CLUSTER_ROUTING'));
+        await sleep(5);
+        assert.deepEqual((await mesh.all('EMIT')).map(({ fields }) => fields),
+            first.map(({ fields }) => fields));
+        await reconnect({ epoch: 1, is_resumed: isDurable });
+        const third = await mesh.all('EMIT');
+        assert.deepEqual(third.map(({ fields }) => fields),
+            first.slice(isDurable ? 0 : 1).map(({ fields }) => fields));
+        mesh.say(...third.map(message => emitted(message)));
+        const [two, one] = await calls;
+        assert.deepEqual([two.reason?.code, one.status],
+            [isDurable ? undefined : 'OUTCOME_UNKNOWN', 'fulfilled']);
+    }
+});
+
+test('deliveries go by selector, tag and the $ rule', async context => {
+    const { mesh, client, seen, subscribe, values } = await start(context);
+    const grouped = [], pushed = [];
+    client.on('pushed', update => pushed.push(update));
+    const all = await subscribe('**', { skipOwn: true, replay: 'if_new' });
+    const group = await subscribe('jobs/**', { group: 'w', delivery: 2 },
+        each => grouped.push(each));
+    assert.deepEqual([all.skip_own, all.replay, group.delivery, group.tag], [true, 1, 2, JOBS_TAG]);
+    const headers = writeGroups([{ name: 'k', value: 'ü' }, { name: ':correlation', value: '\0' }],
+        'emit_header');
+    const update = (n, more) => ({ kind: 'UPDATE', body: text(`v${n}`),
+        fields: { path: 'jobs/1', type: 2, term: 1, instance: 1, n, ...more } });
+    mesh.say(deliver('live', { headers }), deliver('mine', { is_group: true, tag: group.tag }),
+        deliver('system', { path: '$SYS/x' }), deliver('old', { is_replay: true, tag: all.tag }),
+        update(1, { is_snapshot: true }), update(2, { is_emitted: true }), update(3), update(3),
+        deliver('', { is_retained: true, clears: true }),
+        { kind: 'MISSED', fields: { path: 'other', count: 4 } });
+    assert.deepEqual(seen[0].headers, [['k', 'ü'], [':correlation', Uint8Array.of(0)]]);
+    assert.deepEqual([seen[1].isSnapshot, seen[2].isEmitted, seen[3].gone, seen[4].missed],
+        [true, undefined, 'removed', 4]);
+    assert.deepEqual([values(), grouped, pushed],
+        [['live', 'old', 'v3', undefined, undefined], ['mine'], []]);
+});
+
+test('a delivery is acknowledged when all of its callbacks have finished', async context => {
+    const { mesh, subscribe, acks } = await start(context), finish = [];
+    await subscribe('jobs/+', { delivery: 1 });
+    mesh.say(job(1), job(2), job(3));
+    assert.deepEqual(await acks(), ['1-3']);
+    await subscribe('jobs/1', {}, () => new Promise(resolve => finish.push(resolve)));
+    mesh.say(job(4), job(5), job(4, { is_redelivery: true }));
+    assert.deepEqual([await acks(), finish.length], [[], 2]);
+    finish.reverse().forEach(resolve => resolve());
+    assert.deepEqual(await acks(), ['5', '4']);
+});
+
+test('a callback that fails gets the message again, and later ones continue', async context => {
+    const { mesh, subscribe, acks } = await start(context);
+    const lines = watchConsole(context), calls = [];
+    await subscribe('jobs/1', { delivery: 1 }, (value, { isRedelivery }) => {
+        if (calls.push([value, isRedelivery]) === 1) throw new Error('thrown');
+        return calls.length === 3 ? Promise.reject(new Error('rejected')) : undefined;
+    });
+    mesh.say(job(1), job(2));
+    await sleep(2900);
+    assert.deepEqual(await acks(), ['2']);
+    await sleep(200);
+    assert.deepEqual(await acks(), ['1']);
+    assert.deepEqual(calls, [['j1', false], ['j2', false], ['j1', true], ['j1', true]]);
+    assert.match(lines.join(), /not acknowledged.*thrown.*rejected/);
+});
+
+test('level 2 is processed once across a failover of a durable session', async context => {
+    const { mesh, client, subscribe, reconnect, acks, values } = await start(context,
+        { ...DURABLE, fresh: true });
+    await subscribe('jobs/1', { delivery: 2 });
+    mesh.say(job(1, { delivery: 2 }), job(2, { delivery: 2 }));
+    assert.deepEqual([await acks(), client.resumed], [['r1-2'], false]);
+    await reconnect({ is_resumed: true });
+    assert.equal((await mesh.done('SUBSCRIBE')).fields.replay, 1);
+    mesh.say(stub(1), job(2, { delivery: 2, is_redelivery: true }));
+    mesh.say(stub(2), stub(7));
+    assert.deepEqual([await acks(), values()], [['1', 'r2', '2', '7'], ['j1', 'j2']]);
+    assert.deepEqual((await mesh.all('HELLO')).map(({ fields }) =>
+        [fields.name, fields.is_fresh, fields.expiry_s, fields.token]),
+    [['w', true, 3600, undefined], ['w', undefined, 3600, undefined]]);
+    assert.equal(client.resumed, true);
+});
+
+test('a position of a lost inbox is not acknowledged at the next node', async context => {
+    const { mesh, subscribe, reconnect, acks } = await start(context), finish = [];
+    await subscribe('jobs/1', { delivery: 1 }, () => new Promise(end => finish.push(end)));
+    mesh.say(job(1));
+    await reconnect({ epoch: 1 });
+    assert.equal((await mesh.done('SUBSCRIBE')).fields.replay, undefined);
+    mesh.say(job(1));
+    finish[0]();
+    assert.deepEqual(await acks(), []);
+    finish[1]();
+    assert.deepEqual(await acks(), ['1']);
+});
+
+test('during a drain each message arrives once and in order', async context => {
+    const { mesh, subscribe, values } = await start(context);
+    await subscribe('jobs/1', { delivery: 1 });
+    const former = mesh.socket, live = seq => deliver(`m${seq}`, { seq });
+    Object.assign(mesh.welcome, { epoch: 1, node: 'b' });
+    mesh.say({ kind: 'MOVE' }, live(1), live(2));
+    await mesh.done('SUBSCRIBE');
+    mesh.say(live(2), live(4), job(1, { seq: 5 }), live(6));
+    mesh.sayTo(former, live(3), live(4), job(8, { seq: 5 }), live(7));
+    await sleep(1);
+    mesh.sayTo(former, { kind: 'GOODBYE', fields: { reason: 11 } });
+    mesh.say(live(7), live(8));
+    assert.deepEqual(values(), ['m1', 'm2', 'm3', 'm4', 'j8', 'm7', 'm6', 'm8']);
+    assert.deepEqual((await mesh.all('ACK')).map(({ socket, fields }) =>
+        [socket === former, fields.position]), [[true, 8], [false, 1]]);
+});
+
+test('a stale subscription holds its deliveries until it is claimed or dropped', async context => {
+    const { mesh, client, subscribe, acks, values } = await start(context, DURABLE,
+        { is_resumed: true });
+    mesh.say(listed({ selector: 'jobs/**', group: 'w', tag: 77 }, { selector: 'old/+', tag: 78 }),
+        job(1, { is_group: true, tag: 77 }), job(2, { path: 'old/1' }),
+        job(3, { is_group: true, tag: 77 }));
+    assert.deepEqual(await acks(), []);
+    await subscribe('jobs/**', { group: 'w', delivery: 1 });
+    assert.deepEqual([values(), await acks()], [['j1', 'j3'], ['1', '3']]);
+    const dropped = client.dropStaleSubscriptions();
+    await mesh.done('ACK');
+    await mesh.done('UNSUBSCRIBE');
+    assert.deepEqual(await dropped, [{ selector: 'old/+', group: '' }]);
+    assert.deepEqual(mesh.frames.flat().slice(-2).map(({ kind }) => kind), ['UNSUBSCRIBE', 'ACK']);
+    assert.deepEqual(await acks(), ['2']);
+});
+
+test('leaving a loop keeps a durable subscription and its unfinished messages', async context => {
+    const { mesh, client, seen, subscribe, acks } = await start(context, DURABLE);
+    const loop = (async () => {
+        for await (const { value } of client.subscribe('jobs/1', { emitted: true, delivery: 1 }))
+            if (value === 'j2') throw new Error('the body failed');
+    })();
+    await mesh.done('SUBSCRIBE');
+    mesh.say(job(1), job(2), job(3));
+    await assert.rejects(loop, /the body failed/);
+    mesh.say(job(4));
+    assert.deepEqual([await acks(), await mesh.all('UNSUBSCRIBE')], [['1'], []]);
+    const { stop } = await subscribe('jobs/1', { delivery: 1 });
+    assert.deepEqual([seen.map(({ value }) => value), seen[0].isRedelivery, await acks()],
+        [['j2', 'j3', 'j4'], true, ['2-4']]);
+    const [, { fields }] = await Promise.all([stop(), mesh.done('UNSUBSCRIBE')]);
+    assert.deepEqual(fields, { selector: 'jobs/1', emitted: true });
+});
+
+test('callbacks share a subscription of the node, and a group its messages', async context => {
+    const { mesh, subscribe } = await start(context), got = [[], []];
+    const [first, second] = [await subscribe('jobs/**', { group: 'w', delivery: 1, skipOwn: true },
+        value => got[0].push(value)),
+    await subscribe('jobs/**', { group: 'w' }, value => got[1].push(value))];
+    assert.deepEqual([second.delivery, second.skip_own], [1, undefined]);
+    mesh.say(...[1, 2, 3].map(at => job(at, { is_group: true, tag: first.tag })));
+    await first.stop();
+    assert.deepEqual([got, await mesh.all('UNSUBSCRIBE')], [[['j1', 'j3'], ['j2']], []]);
+});
+
+test('a will is sent with HELLO; detach follows the last ACK; replaced is final', async context => {
+    const will = { path: 'state/w', value: 'offline', retain: true, delay: 1500 };
+    const { mesh, client, subscribe } = await start(context, { ...DURABLE, will });
+    const { fields } = await mesh.heard('HELLO');
+    assert.deepEqual([readGroups(fields.will, 'emit'), fields.will_value, fields.will_delay_s],
+        [[{ path: 'state/w', type: 2, retain: true }], text('offline'), 2]);
+    await subscribe('jobs/1', { delivery: 1 });
+    mesh.say(job(1));
+    await client.detach();
+    assert.deepEqual(mesh.messages.slice(-2).map(each => each.fields),
+        [{ position: 1 }, { reason: 1, detach: true }]);
+
+    const other = await start(context, DURABLE), states = [];
+    other.client.on('state', ({ state, error }) => states.push(error?.reason ?? state));
+    other.mesh.say({ kind: 'GOODBYE', fields: { reason: 4 } });
+    await until(() => other.client.state === 'open', 'a connection after a full queue');
+    other.mesh.say({ kind: 'GOODBYE', fields: { reason: 12 } });
+    await sleep(60000);
+    assert.deepEqual([states, other.mesh.sockets.length],
+        [['disconnected', 'open', 'replaced'], 2]);
+});

@@ -1,0 +1,133 @@
+// emitter.js - emit(): validates and sends emitted messages.
+//
+// Level 0 is not answered, so a round trip follows each burst, and emit() waits for that of the
+// burst before. This paces the program by what the node has processed.
+import { cancelled, checkSignal } from './calls.js';
+import { EMPTY, writeGroups } from './codec.js';
+import { milliseconds } from './durations.js';
+import { mistake, WeftError } from './errors.js';
+import { hint } from './hints.js';
+import { CALL_OPTIONS, checkOptions } from './options.js';
+import { trimmed } from './updates.js';
+import { toWire } from './values.js';
+
+export const EMIT_OPTIONS = ['headers', 'delivery', 'retain', 'ttl'];
+const OPTIONS = [...EMIT_OPTIONS, ...CALL_OPTIONS];
+const BINARY = 3;
+const HEADERS_BYTES_MAX = 32 * 1024, RETAINED_HEADERS_BYTES_MAX = 3 * 1024;
+const TTL_MS_MIN = 1000, TTL_MS_MAX = 3653 * 86400000;
+// A message counts for at least 256 bytes, so that a loop yields after 2,048 of them.
+const BURST_BYTES = 256 * 1024, MESSAGE_BYTES = 256;
+const NOT_A_PATH = /^$|\*|\/\/|(^|\/)\+(\/|$)/;
+
+/**
+ * @typedef {import('./codec.js').Fields} Fields
+ * @typedef {import('./weft.js').EmitOptions} EmitOptions
+ */
+
+/** Throws unless the node supports emitted messages.
+ *  @param {import('./session.js').Session} session */
+export function checkNode({ takesEmit, node }) {
+    if (!takesEmit)
+        throw new WeftError('VERSION_MISMATCH',
+            `emitted messages require weft 0.4.0, and the node ${node} is older`);
+}
+
+/** Returns a level of delivery. @param {unknown} given */
+export function readDelivery(given = 0) {
+    if (given !== 0 && given !== 1 && given !== 2)
+        throw mistake(`delivery is ${JSON.stringify(given)}, and can be 0, 1 or 2`);
+    return given;
+}
+
+/** @param {NonNullable<EmitOptions['headers']>} headers @param {number} bytesMax */
+function writeHeaders(headers, bytesMax) {
+    const bad = () => mistake('headers takes an object, or [name, value] pairs, of strings');
+    if (typeof headers !== 'object') throw bad();
+    const pairs = Symbol.iterator in headers ? [...headers] : Object.entries(headers);
+    const rows = pairs.map(pair => {
+        const [name, value] = Array.isArray(pair) && pair.length === 2 ? pair : [];
+        const isValue = typeof value === 'string' ? !value.includes('\0') || name === ':correlation'
+            : value instanceof Uint8Array && name === ':correlation';
+        if (typeof name !== 'string' || !isValue) throw bad();
+        return { name, value: /** @type {string | Uint8Array} */ (value) };
+    });
+    const isLong = rows.some(({ name, value }) => name.length + value.length > bytesMax);
+    const bytes = isLong ? undefined : writeGroups(rows, 'emit_header');
+    if (!bytes || bytes.length > bytesMax)
+        throw new WeftError('LIMIT_REACHED', `the headers have more than ${bytesMax} bytes`);
+    return bytes;
+}
+
+/** Returns the fields and body of an EMIT or a will. It checks what the node would, because level 0
+ *  gets no answer. @param {string} given the path @param {any} value @param {EmitOptions} options
+ *  @returns {{ fields: Fields, body: Uint8Array }} */
+export function writeEmit(given, value, { headers, delivery, retain, ttl }) {
+    const path = trimmed(given), clears = !!retain && value === undefined;
+    if (NOT_A_PATH.test(path))
+        throw new WeftError('INVALID_PATH', `"${path.slice(0, 100)}" is empty, or has a wildcard `
+            + 'or an empty segment');
+    const ms = ttl === Infinity ? 0 : Math.ceil(milliseconds(ttl ?? 0, 'ttl'));
+    if (ms !== 0 && (ms < TTL_MS_MIN || ms > TTL_MS_MAX))
+        throw mistake(`ttl is ${ttl}, and can be 1 s to 10 years`);
+    const { type, body } = clears ? { type: BINARY, body: EMPTY } : toWire(value);
+    const fields = {
+        path, type, delivery: readDelivery(delivery), ttl_ms: ms, retain: !!retain, clears,
+        headers: headers
+            && writeHeaders(headers, retain ? RETAINED_HEADERS_BYTES_MAX : HEADERS_BYTES_MAX),
+    };
+    return { fields, body };
+}
+
+/** Reports the failure of a message that nobody waits for. @param {WeftError} error */
+export function reportRefusal({ code, message }) {
+    hint(`an emitted message was not delivered: ${code}: ${message}`);
+}
+
+export class Emitter {
+    // A durable session may still hold the keys of an earlier process.
+    #key = Math.floor(Math.random() * 2 ** 52);
+    #burstBytes = 0;
+    /** The answers to the last two bursts. @type {Promise<unknown> | undefined} */ #last;
+    /** @type {Promise<unknown> | undefined} */ #beforeLast;
+    #wire;
+    #session;
+
+    /** @param {import('./client.js').Wire} wire @param {import('./session.js').Session} session */
+    constructor(wire, session) {
+        this.#wire = wire;
+        this.#session = session;
+    }
+
+    /** @param {string} path @param {any} value @param {EmitOptions} [options] */
+    async emit(path, value, options = {}) {
+        checkOptions('emit()', options, OPTIONS);
+        const { fields, body } = writeEmit(path, value, options), { signal } = options;
+        checkNode(this.#session);
+        checkSignal(signal);
+        if (signal?.aborted) throw cancelled(signal, false);
+        if (fields.delivery === 0 && !fields.retain) {
+            this.#queue(fields, body);
+            await this.#beforeLast;
+            return { dropped: 0 };
+        }
+        const key = fields.delivery === 2 ? ++this.#key : 0;
+        try {
+            const answer = await this.#wire.call('EMIT', { ...fields, key }, body, options);
+            return { dropped: answer.fields.dropped ?? 0 };
+        } finally { // the release fails only if the session is over
+            if (key) this.#wire.stand('ACK', { key }).catch(() => {});
+        }
+    }
+
+    /** @param {Fields} fields @param {Uint8Array} body */
+    #queue(fields, body) {
+        const bytes = MESSAGE_BYTES + body.length + (fields.headers?.length ?? 0);
+        this.#session.say({ kind: 'EMIT', fields, body }).isPortable = true;
+        this.#burstBytes += bytes;
+        if (this.#burstBytes < BURST_BYTES) return;
+        this.#burstBytes = 0;
+        this.#beforeLast = this.#last;
+        this.#last = this.#wire.roundTrip().catch(() => {}); // after a timeout, the outbox fills
+    }
+}

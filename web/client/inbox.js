@@ -1,0 +1,380 @@
+// inbox.js - subscriptions with `emitted`: which callback gets which delivery, and when that is
+// acknowledged.
+//
+// The node has one subscription, here an entry, per selector and group. Each callback that shares
+// an entry is a consumer. An entry without consumers is stale: a durable session still has it.
+//
+// (I1) A delivery is acknowledged when all of its consumers have succeeded. One that fails is
+//      called again, and a stale entry holds the delivery until it has a consumer or is dropped.
+// (I2) Only stop() and dropStale() remove a subscription from a durable session.
+// (I3) UNSUBSCRIBE precedes the ACKs of what was not processed, so that a group can take it back.
+import { Acks } from './acks.js';
+import { readGroups } from './codec.js';
+import { checkNode, readDelivery } from './emitter.js';
+import { mistake } from './errors.js';
+import { hint } from './hints.js';
+import { Overlap } from './overlap.js';
+import { Places } from './places.js';
+import { selectorPattern } from './subscriptions.js';
+import { emittedUpdateOf, NOT_TAKEN, trimmed, updateOf } from './updates.js';
+
+const REPLAYS = ['always', 'if_new', 'never'], IF_NEW = 1, NEVER = 2;
+const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
+const WINDOW = 1024; // unacknowledged deliveries after which the node stops sending
+
+/**
+ * @typedef {import('./codec.js').Fields} Fields
+ * @typedef {import('./codec.js').Incoming} Incoming
+ * @typedef {import('./connection.js').Connection} Connection
+ * @typedef {{ fields: Fields, body: Uint8Array, acks: Acks, pending: number }} Delivery
+ *     pending: consumers and stale entries that have not finished with it
+ * @typedef {{ delivery: Delivery, failures: number }} Job a delivery for one consumer
+ * @typedef {{ then: import('./weft.js').Watcher, delivery: number, skipOwn: boolean,
+ *             replay: number, isReady: boolean,
+ *             failed: Map<Job, ReturnType<typeof setTimeout>> }} Consumer
+ * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
+ *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
+ *             mayExist: boolean }} Entry
+ *     tags: its own, and that of another program which made it. mayExist: at the node
+ */
+
+/** Derives a subscription's tag, so that it is the same in each process: FNV-1a, in 53 bits.
+ *  @param {string} key */
+function tagOf(key) {
+    let hash = 0xcbf29ce484222325n;
+    for (const byte of new TextEncoder().encode(key))
+        hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+    return Number(BigInt.asUintN(53, hash));
+}
+
+/** @param {import('./weft.js').Watcher} then @param {import('./weft.js').SubscribeOptions} options
+ *  @returns {Consumer} */
+function consumerOf(then, { delivery, skipOwn, replay = 'always', last, late, amendments }) {
+    if (typeof then !== 'function') throw mistake('the second argument must be a function');
+    if (last !== undefined || late || amendments)
+        throw mistake('last, late and amendments are for subscriptions without `emitted`');
+    if (!REPLAYS.includes(replay))
+        throw mistake(`replay is "${replay}", and can be ${REPLAYS.join(', ')}`);
+    return {
+        then, delivery: readDelivery(delivery), skipOwn: !!skipOwn,
+        replay: REPLAYS.indexOf(replay), isReady: false, failed: new Map(),
+    };
+}
+
+export class Inbox {
+    /** By group and selector. @type {Map<string, Entry>} */ #entries = new Map();
+    /** @type {Map<number | bigint, Entry>} */ #byTag = new Map();
+    /** Entries with wildcards or a group; #entries finds the rest. @type {Set<Entry>} */
+    #scanned = new Set();
+    /** Keys whose UNSUBSCRIBE is not confirmed. @type {Set<string>} */ #dropped = new Set();
+    /** @type {WeakMap<Connection, Acks>} */ #acks = new WeakMap();
+    #versions = new Places(); // of the last UPDATE of each path
+    #overlap = new Overlap();
+    #wire;
+    #session;
+
+    /** @param {import('./client.js').Wire} wire @param {import('./session.js').Session} session */
+    constructor(wire, session) {
+        this.#wire = wire;
+        this.#session = session;
+    }
+
+    // ---- subscribing ----
+
+    /** @param {string} selector @param {import('./weft.js').Watcher} then
+     *  @param {import('./weft.js').SubscribeOptions} options
+     *  @param {boolean} [isLoop] the returned function is called implicitly */
+    async subscribe(selector, then, options, isLoop = false) {
+        const consumer = consumerOf(then, options), { group = '', timeout, signal } = options;
+        if (typeof group !== 'string') throw mistake('group must be a string');
+        checkNode(this.#session);
+        const entry = this.#entry(trimmed(selector), group);
+        this.#dropped.delete(entry.key);
+        entry.consumers.push(consumer);
+        const subscribed = this.#request(entry, consumer.replay, { timeout, signal });
+        const end = async (/** @type {boolean} */ keeps) => {
+            signal?.removeEventListener('abort', abort);
+            await this.#remove(entry, consumer, keeps);
+        };
+        const abort = () => void end(this.#session.isDurable).catch(() => {});
+        if (!signal?.aborted) for (const job of entry.held.splice(0)) this.#offer(entry, job);
+        try {
+            await subscribed;
+        } catch (error) {
+            entry.mayExist ||= /** @type {any} */ (error).mayHaveRun;
+            if (entry.mayExist) abort();
+            else if (entry.consumers.length > 1) void end(true);
+            else this.#delete(entry);
+            throw error;
+        }
+        consumer.isReady = entry.mayExist = true;
+        signal?.addEventListener('abort', abort);
+        return () => end(isLoop && this.#session.isDurable);
+    }
+
+    /** Ends the subscriptions that have no consumer, and returns them.
+     *  @param {import('./weft.js').CallOptions} [options] */
+    async dropStale(options) {
+        if (!this.#session.isDurable) return [];
+        await this.#wire.roundTrip(options); // SUBSCRIPTIONS precedes the answer
+        const stale = [...this.#entries.values()].filter(entry => entry.consumers.length === 0);
+        await Promise.all(stale.map(entry => this.#unsubscribe(entry)));
+        return stale.map(({ selector, group }) => ({ selector, group }));
+    }
+
+    /** Finds or adds an entry. @param {string} selector @param {string} group */
+    #entry(selector, group) {
+        const key = `${group}\0${selector}`;
+        /** @type {Entry} */
+        const entry = this.#entries.get(key) ?? {
+            key, selector, group, tags: [tagOf(key)], pattern: selectorPattern(selector),
+            consumers: [], offered: 0, held: [], mayExist: false,
+        };
+        this.#entries.set(key, entry);
+        this.#byTag.set(entry.tags[0], entry);
+        if (entry.pattern || group) this.#scanned.add(entry);
+        return entry;
+    }
+
+    /** Forgets an entry, and acknowledges what it holds. @param {Entry} entry */
+    #delete(entry) {
+        if (this.#entries.get(entry.key) !== entry) return;
+        this.#entries.delete(entry.key);
+        this.#scanned.delete(entry);
+        for (const tag of entry.tags) this.#byTag.delete(tag);
+        for (const consumer of [...entry.consumers]) this.#detach(entry, consumer);
+        for (const { delivery } of entry.held.splice(0)) this.#finish(delivery);
+    }
+
+    /** Sends SUBSCRIBE with options that serve all consumers. @param {Entry} entry
+     *  @param {number} replay @param {import('./weft.js').CallOptions} [options] */
+    #request({ selector, group, tags, consumers }, replay, options) {
+        return this.#wire.stand('SUBSCRIBE', {
+            selector, emitted: true, group, tag: tags[0], replay,
+            delivery: Math.max(...consumers.map(({ delivery }) => delivery)),
+            skip_own: consumers.every(({ skipOwn }) => skipOwn),
+        }, options);
+    }
+
+    /** @param {Entry} entry @param {Consumer} consumer @param {boolean} keeps the entry */
+    async #remove(entry, consumer, keeps) {
+        if (!entry.consumers.includes(consumer)) return;
+        this.#detach(entry, consumer);
+        if (!keeps && entry.consumers.length === 0) await this.#unsubscribe(entry);
+    }
+
+    /** @param {Entry} entry @param {Consumer} consumer */
+    #detach(entry, consumer) {
+        entry.consumers = entry.consumers.filter(other => other !== consumer);
+        for (const [job, timer] of consumer.failed) {
+            clearTimeout(timer);
+            this.#giveBack(entry, job);
+        }
+        consumer.failed.clear();
+    }
+
+    /** @param {Entry} entry */
+    async #unsubscribe(entry) {
+        const { key, selector, group } = entry;
+        this.flush();
+        this.#dropped.add(key);
+        const ended = this.#wire.end('UNSUBSCRIBE', { selector, emitted: true, group });
+        this.#delete(entry);
+        await ended;
+        this.#dropped.delete(key);
+    }
+
+    // ---- the session's side ----
+
+    /** Subscribes again if the node may lack something.
+     *  @param {import('./session.js').Opened} opened */
+    opened({ isSameNode, isRecovered, isMoved, isResumedByName }) {
+        const { here } = this.#session;
+        if (isSameNode && isRecovered) return;
+        if (isMoved) this.#overlap.begin();
+        else this.#versions = new Places();
+        if (!isSameNode && !isResumedByName) {
+            this.#acks.get(here)?.end();
+            this.#acks.delete(here);
+        }
+        for (const entry of [...this.#entries.values()]) {
+            const ready = entry.consumers.filter(({ isReady }) => isReady);
+            if (entry.consumers.length === 0 && !isResumedByName) this.#delete(entry);
+            if (ready.length === 0) continue;
+            const replay = Math.min(...ready.map(consumer => consumer.replay));
+            const isContinuous = isMoved || isResumedByName;
+            this.#request(entry, isContinuous ? Math.max(replay, IF_NEW) : replay,
+                { timeout: Infinity }).catch(error => {
+                if (this.#session.state === 'closed') return;
+                for (const consumer of ready)
+                    this.#remove(entry, consumer, this.#session.isDurable).catch(() => {});
+                this.#wire.ended('subscription', entry.selector, error);
+            });
+        }
+    }
+
+    /** The former connection has ended. */
+    parted() {
+        this.#overlap.finish();
+    }
+
+    /** Sends the acknowledgements that wait. */
+    flush() {
+        this.#acks.get(this.#session.here)?.flush();
+    }
+
+    /** The client is closed. Nothing more is acknowledged. */
+    closed() {
+        for (const entry of [...this.#entries.values()]) this.#delete(entry);
+        this.#overlap.finish();
+    }
+
+    /** Takes SUBSCRIPTIONS of a resumed session. @param {Incoming} message */
+    resumed({ body }) {
+        for (const { selector, group = '', tag = 0 } of readGroups(body, 'subscription')) {
+            const entry = this.#entry(selector, group);
+            if (!entry.tags.includes(tag)) entry.tags.push(tag);
+            this.#byTag.set(tag, entry);
+            entry.mayExist = true;
+            if (this.#dropped.has(entry.key)) this.#unsubscribe(entry).catch(() => {});
+        }
+    }
+
+    // ---- receiving ----
+
+    /** @param {string} path @param {boolean} [withGroups] */
+    #matching(path, withGroups = false) {
+        const exact = this.#entries.get(`\0${path}`), found = exact ? [exact] : [];
+        for (const entry of this.#scanned) {
+            const { selector, pattern, group } = entry;
+            if (group && !withGroups) continue;
+            if (path[0] === '$' && selector[0] !== '$') continue; // a leading wildcard skips it
+            if (pattern ? pattern.test(path) : selector === path) found.push(entry);
+        }
+        return found;
+    }
+
+    /** Returns whether the node sends a path's UPDATEs for one of these subscriptions.
+     *  @param {string} path */
+    matches(path) {
+        return this.#entries.size > 0 && this.#matching(path).length > 0;
+    }
+
+    /** Delivers a value that was set, or a published message.
+     *  @param {Fields} fields @param {Uint8Array | import('./texts.js').Whole} body */
+    update(fields, body) {
+        if (this.#entries.size === 0) return;
+        if (fields.is_emitted || fields.is_snapshot || fields.amends_term) return;
+        const consumers = this.#matching(fields.path).flatMap(entry => entry.consumers);
+        if (consumers.length === 0 || !this.#versions.take(fields)) return;
+        for (const { then } of consumers) {
+            const update = updateOf(fields, body);
+            this.#wire.tell(then, update.value, update);
+        }
+    }
+
+    /** A topic is gone, so its versions may start again. @param {string} path */
+    forget(path) {
+        if (!this.#session.isMoving) this.#versions.forget(path);
+    }
+
+    /** Reports lost level 0 messages. Returns false for a MISSED about published messages.
+     *  @param {Incoming} message */
+    missed({ fields: { path, count, term, is_unknown: isUnknown } }) {
+        if (term || isUnknown || !count || !this.#session.takesEmit) return false;
+        for (const { then } of this.#matching(path, true).flatMap(entry => entry.consumers))
+            this.#wire.tell(then, undefined, { path, missed: count, isEmitted: true });
+        return true;
+    }
+
+    /** Takes DELIVER. @param {Incoming} message @param {Connection} connection */
+    deliver({ fields, body }, connection) {
+        let acks = this.#acks.get(connection);
+        if (!acks) {
+            acks = new Acks(ack => this.#wire.reply(connection, { kind: 'ACK', fields: ack }));
+            this.#acks.set(connection, acks);
+        }
+        if (!acks.admit(fields)) return;
+        const delivery = { fields, body, acks, pending: 1 };
+        if (this.#overlap.isHolding && connection === this.#session.here)
+            this.#overlap.hold(() => this.#dispatch(delivery));
+        else this.#dispatch(delivery);
+    }
+
+    /** @param {Delivery} delivery */
+    #dispatch(delivery) {
+        const { fields } = delivery, { path = '', tag = 0 } = fields;
+        if (!this.#overlap.isDuplicate(fields, this.#session.isMoving)) {
+            const isTagged = fields.is_group || fields.is_replay;
+            for (const entry of isTagged ? [this.#byTag.get(tag)] : this.#matching(path)) {
+                if (!entry) continue;
+                delivery.pending++;
+                this.#offer(entry, { delivery, failures: 0 });
+            }
+        }
+        this.#finish(delivery);
+    }
+
+    /** Passes a job to the entry's consumers, or holds it. @param {Entry} entry @param {Job} job */
+    #offer(entry, job) {
+        const { consumers, held } = entry, { delivery } = job, { fields } = delivery;
+        if (consumers.length === 0 && fields.position && this.#entries.get(entry.key) === entry) {
+            if (held.push(job) === WINDOW)
+                hint(`the session receives nothing more until the program subscribes to `
+                    + `"${entry.selector}" again, or calls dropStaleSubscriptions()`);
+            return;
+        }
+        const chosen = entry.group && consumers.length > 0
+            ? [consumers[entry.offered++ % consumers.length]] : consumers;
+        for (const consumer of chosen) {
+            if (fields.is_replay && consumer.replay === NEVER) continue;
+            delivery.pending++;
+            this.#run(entry, consumer, { ...job });
+        }
+        this.#finish(delivery);
+    }
+
+    /** Handles a job whose consumer has stopped. @param {Entry} entry @param {Job} job */
+    #giveBack(entry, job) {
+        if (entry.group || entry.consumers.length === 0) this.#offer(entry, job);
+        else this.#finish(job.delivery);
+    }
+
+    /** @param {Entry} entry @param {Consumer} consumer @param {Job} job */
+    #run(entry, consumer, job) {
+        const { delivery } = job, { fields, body } = delivery;
+        if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
+        const update = emittedUpdateOf(fields, body, job.failures > 0);
+        if (!fields.position) return this.#wire.tell(consumer.then, update.value, update);
+        const succeeded = (/** @type {unknown} */ result) => {
+            if (result !== NOT_TAKEN) this.#finish(delivery);
+            else this.#giveBack(entry, { delivery, failures: job.failures + 1 });
+        };
+        const failed = (/** @type {unknown} */ error) => this.#retry(entry, consumer, job, error);
+        try {
+            const result = /** @type {any} */ (consumer.then(update.value, update));
+            if (typeof result?.then !== 'function') return succeeded(result);
+            return this.#wire.hold(Promise.resolve(result).then(succeeded, failed));
+        } catch (error) {
+            return failed(error);
+        }
+    }
+
+    /** @param {Entry} entry @param {Consumer} consumer @param {Job} job @param {unknown} error */
+    #retry(entry, consumer, job, error) {
+        const ms = Math.min(RETRY_MS * 2 ** job.failures++, RETRY_MAX_MS);
+        console.error(`weft: the callback for "${job.delivery.fields.path}" failed, so its message `
+            + 'is not acknowledged:', error);
+        if (!entry.consumers.includes(consumer)) return this.#giveBack(entry, job);
+        consumer.failed.set(job, setTimeout(() => {
+            consumer.failed.delete(job);
+            this.#run(entry, consumer, job);
+        }, ms));
+        return undefined;
+    }
+
+    /** @param {Delivery} delivery */
+    #finish(delivery) {
+        if (--delivery.pending === 0) delivery.acks.settle(delivery.fields);
+    }
+}
