@@ -66,6 +66,9 @@ class SessionRow:
     subscriptions: tuple[str, ...] = ()  # selectors
     subscriptions_total: int = 0  # with those that are left out
     rooms: tuple[str, ...] = ()  # that it is in
+    inbox_messages: int = 0  # emitted messages of levels 1 and 2 that are not acknowledged
+    inbox_bytes: int = 0
+    expiry_s: int = 0  # if it is durable: as granted, or the time left while it is disconnected
 
 
 @dataclass(frozen=True)

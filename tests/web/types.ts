@@ -46,3 +46,19 @@ export function refused(weft: Client, message: Promise<Message>, version: Versio
     // @ts-expect-error: properties are strings
     weft.control.setProperties(weft.id, { floor: 3 });
 }
+
+export async function emitted(): Promise<number> {
+    const weft = await connect({
+        name: 'worker', expiry: '1h', deltas: false,
+        will: { path: 'state/worker', value: 'offline', retain: true, delay: '5s' },
+    });
+    await weft.subscribe('jobs/**', (job, { headers, isRedelivery }) =>
+        console.log(job, new Map(headers).get('trace'), isRedelivery),
+    { emitted: true, group: 'workers', delivery: 1, replay: 'if_new' });
+    await weft.emit('jobs/1', undefined, { retain: true, headers: [['trace', '7']] });
+    // @ts-expect-error: there are three levels
+    await weft.emit('jobs/1', 1, { delivery: 3 });
+    await weft.dropStaleSubscriptions();
+    await weft.detach();
+    return (await weft.emit('jobs/1', { id: 1 }, { headers: { trace: '7' }, delivery: 2 })).dropped;
+}

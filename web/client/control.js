@@ -34,6 +34,8 @@ function sessionRow(row) {
         queueMessages: row.queue_messages ?? 0, queueBytes: row.queue_bytes ?? 0,
         conflated: row.conflated_total ?? 0, lagMs: row.lag_ms ?? 0, copies: row.copies ?? 0,
         peakCalls: row.peak_calls ?? 0, peakBytes: row.peak_bytes ?? 0,
+        inboxMessages: row.inbox_messages ?? 0, inboxBytes: row.inbox_bytes ?? 0,
+        expiry: (row.expiry_s ?? 0) * 1000,
     };
 }
 

@@ -665,6 +665,11 @@ export interface SessionRow {
     /** In its busiest second; 0: its node does not count them. */
     peakCalls: number;
     peakBytes: number;
+    /** Emitted messages of levels 1 and 2 that are not acknowledged. */
+    inboxMessages: number;
+    inboxBytes: number;
+    /** In ms, if the session is durable: as granted, or the time left while it is disconnected. */
+    expiry: number;
     /** Only if session() was asked for `subscriptions`, as the next two. Nodes up to 0.2.0 tell
      *  none. */
     subscriptions?: string[];
