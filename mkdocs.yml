@@ -31,6 +31,7 @@ nav:
       - concepts/guarantees.md
   - Guides:
       - guides/javascript.md
+      - guides/react.md
       - guides/python.md
       - guides/c.md
       - guides/http-api.md

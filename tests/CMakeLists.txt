@@ -31,7 +31,7 @@ set(WEFT_QUICK_TESTS sim_smoke sim_repeat conformance_c conformance_javascript c
   live_session_events live_sessions live_shared_pushes live_slow_reader live_takeovers live_tls
   live_tokens live_topics live_topics_file live_web_login live_weftbench)
 # Live tests that download packages. All others get a network namespace of their own.
-set(WEFT_ONLINE_TESTS live_oidc_login live_libraries_of_others)
+set(WEFT_ONLINE_TESTS live_oidc_login live_react live_libraries_of_others)
 
 # weft_test(name LABEL labels COMMAND command... [TIMEOUT seconds]) - exit code 77 means skipped.
 function(weft_test name)

@@ -1,6 +1,7 @@
 /* fuzz_http_call.c - reads any bytes as a call of the HTTP API: its name, one field of its address,
  * and its body, each on a line. What is wrong is told in UTF-8. What is sent is valid. */
-#include "daemon/http/api_routes.h"
+#include "daemon/http/api_batch.h"
+#include "daemon/http/api_emit.h"
 #include "proto/grant.h"
 #include "proto/kind.h"
 #include "proto/value.h"
@@ -45,6 +46,38 @@ static void check_records(struct span records)
     need(error == ERROR_OK);
 }
 
+/* An accepted EMIT is within the limits, and is valid JSON when a stream delivers it. */
+static void check_emit(const struct api_message *message)
+{
+    const struct emit *emit = &message->of.emit;
+    const struct emit_delivery delivery = {
+        .path = emit->path, .type = emit->type, .headers = emit->headers, .clears = emit->clears};
+    struct span headers = emit->headers;
+    struct emit_header header;
+    struct bytebuf json = {0};
+    enum error error = ERROR_OK;
+    need(headers.bytes <= EMIT_HEADERS_BYTES_MAX && emit->delivery < EMIT_LEVELS);
+    need(value_validate(emit->type, message->body) == NULL);
+    while (schema_group_next(&emit_header_schema, &headers, &header, &error))
+        continue;
+    need(error == ERROR_OK);
+    bytebuf_reset(&json);
+    api_emit_add_delivery(&json, &delivery, message->body);
+    const char *problem = value_validate(VALUE_JSON, span_of(json.data, json.bytes));
+    need(problem == NULL || problem == value_too_deep);
+    bytebuf_clear(&json);
+}
+
+static void parse_batch(const struct api_params *given)
+{
+    struct api_request call = {.params = *given, .cluster_key = "0123456789abcdef0123456789abcdef"};
+    char why[PARAMS_ERRMSG_BYTES];
+    need(api_batch_new(&call) > 0);
+    const char *fault = api_batch_parse(&call, why);
+    need(fault == NULL || span_is_text(span_text(fault)));
+    api_batch_destroy(&call.batch);
+}
+
 static void call_make(const struct api_route *kind, const struct api_params *given)
 {
     struct api_message message = {0};
@@ -53,6 +86,10 @@ static void call_make(const struct api_route *kind, const struct api_params *giv
         need(value_validate(message.of.set.type, message.body) == NULL);
     if (fault == NULL && message.kind == KIND_REQUEST)
         need(value_validate(message.of.request.type, message.body) == NULL);
+    if (fault == NULL && message.kind == KIND_EMIT)
+        check_emit(&message);
+    if (api_params_have(given, PARAM_WRITES))
+        parse_batch(given);
     unsigned verb = fault == NULL && message.kind == KIND_COMMAND ? message.of.command.verb : 0;
     need(fault == NULL || span_is_text(span_text(fault)));
     if (verb == COMMAND_SET_GRANTS) {

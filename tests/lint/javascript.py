@@ -7,6 +7,7 @@ build folder. Without npm or its registry the check is skipped.
 
 import argparse
 import pathlib
+import shutil
 import subprocess
 import sys
 
@@ -27,6 +28,7 @@ def main():
     if why is not None:
         print(f"SKIPPED: {why}")
         return SKIPPED
+    shutil.copytree(ROOT / "web/client", tools / "node_modules/weft-client", dirs_exist_ok=True)
     programs = tools / "node_modules/.bin"
     commands = [
         [programs / "tsc", "-p", "web/tsconfig.json"],
@@ -35,6 +37,8 @@ def main():
          *FOR_NODE],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
          "tests/web/types.ts"],
+        [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
+         "--jsx", "react-jsx", tools / "types.tsx"],
         [programs / "eslint", "--config", tools / "eslint.config.js", *JUDGED],
         ["node", tools / "bundle.mjs", ROOT / "web/client"],
         ["node", tools / "react.mjs", ROOT],

@@ -38,8 +38,8 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url)), CHROMIUM = '/usr
 const ELSEWHERE = {
     'docs/guides/c.md': { c: 'tests/live/library_examples.py', cmake: 'tests/install/cmake.sh' },
     'docs/guides/python.md': { python: 'tests/live/python_examples.py' },
-    'docs/guides/javascript.md': {
-        js: 'tests/live/javascript_package.mjs', jsx: 'tests/lint/javascript/react.mjs' },
+    'docs/guides/javascript.md': { js: 'tests/live/javascript_package.mjs' },
+    'docs/guides/react.md': { jsx: 'tests/live/react.mjs' },
 };
 const PROGRAMS = ['c', 'cmake', 'html', 'javascript', 'js', 'jsx', 'python'], READERS = 3;
 const ALONE = ['-rn', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];

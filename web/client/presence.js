@@ -12,7 +12,8 @@ const RETRY_MS = 500, RETRY_JITTER_MS = 500;
 /**
  * @typedef {import('./weft.js').Client} Client
  * @typedef {import('./weft.js').WeftError} WeftError
- * @typedef {{ data: any, json: string, fail: (error: unknown) => void }} Claim
+ * @typedef {{ data: any, json: string, fail: (error: unknown) => void,
+ *             entered?: () => void }} Claim
  */
 
 /** By client, then by room. @type {WeakMap<Client, Map<string, Presence>>} */
@@ -80,6 +81,7 @@ class Presence {
             }
         }
         this.#isSending = false;
+        for (const claim of this.#claims) claim.entered?.();
     }
 
     /** Waits until a retry is due, or ends the claim. @param {Claim} claim
@@ -96,10 +98,11 @@ class Presence {
 
 /** Keeps the session in a room until the signal is aborted. Calls `fail` if the node refuses.
  *  @param {Client} client @param {string} path @param {any} data
- *  @param {Claim['fail']} fail @param {AbortSignal} signal */
-export function claimPresence(client, path, data, fail, signal) {
+ *  @param {Claim['fail']} fail @param {AbortSignal} signal
+ *  @param {Claim['entered']} [entered] called whenever the node has accepted the latest data */
+export function claimPresence(client, path, data, fail, signal, entered) {
     const room = client.room(path), rooms = presences.get(client) ?? new Map();
-    const claim = { data, json: JSON.stringify(data), fail };
+    const claim = { data, json: JSON.stringify(data), fail, entered };
     const presence = rooms.get(room.path)
         ?? new Presence(client, room, () => rooms.delete(room.path));
     presences.set(client, rooms.set(room.path, presence));
