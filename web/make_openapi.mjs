@@ -26,6 +26,9 @@ const duration = (/** @type {string} */ description) => ({
     oneOf: [{ type: 'integer', minimum: 0 }, { type: 'string' }],
 });
 
+const pairs = { type: 'array',
+    items: { type: 'array', items: { type: 'string' }, minItems: 2, maxItems: 2 } };
+
 /** Fields of calls. @type {Schema} */
 const FIELDS = {
     path: text('A path, such as shop/tea.'),
@@ -56,15 +59,23 @@ const FIELDS = {
     add: { type: 'array', items: { type: 'string' }, description: 'Roles to add.' },
     remove: { type: 'array', items: { type: 'string' }, description: 'Roles to remove.' },
     ttl: duration('Removes the value after this time; 0: never. Each set replaces it, and append ' +
-        'applies it only to a new topic.'),
+        'applies it only to a new topic. An emitted message is discarded if still undelivered.'),
     version: text('The version of a retained message.'),
     principal: text('Only the record of this principal.'),
     records: { ...listOf('GrantRecord'), minItems: 1, maxItems: 1000 },
+    headers: { description: 'Names and values; a list of pairs allows repeated names. The value ' +
+        'of :correlation is base64.',
+    oneOf: [{ type: 'object', additionalProperties: { type: 'string' } }, pairs] },
+    delivery: { type: 'integer', minimum: 0, maximum: 2, default: 1,
+        description: '0: at most once. 1: at least once. 2: subscribers deduplicate it.' },
+    retain: flag("Also stores the value as the path's topic value; without a value, removes it."),
+    writes: { ...listOf('Write'), minItems: 1, maxItems: 1000 },
 };
 
 const version = text('Changes with each value.');
 const EXAMPLE_VERSION = '3-6731a0c19e02b7d4-17';
 const amendment = object({ version: text('Of the amendment, which is a message of its own.') });
+const dropped = number('Subscribers whose inbox was full.');
 const changed = object({
     matched: number('Sessions that match.'), applied: number('Those that were changed.'),
     failed: number('Those that were not.'),
@@ -95,6 +106,19 @@ const SCHEMAS = {
             'streams with `amendments`.'),
         isErased: flag('With `amends`: that message is erased, and `value` is null.'),
     }, ['path', 'value', 'version']),
+    Emitted: object({
+        path: text('Of the message.'), value: anything,
+        type: text('binary: the value is in base64.'), headers: pairs,
+        isRetained: flag('It was emitted with `retain`. Without `value`, it removed the topic.'),
+    }, ['path']),
+    Write: object({
+        op: text('The call whose fields this write has.',
+            { enum: ['set', 'append', 'publish', 'emit', 'remove'] }),
+        ...Object.fromEntries(['path', 'value', 'type', 'ifAbsent', 'ifVersion', 'ttl', 'headers',
+            'delivery', 'retain', 'selector'].map(name => [name, FIELDS[name]])),
+    }, ['op']),
+    WriteResult: object({ version, dropped, removed: number('Topics removed.'),
+        error: ref('Reason') }, []),
     GrantRecord: object({
         principal: text('The user.'),
         revision: { ...number('The highest revision wins. At most 2^52, or the stored one plus 1.'),
@@ -116,7 +140,13 @@ const SCHEMAS = {
         isSelf: flag('It answers this call.') }),
     Session: object({ id: text('Of the session.'), state: text('active or disconnected.'),
         node: text('That has it.'),
-        properties: { type: 'object', additionalProperties: { type: 'string' } } }),
+        properties: { type: 'object', additionalProperties: { type: 'string' },
+            description: 'A named session has $Name.' },
+        inboxMessages: number('Emitted messages that it has not acknowledged.'),
+        inboxBytes: number('Their size.'),
+        expiry: number('Of a durable session: how many ms it outlives its connection; while ' +
+            'disconnected, how many are left.'),
+    }, ['id', 'state', 'node', 'properties']),
     NodeAnswer: object({ node: text('Its name.'), isOk: flag('It did its part.'),
         matched: number('Of its sessions.'), applied: number('Of its sessions.'),
         code: text('OK, or why not.') }),
@@ -145,6 +175,14 @@ const CALLS = [
         { path: 'chat/7', version: EXAMPLE_VERSION }, amendment],
     ['remove', 'Removes topics.', 'selector', '', { selector: 'shop/old/**' },
         object({ removed: number('How many.') })],
+    ['emit', 'Sends a message only to the nodes that have a subscriber.', 'path',
+        'value type headers delivery retain ttl',
+        { path: 'sensors/7', value: 21.5, headers: { unit: 'C' } }, object({ dropped })],
+    ['batch', 'Executes many writes in order. It is not a transaction.', 'writes', '',
+        { writes: [{ op: 'set', path: 'shop/tea', value: { stock: 11 } },
+            { op: 'emit', path: 'sales/tea', value: 1 }] },
+        object({ results: { ...listOf('WriteResult'), description: 'One for each write.' },
+            failed: number('Results that have `error`.') })],
     ['fetch', 'Reads topics, in the order of their paths.', 'selector', 'after limit',
         { selector: 'shop/**', limit: 10 },
         object({ total: number('How many match.'), topics: listOf('Update') }), true],
@@ -222,7 +260,8 @@ const ERRORS = {
 const KEY = { name: 'Idempotency-Key', in: 'header', required: false,
     schema: text('Any text, up to 255 bytes. A call that is repeated with the same key within 10 ' +
         'minutes is not executed again, and gets the first response. For set, append, publish, ' +
-        'replace and erase with a token this holds on all nodes; otherwise on one.') };
+        'replace and erase with a token this holds on all nodes, also within a batch that has no ' +
+        'remove or retain; otherwise on one.') };
 
 const json = (/** @type {Schema} */ schema, /** @type {any} */ example) =>
     ({ 'application/json': { schema, ...(example && { example }) } });
@@ -267,6 +306,8 @@ paths['/api/events'] = { get: {
             'After a network partition, also delivers older messages of the other side.') },
         { name: 'amendments', in: 'query', required: false, schema: flag(
             'Also delivers replacements and erasures of messages, which have `amends`.') },
+        { name: 'emitted', in: 'query', required: false, schema: flag(
+            'Also delivers emitted messages, at most once, in the event `emitted`.') },
         { name: 'lastEventId', in: 'query', required: false,
             schema: text('Last-Event-ID for clients that cannot set headers. The header wins.') },
         { name: 'Last-Event-ID', in: 'header', required: false,
@@ -276,7 +317,7 @@ paths['/api/events'] = { get: {
         200: { description: 'Each `data` is an Update. The event `ready` ends the present ' +
             'values. With `pieces`, the event `added` has what follows the first `from` bytes of ' +
             'a value. The event `missed` has path and missed, the number of lost messages, and ' +
-            'isUnknown if that is a guess. ' +
+            'isUnknown if that is a guess. The `data` of the event `emitted` is an Emitted. ' +
             'Of a room, `data` has users and count; events: list, entered, updated, ' +
             'left. With `Accept: text/event-stream`, a stream that ends after `retry:` replaces ' +
             'the statuses 429, 502, 503 and 504.',

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "daemon/http/api_batch.h"
 #include "daemon/http/api_http.h"
 #include "proto/value.h"
 
@@ -55,6 +56,7 @@ static void free_call(struct http_call *call)
     struct http_context *http = call->http;
     list_remove(&http->calls, &call->in_calls);
     atomic_fetch_sub(&http->shared->call_bytes[call->class], call->charged_bytes);
+    api_batch_destroy(&call->request.batch);
     api_routes_clear(&call->request.message);
     api_params_clear(&call->request.params);
     bytebuf_clear(&call->request.response);
@@ -101,7 +103,10 @@ static void on_authenticated(struct api_request *request)
         call->is_idempotent ? idempotency_begin(&call->first->idempotency, request, &call->name)
                             : IDEMPOTENCY_FIRST;
     if (verdict == IDEMPOTENCY_FIRST) {
-        api_sessions_send(request);
+        if (request->batch != NULL)
+            api_batch_start(request->batch);
+        else
+            api_sessions_send(request);
         return;
     }
     api_sessions_withdraw(request);
@@ -120,10 +125,12 @@ static void execute_call(struct http_context *first, struct http_call *call)
     api_sessions_submit(&first->sessions, &call->request, &call->key, call->token, &call->address);
 }
 
-/* A call in the idempotency cache continues, because its client may retry. */
+/* A call in the idempotency cache continues, because its client may retry. So does a batch that
+ * has begun, so that a lost connection does not cut it in half. */
 static void cancel_call(struct http_call *call)
 {
-    if (!call->is_completed && !idempotency_is_first(&call->request)) {
+    if (!call->is_completed && !idempotency_is_first(&call->request) &&
+        !api_batch_has_started(call->request.batch)) {
         idempotency_cancel(&call->request);
         api_sessions_withdraw(&call->request);
         call->is_completed = true;
@@ -204,27 +211,52 @@ static void hash_content(struct http_call *call)
     crypto_generichash_final(&state, call->name.content, IDEMPOTENCY_HASH_BYTES);
 }
 
+/* Builds the message of the call, or those of a batch. Returns NULL, or what is wrong. */
+static const char *encode_call(struct api_request *request, char errmsg[PARAMS_ERRMSG_BYTES])
+{
+    if (request->batch != NULL)
+        return api_batch_parse(request, errmsg);
+    const char *problem = request->route->encode(&request->params, &request->message);
+    return problem != NULL ? problem : api_sessions_validate(&request->message, errmsg);
+}
+
+/* Charges memory to the call's class. Beyond the budget, refuses the call and returns false. */
+static bool charge_call(struct http_call *call, size_t bytes)
+{
+    call->charged_bytes += bytes;
+    if (atomic_fetch_add(&call->http->shared->call_bytes[call->class], bytes) + bytes <=
+        BUDGET_BYTES)
+        return true;
+    refuse_call(call, 503, ERROR_OVERLOADED,
+                "request bodies in flight use too much memory; try again");
+    return false;
+}
+
 static void submit_call(struct http_call *call)
 {
-    struct http_context *http = call->http;
+    struct api_request *request = &call->request;
     char errmsg[PARAMS_ERRMSG_BYTES];
     call->body_bytes = call->unfinished.bytes;
-    call->body = reassembly_take(&http->bodies, &call->unfinished);
-    call->charged_bytes = call->body_bytes + call->text_bytes;
-    size_t others = atomic_fetch_add(&http->shared->call_bytes[call->class], call->charged_bytes);
-    if (others + call->charged_bytes > BUDGET_BYTES) {
-        refuse_call(call, 503, ERROR_OVERLOADED,
-                    "request bodies in flight use too much memory; try again");
+    call->body = reassembly_take(&call->http->bodies, &call->unfinished);
+    if (!charge_call(call, call->body_bytes + call->text_bytes))
         return;
-    }
     if (call->is_idempotent)
         hash_content(call);
     const char *problem = read_body(call, errmsg);
+    if (problem == NULL && api_params_have(&request->params, PARAM_WRITES)) {
+        size_t bytes = api_batch_new(request);
+        if (!charge_call(call, bytes))
+            return;
+        if (request->batch == NULL) {
+            refuse_call(call, 503, ERROR_OVERLOADED, "the node has no memory for the call");
+            return;
+        }
+    }
     if (problem == NULL)
-        problem = call->request.route->encode(&call->request.params, &call->request.message);
-    if (call->request.message.kind != KIND_SET)
-        call->request.cluster_key[0] = '\0';
-    if (call->request.message.is_repeatable)
+        problem = encode_call(request, errmsg);
+    if (request->message.kind != KIND_SET)
+        request->cluster_key[0] = '\0';
+    if (request->message.is_repeatable)
         call->is_idempotent = false;
     if (problem == NULL)
         send_to_first(call, &call->submitted, MESSAGE_API_CALL);

@@ -73,6 +73,10 @@ static void add_session(struct bytebuf *out, const struct session_row *row, stru
                    row->id.instance, row->id.serial,
                    row->state <= SESSION_CLOSED ? states[row->state] : "");
     add_text(out, "node", node);
+    bytebuf_printf(out, ",\"inboxMessages\":%" PRIu32 ",\"inboxBytes\":%" PRIu64,
+                   row->inbox_messages, row->inbox_bytes);
+    if (row->expiry_s > 0)
+        bytebuf_printf(out, ",\"expiry\":%" PRIu64, (uint64_t)row->expiry_s * 1000);
     bytebuf_printf(out, ",\"properties\":{");
     while (schema_group_next(&property_schema, &properties, &property, &error)) {
         bytebuf_printf(out, "%s", comma);

@@ -51,7 +51,13 @@ enum param_type {
     X(VERSION, "version", VERSION, version)                                                        \
     X(AMENDMENTS, "amendments", SWITCH, amendments)                                                \
     X(PRINCIPAL, "principal", TEXT, principal)                                                     \
-    X(RECORDS, "records", JSON, records)
+    X(RECORDS, "records", JSON, records)                                                           \
+    X(HEADERS, "headers", JSON, headers)                                                           \
+    X(DELIVERY, "delivery", NUMBER, delivery)                                                      \
+    X(RETAIN, "retain", SWITCH, retain)                                                            \
+    X(EMITTED, "emitted", SWITCH, emitted)                                                         \
+    X(WRITES, "writes", JSON, writes)                                                              \
+    X(OP, "op", TEXT, op)
 
 enum param {
 #define PARAMS_ENUM(NAME, name, kind, member) PARAM_##NAME,
@@ -67,11 +73,11 @@ _Static_assert(PARAMS < 64, "sets of parameters are 64-bit masks");
 struct api_params {
     uint64_t names; /* a bit for each enum param */
     struct span path, value, type, selector, filter, room, properties, keys, sort, reason, after;
-    struct span add, remove, last_event_id, principal, records;
-    uint64_t limit, last, expect_max, age_ms, timeout_ms, wait_ms, ttl_ms;
+    struct span add, remove, last_event_id, principal, records, headers, writes, op;
+    uint64_t limit, last, expect_max, age_ms, timeout_ms, wait_ms, ttl_ms, delivery;
     struct session_id session;
     struct topic_version if_version, before, version;
-    bool authors, dry_run, if_absent, pieces, late, amendments;
+    bool authors, dry_run, if_absent, pieces, late, amendments, retain, emitted;
     enum value_type value_type; /* if `value` is the value itself; else 0 */
     uint8_t *texts;             /* decoded */
 };

@@ -1,128 +1,21 @@
 #include "daemon/http/api_routes.h"
 
-#include <errno.h>
 #include <inttypes.h>
-#include <math.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base64.h"
 #include "daemon/http/api_admin.h"
+#include "daemon/http/api_emit.h"
 #include "daemon/http/api_grants.h"
+#include "daemon/http/api_values.h"
 #include "daemon/http/json_slice.h"
 #include "proto/client.h"
 #include "proto/kind.h"
 #include "proto/room.h"
 #include "proto/value.h"
 
-/* ---- values ---- */
-
-/* Puts an integer or a double into the message. */
-static const char *put_number(struct span text, uint8_t type, struct api_message *message)
-{
-    char copied[64], *end = copied;
-    if (text.bytes == 0 || text.bytes >= sizeof copied || memchr(text.data, 0, text.bytes) != NULL)
-        return "the value is not a number of that type";
-    memcpy(copied, text.data, text.bytes);
-    copied[text.bytes] = '\0';
-    errno = 0;
-    if (type == VALUE_DOUBLE) {
-        double number = strtod(copied, &end);
-        errno = isfinite(number) ? 0 : ERANGE; /* one near 0 may be inexact */
-        memcpy(message->number, &number, sizeof number);
-    } else {
-        int64_t number = strtoll(copied, &end, 10);
-        memcpy(message->number, &number, sizeof number);
-    }
-    if (end == copied || *end != '\0' || errno != 0)
-        return "the value is not a number of that type";
-    message->body = span_of(message->number, sizeof message->number);
-    return NULL;
-}
-
-static const char *put_bytes(struct span text, struct api_message *message)
-{
-    size_t bytes = 0;
-    int code = base64_decode(message->memory, text.bytes + 1, (const char *)text.data, text.bytes,
-                             NULL, &bytes, NULL, sodium_base64_VARIANT_ORIGINAL);
-    message->body = span_of(message->memory, bytes);
-    return code == 0 ? NULL : "a binary value must be a base64 string";
-}
-
-/* Puts the value into the message. Without `type` a text is a string, and all else is JSON, which
- * passes unchanged. */
-static const char *put_value(const struct api_params *params, uint8_t *type,
-                             struct api_message *message)
-{
-    static const char *const types[] = {NULL, "json", "string", "binary", "int64", "double"};
-    struct span text = params->value;
-    bool is_whole_body = params->value_type != 0;
-    if (!is_whole_body && text.bytes == 0) { /* of an erasure, or optionally of a request */
-        *type = VALUE_BINARY;
-        message->body = text;
-        return NULL;
-    }
-    bool is_string = text.bytes > 0 && *text.data == '"';
-    *type = is_whole_body ? (uint8_t)params->value_type : is_string ? VALUE_STRING : VALUE_JSON;
-    if (api_params_have(params, PARAM_TYPE)) {
-        *type = VALUE_JSON;
-        while (*type <= VALUE_DOUBLE && !span_equal(params->type, span_text(types[*type])))
-            (*type)++;
-    }
-    if (*type > VALUE_DOUBLE)
-        return "type must be json, string, binary, int64 or double";
-    message->body = text;
-    if (is_whole_body && *type >= VALUE_INT64)
-        return put_number(span_trimmed(text), *type, message);
-    if (is_whole_body)
-        return value_validate(*type, text);
-    if (*type == VALUE_JSON)
-        return NULL;
-    if (!is_string)
-        return *type >= VALUE_INT64 ? put_number(text, *type, message)
-                                    : "a value of this type must be a string";
-    message->memory = malloc(text.bytes + 1);
-    if (message->memory == NULL)
-        return "the node has no memory for the value";
-    if (!json_slice_text(text, message->memory, &text))
-        return "the value contains an unpaired surrogate";
-    message->body = text;
-    if (*type == VALUE_STRING)
-        return NULL;
-    return *type == VALUE_BINARY ? put_bytes(text, message) : put_number(text, *type, message);
-}
-
-/* Adds a value, and its type if JSON cannot express it. The core does not validate handlers'
- * responses or presence data, and invalid JSON or text could alter the whole response. */
-static void add_value(struct bytebuf *out, const char *name, unsigned type, struct span body)
-{
-    if ((type == VALUE_JSON || type == VALUE_STRING) && value_validate(type, body) != NULL)
-        type = VALUE_BINARY;
-    bytebuf_printf(out, "\"%s\":", name);
-    if (type == VALUE_JSON) {
-        bytebuf_append(out, body.data, body.bytes);
-    } else if (type == VALUE_STRING) {
-        json_slice_add_text(out, body);
-    } else if (type == VALUE_INT64 && body.bytes == 8) {
-        int64_t number;
-        memcpy(&number, body.data, sizeof number);
-        bytebuf_printf(out, "%" PRId64, number);
-    } else if (type == VALUE_DOUBLE && body.bytes == 8) {
-        double number;
-        memcpy(&number, body.data, sizeof number);
-        bytebuf_printf(out, isfinite(number) ? "%.17g" : "null", number);
-    } else {
-        size_t room = sodium_base64_encoded_len(body.bytes, sodium_base64_VARIANT_ORIGINAL);
-        char *text = malloc(room);
-        if (text != NULL)
-            sodium_bin2base64(text, room, body.data, body.bytes, sodium_base64_VARIANT_ORIGINAL);
-        out->has_failed = out->has_failed || text == NULL;
-        bytebuf_printf(out, "\"%s\",\"type\":\"binary\"", text == NULL ? "" : text);
-        free(text);
-    }
-}
+/* ---- members of responses ---- */
 
 static void add_named(struct bytebuf *out, const char *name, struct span text)
 {
@@ -175,7 +68,7 @@ static const char *encode_set(const struct api_params *params, struct api_messag
         set->instance = params->if_version.instance;
         set->n = params->if_version.n;
     }
-    return put_value(params, &set->type, message);
+    return api_values_encode(params, &set->type, message);
 }
 
 static const char *encode_append(const struct api_params *params, struct api_message *message)
@@ -257,6 +150,13 @@ static const char *encode_unkeep(const struct api_params *params, struct api_mes
     return NULL;
 }
 
+static const char *encode_nothing(const struct api_params *params, struct api_message *message)
+{
+    (void)params;
+    (void)message;
+    return NULL;
+}
+
 static void render_nothing(struct bytebuf *out, const struct message *reply,
                            const struct api_params *params)
 {
@@ -319,7 +219,7 @@ static void begin_row(struct bytebuf *out, const struct topic_row *row)
     bytebuf_printf(out, "{");
     add_named(out, "path", row->path);
     bytebuf_printf(out, ",");
-    add_value(out, "value", row->type, row->value);
+    api_values_add(out, "value", row->type, row->value);
     bytebuf_printf(out, ",");
     add_version(out, row->term, row->instance, row->n);
     if (row->number > 0)
@@ -342,7 +242,7 @@ static void add_appended(struct bytebuf *out, const struct topic_update *update,
     bytebuf_printf(out, "{");
     add_named(out, "path", update->path);
     bytebuf_printf(out, ",");
-    add_value(out, "added", update->type, appended);
+    api_values_add(out, "added", update->type, appended);
     bytebuf_printf(out, ",\"from\":%" PRIu32 ",", update->from);
     add_version(out, update->term, update->instance, update->n);
     bytebuf_printf(out, "}");
@@ -450,7 +350,7 @@ static const char *encode_request(const struct api_params *params, struct api_me
         return "the filter is empty; `all` matches all sessions";
     if (api_params_have(params, PARAM_FILTER) && params->wait_ms > 0)
         return "a request to a filter does not wait for a handler; omit `wait`";
-    return put_value(params, &request->type, message);
+    return api_values_encode(params, &request->type, message);
 }
 
 static void render_response(struct bytebuf *out, const struct message *reply,
@@ -460,7 +360,7 @@ static void render_response(struct bytebuf *out, const struct message *reply,
     if (schema_decode(&response_schema, reply->fields, &response) != ERROR_OK)
         return;
     if (!api_params_have(params, PARAM_FILTER))
-        add_value(out, "value", response.type, reply->body);
+        api_values_add(out, "value", response.type, reply->body);
     else
         bytebuf_printf(out, "\"sent\":%" PRIu32 ",\"answered\":%" PRIu32 ",\"isComplete\":%s",
                        response.sent, response.answered,
@@ -486,7 +386,7 @@ void api_routes_collect_part(struct bytebuf *parts, const struct message *messag
     struct api_error failure = api_routes_error(part.outcome, part.message);
     failure.may_have_run = may_have_run;
     if (part.outcome == ERROR_OK)
-        add_value(parts, "value", part.type, message->body);
+        api_values_add(parts, "value", part.type, message->body);
     else
         add_error(parts, &failure);
     bytebuf_printf(parts, "}");
@@ -544,7 +444,7 @@ void api_routes_add_user(struct bytebuf *out, const struct room_user *user)
     bytebuf_printf(out, ",\"sessions\":%" PRIu32, user->sessions);
     if (user->data.bytes > 0) {
         bytebuf_printf(out, ",");
-        add_value(out, "data", user->type, user->data);
+        api_values_add(out, "data", user->type, user->data);
     }
     bytebuf_printf(out, "}");
 }
@@ -656,6 +556,7 @@ struct api_error api_routes_error_of(const struct message *reply)
     struct api_error failure;
     switch (reply->kind) {
     case KIND_DONE:
+    case KIND_EMITTED:
         return api_routes_error(ERROR_OK, (struct span){0});
     case KIND_ERROR:
         if (schema_decode(&client_error_schema, reply->fields, &of.error) != ERROR_OK)
@@ -713,6 +614,10 @@ static const struct api_route routes[] = {
     {"erase", false, BIT(PATH) | BIT(VERSION), BIT(PATH) | BIT(VERSION), encode_erase,
      render_version},
     {"remove", false, BIT(SELECTOR), BIT(SELECTOR), encode_remove, render_removed},
+    {"emit", false, BIT(PATH),
+     BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(HEADERS) | BIT(DELIVERY) | BIT(RETAIN) | BIT(TTL),
+     api_emit_encode, api_emit_render},
+    {"batch", false, BIT(WRITES), BIT(WRITES), encode_nothing, render_nothing}, /* api_batch.h */
     {"fetch", true, BIT(SELECTOR), BIT(SELECTOR) | BIT(AFTER) | BIT(LIMIT), encode_fetch,
      render_topics},
     {"keep", false, BIT(SELECTOR), BIT(SELECTOR) | BIT(LAST) | BIT(AGE) | BIT(AUTHORS), encode_keep,
@@ -762,5 +667,6 @@ const struct api_route *api_routes_find(const char *name)
 void api_routes_clear(struct api_message *message)
 {
     free(message->memory);
-    message->memory = NULL;
+    free(message->headers);
+    message->memory = message->headers = NULL;
 }

@@ -6,6 +6,7 @@
 
 #include "daemon/base/bytebuf.h"
 #include "daemon/http/api_params.h"
+#include "proto/emit.h"
 #include "proto/envelope.h"
 #include "proto/kind.h"
 #include "proto/request.h"
@@ -19,12 +20,14 @@ struct api_message {
         struct topic_remove remove;
         struct topic_fetch fetch;
         struct topic_rule rule;
+        struct emit emit;
         struct request request;
         struct command command;
     } of;
     struct span body;
     uint8_t number[8];  /* the body of a number */
     uint8_t *memory;    /* an allocated body, or NULL */
+    uint8_t *headers;   /* the allocated headers of an EMIT, or NULL */
     bool is_repeatable; /* a retry must run again, even with an Idempotency-Key */
 };
 

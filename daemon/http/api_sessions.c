@@ -238,6 +238,18 @@ void api_sessions_send(struct api_request *call)
     send_message(call);
 }
 
+void api_sessions_send_with(struct api_request *call, const struct api_request *authenticated)
+{
+    call->session = authenticated->session;
+    list_append(&call->session->calls, &call->in_session);
+    api_sessions_send(call);
+}
+
+unsigned api_sessions_count_calls(const struct api_request *authenticated)
+{
+    return authenticated->session->calls.count;
+}
+
 void api_sessions_retry(struct api_sessions *sessions)
 {
     if (sessions->retries.first == NULL || clock_now_ns() < sessions->retry_ns)
@@ -304,14 +316,14 @@ static void complete_call(struct api_request *call, const struct message *messag
 static void on_opened(void *user, const struct message *welcome)
 {
     struct api_session *session = user;
-    struct list_node *next;
+    struct list_node *next = session->calls.first;
     (void)welcome;
     session->is_open = session->is_in_callback = true;
     if (!session->is_retired)
         set_verified(session, true);
-    for (struct list_node *at = session->calls.first; at != NULL; at = next) {
-        struct api_request *call = CONTAINER_OF(at, struct api_request, in_session);
-        next = at->next;
+    for (unsigned left = session->calls.count; left > 0; left--) { /* batches append calls */
+        struct api_request *call = CONTAINER_OF(next, struct api_request, in_session);
+        next = next->next;
         call->authenticated(call);
     }
     session->is_in_callback = false;
@@ -334,6 +346,7 @@ static void on_message(void *user, const struct local_delivery *delivery)
             api_routes_collect_part(&call->parts, message);
         break;
     case KIND_DONE:
+    case KIND_EMITTED:
     case KIND_ERROR:
     case KIND_TOPIC:
     case KIND_TOPICS:
@@ -356,9 +369,9 @@ static void on_ended(void *user, enum error code, struct span errmsg)
     if (error.status == 401 || (session->is_open && !session->is_retired))
         set_verified(session, false);
     session->is_in_callback = true;
-    while (session->calls.first != NULL) {
+    while (session->calls.last != NULL) {
         struct api_request *call =
-            CONTAINER_OF(session->calls.first, struct api_request, in_session);
+            CONTAINER_OF(session->calls.last, struct api_request, in_session);
         if (call->correlation == 0 && error.may_have_run) {
             fail_call(call, ERROR_NOT_READY, "the token's session has ended, and nothing was done");
             continue;
@@ -401,10 +414,8 @@ static struct api_session *get_session(struct api_sessions *sessions, const stru
     return session;
 }
 
-/* Returns an error if the core would reject the message as malformed; otherwise NULL. Three such
- * messages would end the session, which other calls share. */
-static const char *validate_message(const struct api_message *message,
-                                    char errmsg[PARAMS_ERRMSG_BYTES])
+const char *api_sessions_validate(const struct api_message *message,
+                                  char errmsg[PARAMS_ERRMSG_BYTES])
 {
     size_t bytes = message_bytes(message);
     for (size_t i = 0; i < message->schema->fields_count; i++) {
@@ -426,15 +437,10 @@ void api_sessions_submit(struct api_sessions *sessions, struct api_request *call
                          const struct api_key *key, struct span token,
                          const union socket_address *address)
 {
-    char errmsg[PARAMS_ERRMSG_BYTES];
-    const char *problem = validate_message(&call->message, errmsg);
-    struct api_session *session =
-        problem == NULL ? get_session(sessions, key, token, address) : NULL;
-    if (problem != NULL) {
-        fail_call(call, ERROR_INVALID_ARGUMENT, problem);
-    } else if (session == NULL) {
+    struct api_session *session = get_session(sessions, key, token, address);
+    if (session == NULL) {
         fail_call(call, ERROR_OVERLOADED, "the node has no memory for the call");
-    } else if (session->calls.count == API_SESSIONS_CALLS_MAX) {
+    } else if (session->calls.count >= API_SESSIONS_CALLS_MAX) {
         fail_call(call, ERROR_LIMIT_REACHED,
                   "1,024 calls with this token are in flight; wait for some to complete");
     } else {

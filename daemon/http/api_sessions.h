@@ -50,7 +50,8 @@ struct api_request {
     uint64_t wait_end_ns; /* until then a request waits for a handler, or a write is retried */
     /* Of a write whose Idempotency-Key holds on all nodes; otherwise empty. */
     char cluster_key[2 * API_CLUSTER_KEY_BYTES + 1]; /* a second hash: a guest's address */
-    bool is_uncertain; /* an earlier attempt of that write may have been executed */
+    bool is_uncertain;       /* an earlier attempt of that write may have been executed */
+    struct api_batch *batch; /* if the call is a batch; see api_batch.h */
     /* See idempotency.h: */
     struct idempotency_entry *entry;
     struct api_request *next_waiting;
@@ -76,7 +77,12 @@ struct client_hello api_sessions_hello(struct span token, const char *environmen
 /* Sets the call's response to an error. */
 void api_sessions_refuse(struct api_request *call, enum error code, const char *errmsg);
 
-/* Gives the call to the session of its token. A callback follows, perhaps at once. */
+/* Returns an error if the core would reject the message as malformed; otherwise NULL. Three such
+ * messages would end the session, which other calls share. Any thread may call it. */
+const char *api_sessions_validate(const struct api_message *message,
+                                  char errmsg[PARAMS_ERRMSG_BYTES]);
+
+/* Gives a call with a valid message to the session of its token. A callback follows, perhaps at once. */
 void api_sessions_submit(struct api_sessions *sessions, struct api_request *call,
                          const struct api_key *key, struct span token,
                          const union socket_address *address);
@@ -84,6 +90,13 @@ void api_sessions_submit(struct api_sessions *sessions, struct api_request *call
 /* Sends the message of an authenticated call. A write with a cluster_key is retried while the
  * cluster fails over; if the cluster cannot deduplicate it, it is sent once without the key. */
 void api_sessions_send(struct api_request *call);
+
+/* Sends a further call in the session of an authenticated one, regardless of its limit. If that
+ * session ends, later calls complete before earlier ones. */
+void api_sessions_send_with(struct api_request *call, const struct api_request *authenticated);
+
+/* Returns the number of calls in the session of an authenticated one. */
+unsigned api_sessions_count_calls(const struct api_request *authenticated);
 
 /* Takes the call from its session without a callback. A request is cancelled. */
 void api_sessions_withdraw(struct api_request *call);

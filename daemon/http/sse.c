@@ -7,6 +7,7 @@
 
 #include "common/base64.h"
 #include "daemon/base/clock.h"
+#include "daemon/http/api_emit.h"
 #include "daemon/http/json_slice.h"
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -170,13 +171,47 @@ static void add_retry(struct sse_stream *stream)
                    RETRY_MS_MIN + randombytes_uniform(RETRY_JITTER_MS));
 }
 
-static void render_update(struct bytebuf *out, const struct topic_update *update, struct span value)
+static void render_update(struct bytebuf *out, const struct message *message)
 {
-    bytebuf_printf(out, update->from > 0 ? "event: added\ndata: " : "data: ");
+    struct topic_update update;
+    if (schema_decode(&topic_update_schema, message->fields, &update) != ERROR_OK)
+        return;
+    bytebuf_printf(out, update.from > 0 ? "event: added\ndata: " : "data: ");
     size_t from = out->bytes;
-    api_routes_add_update(out, update, value);
+    api_routes_add_update(out, &update, message->body);
     json_slice_join_lines(out, from);
     bytebuf_append(out, "\n\n", 2);
+}
+
+static void render_emitted(struct bytebuf *out, const struct message *message)
+{
+    struct emit_delivery emitted;
+    if (schema_decode(&emit_delivery_schema, message->fields, &emitted) != ERROR_OK)
+        return;
+    bytebuf_printf(out, "event: emitted\ndata: ");
+    size_t from = out->bytes;
+    api_emit_add_delivery(out, &emitted, message->body);
+    json_slice_join_lines(out, from);
+    bytebuf_append(out, "\n\n", 2);
+}
+
+/* Adds a delivery's event. One that other streams receive too is rendered only once. */
+static void add_rendered(struct sse_stream *stream, const struct local_delivery *delivery,
+                         void (*render)(struct bytebuf *out, const struct message *message))
+{
+    if (delivery->payload_id == 0) {
+        render(&stream->out, &delivery->message);
+        return;
+    }
+    struct sse_rendered *entry = &stream->cache->entries[delivery->index % SSE_CACHE_ENTRIES];
+    if (entry->payload_id != delivery->payload_id || entry->index != delivery->index) {
+        entry->payload_id = delivery->payload_id;
+        entry->index = delivery->index;
+        empty_buffer(&entry->json);
+        render(&entry->json, &delivery->message);
+    }
+    stream->out.has_failed |= entry->json.has_failed;
+    bytebuf_append(&stream->out, entry->json.data, entry->json.bytes);
 }
 
 static void add_loss(struct sse_stream *stream, struct span path, uint64_t count, bool is_unknown)
@@ -212,19 +247,7 @@ static void add_update(struct sse_stream *stream, const struct local_delivery *d
                                                     .number = update.number});
         add_id(stream);
     }
-    if (delivery->payload_id == 0) {
-        render_update(&stream->out, &update, message->body);
-        return;
-    }
-    struct sse_rendered *entry = &stream->cache->entries[delivery->index % SSE_CACHE_ENTRIES];
-    if (entry->payload_id != delivery->payload_id || entry->index != delivery->index) {
-        entry->payload_id = delivery->payload_id;
-        entry->index = delivery->index;
-        empty_buffer(&entry->json);
-        render_update(&entry->json, &update, message->body);
-    }
-    stream->out.has_failed |= entry->json.has_failed;
-    bytebuf_append(&stream->out, entry->json.data, entry->json.bytes);
+    add_rendered(stream, delivery, render_update);
 }
 
 static void add_gone(struct sse_stream *stream, const struct message *message)
@@ -250,6 +273,10 @@ static void add_missed(struct sse_stream *stream, const struct message *message)
     struct topic_missed decoded;
     if (schema_decode(&topic_missed_schema, message->fields, &decoded) != ERROR_OK)
         return;
+    if (decoded.term == 0 && decoded.count > 0 && !decoded.is_unknown) { /* emitted messages */
+        add_loss(stream, decoded.path, decoded.count, false);
+        return;
+    }
     const struct sse_cursor *revoked =
         decoded.term == 0 ? NULL : find_revoked_cursor(stream, decoded.path);
     const struct topic_version version = {
@@ -304,6 +331,16 @@ static void subscribe(struct sse_stream *stream, unsigned number)
                              span_of(groups, sizeof groups - writer.left));
 }
 
+/* Adds emitted messages. Values and their recovery remain with the ordinary subscription. */
+static void subscribe_emitted(struct sse_stream *stream, struct span selector)
+{
+    const struct subscription subscription = {
+        .selector = selector, .emitted = true, .replay = TOPIC_REPLAY_NEVER};
+    stream->unanswered++;
+    (void)local_session_send(stream->session, KIND_SUBSCRIBE, &subscription_schema, &subscription,
+                             (struct span){0});
+}
+
 static void on_opened(void *user, const struct message *welcome)
 {
     struct sse_stream *stream = user;
@@ -315,6 +352,8 @@ static void on_opened(void *user, const struct message *welcome)
                                  (struct span){0});
     for (unsigned i = 0; i < stream->selectors.count; i++)
         subscribe(stream, i);
+    for (unsigned i = 0; stream->emitted && i < stream->selectors.count; i++)
+        subscribe_emitted(stream, stream->selectors.list[i]);
 }
 
 void sse_fail(struct sse_stream *stream, const struct api_error *error)
@@ -362,6 +401,9 @@ static void on_message(void *user, const struct local_delivery *delivery)
         break;
     case KIND_UPDATE:
         add_update(stream, delivery);
+        break;
+    case KIND_DELIVER:
+        add_rendered(stream, delivery, render_emitted);
         break;
     case KIND_SNAPSHOTS_SENT:
         add_id(stream); /* from here on nothing is missed, also before the first message */

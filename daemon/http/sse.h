@@ -4,6 +4,7 @@
  *     id: k3Vd9QmX2aL                          where to resume after a lost connection
  *     data: {"path":"shop/tea","value":12,..}  a value, a change or a message
  *     event: added                             what follows the value that came before
+ *     event: emitted                           an emitted message
  *     event: ready                             the snapshot is complete
  *     event: gone, event: missed               a topic is removed; a count of lost messages
  *     event: list, entered, updated, left      of a room: see sse_presence.h
@@ -38,6 +39,7 @@ struct sse_stream {
     uint32_t last;              /* as in SUBSCRIBE */
     bool takes_pieces;          /* gets `added` */
     bool late, amendments;      /* as in SUBSCRIBE */
+    bool emitted;               /* gets emitted messages too */
     struct sse_cache *cache;
     /* Called when `out` is to be written, or the stream is over. It may free a stream that is over
      * and not open. */

@@ -83,7 +83,7 @@ static const char *read_query(struct sse_stream *sse, struct http_request *reque
 {
     static const uint64_t allowed = PARAM_BIT(SELECTOR) | PARAM_BIT(LAST) | PARAM_BIT(PIECES) |
                                     PARAM_BIT(LATE) | PARAM_BIT(AMENDMENTS) | PARAM_BIT(ROOM) |
-                                    PARAM_BIT(LAST_EVENT_ID);
+                                    PARAM_BIT(LAST_EVENT_ID) | PARAM_BIT(EMITTED);
     struct api_params params = {0};
     if (request->is_chunked || request->content_length > 0)
         return "a GET takes its fields in the query string, and has no body";
@@ -100,6 +100,7 @@ static const char *read_query(struct sse_stream *sse, struct http_request *reque
     sse->takes_pieces = params.pieces;
     sse->late = params.late;
     sse->amendments = params.amendments;
+    sse->emitted = params.emitted;
     /* A browser that reconnects repeats its first URL, so the header is the more recent one. */
     *id = span_text(request->headers[HEADER_LAST_EVENT_ID]);
     if (id->bytes == 0)

@@ -59,6 +59,9 @@ def plan(mesh, urls, key):
     files = {framing: write(mesh, framing, json.dumps({"path": f"t/{framing}", "value": VALUE}))
              for framing in ("none", "whole", "stream")}
     large = write(mesh, "large", " " * 3_000_000)
+    batch = write(mesh, "batch", json.dumps({"writes": [
+        {"op": "set", "path": "b", "value": VALUE}, {"op": "emit", "path": "b", "value": VALUE},
+        {"op": "remove", "selector": "b"}]}))
     for name, url in urls.items():
         def call(method, target, framing="none", token=key, file=None):
             return "\t".join((method, f"{url}/api/{target}", token, framing,
@@ -72,6 +75,9 @@ def plan(mesh, urls, key):
         yield call("GET", "fetch?selector=t/%2B"), 200, \
             lambda got: [row["value"] for row in got["topics"]] == [VALUE, VALUE]
         yield call("POST", "remove?selector=t/%2B"), 200, lambda got: got == {"removed": 2}
+        yield call("POST", "emit", "whole"), 200, lambda got: got == {"dropped": 0}
+        yield call("POST", "batch", "stream", file=batch), 200, \
+            lambda got: got["failed"] == 0 and got["results"][2] == {"removed": 1}
 
 
 def each_client_calls_by_each_route(mesh):

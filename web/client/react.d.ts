@@ -1,6 +1,70 @@
-// react.d.ts - hooks for React. Each begins when its component appears, and ends with it. An error,
-// such as ACCESS_DENIED, is thrown for your error boundary.
-import type { Client, JsonInput, User } from './weft.js';
+// react.d.ts - hooks for React. Each begins when its component appears, and ends with it.
+import type { Client, JsonInput, Options, State, Update, User, WeftError } from './weft.js';
+
+/** Connects while it is mounted, and provides the client to the hooks below it. It reconnects when
+ *  `urls` or an option other than a function changes. With `client`, it provides that one instead,
+ *  and never closes it. */
+export function WeftProvider(props: ProviderProps): any;
+export type ProviderProps = { children?: unknown } & (
+    | { urls?: string | string[]; options?: Omit<Options, 'signal'>; client?: never }
+    | { client: Client | null | undefined; urls?: never; options?: never });
+
+/** Returns the provider's client; undefined until it has connected. */
+export function useWeft(): Client | undefined;
+
+export function useConnection(): Connection;
+export interface Connection {
+    state: State['state'];
+    /** Of the session; undefined until it opens. The principal of an anonymous user is ''. */
+    node?: string;
+    principal?: string;
+    /** Why the state is `closed`: ACCESS_DENIED for a refused login. Absent after close(). */
+    error?: WeftError;
+}
+
+/** The statuses without data. `denied` is retried until access is granted. */
+export type Pending = { status: 'loading' | 'empty'; error?: undefined }
+    | { status: 'denied' | 'error'; error: WeftError };
+export type Status = Pending['status'] | 'ready';
+
+/** Follows a topic's value. */
+export function useTopicState<T = any>(path: string): TopicState<T>;
+export type TopicState<T> = { status: 'ready'; value: T; error?: undefined }
+    | Pending & { value?: undefined };
+
+/** Follows who is in a room. With `data` this user is in it, too, as with useRoom. */
+export function useRoomState(path: string, data?: JsonInput): RoomState;
+export type RoomState = ({ status: 'ready'; error?: undefined } | Pending)
+    & { users: User[]; count: number };
+
+/** Follows the published messages of a path, and applies erasures and replacements. */
+export function useMessages<T = any>(path: string, options?: MessagesOptions): MessagesState<T>;
+export interface MessagesOptions {
+    /** How many retained messages are loaded at first and by each loadOlder(); 50. */
+    pageSize?: number;
+    /** Beyond this many messages, plus those from loadOlder(), the oldest are dropped; 1000. */
+    max?: number;
+}
+export interface Message<T = any> extends
+    Pick<Update, 'path' | 'type' | 'number' | 'time' | 'principal' | 'session' | 'amendedAt'> {
+    /** The version as a string: a key for lists, and the argument of erase() and replace(). */
+    id: string;
+    value: T;
+}
+export type MessagesState<T> = ({ status: 'ready'; error?: undefined } | Pending) & {
+    /** The oldest first. */
+    messages: Message<T>[];
+    /** How many messages were lost while the client was away. */
+    missed: number;
+    hasOlder: boolean;
+    isLoadingOlder: boolean;
+    /** Why the last loadOlder() failed. */
+    olderError?: WeftError;
+    /** Loads the previous page, unless that is in progress. Never rejects. */
+    loadOlder(): Promise<void>;
+};
+
+// These two need no provider. An error, such as ACCESS_DENIED, is thrown for your error boundary.
 
 /** Returns the topic's value, each time it changes; undefined: there is none, or none yet. */
 export function useTopic<T = any>(weft: Client | null | undefined, path: string): T | undefined;

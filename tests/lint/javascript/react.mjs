@@ -1,15 +1,14 @@
 // react.mjs - the client's hooks in React itself, with the client as a package, against a node that
-// the test plays. Also runs the example of the client's page.
+// the test plays. Also runs the last example of the guide. tests/live/react.mjs has real nodes.
 //
-// Usage: node react.mjs REPOSITORY, in a folder with react and react-test-renderer.
+// Usage: node react.mjs REPOSITORY, in a folder with react, react-test-renderer and weft-client.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url)), [repository] = process.argv.slice(2);
-cpSync(join(repository, 'web/client'), join(HERE, 'node_modules/weft-client'), { recursive: true });
 const { createElement, StrictMode, Component } = await import('react');
 const { act, create } = (await import('react-test-renderer')).default;
 const { useRoom, useTopic } = await import('weft-client/react');
@@ -23,10 +22,10 @@ globalThis.IS_REACT_ACT_ENVIRONMENT = true;
 const { error: complain } = console; // React tells of the renderer's age, and of each caught error
 console.error = (...words) => /deprecated|error boundary/.test(words.join()) || complain(...words);
 
-/** Returns the component that the client's page shows. */
+/** Returns the component of the guide's last example. */
 async function readExample() {
-    const [, code] = readFileSync(join(repository, 'docs/guides/javascript.md'), 'utf8')
-        .match(/```jsx\n(.*?)```/s);
+    const [, code] = [...readFileSync(join(repository, 'docs/guides/react.md'), 'utf8')
+        .matchAll(/```jsx\n(.*?)```/gs)].at(-1);
     writeFileSync(join(HERE, 'example.jsx'), `${code}\nexport { Tea };\n`);
     execFileSync(join(HERE, 'node_modules/.bin/tsc'), ['--allowJs', '--noCheck', '--jsx',
         'react-jsx', '--module', 'esnext', '--target', 'es2022', '--moduleResolution', 'bundler',
@@ -48,6 +47,9 @@ const Chat = ({ weft, data }) => {
     return `${count}: ${users.map(({ principal }) => principal).join()}`;
 };
 
+// All real I/O comes before the connection. While the process waits for a file, the virtual clock
+// jumps from timer to timer, and a connected client would give up on its silent node.
+const Tea = await readExample();
 const mesh = new FakeMesh(), weft = await mesh.connect();
 let page;
 const show = (what, props) => act(async () => {
@@ -91,7 +93,7 @@ const { body } = await mesh.done('REGISTER');
 assert.equal(new TextDecoder().decode(body), '{"mood":"free"}', 'the same again is no update');
 mesh.messages = [];
 
-await show(await readExample(), { weft });
+await show(Tea, { weft });
 await mesh.done('LISTEN');
 await act(async () => mesh.say(price('prices/tea', 1, '4.20'), { ...event(LIST, ada, bob),
     fields: { ...event(LIST).fields, room: 'shops/tea' } }));

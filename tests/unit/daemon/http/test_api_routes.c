@@ -64,6 +64,8 @@ Test(api_routes, each_one_has_its_message)
         {"replace", "{\"path\": \"a\", \"version\": \"1-2-3\", \"value\": 1}", KIND_SET, 0},
         {"erase", "{\"path\": \"a\", \"version\": \"1-2-3\"}", KIND_SET, 0},
         {"remove", "{\"selector\": \"a\"}", KIND_REMOVE, 0},
+        {"emit", "{\"path\": \"a\", \"value\": 1}", KIND_EMIT, 0},
+        {"batch", "{\"writes\": []}", 0, 0},
         {"fetch", "{\"selector\": \"a\"}", KIND_FETCH, 0},
         {"keep", "{\"selector\": \"a\", \"last\": 0}", KIND_KEEP, 0},
         {"unkeep", "{\"selector\": \"a\"}", KIND_KEEP, 0},
@@ -100,6 +102,54 @@ Test(api_routes, each_one_has_its_message)
         made_clear(&made);
     }
     cr_expect(api_routes_next(kind) == NULL, "a call has no row here");
+}
+
+Test(api_routes, malformed_emits_are_refused)
+{
+    static const char *const headers[] = {"7",
+                                          "\"a\"",
+                                          "{\"a\": 1}",
+                                          "{\"a\": null}",
+                                          "[\"a\", \"b\"]",
+                                          "[[]]",
+                                          "[[\"a\"]]",
+                                          "[[\"a\",\"b\",\"c\"]]",
+                                          "[{\"a\": \"b\"}]",
+                                          "[[1, \"b\"]]",
+                                          "{\"a\": \"\\u0000\"}",
+                                          "{\"\\ud800\": \"b\"}"};
+    static char json[2 * EMIT_HEADERS_BYTES_MAX];
+    for (size_t i = 0; i < sizeof headers / sizeof headers[0]; i++) {
+        snprintf(json, sizeof json, "{\"path\": \"a\", \"value\": 1, \"headers\": %s}", headers[i]);
+        expect_fault("headers must be", "emit", json);
+    }
+    snprintf(json, sizeof json, "{\"path\": \"a\", \"value\": 1, \"headers\": {\"a\": \"%*s\"}}",
+             EMIT_HEADERS_BYTES_MAX, "");
+    expect_fault("32 KiB", "emit", json);
+    snprintf(json, sizeof json,
+             "{\"path\": \"a\", \"retain\": true, \"headers\": {\"a\": \"%*s\"}}",
+             EMIT_RETAINED_HEADERS_BYTES_MAX, "");
+    expect_fault("3 KiB", "emit", json);
+    expect_fault("base64", "emit",
+                 "{\"path\": \"a\", \"value\": 1, \"headers\": {\":correlation\": \"?\"}}");
+    expect_fault("needs: value", "emit", "{\"path\": \"a\"}");
+    expect_fault("0, 1 or 2", "emit", "{\"path\": \"a\", \"value\": 1, \"delivery\": 256}");
+}
+
+/* Headers are densest when they are shortest. */
+Test(api_routes, short_headers_fit_their_buffer)
+{
+    struct made made;
+    struct emit_header header;
+    enum error error;
+    unsigned count = 0;
+    make(&made, "emit",
+         "{\"path\":\"a\",\"value\":1,\"headers\":{\"\":\"\",\"a\":\"\",\"a\":\"b\",\"c\":\"d\"}}");
+    cr_assert(made.fault == NULL, "%s", made.fault);
+    while (schema_group_next(&emit_header_schema, &made.message.of.emit.headers, &header, &error))
+        count++;
+    cr_expect(count == 4 && made.message.of.emit.delivery == EMIT_AT_LEAST_ONCE);
+    made_clear(&made);
 }
 
 Test(api_routes, a_value_has_the_type_that_it_shows_or_names)

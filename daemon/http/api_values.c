@@ -1,0 +1,121 @@
+#include "daemon/http/api_values.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <math.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base64.h"
+#include "daemon/http/json_slice.h"
+#include "proto/value.h"
+
+/* Puts an integer or a double into the message. */
+static const char *put_number(struct span text, uint8_t type, struct api_message *message)
+{
+    char copied[64], *end = copied;
+    if (text.bytes == 0 || text.bytes >= sizeof copied || memchr(text.data, 0, text.bytes) != NULL)
+        return "the value is not a number of that type";
+    memcpy(copied, text.data, text.bytes);
+    copied[text.bytes] = '\0';
+    errno = 0;
+    if (type == VALUE_DOUBLE) {
+        double number = strtod(copied, &end);
+        errno = isfinite(number) ? 0 : ERANGE; /* one near 0 may be inexact */
+        memcpy(message->number, &number, sizeof number);
+    } else {
+        int64_t number = strtoll(copied, &end, 10);
+        memcpy(message->number, &number, sizeof number);
+    }
+    if (end == copied || *end != '\0' || errno != 0)
+        return "the value is not a number of that type";
+    message->body = span_of(message->number, sizeof message->number);
+    return NULL;
+}
+
+static const char *put_bytes(struct span text, struct api_message *message)
+{
+    size_t bytes = 0;
+    int code = base64_decode(message->memory, text.bytes + 1, (const char *)text.data, text.bytes,
+                             NULL, &bytes, NULL, sodium_base64_VARIANT_ORIGINAL);
+    message->body = span_of(message->memory, bytes);
+    return code == 0 ? NULL : "a binary value must be a base64 string";
+}
+
+const char *api_values_encode(const struct api_params *params, uint8_t *type,
+                              struct api_message *message)
+{
+    static const char *const types[] = {NULL, "json", "string", "binary", "int64", "double"};
+    struct span text = params->value;
+    bool is_whole_body = params->value_type != 0;
+    if (!is_whole_body && text.bytes == 0) { /* an erasure, a clearing emit, or a request */
+        *type = VALUE_BINARY;
+        message->body = text;
+        return NULL;
+    }
+    bool is_string = text.bytes > 0 && *text.data == '"';
+    *type = is_whole_body ? (uint8_t)params->value_type : is_string ? VALUE_STRING : VALUE_JSON;
+    if (api_params_have(params, PARAM_TYPE)) {
+        *type = VALUE_JSON;
+        while (*type <= VALUE_DOUBLE && !span_equal(params->type, span_text(types[*type])))
+            (*type)++;
+    }
+    if (*type > VALUE_DOUBLE)
+        return "type must be json, string, binary, int64 or double";
+    message->body = text;
+    if (is_whole_body && *type >= VALUE_INT64)
+        return put_number(span_trimmed(text), *type, message);
+    if (is_whole_body)
+        return value_validate(*type, text);
+    if (*type == VALUE_JSON)
+        return NULL;
+    if (!is_string)
+        return *type >= VALUE_INT64 ? put_number(text, *type, message)
+                                    : "a value of this type must be a string";
+    message->memory = malloc(text.bytes + 1);
+    if (message->memory == NULL)
+        return "the node has no memory for the value";
+    if (!json_slice_text(text, message->memory, &text))
+        return "the value contains an unpaired surrogate";
+    message->body = text;
+    if (*type == VALUE_STRING)
+        return NULL;
+    return *type == VALUE_BINARY ? put_bytes(text, message) : put_number(text, *type, message);
+}
+
+void api_values_add_base64(struct bytebuf *out, struct span bytes)
+{
+    size_t room = sodium_base64_encoded_len(bytes.bytes, sodium_base64_VARIANT_ORIGINAL);
+    char *text = malloc(room);
+    if (text != NULL)
+        sodium_bin2base64(text, room, bytes.data, bytes.bytes, sodium_base64_VARIANT_ORIGINAL);
+    out->has_failed = out->has_failed || text == NULL;
+    bytebuf_printf(out, "\"%s\"", text == NULL ? "" : text);
+    free(text);
+}
+
+/* The core does not validate handlers'
+ * responses or presence data, and invalid JSON or text could alter the whole response. */
+void api_values_add(struct bytebuf *out, const char *name, unsigned type, struct span body)
+{
+    if ((type == VALUE_JSON || type == VALUE_STRING) && value_validate(type, body) != NULL)
+        type = VALUE_BINARY;
+    bytebuf_printf(out, "\"%s\":", name);
+    if (type == VALUE_JSON) {
+        bytebuf_append(out, body.data, body.bytes);
+    } else if (type == VALUE_STRING) {
+        json_slice_add_text(out, body);
+    } else if (type == VALUE_INT64 && body.bytes == 8) {
+        int64_t number;
+        memcpy(&number, body.data, sizeof number);
+        bytebuf_printf(out, "%" PRId64, number);
+    } else if (type == VALUE_DOUBLE && body.bytes == 8) {
+        double number;
+        memcpy(&number, body.data, sizeof number);
+        bytebuf_printf(out, isfinite(number) ? "%.17g" : "null", number);
+    } else {
+        api_values_add_base64(out, body);
+        bytebuf_printf(out, ",\"type\":\"binary\"");
+    }
+}
