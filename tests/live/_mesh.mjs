@@ -52,6 +52,10 @@ class Node {
         this.ended = new Promise(resolve => this.#child.once('exit', resolve));
     }
 
+    get pid() {
+        return this.#child.pid;
+    }
+
     get log() {
         return readFileSync(this.#log, 'utf8');
     }
