@@ -169,6 +169,16 @@ WEFT_EXPORT void weft_detach(struct weft_client *client);
 WEFT_EXPORT bool weft_unclaimed(const struct weft_client *client, size_t index,
                                 const char **selector, const char **group);
 
+struct weft_inbox_row {
+    uint32_t messages; /* unacknowledged */
+    uint32_t expiry_s; /* of a durable session; while it is disconnected, the time left */
+    uint64_t bytes;
+    uint64_t reserved[4];
+};
+
+/* Reads a session's inbox from the same rows as weft_next_session does. */
+WEFT_EXPORT bool weft_next_inbox(struct weft_rows *rows, struct weft_inbox_row *row);
+
 #ifdef __cplusplus
 }
 #endif

@@ -287,14 +287,14 @@ int cmd_auth_can_i(struct ctl *ctl)
     struct weft_subject subject = {.principal = ctl_flag(ctl, FLAG_AS),
                                    .roles = ctl_flag(ctl, FLAG_ROLE)};
     bool is_hypothetical =
-        subject.principal != NULL || subject.roles != NULL || ctl->claims_count > 0;
+        subject.principal != NULL || subject.roles != NULL || ctl->repeated_count > 0;
     struct variables claims;
     if (session != NULL && is_hypothetical)
         return output_error_usage(
             "--session can't be used with --as, --role or --claim: the session has its own");
     if (session != NULL && !cmd_session_read_id(session, &subject.session))
         return EXIT_USAGE;
-    int code = variables_parse(&claims, "claim", ctl->claims, ctl->claims_count);
+    int code = variables_parse(&claims, "claim", ctl->repeated, ctl->repeated_count);
     subject.claims = claims.pairs;
     subject.claims_count = claims.pairs_count;
     if (code == EXIT_COMPLETE)

@@ -261,14 +261,14 @@ int cmd_handler_run_auth(struct ctl *ctl)
         return output_error_usage("handler auth takes one of --allow, --deny and --abstain");
     if (ctl_flag(ctl, FLAG_ROLE) != NULL && !allows)
         return output_error_usage("--role needs --allow: only accepted clients get roles");
-    if (ctl->claims_count > 0 && !allows)
+    if (ctl->repeated_count > 0 && !allows)
         return output_error_usage("--claim needs --allow: only accepted clients get claims");
     const char *lasts = ctl_flag(ctl, FLAG_LASTS);
     if (lasts != NULL && (!allows || !values_parse_duration(lasts, &run.lasts_ms)))
         return output_error_usage("--lasts takes a time such as 1h, with --allow, not '%s'", lasts);
     if (!abstains)
         run.verdict = allows ? FLAG_ALLOW : FLAG_DENY;
-    int code = variables_parse(&run.claims, "claim", ctl->claims, ctl->claims_count);
+    int code = variables_parse(&run.claims, "claim", ctl->repeated, ctl->repeated_count);
     if (code == EXIT_COMPLETE)
         code = decide_logins(ctl, &run);
     variables_clear(&run.claims);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
+#include "client/ctl/cmd_emit.h"
 #include "client/ctl/values.h"
 
 enum { HOLD_MAX = 10000 }; /* as many as a context has */
@@ -44,7 +45,7 @@ static void on_opened(struct weft_client *client, const struct weft_opened *open
     struct hold *hold = user;
     char id[WEFT_SESSION_ID_BYTES];
     hold->ctl->is_reconnecting = false;
-    if (opened->is_resumed)
+    if (opened->is_resumed && hold->opened > 0) /* the first may continue an earlier run's */
         return;
     if (hold->opened == 0)
         ctl_note_dropped(client); /* once, as the node treats all of them alike */
@@ -107,6 +108,9 @@ static int open_all(struct hold *hold, struct weft_context *context)
         hold->clients[i] = ctl_new_client(hold->ctl, &options);
         if (hold->clients[i] == NULL)
             return ctl_report_no_client(hold->ctl);
+        int code = cmd_emit_name_session(hold->ctl, hold->clients[i]);
+        if (code != EXIT_COMPLETE)
+            return code;
     }
     return EXIT_COMPLETE;
 }
@@ -147,8 +151,9 @@ static void end_all(const struct hold *hold, struct weft_context *context)
 {
     for (uint32_t i = 0; i < hold->wanted; i++)
         if (hold->clients[i] != NULL && weft_is_open(hold->clients[i]))
-            weft_close(hold->clients[i]);
-    (void)weft_context_progress(context);
+            weft_detach(hold->clients[i]);
+    if (hold->opened > 0) /* otherwise, after a usage error, it would connect */
+        (void)weft_context_progress(context);
 }
 
 int cmd_hold_open(struct ctl *ctl)
@@ -156,6 +161,8 @@ int cmd_hold_open(struct ctl *ctl)
     uint64_t wanted = 1;
     if (!ctl_count(ctl, FLAG_NUMBER, "--number", 1, HOLD_MAX, 1, &wanted))
         return EXIT_USAGE;
+    if (wanted > 1 && ctl_flag(ctl, FLAG_NAME) != NULL)
+        return output_error_usage("--name is for one session: omit --number");
     raise_descriptors();
     struct hold hold = {.ctl = ctl, .wanted = (uint32_t)wanted};
     hold.clients = calloc(wanted, sizeof(struct weft_client *));

@@ -9,6 +9,7 @@
 #include "client/ctl/ctl.h"
 #include "client/ctl/values.h"
 #include "client/weft_control.h"
+#include "client/weft_emit.h"
 #include "client/weft_rooms.h"
 
 enum { SESSIONS_LIMIT = 100 };
@@ -38,8 +39,10 @@ bool cmd_session_read_id(const char *text, struct weft_session_id *id)
     return false;
 }
 
-static void fill_session(cJSON *entry, const struct weft_session_row *row)
+/* at: the rows from which `row` was read. */
+static void fill_session(cJSON *entry, const struct weft_session_row *row, struct weft_rows at)
 {
+    struct weft_inbox_row inbox;
     char id[WEFT_SESSION_ID_BYTES];
     cJSON_AddStringToObject(entry, "id", weft_session_id_format(row->id, id));
     cJSON_AddStringToObject(entry, "state", cmd_session_state_name(row->state));
@@ -54,6 +57,12 @@ static void fill_session(cJSON *entry, const struct weft_session_row *row)
     if (row->peak_calls > 0) {
         cJSON_AddNumberToObject(entry, "peak_calls", row->peak_calls);
         cJSON_AddNumberToObject(entry, "peak_kib", row->peak_kib);
+    }
+    if (weft_next_inbox(&at, &inbox) && (inbox.messages > 0 || inbox.expiry_s > 0)) {
+        cJSON_AddNumberToObject(entry, "inbox_messages", inbox.messages);
+        cJSON_AddNumberToObject(entry, "inbox_bytes", (double)inbox.bytes);
+        if (inbox.expiry_s > 0)
+            cJSON_AddNumberToObject(entry, "expiry_ms", 1000.0 * inbox.expiry_s);
     }
     cJSON *properties = cJSON_AddObjectToObject(entry, "properties");
     struct weft_rows rows = row->properties;
@@ -182,6 +191,18 @@ static void add_peaks(struct columns *columns, const cJSON *entries)
         (struct output_column){"peak_kib", "KIB/S", NULL, OUTPUT_NUMBER, true};
 }
 
+/* Adds the optional columns, and returns how many. */
+static size_t add_inbox_columns(struct columns *columns)
+{
+    if (columns->count + 2 > OUTPUT_COLUMNS_MAX)
+        return 0;
+    columns->list[columns->count++] =
+        (struct output_column){"inbox_messages", "INBOX", NULL, OUTPUT_NUMBER, true};
+    columns->list[columns->count++] =
+        (struct output_column){"expiry_ms", "EXPIRY", NULL, OUTPUT_TTL, true};
+    return 2;
+}
+
 static bool fill_columns(struct columns *columns, const char *keys, const cJSON *entries)
 {
     bool is_wide = keys == NULL;
@@ -238,9 +259,10 @@ static bool write_sessions(struct ctl *ctl, const struct weft_result *result, ui
         struct weft_session_row row;
         total += answer.total;
         cJSON_AddNumberToObject(node, "total", answer.total);
-        while (answer.error == WEFT_OK && weft_next_session(&answer.rows, &row)) {
+        for (struct weft_rows at = answer.rows;
+             answer.error == WEFT_OK && weft_next_session(&answer.rows, &row); at = answer.rows) {
             cJSON *entry = cJSON_CreateObject();
-            fill_session(entry, &row);
+            fill_session(entry, &row, at);
             cJSON_AddItemToArray(entries, entry);
         }
     }
@@ -260,6 +282,7 @@ static bool write_sessions(struct ctl *ctl, const struct weft_result *result, ui
     struct columns columns = {.count = 0};
     struct output_view view = {.list = "sessions", .footer = footer};
     bool is_written = fill_columns(&columns, ctl_flag(ctl, FLAG_KEYS), entries);
+    view.optional_count = add_inbox_columns(&columns);
     view.columns = columns.list;
     view.columns_count = columns.count;
     is_written = is_written && output_write(&ctl->output, document, &view);
@@ -366,7 +389,7 @@ int cmd_session_get(struct ctl *ctl)
         return output_error_report("INVALID_MESSAGE",
                                    "the node's response does not contain the session");
     cJSON *entry = cJSON_CreateObject();
-    fill_session(entry, &row);
+    fill_session(entry, &row, result->rows);
     if (keys == NULL)
         fill_subscriptions(entry, &subscriptions);
     cJSON *shown = rows_by_key(entry);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/ctl/cmd_emit.h"
 #include "client/ctl/cmd_history.h"
 #include "client/ctl/cmd_topic.h"
 #include "client/ctl/values.h"
@@ -44,6 +45,28 @@ static const struct output_view message_view = {.columns = message_columns,
 static const struct output_view amendment_view = {.columns = message_columns,
                                                   .columns_count = MESSAGE_COLUMNS};
 
+/* With --emitted. */
+static const struct output_column emitted_columns[] = {
+    {"event", "EVENT", NULL, OUTPUT_TEXT, false},
+    {"path", "PATH", NULL, OUTPUT_TEXT, false},
+    {"value", "VALUE", NULL, OUTPUT_TEXT, false},
+    {"missed", "MISSED", NULL, OUTPUT_NUMBER, false},
+    {"type", "TYPE", NULL, OUTPUT_TEXT, true},
+    {"delivery", "DELIVERY", NULL, OUTPUT_NUMBER, true},
+    {"redelivery", "REDELIVERY", NULL, OUTPUT_MARK, true},
+    {"headers", "HEADERS", NULL, OUTPUT_TEXT, true},
+};
+
+static const struct output_view emitted_view = {.columns = emitted_columns,
+                                                .columns_count = sizeof emitted_columns /
+                                                                 sizeof emitted_columns[0]};
+
+static bool wants_emitted(const struct ctl *ctl)
+{
+    return ctl_flag(ctl, FLAG_EMITTED) != NULL || ctl_flag(ctl, FLAG_GROUP) != NULL ||
+           ctl_flag(ctl, FLAG_DELIVERY) != NULL;
+}
+
 /* Returns the options as enum weft_subscribe_flags. */
 static unsigned subscribe_flags(const struct ctl *ctl)
 {
@@ -53,6 +76,8 @@ static unsigned subscribe_flags(const struct ctl *ctl)
 
 static const struct output_view *choose_view(const struct ctl *ctl)
 {
+    if (wants_emitted(ctl))
+        return &emitted_view;
     if (ctl_flag(ctl, FLAG_AMENDMENTS) != NULL)
         return &amendment_view;
     return ctl_flag(ctl, FLAG_LAST) != NULL || subscribe_flags(ctl) != 0 ? &message_view : &view;
@@ -133,6 +158,49 @@ static void on_value(struct weft_client *client, const struct weft_topic_value *
     line_end(stream, line);
 }
 
+/* Adds the headers as pairs, since names may repeat. Correlation data is in base64. */
+static void add_headers(cJSON *line, struct weft_rows rows)
+{
+    static const char binary[] = ":correlation";
+    cJSON *headers = cJSON_CreateArray();
+    for (struct weft_header header; weft_next_header(&rows, &header);) {
+        bool is_binary = header.name.bytes == sizeof binary - 1 &&
+                         memcmp(header.name.data, binary, sizeof binary - 1) == 0;
+        char *base64 = is_binary ? values_base64(header.value.data, header.value.bytes) : NULL;
+        cJSON *pair = cJSON_CreateArray();
+        values_append_text(pair, header.name);
+        values_append_text(pair, base64 == NULL ? header.value : values_text(base64));
+        cJSON_AddItemToArray(headers, pair);
+        free(base64);
+    }
+    char *text = cJSON_PrintUnformatted(headers); /* raw, so that tables and CSV show it too */
+    cJSON_AddRawToObject(line, "headers", text == NULL ? "[]" : text);
+    cJSON_free(text);
+    cJSON_Delete(headers);
+}
+
+static void on_emitted(struct weft_client *client, const struct weft_emitted *message, void *user)
+{
+    struct stream *stream = user;
+    const struct weft_topic_value topic = {.path = message->path, .value = message->value};
+    if (ctl_stream_is_full(stream))
+        return;
+    cJSON *line = message->is_removed
+                      ? bare_line("removed", topic.path, topic.version, NULL)
+                      : value_line(message->is_emitted ? "emitted" : "value", &topic);
+    cJSON_AddNumberToObject(line, "delivery", message->delivery);
+    add_headers(line, message->headers);
+    if (message->is_replay)
+        cJSON_AddTrueToObject(line, "snapshot");
+    if (message->is_retained)
+        cJSON_AddTrueToObject(line, "retained");
+    if (message->is_redelivery)
+        cJSON_AddTrueToObject(line, "redelivery");
+    line_end(stream, line);
+    if (ctl_stream_is_full(stream) || ferror(stdout))
+        weft_detach(client); /* at once, so that no unprinted message is acknowledged */
+}
+
 static void on_removed(struct weft_client *client, const struct weft_topic_removed *topic,
                        void *user)
 {
@@ -171,8 +239,17 @@ static void on_unsubscribed(struct weft_client *client, const struct weft_topic_
 static void on_subscribed(struct weft_client *client, struct weft_text selector,
                           enum weft_error error, struct weft_text text, void *user)
 {
+    const struct stream *stream = user;
+    bool was_ready = stream->is_ready;
+    const char *unclaimed, *group;
     (void)selector;
     ctl_stream_acknowledge(user, client, error, text, 0, 0);
+    if (!was_ready && stream->is_ready && weft_unclaimed(client, 0, &unclaimed, &group))
+        output_error_note(
+            "HINT",
+            "the session also subscribes to '%s'%s%s, whose unread messages can block the others; "
+            "subscribe to it too, or discard the session with --fresh",
+            unclaimed, group == NULL ? "" : " in the group ", group == NULL ? "" : group);
 }
 
 /* Returns a selector as the library reads it: without outer '/'. */
@@ -199,7 +276,7 @@ static bool is_repeated(const struct ctl *ctl, size_t at)
 
 /* last: how many past messages of each path; UINT64_MAX without --last. */
 static enum weft_error subscribe_all(struct stream *stream, struct weft_client *client,
-                                     uint64_t last)
+                                     uint64_t last, const struct weft_emitted_options *emitted)
 {
     const struct weft_watcher watcher = {on_value, on_removed, on_unsubscribed, stream};
     enum weft_error error = WEFT_OK;
@@ -209,7 +286,10 @@ static enum weft_error subscribe_all(struct stream *stream, struct weft_client *
         if (is_repeated(stream->ctl, i))
             continue;
         const char *selector = stream->ctl->words[i];
-        if (last == UINT64_MAX)
+        if (wants_emitted(stream->ctl))
+            error = weft_subscribe_emitted(client, selector, emitted, on_emitted, on_subscribed,
+                                           stream);
+        else if (last == UINT64_MAX)
             error = weft_subscribe(client, selector, on_subscribed, stream);
         else
             error =
@@ -227,15 +307,29 @@ int cmd_subscribe_topics(struct ctl *ctl)
     uint64_t last = subscribe_flags(ctl) != 0 ? 0 : UINT64_MAX;
     if (!ctl_count(ctl, FLAG_LAST, "--last", 0, WEFT_MESSAGES_MAX, last, &last))
         return EXIT_USAGE;
+    struct weft_emitted_options emitted = {.group = ctl_flag(ctl, FLAG_GROUP)};
+    if (!cmd_emit_read_delivery(ctl, &emitted.delivery))
+        return EXIT_USAGE;
+    if (wants_emitted(ctl) && last != UINT64_MAX)
+        return output_error_usage(
+            "emitted messages have no history: omit --last, --late and --amendments");
+    if (emitted.group != NULL && emitted.group[0] == '\0')
+        return output_error_usage("--group needs a name");
     ctl_stream_options(&stream, &options);
     ctl_catch_signals();
     struct weft_client *client = ctl_new_client(ctl, &options);
     if (client == NULL)
         return ctl_report_no_client(ctl);
-    enum weft_error error = subscribe_all(&stream, client, last);
-    const char *errmsg = error == WEFT_INVALID_PATH ? CTL_SELECTOR_RULE : "";
-    int code = error == WEFT_OK ? ctl_stream_follow(&stream, client)
+    int code = cmd_emit_name_session(ctl, client);
+    if (code == EXIT_COMPLETE) {
+        enum weft_error error = subscribe_all(&stream, client, last, &emitted);
+        const char *errmsg = error == WEFT_INVALID_PATH       ? CTL_SELECTOR_RULE
+                             : error == WEFT_INVALID_ARGUMENT ? weft_last_mistake(client)
+                                                              : "";
+        code = error == WEFT_OK ? ctl_stream_follow(&stream, client)
                                 : output_error_weft(error, values_text(errmsg), 0, 0);
+    }
+    weft_detach(client);
     weft_destroy(&client);
     return code;
 }

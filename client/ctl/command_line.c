@@ -109,13 +109,14 @@ static bool read_property(struct ctl *ctl, const char *text)
     return true;
 }
 
-static bool read_claim(struct ctl *ctl, char *text)
+static bool read_repeated(struct ctl *ctl, int key, char *text)
 {
-    if (ctl->claims_count == CTL_CLAIMS_MAX) {
-        (void)output_error_usage("--claim can be given at most %d times", CTL_CLAIMS_MAX);
+    if (ctl->repeated_count == CTL_REPEATED_MAX) {
+        (void)output_error_usage("%s can be given at most %d times",
+                                 key == FLAG_CLAIM ? "--claim" : "--header", CTL_REPEATED_MAX);
         return false;
     }
-    ctl->claims[ctl->claims_count++] = text;
+    ctl->repeated[ctl->repeated_count++] = text;
     return true;
 }
 
@@ -242,16 +243,17 @@ static error_t read_option(struct parser *parser, int key, char *text)
         ctl->wants_version = true;
         break;
     case 'f':
-        is_read = read_flag(ctl, FLAG_FILTER, text);
-        break;
     case 'm':
-        is_read = read_flag(ctl, FLAG_MESSAGE, text);
+        is_read = read_flag(ctl, key == 'f' ? FLAG_FILTER : FLAG_MESSAGE, text);
+        break;
+    case 'H':
+    case FLAG_CLAIM:
+        is_read = read_repeated(ctl, key, text);
         break;
     default: /* argp's own keys, and the subcommand's */
         if (key < FLAG_ALL || key >= FLAG_END)
             return ARGP_ERR_UNKNOWN;
-        is_read =
-            key == FLAG_CLAIM ? read_claim(ctl, text) : read_flag(ctl, (enum ctl_flag)key, text);
+        is_read = read_flag(ctl, (enum ctl_flag)key, text);
     }
     if (!is_read)
         parser->code = EXIT_USAGE;
@@ -542,7 +544,7 @@ static const struct {
     {"request", "req", NULL},    {"call", "req", NULL},           {"send", "req", NULL},
     {"serve", "reply", NULL},    {"respond", "reply", NULL},      {"status", "cluster", "status"},
     {"members", "node", "ls"},   {"clients", "session", "ls"},    {"password", "passwd", NULL},
-    {"keygen", "key", "new"},
+    {"keygen", "key", "new"},    {"emit", "topic", "emit"},
 };
 
 /* Second words, and what they are called here, in the order to try. */

@@ -365,6 +365,8 @@ static void on_closed(struct weft_client *client, const struct weft_closed *clos
 {
     struct stream *stream = user;
     bool had_session = weft_session(client).instance != 0;
+    if (closed->reason == WEFT_CLOSED_BY_CLIENT) /* after its last line */
+        return;
     stream->is_closed = true;
     stream->error = closed->error;
     (void)snprintf(stream->errmsg, sizeof stream->errmsg, "%s%s%.*s",

@@ -29,15 +29,20 @@ enum ctl_flag {
     FLAG_CLAIM,
     FLAG_CLIENTS,
     FLAG_COMMAND,
+    FLAG_DELIVERY,
     FLAG_DENY,
     FLAG_DIRECT,
     FLAG_DRY_RUN,
     FLAG_ECHO,
+    FLAG_EMITTED,
     FLAG_EXPECT,
     FLAG_EXPECT_MAX,
+    FLAG_EXPIRY,
     FLAG_FILTER,
     FLAG_FOLDER,
     FLAG_FORCE,
+    FLAG_FRESH,
+    FLAG_GROUP,
     FLAG_IDEMPOTENT,
     FLAG_IF_ABSENT,
     FLAG_IF_VALUE,
@@ -50,6 +55,7 @@ enum ctl_flag {
     FLAG_LATE,
     FLAG_LIMIT,
     FLAG_MESSAGE,
+    FLAG_NAME,
     FLAG_NODES,
     FLAG_NUMBER,
     FLAG_PAST,
@@ -58,6 +64,7 @@ enum ctl_flag {
     FLAG_RAW,
     FLAG_REASON,
     FLAG_REMOVE,
+    FLAG_RETAIN,
     FLAG_RETRY,
     FLAG_REVISION,
     FLAG_ROLE,
@@ -74,6 +81,7 @@ enum ctl_flag {
     FLAG_UNSET,
     FLAG_USERS,
     FLAG_WAIT,
+    FLAG_WILL,
     FLAG_YES,
     FLAG_END,
 };
@@ -81,7 +89,7 @@ enum ctl_flag {
 enum {
     CTL_WORDS_MAX = 130,         /* an id, and as many properties as a session has */
     CTL_PROPERTIES_MAX = 128,    /* a session has no more */
-    CTL_CLAIMS_MAX = 32,         /* permissions have no more variables */
+    CTL_REPEATED_MAX = 32,       /* permissions have no more variables */
     CTL_TIMEOUT_MS_MAX = 300000, /* a request waits no longer */
 };
 
@@ -91,8 +99,8 @@ struct ctl {
     char *words[CTL_WORDS_MAX]; /* after the subcommand */
     size_t words_count;
     const char *flags[FLAG_END - FLAG_ALL]; /* as given; "" for those without a value */
-    char *claims[CTL_CLAIMS_MAX];           /* each --claim, which may be repeated */
-    size_t claims_count;
+    char *repeated[CTL_REPEATED_MAX];       /* each --claim, or each --header */
+    size_t repeated_count;
 
     const char *servers, *user;
     const char *password_file;            /* NULL: not given */

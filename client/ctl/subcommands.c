@@ -5,6 +5,7 @@
 #include "client/ctl/cmd_auth.h"
 #include "client/ctl/cmd_backup.h"
 #include "client/ctl/cmd_config.h"
+#include "client/ctl/cmd_emit.h"
 #include "client/ctl/cmd_events.h"
 #include "client/ctl/cmd_filter.h"
 #include "client/ctl/cmd_handler.h"
@@ -48,8 +49,24 @@ static const struct argp_option get_options[] = {
     {0},
 };
 
+#define NAME_OPTIONS                                                                               \
+    {"name", FLAG_NAME, "NAME", 0, "name the session, replacing this user's session of that name", \
+     0},                                                                                           \
+        {"expiry",                                                                                 \
+         FLAG_EXPIRY,                                                                              \
+         "TIME",                                                                                   \
+         0,                                                                                        \
+         "with --name: keep the session for this long after weftctl exits",                        \
+         0},                                                                                       \
+        {"fresh", FLAG_FRESH, NULL, 0, "with --name: discard the existing session", 0},            \
+    {                                                                                              \
+        "will", FLAG_WILL, "PATH=VALUE", 0,                                                        \
+            "with --name: a string to emit if the connection is lost", 0                           \
+    }
+
 static const struct argp_option open_options[] = {
     {"number", FLAG_NUMBER, "N", 0, "number of sessions (default 1)", 0},
+    NAME_OPTIONS,
     {0},
 };
 
@@ -221,6 +238,19 @@ static const struct argp_option topic_publish_options[] = {
     {0},
 };
 
+static const struct argp_option topic_emit_options[] = {
+    {"type", FLAG_TYPE, "TYPE", 0, "type of VALUE: string (default), json, int64, double, binary",
+     0},
+    {"header", 'H', "NAME=VALUE", 0, "add a header; may be repeated", 0},
+    {"delivery", FLAG_DELIVERY, "N", 0, "0 at most once (default), 1 at least once, 2 exactly once",
+     0},
+    {"retain", FLAG_RETAIN, NULL, 0,
+     "also store it as the topic's value; without VALUE, remove that", 0},
+    {"ttl", FLAG_TTL, "TIME", 0, "discard it after this time, at least 1s", 0},
+    {"retry", FLAG_RETRY, NULL, 0, "retry until --timeout; --delivery 1 may then arrive twice", 0},
+    {0},
+};
+
 static const struct argp_option topic_erase_options[] = {
     RETRY_OPTION,
     {0},
@@ -258,6 +288,12 @@ static const struct argp_option topic_sub_options[] = {
      "also print the events `erased` and `replaced`, with the message's version in `amends`; "
      "implies --last 0",
      0},
+    {"emitted", FLAG_EMITTED, NULL, 0, "also print emitted messages, as the event `emitted`", 0},
+    {"group", FLAG_GROUP, "GROUP", 0,
+     "share emitted messages with the group's other members; implies --emitted", 0},
+    {"delivery", FLAG_DELIVERY, "N", 0,
+     "highest level of emitted messages: 0 (default), 1 or 2; implies --emitted", 0},
+    NAME_OPTIONS,
     {0},
 };
 
@@ -505,7 +541,8 @@ static const struct subcommand subcommands[] = {
      "print each topic's value, then each change",
      "  weftctl topic sub 'prices/**'\n"
      "  weftctl topic sub news status -o jsonl --for 60s\n"
-     "  weftctl topic sub 'chat/**' --last 20\n\n"
+     "  weftctl topic sub 'chat/**' --last 20\n"
+     "  weftctl topic sub 'jobs/+' --group workers --delivery 1 --name w1 --expiry 1h\n\n"
      "Prints each topic's value (`snapshot` in JSON), then each event: value, removed, or "
      "unsubscribed with a reason. `resync` in JSON: values before this one may be missing. With "
      "--last, retained messages are recovered after a reconnection or failover. The event `missed` "
@@ -518,6 +555,13 @@ static const struct subcommand subcommands[] = {
      "use --last also receive earlier messages. VALUE - is standard input, unmodified. Put -- "
      "before a VALUE that begins with -.\n",
      topic_publish_options, cmd_history_publish},
+    {"topic", "emit", "PATH [VALUE]", 1, 2, SUBCOMMAND_ACTION,
+     "emit a message to the current subscribers",
+     "  weftctl topic emit sensors/7 21.5 --type double --retain\n"
+     "  weftctl topic emit jobs/resize - --delivery 1 -H trace=a7 <job\n\n"
+     "It travels only to nodes with subscribers (`topic sub --emitted`). VALUE - is standard "
+     "input, unmodified. Exit 4: a subscriber's inbox was full.\n",
+     topic_emit_options, cmd_emit_run},
     {"topic", "erase", "PATH VERSION", 2, 2, SUBCOMMAND_ACTION, "erase a retained message",
      "  weftctl topic erase chat/7 3-6731a0c19e02b7d4-17\n\n"
      "`topic history -o wide` shows the versions. Erasure is final. Exit 3: the message is erased "

@@ -60,6 +60,16 @@ bool weft_next_session(struct weft_rows *rows, struct weft_session_row *session)
     return true;
 }
 
+bool weft_next_inbox(struct weft_rows *rows, struct weft_inbox_row *inbox)
+{
+    struct session_row row;
+    if (!query_next_row(&session_row_schema, rows, &row))
+        return false;
+    *inbox = (struct weft_inbox_row){
+        .messages = row.inbox_messages, .expiry_s = row.expiry_s, .bytes = row.inbox_bytes};
+    return true;
+}
+
 bool weft_next_subscriptions(struct weft_rows *rows, struct weft_subscriptions_row *subscriptions)
 {
     struct session_row row;

@@ -176,6 +176,28 @@ Test(options, a_process_holds_more_websockets)
     cr_assert_eq(settings.procs, 1);
 }
 
+Test(options, mqtt_runs_pairs_on_its_own_port)
+{
+    parse("mqtt -c 5000 --qos 2 --mqtt-version 3.1.1");
+    cr_assert(settings.publishers == 5000 && settings.level == 2 && settings.mqtt_version == 3);
+    cr_assert_str_eq(settings.servers[0], "127.0.0.1:1883");
+}
+
+Test(options, pairs_have_as_many_publishers_as_subscribers, .exit_code = BENCH_USAGE)
+{
+    parse("emit -c 5 --publishers 3");
+}
+
+Test(options, spare_nodes_leave_two_for_a_remote_route, .exit_code = BENCH_USAGE)
+{
+    parse("emit --spawn 2 --spare 1 --route remote");
+}
+
+Test(options, nats_has_no_qos, .exit_code = BENCH_USAGE)
+{
+    parse("nats --qos 1");
+}
+
 Test(options, there_are_two_transports, .exit_code = BENCH_USAGE)
 {
     parse("req --transport tcp");

@@ -174,7 +174,7 @@ static void receive_hello(struct node *node, int session, const struct message *
     node->sessions[session].is_open = true;
     if (is_resumed)
         node->sessions[session].id = hello.session;
-    const struct client_welcome welcome = {
+    struct client_welcome welcome = {
         .version = 1,
         .session = node->sessions[session].id,
         .token = span_of(token, is_taken ? 0 : sizeof token),
@@ -187,6 +187,7 @@ static void receive_hello(struct node *node, int session, const struct message *
         .epoch = node->epoch,
         .dropped = span_of(&node->dropped, node->dropped != 0),
     };
+    node_emit_welcome(node, &hello, &welcome);
     node_say(node, session, &client_welcome_schema, &welcome, KIND_WELCOME, 0, body);
 }
 
@@ -498,7 +499,8 @@ static void hear(struct node *node, int session, const struct message *message)
     }
     if (message->kind == KIND_HELLO) {
         receive_hello(node, session, message);
-    } else if (!node->sessions[session].is_open || node_topics_hear(node, session, message)) {
+    } else if (!node->sessions[session].is_open || node_emit_receive(node, session, message) ||
+               node_topics_hear(node, session, message)) {
         return;
     } else if (message->kind == KIND_LISTEN) {
         receive_listen(node, session, message);

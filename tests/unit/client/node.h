@@ -11,6 +11,7 @@
 #include "proto/schema.h"
 #include "tests/unit/client/node_auth.h"
 #include "tests/unit/client/node_config.h"
+#include "tests/unit/client/node_emit.h"
 #include "tests/unit/client/node_topics.h"
 
 #include <pthread.h>
@@ -77,6 +78,7 @@ struct node {
     struct node_topics topics;
     struct node_config config;
     struct node_auth auth;
+    struct node_emit emit;
     pthread_t thread;
     atomic_bool is_stopping;
 };

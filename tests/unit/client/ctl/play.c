@@ -11,7 +11,7 @@
 #include "client/ctl/subcommands.h"
 #include "tests/unit/client/node.h"
 
-enum { WORDS_MAX = 16, WORD_BYTES = 256 };
+enum { WORDS_MAX = 24, WORD_BYTES = 256 };
 
 static int redirect(FILE *stream, FILE *to)
 {

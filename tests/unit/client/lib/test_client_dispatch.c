@@ -8,7 +8,7 @@
 #include "proto/request.h"
 #include "tests/unit/client/node.h"
 
-enum { FRAME_BYTES = 512, ROUNDS = 20000, SAMPLES = 12 };
+enum { FRAME_BYTES = 512, ROUNDS = 20000, SAMPLES = 15 };
 
 struct sample {
     uint8_t bytes[FRAME_BYTES];
@@ -56,6 +56,17 @@ static int make_samples(struct sample *samples, uint64_t request, uint64_t comma
     put(&samples[9], NULL, NULL, KIND_CANCEL, 3, body);
     put(&samples[10], &response_schema, &response, KIND_RESPONSES, request, values);
     put(&samples[11], &request_schema, &incoming, KIND_REQUESTS, 3, values);
+    const struct emit_delivery delivery = {.path = span_text("a/b"),
+                                           .headers = values,
+                                           .position = 1,
+                                           .delivery = 2,
+                                           .is_redelivery = true};
+    const struct topic_update delta = {
+        .path = span_text("a/b"), .type = VALUE_STRING, .term = 1, .n = 2, .base_term = 1};
+    static const uint8_t listed[] = {6, 0, 0, 0, 1, 1, 'a', 8, 1, 'g'};
+    put(&samples[12], &emit_delivery_schema, &delivery, KIND_DELIVER, 0, body);
+    put(&samples[13], &topic_update_schema, &delta, KIND_UPDATE, 0, body);
+    put(&samples[14], NULL, NULL, KIND_SUBSCRIPTIONS, 0, span_of(listed, sizeof listed));
     return SAMPLES;
 }
 
@@ -91,6 +102,15 @@ static void on_request(struct weft_client *client, const struct weft_incoming *i
         (void)weft_respond(client, incoming->responder, &incoming->value);
 }
 
+static void on_emitted(struct weft_client *client, const struct weft_emitted *message, void *user)
+{
+    struct weft_rows rows = message->headers;
+    (void)client;
+    (void)user;
+    for (struct weft_header header; weft_next_header(&rows, &header);)
+        cr_assert_leq(header.name.bytes + header.value.bytes, message->headers.bytes);
+}
+
 /* Gives one frame to a client whose session is set up by hand. */
 static void receive_one(struct weft_context *context, uint64_t *random)
 {
@@ -103,6 +123,7 @@ static void receive_one(struct weft_context *context, uint64_t *random)
     cr_assert_eq(weft_handle(client, "a", on_request, NULL, NULL), WEFT_OK);
     cr_assert_eq(weft_request(client, "x", NULL, NULL, on_response, NULL, &request), WEFT_OK);
     cr_assert_eq(weft_status(client, 0, on_result, NULL), WEFT_OK);
+    cr_assert_eq(weft_subscribe_emitted(client, "a/+", NULL, on_emitted, NULL, NULL), WEFT_OK);
     int count = make_samples(samples, request, 1ULL << 32 | 2);
     *random = *random * 6364136223846793005U + 1442695040888963407U;
     struct sample *sample = &samples[*random % (unsigned)count];

@@ -1,0 +1,346 @@
+/* test_inbox.c - subscriptions to emitted messages: matching, acknowledgements, duplicates, and
+ * named sessions. */
+#include <criterion/criterion.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "tests/unit/client/scene.h"
+
+#define DELIVER(node, path, value, ...)                                                            \
+    node_emit_deliver(&scene.node, path, value, (struct emit_delivery){__VA_ARGS__})
+
+TestSuite(inbox, .init = scene_start, .fini = scene_stop);
+
+static void subscribe(const char *name, const char *selector, const char *group)
+{
+    const struct weft_emitted_options options = {.group = group};
+    cr_assert_eq(weft_subscribe_emitted(scene.client, selector, &options, scene_on_emitted, NULL,
+                                        (void *)(uintptr_t)name),
+                 WEFT_OK);
+    scene_settle();
+    scene.first.emit.log[0] = '\0';
+}
+
+static void name_session(void)
+{
+    cr_assert_eq(weft_set_name(scene.client, "n", 60, false), WEFT_OK);
+    scene.first.emit.has_durable = scene.second.emit.has_durable = true;
+}
+
+/* Sends SUBSCRIPTIONS with one subscription, under a tag that another kind of client chose. */
+static void list_subscription(struct node *node, const char *selector, const char *group)
+{
+    const struct subscription listed = {
+        .selector = span_text(selector), .group = span_text(group), .emitted = true, .tag = 7};
+    uint8_t body[128];
+    struct writer writer;
+    writer_init(&writer, body, sizeof body);
+    schema_group_encode(&subscription_schema, &listed, &writer);
+    node_say(node, 0, NULL, NULL, KIND_SUBSCRIPTIONS, 0, span_of(body, sizeof body - writer.left));
+}
+
+Test(inbox, a_message_reaches_each_matching_subscription_and_a_tagged_one_only_its_own)
+{
+    subscribe("all", "**", NULL);
+    uint64_t all = scene.first.emit.tag;
+    subscribe("exact", "a/b", NULL);
+    subscribe("system", "$x/+", NULL);
+    subscribe("group", "a/b", "g");
+    DELIVER(first, "a/b", "1", .ttl_ms = 5000, .age_ms = 2000);
+    DELIVER(first, "a/b", "2", .is_group = true, .tag = scene.first.emit.tag);
+    DELIVER(first, "a/b", "3", .is_replay = true, .tag = all);
+    DELIVER(first, "$x/y", "", .is_retained = true, .clears = true);
+    scene_expect(scene.log, "exact a/b 1 ttl=3000;all a/b 1 ttl=3000;group a/b 2;all a/b 3 "
+                            "replay;system $x/y  retained removed;");
+    scene_expect(scene.first.emit.log, "");
+    cr_assert_eq(all, UINT64_C(0x17ec186c4eda9f), "the tag that the other clients compute");
+}
+
+static void on_value(struct weft_client *client, const struct weft_topic_value *topic, void *user)
+{
+    (void)client;
+    (void)user;
+    scene_log("watcher %.*s;", (int)topic->path.bytes, topic->path.data);
+}
+
+static void update(const char *path, struct topic_update fields)
+{
+    fields.path = span_text(path);
+    fields.type = VALUE_STRING;
+    fields.term = fields.instance = fields.n = 1;
+    node_say(&scene.first, 0, &topic_update_schema, &fields, KIND_UPDATE, 0, span_text("v"));
+}
+
+Test(inbox, updates_are_divided_between_both_kinds_of_subscription)
+{
+    const struct weft_watcher watcher = {.value = on_value};
+    weft_watch(scene.client, &watcher);
+    cr_assert_eq(weft_subscribe(scene.client, "a/both", NULL, NULL), WEFT_OK);
+    subscribe("s", "a/+", NULL);
+    update("a/only", (struct topic_update){0});
+    update("a/both", (struct topic_update){0});
+    update("a/both", (struct topic_update){.is_emitted = true});
+    update("a/both", (struct topic_update){.is_snapshot = true});
+    update("other", (struct topic_update){0});
+    node_topics_end(&scene.first, 0, "a/only", NULL, UNSUBSCRIBED_REMOVED);
+    scene_expect(scene.log, "s a/only v written;s a/both v written;watcher a/both;watcher "
+                            "a/both;watcher a/both;watcher other;s a/only  written removed;");
+}
+
+static void on_missed(struct weft_client *client, struct weft_text path, uint64_t count, void *user)
+{
+    (void)client;
+    (void)user;
+    scene_log("missed %.*s %" PRIu64 ";", (int)path.bytes, path.data, count);
+}
+
+Test(inbox, each_loss_is_reported)
+{
+    const struct topic_missed missed = {.path = span_text("a"), .count = 5};
+    weft_watch_missed(scene.client, on_missed, NULL);
+    subscribe("s", "a", NULL);
+    for (int i = 0; i < 2; i++)
+        node_say(&scene.first, 0, &topic_missed_schema, &missed, KIND_MISSED, 0, (struct span){0});
+    scene_expect(scene.log, "missed a 5;missed a 5;");
+}
+
+static void check_unacknowledged(struct weft_client *client, const struct weft_emitted *message,
+                                 void *user)
+{
+    (void)user;
+    cr_assert(send_buffer_is_empty(&client->connection.buffer));
+    scene_on_emitted(client, message, NULL);
+    weft_detach(client);
+}
+
+Test(inbox, a_message_is_acknowledged_after_its_callback_and_later_ones_stay_after_a_detach)
+{
+    name_session();
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "a", NULL, check_unacknowledged, NULL, NULL),
+                 WEFT_OK);
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a;");
+    DELIVER(first, "a", "1", .delivery = 1, .position = 1);
+    DELIVER(first, "a", "2", .delivery = 1, .position = 2);
+    scene_expect(scene.first.emit.log, "ACK 1;DETACH;");
+    scene_expect(scene.log, "- a 1;");
+}
+
+Test(inbox, level_two_is_delivered_once_across_a_failover)
+{
+    name_session();
+    subscribe("s", "a", NULL);
+    DELIVER(first, "a", "1", .delivery = 2, .position = 1);
+    DELIVER(first, "a", "2", .delivery = 1, .position = 2);
+    scene_expect(scene.first.emit.log, "RECEIVED 1;ACK 2;");
+    scene_fail_over();
+    cr_assert(weft_is_resumed(scene.client));
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a replay=2;");
+    DELIVER(second, "a", "1", .delivery = 2, .position = 1, .is_redelivery = true);
+    DELIVER(second, "a", "2", .delivery = 1, .position = 2, .is_redelivery = true);
+    DELIVER(second, NULL, NULL, .position = 1, .is_stub = true);
+    scene_expect(scene.second.emit.log, "RECEIVED 1;ACK 2;ACK 1;");
+    scene_expect(scene.log, "s a 1;s a 2;s a 2 again;");
+    cr_assert_eq(scene.client->inbox.received.count, 0);
+}
+
+Test(inbox, a_new_inbox_reuses_positions)
+{
+    subscribe("s", "a", NULL);
+    DELIVER(first, "a", "1", .delivery = 2, .position = 1);
+    scene_expect(scene.log, "s a 1;");
+    scene_fail_over();
+    scene_expect(scene.second.emit.log, "SUBSCRIBE a;");
+    DELIVER(second, "a", "2", .delivery = 2, .position = 1, .is_redelivery = true);
+    scene_expect(scene.log, "s a 2 again;");
+}
+
+Test(inbox, a_drain_delivers_each_message_once_and_in_order)
+{
+    subscribe("s", "a", NULL);
+    subscribe("g", "a", "g");
+    scene_move();
+    scene_expect(scene.second.emit.log, "SUBSCRIBE a replay=2;SUBSCRIBE a group=g replay=2;");
+    DELIVER(second, "a", "2", .origin = 1, .seq = 2, .delivery = 1, .position = 1);
+    DELIVER(second, "a", "3", .origin = 1, .seq = 3, .delivery = 1, .position = 2);
+    DELIVER(second, "a", "2", .origin = 1, .seq = 2, .is_group = true,
+            .tag = scene.second.emit.tag);
+    scene_expect(scene.log, "g a 2;");
+    DELIVER(first, "a", "1", .origin = 1, .seq = 1, .delivery = 1, .position = 8);
+    DELIVER(first, "a", "2", .origin = 1, .seq = 2, .delivery = 1, .position = 9);
+    DELIVER(first, "a", "other", .origin = 2, .seq = 3);
+    scene_expect(scene.log, "s a 1;s a 2;s a other;");
+    scene_expect(scene.first.emit.log, "ACK 8;ACK 9;");
+    scene_expect(scene.second.emit.log, "ACK 1;");
+    scene_end_move();
+    DELIVER(second, "a", "other", .origin = 2, .seq = 3);
+    DELIVER(second, "a", "4", .origin = 1, .seq = 4);
+    scene_expect(scene.log, "s a 3;s a 4;");
+    scene_expect(scene.second.emit.log, "ACK 2;");
+}
+
+Test(inbox, a_drain_holds_a_bounded_amount)
+{
+    static char large[1000000];
+    memset(large, 'x', sizeof large - 1);
+    subscribe("s", "b", NULL);
+    scene_move();
+    DELIVER(second, "b", "1", .origin = 1, .seq = 1);
+    for (uint64_t i = 0; i < 10; i++)
+        DELIVER(second, "a", large, .origin = 1, .seq = 2 + i);
+    scene_expect(scene.log, "s b 1;");
+    cr_assert_eq(scene.client->inbox.held_bytes, 0);
+    DELIVER(first, "b", "1", .origin = 1, .seq = 1);
+    scene_end_move();
+    scene_expect(scene.log, "");
+}
+
+Test(inbox, messages_of_an_unclaimed_subscription_wait_unacknowledged)
+{
+    const char *selector, *group;
+    name_session();
+    subscribe("early", "a/1", NULL);
+    list_subscription(&scene.first, "a/+", NULL);
+    DELIVER(first, "a/1", "x", .delivery = 1, .position = 1);
+    DELIVER(first, "a/2", "y", .delivery = 2, .position = 2);
+    DELIVER(first, "a/2", "lost", .delivery = 0);
+    scene_expect(scene.log, "early a/1 x;");
+    scene_expect(scene.first.emit.log, "");
+    cr_assert(weft_unclaimed(scene.client, 0, &selector, &group) && group == NULL);
+    cr_assert_str_eq(selector, "a/+");
+    cr_assert_not(weft_unclaimed(scene.client, 1, &selector, &group));
+    scene_fail_over();
+    list_subscription(&scene.second, "a/+", NULL);
+    DELIVER(second, "a/1", "x", .delivery = 1, .position = 1, .is_redelivery = true);
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;SUBSCRIBE a/1 replay=2;");
+    DELIVER(second, "a/2", "z", .delivery = 1, .position = 3);
+    subscribe("late", "a/+", NULL);
+    scene_expect(scene.log, "late a/1 x;late a/2 y;late a/2 z;");
+    scene_expect(scene.second.emit.log, "SUBSCRIBE a/+;ACK 1;RECEIVED 2;ACK 3;");
+}
+
+Test(inbox, an_unclaimed_group_is_left_before_its_messages_are_acknowledged)
+{
+    name_session();
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60;");
+    list_subscription(&scene.first, "jobs/+", "g");
+    DELIVER(first, "jobs/1", "x", .delivery = 1, .position = 1, .is_group = true, .tag = 7);
+    scene_expect(scene.first.emit.log, "");
+    cr_assert_eq(weft_unsubscribe_emitted(scene.client, "jobs/+", NULL), WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_unsubscribe_emitted(scene.client, "jobs/+", "g"), WEFT_OK);
+    scene_expect(scene.first.emit.log, "UNSUBSCRIBE jobs/+ group=g;ACK 1;");
+    cr_assert_eq(scene.client->emit_subscriptions.count, 0);
+}
+
+Test(inbox, an_unconfirmed_end_is_repeated_at_the_next_node)
+{
+    name_session();
+    subscribe("s", "a", NULL);
+    scene.first.emit.is_slow = true;
+    cr_assert_eq(weft_unsubscribe_emitted(scene.client, "a", NULL), WEFT_OK);
+    DELIVER(first, "a", "x", .delivery = 1, .position = 1);
+    scene_expect(scene.first.emit.log, "UNSUBSCRIBE a;ACK 1;");
+    scene_fail_over();
+    scene_expect(scene.second.emit.log, "HELLO n expiry=60;UNSUBSCRIBE a;");
+    scene_expect(scene.log, "");
+}
+
+static void change_subscriptions(struct weft_client *client, const struct weft_emitted *message,
+                                 void *user)
+{
+    static const char *const selectors[] = {"+/1", "+/+", "a/**", "b/+", "c/+"};
+    scene_on_emitted(client, message, user);
+    cr_assert_eq(weft_unsubscribe_emitted(client, "**", NULL), WEFT_OK);
+    for (size_t i = 0; i < sizeof selectors / sizeof selectors[0]; i++)
+        cr_assert_eq(
+            weft_subscribe_emitted(client, selectors[i], NULL, scene_on_emitted, NULL, NULL),
+            WEFT_OK);
+}
+
+Test(inbox, a_callback_may_change_the_subscriptions)
+{
+    cr_assert_eq(
+        weft_subscribe_emitted(scene.client, "a/1", NULL, change_subscriptions, NULL, NULL),
+        WEFT_OK);
+    subscribe("ended", "**", NULL);
+    subscribe("stays", "a/+", NULL);
+    DELIVER(first, "a/1", "x", .delivery = 0);
+    scene_expect(scene.log, "- a/1 x;stays a/1 x;");
+}
+
+static void destroy_client(struct weft_client *client, const struct weft_emitted *message,
+                           void *user)
+{
+    (void)user;
+    weft_destroy(&scene.client);
+    scene_on_emitted(client, message, NULL);
+}
+
+Test(inbox, a_callback_may_destroy_the_client_while_held_messages_are_released)
+{
+    name_session();
+    scene_settle();
+    list_subscription(&scene.first, "a", NULL);
+    DELIVER(first, "a", "1", .delivery = 1, .position = 1);
+    DELIVER(first, "a", "2", .delivery = 1, .position = 2);
+    scene_settle();
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "a", NULL, destroy_client, NULL, NULL),
+                 WEFT_OK);
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60;SUBSCRIBE a;ACK 1;GOODBYE;");
+    scene_expect(scene.log, "- a 1;");
+}
+
+Test(inbox, invalid_subscriptions_are_explained)
+{
+    const struct weft_emitted_options invalid[] = {{.delivery = (enum weft_delivery)3},
+                                                   {.replay = (enum weft_replay)3},
+                                                   {.group = "\xff"},
+                                                   {.reserved[0] = 1}};
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+        cr_assert_eq(
+            weft_subscribe_emitted(scene.client, "a", &invalid[i], scene_on_emitted, NULL, NULL),
+            WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "a", NULL, NULL, NULL, NULL),
+                 WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_subscribe_emitted(scene.client, "", NULL, scene_on_emitted, NULL, NULL),
+                 WEFT_INVALID_PATH);
+    node_run(&scene.first);
+    cr_assert_eq(
+        weft_subscribe_emitted_wait(scene.client, "forbidden", NULL, scene_on_emitted, NULL),
+        WEFT_ACCESS_DENIED);
+    node_join(&scene.first);
+    cr_assert_eq(weft_unsubscribe_emitted(scene.client, "forbidden", NULL), WEFT_INVALID_ARGUMENT);
+}
+
+/* ---- named sessions ---- */
+
+Test(inbox, a_named_session_is_fresh_once_keeps_its_will_and_is_replaced_for_good)
+{
+    const struct weft_value value = weft_string("off");
+    const struct weft_emit_options options = {.delivery = WEFT_AT_LEAST_ONCE, .retain = true};
+    cr_assert_eq(weft_set_will(scene.client, "w", &value, &options, 5), WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_set_name(scene.client, "", 60, true), WEFT_INVALID_ARGUMENT);
+    cr_assert_eq(weft_set_name(scene.client, "n", 60, true), WEFT_OK);
+    cr_assert_eq(weft_set_will(scene.client, "w//", &value, &options, 5), WEFT_OK);
+    scene_expect(scene.first.emit.log,
+                 "HELLO n expiry=60 fresh delay=5 will=w off delivery=1 retain;");
+    cr_assert_not(weft_is_resumed(scene.client));
+    cr_assert_eq(weft_set_name(scene.client, "m", 0, false), WEFT_INVALID_ARGUMENT);
+    node_goodbye(&scene.first, 0, CLOSE_REASON_QUEUE_LIMIT_REACHED, NULL);
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60 delay=5 will=w off delivery=1 retain;");
+    node_goodbye(&scene.first, 1, CLOSE_REASON_REPLACED, NULL);
+    scene_until(scene.closed == WEFT_CLOSED_REPLACED);
+}
+
+Test(inbox, a_named_session_skips_old_nodes)
+{
+    char servers[160];
+    (void)snprintf(servers, sizeof servers, "%s,%s", scene.first.address, scene.second.address);
+    const struct weft_options options = {.context = scene.context, .servers = servers};
+    weft_destroy(&scene.client);
+    scene.client = weft_new(&options);
+    scene.first.refuse_with = scene.second.refuse_with = ERROR_VERSION_MISMATCH;
+    name_session();
+    scene_until(strstr(weft_last_failure(scene.client), "needs a node of 0.4.0") != NULL);
+    scene.second.refuse_with = 0;
+    scene_until(weft_is_open(scene.client));
+}
