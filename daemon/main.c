@@ -146,8 +146,13 @@ static void report_start(struct loop *loop, const struct ports *ports)
     logger_text(&line, "clients", ports->advertised[CHANNEL_CLIENT]);
     logger_text(&line, "gossip", ports->advertised[CHANNEL_GOSSIP]);
     logger_text(&line, "forward", ports->advertised[CHANNEL_FORWARD]);
-    if (loop->gateway.address[0] != '\0')
-        logger_text(&line, "web", loop->gateway.address);
+    const struct gateway_port *more = loop->gateway.ports;
+    if (more[GATEWAY_WEB].address[0] != '\0')
+        logger_text(&line, "web", more[GATEWAY_WEB].address);
+    if (more[GATEWAY_MQTT].address[0] != '\0')
+        logger_text(&line, "mqtt", more[GATEWAY_MQTT].address);
+    if (more[GATEWAY_MQTT_TLS].address[0] != '\0')
+        logger_text(&line, "mqtts", more[GATEWAY_MQTT_TLS].address);
     logger_end(&line);
 }
 

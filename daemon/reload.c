@@ -170,13 +170,16 @@ static bool check_bound_host(const struct loop *loop, const struct config *fresh
 {
     const struct config *now = loop->config;
     bool is_web_open = config_accepts_web_sessions(now) && !address_is_loopback(now->web_host);
-    if ((address_is_loopback(now->host) && !is_web_open) ||
+    bool is_mqtt_open = now->mqtt_on && !address_is_loopback(now->mqtt_host);
+    if ((address_is_loopback(now->host) && !is_web_open && !is_mqtt_open) ||
         (config_has_auth(fresh) && config_has_permissions(fresh)))
         return true;
     return config_fail(error,
                        "host %.100s stays reachable from the network until the node is restarted, "
                        "and without auth and permissions every client would have all permissions",
-                       is_web_open ? now->web_host : now->host);
+                       is_web_open    ? now->web_host
+                       : is_mqtt_open ? now->mqtt_host
+                                      : now->host);
 }
 
 static bool read_files(const struct loop *loop, struct settings_fresh *fresh,
@@ -381,7 +384,7 @@ static void apply_reload(struct loop *loop, struct settings_fresh *fresh)
     users_clear(&loop->users);
     loop->users = fresh->users;
     gateway_set_tokens(&loop->gateway, &fresh->tokens);
-    gateway_reload_certificate(&loop->gateway);
+    gateway_reload(&loop->gateway, loop->config);
     jwt_verifier_set(&loop->jwt, fresh->jwt);
     loop->guard.address_limits.failures_per_min = loop->config->failures_per_address;
     reload_update_revoked(loop);

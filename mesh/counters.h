@@ -222,6 +222,16 @@
     X(web_requests, "HTTP requests received on the web port.")                                     \
     X(web_refused, "Requests and connections that the web port refused.")                          \
     X(web_cut, "Connections that the web port closed at a limit.")                                 \
+    X(mqtt_clients, "Connected MQTT clients.")                                                     \
+    X(mqtt_connects, "MQTT connections that were accepted.")                                       \
+    X(mqtt_refused, "MQTT connections that were refused before they had a session.")               \
+    X(mqtt_evicted, "MQTT connections closed at a limit of time, memory or descriptors.")          \
+    X(mqtt_packets_invalid, "Malformed, oversized or disallowed MQTT packets.")                    \
+    X(mqtt_keepalive_timeouts, "MQTT connections closed because their keepalive expired.")         \
+    X(mqtt_messages_received, "PUBLISH packets received from MQTT clients.")                       \
+    X(mqtt_messages_sent, "PUBLISH packets sent to MQTT clients.")                                 \
+    X(mqtt_messages_rejected, "MQTT publishes that failed. Those at QoS 0 are sampled.")           \
+    X(mqtt_messages_oversized, "Messages skipped because of a client's Maximum Packet Size.")      \
     X(longest_turn_us, "Longest event loop iteration since the start, in microseconds.")
 /* clang-format on */
 

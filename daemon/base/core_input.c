@@ -79,7 +79,7 @@ void core_input_frame(struct core_input *core, enum channel channel, uint32_t co
 
 void core_input_web_frame(struct core_input *core, enum mesh_transport transport,
                           uint32_t connection, struct span address, struct span bytes,
-                          enum mesh_address_limit excess, struct span cookie)
+                          enum mesh_address_limit excess, struct span cookie, struct span certified)
 {
     submit_input(core, (struct mesh_input){
                            .type = MESH_FRAME,
@@ -91,6 +91,7 @@ void core_input_web_frame(struct core_input *core, enum mesh_transport transport
                            .bytes = bytes,
                            .late_ns = stall_max_delay_ns(&core->stall, CHANNEL_CLIENT),
                            .credentials = cookie,
+                           .owner = certified,
                        });
 }
 

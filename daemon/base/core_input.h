@@ -49,10 +49,12 @@ void core_input_frame(struct core_input *core, enum channel channel, uint32_t co
                       struct span address, struct span bytes, enum mesh_address_limit excess,
                       const struct keyfile *owner);
 
-/* Submits a frame from the web port. cookie: used if HELLO has no credentials. */
+/* Submits a frame from the web or MQTT port. cookie: used if HELLO has no credentials.
+ * certified: the name in the client's verified TLS certificate. */
 void core_input_web_frame(struct core_input *core, enum mesh_transport transport,
                           uint32_t connection, struct span address, struct span bytes,
-                          enum mesh_address_limit excess, struct span cookie);
+                          enum mesh_address_limit excess, struct span cookie,
+                          struct span certified);
 
 /* Submits a reply received on an outgoing gossip link. owner: of the peer's key. */
 void core_input_link_reply(struct core_input *core, uint32_t link, struct span bytes,

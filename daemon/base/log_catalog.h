@@ -11,14 +11,14 @@
  * hints. */
 /* clang-format off */
 #define LOG_CATALOG_LIST(X)                                                                        \
-    X(info, "certificate", "ends days names",                                                      \
-      "The web port's certificate was loaded, at startup or after renewal: its expiry and the "    \
-      "names that it covers.", "")                                                                 \
-    X(warn, "certificate-ends", "ends days names",                                                 \
-      "The certificate expires soon or has expired. Repeated daily.",                              \
-      "clients reject an expired certificate; renew the files of web.certificate")                 \
+    X(info, "certificate", "ends days names for",                                                  \
+      "A certificate was loaded, at startup or after renewal: its expiry and the names that it "   \
+      "covers. `for=mqtt` marks that of `mqtt.certificate`.", "")                                  \
+    X(warn, "certificate-ends", "ends days names for",                                             \
+      "A certificate expires soon or has expired. Repeated daily.",                                \
+      "clients reject an expired certificate; renew its files")                                    \
     X(warn, "certificate-refused", "why",                                                          \
-      "The files of `web.certificate` changed and cannot be used.",                                \
+      "The files of `web.certificate` or `mqtt.certificate` changed and cannot be used.",          \
       "the previous certificate remains in use; fix the files, which are checked every minute")    \
     X(warn, "config", "why",                                                                       \
       "A setting is valid but probably unintended, such as an unknown `WEFT_` variable.", "")      \
@@ -62,11 +62,17 @@
       "A node's address does not work because of its name, port or key. At most once per "         \
       "minute.",                                                                                   \
       "retrying; check the address, the firewall and that the other node is running")              \
-    X(info, "listening", "clients gossip forward web",                                             \
-      "The advertised addresses, and the web port if it is enabled.", "")                          \
+    X(info, "listening", "clients gossip forward web mqtt mqtts",                                  \
+      "The advertised addresses, and the web and MQTT ports that are enabled.", "")                \
     X(warn, "log-dropped", "lines",                                                                \
       "Log lines were dropped, because logging never blocks the node.",                            \
       "log output was blocked; check the log reader and disk space, or lower log.level")           \
+    X(info, "mqtt-closed", "connections address code why",                                         \
+      "MQTT connections were closed for an invalid packet or at a limit. The other fields "        \
+      "describe the first; `code` is its MQTT 5 reason code. At most once per minute.", "")        \
+    X(info, "mqtt-rejected", "messages address code why",                                          \
+      "Messages that MQTT clients published were rejected. The other fields describe the "         \
+      "first. At most once per minute.", "")                                                       \
     X(error, "no-memory", "for",                                                                   \
       "An allocation failed. The node exits with code 1.",                                         \
       "out of memory; give the node more, or lower the memory.* settings")                         \

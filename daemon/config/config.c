@@ -163,6 +163,14 @@ void config_defaults(struct config *config)
         .port = CONFIG_PORT_CLIENTS,
         .web_port = CONFIG_PORT_WEB,
         .web_clients = true,
+        .mqtt_port = CONFIG_PORT_MQTT,
+        .mqtt_tls_port = CONFIG_PORT_MQTT_TLS,
+        .mqtt_websocket = true,
+        .mqtt_receive_max = 1024,
+        .mqtt_inflight_max = 1024, /* Telegraf acknowledges up to 1,000 messages when it flushes */
+        .mqtt_aliases_max = 32,
+        .mqtt_host = "127.0.0.1",
+        .mqtt_payloads = "auto",
         .log_level = LOGGER_INFO,
         .sessions_per_address = 10000, /* a large office, or a proxy */
         .connects_per_address = 1000,  /* lets all of them return within ten seconds */
@@ -214,7 +222,9 @@ bool config_is_reloadable(enum config_key key)
     return key == CONFIG_CURVE_PEERS || key == CONFIG_CURVE_CLIENTS || key == CONFIG_LOG_LEVEL ||
            key == CONFIG_LOG_JSON || key == CONFIG_WEB_TOKEN_FILE || config_is_access(key) ||
            key == CONFIG_LIMITS || key == CONFIG_CALLS_PER_S || key == CONFIG_BYTES_PER_S ||
-           key == CONFIG_ONLY_COUNTS || strncmp(rows[key].name, "rooms.", 6) == 0;
+           key == CONFIG_ONLY_COUNTS ||
+           (key >= CONFIG_MQTT_WEBSOCKET && key <= CONFIG_MQTT_PAYLOADS) ||
+           strncmp(rows[key].name, "rooms.", 6) == 0;
 }
 
 /* -- one value -- */
@@ -560,6 +570,12 @@ bool config_accepts_web_sessions(const struct config *config)
     return config->web_on && (config->web_clients || config->web_api);
 }
 
+bool config_has_plain_mqtt(const struct config *config)
+{
+    return config->mqtt_on && (address_is_loopback(config->mqtt_host) || config->insecure ||
+                               config->mqtt_proxies[0] != '\0');
+}
+
 void config_apply_reloadable(struct config *config)
 {
     struct mesh_config *mesh = &config->mesh;
@@ -725,7 +741,8 @@ bool config_environment(struct config *config, struct config_error *error)
         char variable[VARIABLE_BYTES];
         config_environment_name((enum config_key)key, variable);
         const char *text = getenv(variable);
-        bool is_port = key == CONFIG_PORT || key == CONFIG_WEB_PORT;
+        bool is_port = key == CONFIG_PORT || key == CONFIG_WEB_PORT || key == CONFIG_MQTT_PORT ||
+                       key == CONFIG_MQTT_TLS_PORT;
         if (text == NULL || (is_port && config_environment_is_service(text)))
             continue;
         struct config_error inner = {.text = ""};

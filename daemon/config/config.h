@@ -35,7 +35,7 @@ bool config_permissions_read(struct config_permissions *permissions, const char 
                              char errmsg[CONFIG_ERRMSG_BYTES]);
 
 enum { CONFIG_PORT_CLIENTS = 7310, CONFIG_PORT_GOSSIP = 7311 };
-enum { CONFIG_PORT_WEB = 8310 };
+enum { CONFIG_PORT_WEB = 8310, CONFIG_PORT_MQTT = 1883, CONFIG_PORT_MQTT_TLS = 8883 };
 enum { CONFIG_PORT_MAX = 65533 }; /* of the clients; gossip and forward have the next two */
 enum { CONFIG_TEXT_BYTES = 256, CONFIG_LIST_BYTES = 4096, CONFIG_ERROR_BYTES = 1024 };
 enum { CONFIG_VALUE_BYTES = CONFIG_PERMISSIONS_BYTES };        /* of any value as text */
@@ -76,8 +76,8 @@ enum config_type {
       "This node's secret key, from `weftctl key new NAME`. It encrypts all three ports, and "     \
       "its name is the node's name.")                                                              \
     X(CURVE_GROUP, "curve.group_reads_key", SWITCH, curve_group_reads_key, 0, 1,                   \
-      "Accepts a group-readable (mode 0440) `curve.key_file`, `web.certificate_key` or secret "    \
-      "in `jwt.keys`, as Kubernetes and systemd mount secrets.")                                   \
+      "Accepts a group-readable (mode 0440) `curve.key_file`, certificate key or secret in "       \
+      "`jwt.keys`, as Kubernetes and systemd mount secrets.")                                      \
     X(CURVE_CLIENT_KEY_FILE, "curve.client_key_file", PATH, curve_client_key_file, 0, 255,         \
       "Secret key that all nodes present to clients instead of their own, so that clients "        \
       "behind a load balancer need only one server key.")                                          \
@@ -225,6 +225,7 @@ enum config_type {
       "immediately.")                                                                              \
     CONFIG_JWT_LIST(X)                                                                             \
     CONFIG_WEB_LIST(X)                                                                             \
+    CONFIG_MQTT_LIST(X)                                                                            \
     CONFIG_GOSSIP_LIST(X)
 
 #define CONFIG_JWT_LIST(X)                                                                         \
@@ -284,8 +285,8 @@ enum config_type {
     X(WEB_THREADS, "web.threads", NUMBER, web_threads, 0, 16,                                      \
       "Number of I/O threads. 0 selects half the number of cores, at most 8.")                     \
     X(WEB_INLINE, "web.inline", SWITCH, web_inline, 0, 1,                                          \
-      "Runs established WebSockets on the main thread, which saves two thread wake-ups per "       \
-      "message. Defaults to true with one or two cores, unless `web.threads` is set.")             \
+      "Runs WebSockets and MQTT connections on the main thread, which saves two thread wake-ups "  \
+      "per message. Defaults to true with one or two cores, unless `web.threads` is set.")         \
     X(WEB_API, "web.api", SWITCH, web_api, 0, 1,                                                   \
       "Enables the HTTP API under `/api/`. On a non-loopback address it requires `auth`, "         \
       "`permissions`, and one of `web.certificate`, `web.proxies` and `insecure`.")                \
@@ -307,6 +308,42 @@ enum config_type {
     X(WEB_TOKEN_FILE, "web.token_file", PATH, web_token_file, 0, 255,                              \
       "File of tokens for `/metrics` and `/status.json`, one per line. If set, every reader "      \
       "needs one.")
+
+/* Any of these enables MQTT, unless mqtt.on is false. */
+#define CONFIG_MQTT_LIST(X)                                                                        \
+    X(MQTT_ON, "mqtt.on", SWITCH, mqtt_on, 0, 1,                                                   \
+      "Accepts MQTT 3.1, 3.1.1 and 5 clients. Any other `mqtt` setting also enables this, unless " \
+      "it is set to false.")                                                                       \
+    X(MQTT_HOST, "mqtt.host", TEXT, mqtt_host, 1, 253,                                             \
+      "Name or address to listen on. `0.0.0.0` or `::` selects all interfaces. A non-loopback "    \
+      "address requires `auth` and `permissions`.")                                                \
+    X(MQTT_PORT, "mqtt.port", NUMBER, mqtt_port, 0, 65535,                                         \
+      "Unencrypted port; 0 selects a free one. On a non-loopback address it opens only with "      \
+      "`mqtt.proxies` or `insecure`.")                                                             \
+    X(MQTT_TLS_PORT, "mqtt.tls_port", NUMBER, mqtt_tls_port, 0, 65535,                             \
+      "TLS port, which opens with `mqtt.certificate`; 0 selects a free one.")                      \
+    X(MQTT_CERTIFICATE, "mqtt.certificate", PATH, mqtt_certificate, 0, 255,                        \
+      "Certificate and chain, in PEM. A renewed file is loaded automatically.")                    \
+    X(MQTT_CERTIFICATE_KEY, "mqtt.certificate_key", PATH, mqtt_certificate_key, 0, 255,            \
+      "Private key of `mqtt.certificate`.")                                                        \
+    X(MQTT_CLIENT_CA, "mqtt.client_ca", PATH, mqtt_client_ca, 0, 255,                              \
+      "Authorities that issue client certificates for the step `certificate`, and optionally "     \
+      "their revocation lists, in PEM.")                                                           \
+    X(MQTT_PROXIES, "mqtt.proxies", LIST_OF, mqtt_proxies, 0, 4095,                                \
+      "Up to 64 addresses and networks of load balancers. They must send a PROXY protocol "        \
+      "header.")                                                                                   \
+    X(MQTT_WEBSOCKET, "mqtt.websocket", SWITCH, mqtt_websocket, 0, 1,                              \
+      "Accepts MQTT over WebSocket on any path of the web port, subject to `web.clients`.")        \
+    X(MQTT_KEEPALIVE_MAX, "mqtt.keepalive_max", NUMBER, mqtt_keepalive_max, 0, 65535,              \
+      "Longest keepalive of MQTT 5 clients, in seconds. 0 disables the limit.")                    \
+    X(MQTT_RECEIVE_MAX, "mqtt.receive_max", NUMBER, mqtt_receive_max, 1, 65535,                    \
+      "Unacknowledged QoS 1 and 2 messages from one client.")                                      \
+    X(MQTT_INFLIGHT_MAX, "mqtt.inflight_max", NUMBER, mqtt_inflight_max, 1, 65535,                 \
+      "Unacknowledged QoS 1 and 2 messages to one client, which may request fewer.")               \
+    X(MQTT_ALIASES_MAX, "mqtt.aliases_max", NUMBER, mqtt_aliases_max, 0, 1024,                     \
+      "Topic aliases per connection and direction.")                                               \
+    X(MQTT_PAYLOADS, "mqtt.payloads", TEXT, mqtt_payloads, 1, 16,                                  \
+      "Value type of payloads: `auto` detects JSON and text, and `binary` does not.")
 
 #define CONFIG_GOSSIP_LIST(X)                                                                      \
     X(G_PERIOD, "gossip.period_ms", NUMBER, mesh.gossip.period_ms, 10, 60000,                      \
@@ -405,6 +442,12 @@ struct config {
     char web_cookie[CONFIG_TEXT_BYTES], web_proxies[CONFIG_LIST_BYTES];
     char web_names[CONFIG_LIST_BYTES], web_origins[CONFIG_LIST_BYTES];
     char web_certificate[CONFIG_TEXT_BYTES], web_certificate_key[CONFIG_TEXT_BYTES];
+    bool mqtt_on, mqtt_websocket;
+    uint32_t mqtt_port, mqtt_tls_port, mqtt_keepalive_max;
+    uint32_t mqtt_receive_max, mqtt_inflight_max, mqtt_aliases_max;
+    char mqtt_host[CONFIG_TEXT_BYTES], mqtt_proxies[CONFIG_LIST_BYTES];
+    char mqtt_certificate[CONFIG_TEXT_BYTES], mqtt_certificate_key[CONFIG_TEXT_BYTES];
+    char mqtt_client_ca[CONFIG_TEXT_BYTES], mqtt_payloads[CONFIG_TEXT_BYTES];
     enum logger_level log_level;
     uint64_t random_seed;
     enum config_origin origins[CONFIG_KEYS];
@@ -466,6 +509,9 @@ bool config_is_open(const struct config *config);
 
 /* Returns whether sessions are opened at the web port: by browsers, or by calls of the HTTP API. */
 bool config_accepts_web_sessions(const struct config *config);
+
+/* Returns whether mqtt.port opens: MQTT is on, and may be unencrypted on its host. */
+bool config_has_plain_mqtt(const struct config *config);
 
 /* Copies the reloadable settings into config->mesh. Call it after config_set of such a key. */
 void config_apply_reloadable(struct config *config);

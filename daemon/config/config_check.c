@@ -347,19 +347,18 @@ static bool parse_seeds(struct config *config, struct config_error *error)
     return true;
 }
 
-/* Enables the web port if any web key is set, as if web.on had the same origin. */
-static void enable_web_if_configured(struct config *config)
+/* Sets a switch such as web.on if any key after it in its section is set, with the same origin. */
+static void enable_if_configured(struct config *config, enum config_key on, bool *is_on)
 {
-#define CONFIG_WEB_KEY(NAME, ...) CONFIG_##NAME,
-    static const enum config_key keys[] = {CONFIG_WEB_LIST(CONFIG_WEB_KEY)};
-#undef CONFIG_WEB_KEY
-    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
-        enum config_origin origin = config->origins[keys[i]];
-        if (origin == CONFIG_DEFAULT || config->origins[CONFIG_WEB_ON] != CONFIG_DEFAULT)
+    const char *name = config_key_name(on);
+    for (unsigned key = on + 1U; key < CONFIG_KEYS && config->origins[on] == CONFIG_DEFAULT;
+         key++) {
+        if (config->origins[key] == CONFIG_DEFAULT ||
+            strncmp(config_key_name((enum config_key)key), name, strcspn(name, ".") + 1) != 0)
             continue;
-        config->web_on = true;
-        config->origins[CONFIG_WEB_ON] = origin;
-        config->positions[CONFIG_WEB_ON] = config->positions[keys[i]];
+        *is_on = true;
+        config->origins[on] = config->origins[key];
+        config->positions[on] = config->positions[key];
     }
 }
 
@@ -398,6 +397,58 @@ static bool check_web(struct config *config, struct config_error *error)
                            config_has_permissions(config) ? "" : CONFIG_LINE_PERMISSIONS);
 }
 
+#define CONFIG_LINE_MQTT_CERTIFICATE                                                               \
+    "\n  \"mqtt\": {\"certificate\": \"fullchain.pem\", \"certificate_key\": \"privkey.pem\"}"     \
+    "   (without mqtt.port; or \"proxies\": [\"10.0.0.5\"], if a proxy encrypts; or, on a "        \
+    "private "                                                                                     \
+    "network, \"insecure\": true)"
+
+/* Beyond loopback, MQTT needs auth and permissions, and encryption unless `insecure` is set. */
+static bool check_mqtt(const struct config *config, struct config_error *error)
+{
+    bool has_certificate = config->mqtt_certificate[0] != '\0';
+    bool has_auth = config_has_auth(config), has_permissions = config_has_permissions(config);
+    if (strcmp(config->mqtt_payloads, "auto") != 0 && strcmp(config->mqtt_payloads, "binary") != 0)
+        return config_fail_key(config, CONFIG_MQTT_PAYLOADS, error,
+                               "mqtt.payloads is '%.16s'; it must be auto or binary",
+                               config->mqtt_payloads);
+    if (has_certificate != (config->mqtt_certificate_key[0] != '\0'))
+        return config_fail_key(
+            config, has_certificate ? CONFIG_MQTT_CERTIFICATE : CONFIG_MQTT_CERTIFICATE_KEY, error,
+            "mqtt.certificate and mqtt.certificate_key must be set together");
+    if (!has_certificate && config->mqtt_client_ca[0] != '\0')
+        return config_fail_key(config, CONFIG_MQTT_CLIENT_CA, error,
+                               "mqtt.client_ca also requires mqtt.certificate and "
+                               "mqtt.certificate_key");
+    bool is_private = config_has_plain_mqtt(config) ||
+                      (has_certificate && config->origins[CONFIG_MQTT_PORT] == CONFIG_DEFAULT);
+    if (!config->mqtt_on || address_is_loopback(config->mqtt_host) ||
+        (is_private && has_auth && has_permissions))
+        return true;
+    return config_fail_key(config, CONFIG_MQTT_HOST, error,
+                           "anyone who can reach %.100s can connect over MQTT%s; add these lines "
+                           "to the configuration, with your own values:%s%s%s",
+                           config->mqtt_host, is_private ? "" : ", and mqtt.port is not encrypted",
+                           is_private ? "" : CONFIG_LINE_MQTT_CERTIFICATE,
+                           has_auth ? "" : CONFIG_LINE_AUTH,
+                           has_permissions ? "" : CONFIG_LINE_PERMISSIONS);
+}
+
+static void warn_mqtt(struct config *config)
+{
+    bool has_step = mesh_config_has_step(&config->mesh, "certificate");
+    bool has_ca = config->mqtt_on && config->mqtt_client_ca[0] != '\0';
+    if (has_step && !has_ca)
+        config_warn(config, "the step certificate of auth.chain has no effect without "
+                            "mqtt.client_ca");
+    if (has_ca && !has_step)
+        config_warn(config, "mqtt.client_ca is set, but auth.chain has no step certificate: "
+                            "clients can log in without one");
+    if (config->mqtt_on && config->topics_file[0] == '\0')
+        config_warn(config, "MQTT is enabled, and topics.file is not set: retained messages and "
+                            "persistent sessions are lost when the last node stops");
+}
+
 /* Warns of files with secrets that every user of this machine can read. */
 static void warn_readable_secrets(struct config *config)
 {
@@ -415,11 +466,12 @@ bool config_check_all(struct config *config, struct config_error *error)
 {
     const struct gossip_config *gossip = &config->mesh.gossip;
     config_apply_reloadable(config);
-    enable_web_if_configured(config);
+    enable_if_configured(config, CONFIG_WEB_ON, &config->web_on);
+    enable_if_configured(config, CONFIG_MQTT_ON, &config->mqtt_on);
     if (!check_names(config, error) || !parse_host(config, error) || !check_host(config, error) ||
         !check_advertise(config, error) || !check_curve(config, error) ||
         !check_shared(config, error) || !check_access(config, error) || !check_jwt(config, error) ||
-        !check_web(config, error) || !parse_seeds(config, error))
+        !check_web(config, error) || !check_mqtt(config, error) || !parse_seeds(config, error))
         return false;
     if (gossip->gap_min_ms > gossip->gap_max_ms)
         return config_fail_key(config, CONFIG_G_GAP_MIN, error,
@@ -434,6 +486,7 @@ bool config_check_all(struct config *config, struct config_error *error)
     warn_literal_variables(config);
     warn_unset_claims(config);
     warn_weak_grants(config);
+    warn_mqtt(config);
     config->mesh.name = config->name;
     config->mesh.cluster = config->cluster;
     config->mesh.zone = config->zone;

@@ -19,6 +19,7 @@ enum {
     OPTION_SEED,
     OPTION_EXPECT,
     OPTION_WEB,
+    OPTION_MQTT,
     OPTION_SET,
     OPTION_LOG_LEVEL,
     OPTION_LOG_JSON,
@@ -47,6 +48,7 @@ static const struct argp_option flags[] = {
      "serve WebSocket clients, the HTTP API, the dashboard, health checks and metrics on "
      "127.0.0.1:8310 (settings web.*)",
      2},
+    {"mqtt", OPTION_MQTT, NULL, 0, "serve MQTT clients on 127.0.0.1:1883 (settings mqtt.*)", 2},
     {.doc = "Keys (CURVE), all three or none:", .group = 6},
     {"key", OPTION_KEY, "FILE", 0, "this node's secret key, created by weftctl key new NAME", 6},
     {"peers", OPTION_PEERS, "FOLDER", 0, "public keys of all nodes, including this one", 6},
@@ -173,6 +175,8 @@ static const char *options_key(int flag)
         return "expect";
     case OPTION_WEB:
         return "web.on";
+    case OPTION_MQTT:
+        return "mqtt.on";
     case OPTION_LOG_LEVEL:
         return "log.level";
     case OPTION_LOG_JSON:

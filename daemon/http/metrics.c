@@ -73,6 +73,7 @@ enum { METRICS_FAMILIES = sizeof(metrics_families) / sizeof(metrics_families[0])
 
 /* The counters that are gauges, with their names as metrics. */
 static const char *const metrics_gauge_names[COUNTERS] = {
+    [COUNTER_mqtt_clients] = "mqtt_clients",
     [COUNTER_topic_bytes] = "topic_bytes",
     [COUNTER_topic_bytes_max] = "topic_limit_bytes",
     [COUNTER_history_bytes] = "history_bytes",
@@ -251,6 +252,10 @@ static void metrics_gauges(struct bytebuf *out, const struct node_stats *stats, 
         metrics_gauge(out, "web_certificate_expiry_timestamp_seconds",
                       "Expiry of the TLS certificate as Unix time; absent without one.",
                       (double)stats->certificate_ends_s);
+    if (stats->mqtt_certificate_ends_s != 0)
+        metrics_gauge(out, "mqtt_certificate_expiry_timestamp_seconds",
+                      "Expiry of mqtt.certificate as Unix time; absent without one.",
+                      (double)stats->mqtt_certificate_ends_s);
     metrics_memory(out, mesh);
 }
 

@@ -10,9 +10,9 @@ struct node_stats {
     struct thread_message message;
     uint64_t at_ns; /* on the monotonic clock */
     bool is_stopping;
-    uint64_t certificate_ends_s; /* since 1970; 0: there is none */
-    struct histogram iterations; /* of the core's loop */
-    struct mesh_stats mesh;      /* its member_rows point to `rows` */
+    uint64_t certificate_ends_s, mqtt_certificate_ends_s; /* since 1970; 0: there is none */
+    struct histogram iterations;                          /* of the core's loop */
+    struct mesh_stats mesh;                               /* its member_rows point to `rows` */
     uint8_t rows[];
 };
 

@@ -277,14 +277,12 @@ static void admit_unverified(struct auth *auth, const struct claim *claim)
     }
 }
 
-/* Admits a client by the key of its connection. The operator's files name its principal and
- * roles. */
-static void admit_by_key(struct auth *auth, const struct claim *claim)
+/* Admits a client by the key or certificate of its connection, which names its principal. */
+static void admit_by_key(struct auth *auth, const struct claim *claim, struct span roles)
 {
     struct auth_grant grant;
     struct span culprit;
-    if (auth_grant_make(&grant, claim->owner, claim->owner_roles, (struct span){0}, &culprit) ==
-        ERROR_OK)
+    if (auth_grant_make(&grant, claim->owner, roles, (struct span){0}, &culprit) == ERROR_OK)
         admit_claim(auth, claim, &grant);
     else
         refuse_claim(auth, claim, ERROR_INVALID_ARGUMENT,
@@ -395,6 +393,7 @@ static struct auth_chain_input proof_of(const struct claim *claim)
         .principal = claim->principal,
         .credentials = claim->credentials,
         .owner = claim->owner,
+        .is_certified = transport_traits_of(session->transport)->has_certificates,
         .needs_verification = claim->credentials.bytes > 0 && !is_cookie &&
                               transport_traits_of(session->transport)->requires_valid_credentials,
     };
@@ -443,7 +442,9 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
     const struct auth_chain_input proof = proof_of(claim);
     enum auth_chain_verdict verdict = auth_chain_evaluate(chain, &proof, &at);
     if (verdict == AUTH_CHAIN_ALLOWED && chain->rules[at].step == AUTH_STEP_CURVE) {
-        admit_by_key(auth, claim);
+        admit_by_key(auth, claim, claim->owner_roles);
+    } else if (verdict == AUTH_CHAIN_ALLOWED && chain->rules[at].step == AUTH_STEP_CERTIFICATE) {
+        admit_by_key(auth, claim, span_text(AUTH_CHAIN_CERTIFICATE_ROLE));
     } else if (verdict == AUTH_CHAIN_ALLOWED) {
         admit_unverified(auth, claim);
     } else if (verdict == AUTH_CHAIN_DENIED) {
@@ -467,7 +468,8 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
 void auth_hello(struct auth *auth, const struct opening *opening, bool is_limited)
 {
     bool is_resumed = opening->session->phase == SESSION_PHASE_OPEN;
-    const struct claim claim = {
+    const struct auth_chain *chain = sessions_chain(auth->env.sessions);
+    struct claim claim = {
         .session = opening->session,
         .is_opening = !is_resumed,
         .principal = opening->hello.principal,
@@ -477,6 +479,9 @@ void auth_hello(struct auth *auth, const struct opening *opening, bool is_limite
         .owner_roles = opening->owner_roles,
         .renewal = {.is_one = is_resumed, .is_uncounted = is_resumed, .is_resumed = is_resumed},
     };
+    if (transport_traits_of(claim.session->transport)->has_default_credentials &&
+        chain->count == 1 && auth_chain_has(chain, AUTH_STEP_ANONYMOUS))
+        claim.principal = claim.credentials = (struct span){0};
     begin_login(auth, &claim, is_limited);
 }
 
