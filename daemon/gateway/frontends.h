@@ -4,7 +4,8 @@
 
 #include "daemon/stream/connection.h"
 
-#define FRONTENDS_WEB "web" /* the listener of web.port */
+#define FRONTENDS_WEB "web"   /* the listener of web.port */
+#define FRONTENDS_MQTT "mqtt" /* those of mqtt.port and mqtt.tls_port */
 
 extern const struct frontend_route frontends_table[];
 

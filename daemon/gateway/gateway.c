@@ -1,9 +1,7 @@
 #include "daemon/gateway/gateway.h"
 
 #include "daemon/base/clock.h"
-#include "daemon/gateway/frontends.h"
 
-#include <errno.h>
 #include <openssl/ssl.h>
 #include <sched.h>
 #include <sodium.h>
@@ -12,7 +10,6 @@
 #include <unistd.h>
 
 enum {
-    GATEWAY_BACKLOG = 4096,        /* a client beyond it tries again after a second */
     GATEWAY_THREADS_USUAL_MAX = 8, /* the loop cannot feed more */
     GATEWAY_INLINE_CORES_MAX = 2,  /* with more, I/O threads work in parallel with the core */
     GATEWAY_STOP_S = 3,
@@ -24,26 +21,7 @@ enum { GATEWAY_EVENT_INBOX, GATEWAY_EVENT_INLINE }; /* the numbers of POLLER_GAT
     (60 * CLOCK_S_NS) /* how long a renewed certificate waits, and a revoked one */
 #define GATEWAY_LATE_NS (UINT64_C(24) * 3600 * CLOCK_S_NS)
 
-/* -- the port -- */
-
-static bool gateway_resolve(const struct config *config, struct address *address,
-                            struct config_error *error)
-{
-    const char *reason = NULL;
-    struct address name;
-    if (!address_parse(config->web_host, 0, &name) || name.port != 0)
-        return config_fail_key(config, CONFIG_WEB_HOST, error,
-                               "web.host is '%.100s'; it must be a name or an address to listen "
-                               "on, without a port (web.port)",
-                               config->web_host);
-    *address = name;
-    if (!address_is_numeric(name.host) && !address_is_any(name.host) &&
-        address_resolve(&name, address, 1, &reason) == 0)
-        return config_fail_key(config, CONFIG_WEB_HOST, error,
-                               "web.host '%.200s' does not resolve: %s", config->web_host, reason);
-    address->port = (uint16_t)config->web_port;
-    return true;
-}
+/* -- the ports -- */
 
 /* Such an entry is harmless, and earlier versions accepted it silently. */
 static void gateway_warn_origins(struct config *config)
@@ -102,12 +80,7 @@ static void gateway_warn_open(struct config *config, const struct trusted_proxie
 static bool gateway_check_proxies(struct config *config, struct config_error *error)
 {
     struct trusted_proxies proxies;
-    const char *bad = trusted_proxies_parse(&proxies, config->web_proxies);
-    if (bad != NULL)
-        return config_fail_key(config, CONFIG_WEB_PROXIES, error,
-                               "web.proxies has '%.*s'; expected up to %d IP addresses and "
-                               "networks, as in 10.0.0.5 and 10.1.0.0/16",
-                               (int)strcspn(bad, ","), bad, TRUSTED_PROXIES_MAX);
+    (void)trusted_proxies_parse(&proxies, config->web_proxies); /* they were checked */
     if (config->web_cookie[0] != '\0' && !access_cookie_is_name(config->web_cookie))
         return config_fail_key(config, CONFIG_WEB_COOKIE, error,
                                "web.cookie is '%.128s'; it must be a cookie name, as in session",
@@ -138,64 +111,37 @@ static bool gateway_check_certificate(struct config *config, struct config_error
 
 bool gateway_check(struct config *config, struct access_tokens *tokens, struct config_error *error)
 {
-    struct address address;
+    struct certificate mqtt = {.use = CERTIFICATE_MQTT};
+    if (!gateway_ports_check(config, error) ||
+        (certificate_is_configured(config, CERTIFICATE_MQTT) &&
+         !certificate_read(&mqtt, config, error)))
+        return false;
+    certificate_clear(&mqtt);
     if (!config->web_on)
         return true;
     gateway_warn_origins(config);
     gateway_warn_wildcards(config);
-    return gateway_resolve(config, &address, error) && gateway_check_proxies(config, error) &&
-           gateway_check_certificate(config, error) &&
+    return gateway_check_proxies(config, error) && gateway_check_certificate(config, error) &&
            access_tokens_read(tokens, config->web_token_file, error);
-}
-
-/* Returns a listening socket; -1 with errno. */
-static int gateway_bind(const struct address *address, union socket_address *bound)
-{
-    static const int on = 1;
-    socklen_t bytes = address_to_socket(address, bound);
-    int fd = socket(bound->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return -1;
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-    if (bind(fd, &bound->any, bytes) == 0 && listen(fd, GATEWAY_BACKLOG) == 0 &&
-        getsockname(fd, &bound->any, &bytes) == 0)
-        return fd;
-    int saved_errno = errno;
-    close(fd);
-    errno = saved_errno;
-    return -1;
 }
 
 void gateway_init(struct gateway *gateway)
 {
-    *gateway =
-        (struct gateway){.listener = -1, .wake_ns = UINT64_MAX, .clients = {.inbox = {.fd = -1}}};
+    *gateway = (struct gateway){.wake_ns = UINT64_MAX, .clients = {.inbox = {.fd = -1}}};
     for (unsigned i = 0; i < IO_POOL_MEMBERS_MAX; i++)
         gateway->members[i].box.fd = -1;
+    for (unsigned i = 0; i < GATEWAY_PORTS; i++)
+        gateway->ports[i].fd = -1;
+    for (unsigned i = 0; i < CERTIFICATE_USES; i++)
+        gateway->certificates[i].current.use = (enum certificate_use)i;
+    mqtt_shared_init(&gateway->mqtt);
     access_denied_init(&gateway->shared.refused);
 }
 
 bool gateway_listen(struct gateway *gateway, const struct config *config,
                     struct config_error *error)
 {
-    struct address address;
-    union socket_address bound = {.any = {.sa_family = AF_UNSPEC}};
-    if (!config->web_on)
-        return true;
-    if (!gateway_resolve(config, &address, error))
-        return false;
-    gateway->listener = gateway_bind(&address, &bound);
-    if (gateway->listener >= 0) {
-        address_of_socket(&bound, &address);
-        address_format(&address, gateway->address);
-        return true;
-    }
-    char text[ADDRESS_TEXT_BYTES];
-    address_format(&address, text);
-    return config_fail(error, "cannot listen on %s for the web: %s%s", text, strerror(errno),
-                       errno == EADDRINUSE ? "; set another web.port, or 0 for a free one"
-                       : errno == EACCES   ? "; ports below 1024 require CAP_NET_BIND_SERVICE"
-                                           : "");
+    return gateway_ports_listen(gateway->ports, config, error);
 }
 
 /* -- messages to the threads -- */
@@ -208,7 +154,7 @@ static void gateway_post(struct gateway *gateway, unsigned thread, struct thread
 }
 
 /* Returns the current stats; NULL without memory. */
-static struct node_stats *collect_stats(struct mesh *mesh, const struct certificate *certificate,
+static struct node_stats *collect_stats(struct mesh *mesh, const struct gateway *gateway,
                                         uint64_t now_ns, const struct histogram *iterations,
                                         bool is_stopping)
 {
@@ -221,7 +167,8 @@ static struct node_stats *collect_stats(struct mesh *mesh, const struct certific
         .message = {.kind = MESSAGE_STATS},
         .at_ns = now_ns,
         .is_stopping = is_stopping,
-        .certificate_ends_s = certificate->ends_s,
+        .certificate_ends_s = gateway->certificates[CERTIFICATE_WEB].current.ends_s,
+        .mqtt_certificate_ends_s = gateway->certificates[CERTIFICATE_MQTT].current.ends_s,
         .iterations = *iterations,
         .mesh = now,
     };
@@ -240,12 +187,13 @@ void gateway_report(struct gateway *gateway, struct core_input *core,
     core_input_count(core, COUNTER_web_requests, atomic_exchange(&refusals->requests, 0));
     core_input_count(core, COUNTER_web_refused, atomic_exchange(&refusals->refused, 0));
     core_input_count(core, COUNTER_web_cut, atomic_exchange(&refusals->evicted, 0));
+    mqtt_shared_report(&gateway->mqtt, core);
     gateway->reported_stage = mesh_stage(core->mesh);
     gateway->was_stopping = is_stopping;
     gateway->lacked_members = mesh_lacks_members(core->mesh);
     for (unsigned i = 0; i < gateway->threads; i++) {
         struct node_stats *stats =
-            collect_stats(core->mesh, &gateway->certificate, core->now_ns, iterations, is_stopping);
+            collect_stats(core->mesh, gateway, core->now_ns, iterations, is_stopping);
         if (stats != NULL) /* else the old ones stay, and the next second tries again */
             gateway_post(gateway, i, &stats->message);
     }
@@ -285,12 +233,11 @@ static void gateway_log_refused(struct gateway *gateway, struct logger *logger, 
     gateway->refused_next_log_ns = now_ns + 60 * CLOCK_S_NS;
 }
 
-/* -- the certificate -- */
+/* -- certificates -- */
 
-static void gateway_log_certificate(const struct gateway *gateway, struct logger *logger,
+static void gateway_log_certificate(const struct certificate *certificate, struct logger *logger,
                                     enum logger_level level, const char *event, uint64_t wall_ms)
 {
-    const struct certificate *certificate = &gateway->certificate;
     struct logger_line line;
     char ends[CLOCK_TEXT_BYTES];
     clock_format(certificate->ends_s * 1000, ends);
@@ -299,39 +246,43 @@ static void gateway_log_certificate(const struct gateway *gateway, struct logger
     logger_text(&line, "ends", ends);
     logger_number(&line, "days", is_over ? 0 : (certificate->ends_s - wall_ms / 1000) / 86400);
     logger_text(&line, "names", certificate->names);
+    if (certificate->use == CERTIFICATE_MQTT)
+        logger_text(&line, "for", "mqtt");
     logger_end(&line);
 }
 
 /* Sends the current pair to the threads, and logs it. Without memory, retries in a minute. */
-static void publish_certificate(struct gateway *gateway, struct logger *logger, uint64_t wall_ms)
+static void publish_certificate(struct gateway *gateway, struct gateway_certificate *certificate,
+                                struct logger *logger, uint64_t wall_ms)
 {
     for (unsigned i = 0; i < gateway->threads; i++) {
         struct certificate_message *message = malloc(sizeof(*message));
-        if (message == NULL || SSL_CTX_up_ref(gateway->certificate.pair) != 1) {
+        if (message == NULL || SSL_CTX_up_ref(certificate->current.pair) != 1) {
             free(message);
             return;
         }
         *message = (struct certificate_message){.message = {.kind = MESSAGE_CERTIFICATE},
-                                                .pair = gateway->certificate.pair};
+                                                .use = certificate->current.use,
+                                                .pair = certificate->current.pair};
         gateway_post(gateway, i, &message->message);
     }
-    gateway->published_pair = gateway->certificate.pair;
-    gateway->late_next_log_ns = 0;
-    gateway_log_certificate(gateway, logger, LOGGER_INFO, "certificate", wall_ms);
+    certificate->published_pair = certificate->current.pair;
+    certificate->late_next_log_ns = 0;
+    gateway_log_certificate(&certificate->current, logger, LOGGER_INFO, "certificate", wall_ms);
 }
 
 /* Rereads the files. They are replaced one after the other, so the old pair stays until they
  * match. */
-static void gateway_renew(struct gateway *gateway, const struct config *config,
-                          struct logger *logger, uint64_t wall_ms)
+static void gateway_renew(struct gateway *gateway, struct gateway_certificate *certificate,
+                          const struct config *config, struct logger *logger, uint64_t wall_ms)
 {
     struct config_error error = {.text = ""};
     struct logger_line line;
-    bool is_valid = certificate_read(&gateway->certificate, config, &error);
-    bool is_published = strcmp(error.text, gateway->certificate_refused.text) == 0;
-    gateway->certificate_refused = error;
-    if (gateway->certificate.pair != gateway->published_pair)
-        publish_certificate(gateway, logger, wall_ms);
+    bool is_valid = certificate_read(&certificate->current, config, &error);
+    bool is_published = strcmp(error.text, certificate->refused.text) == 0;
+    certificate->refused = error;
+    if (certificate->current.pair != certificate->published_pair)
+        publish_certificate(gateway, certificate, logger, wall_ms);
     if (is_valid || is_published)
         return;
     logger_begin(logger, &line, LOGGER_WARN, "certificate-refused", wall_ms);
@@ -339,25 +290,30 @@ static void gateway_renew(struct gateway *gateway, const struct config *config,
     logger_end(&line);
 }
 
-static void gateway_watch_certificate(struct gateway *gateway, const struct config *config,
-                                      struct logger *logger, uint64_t now_ns, uint64_t wall_ms)
+static void gateway_watch_certificate(struct gateway *gateway,
+                                      struct gateway_certificate *certificate,
+                                      const struct config *config, struct logger *logger,
+                                      uint64_t now_ns, uint64_t wall_ms)
 {
-    if (config->web_certificate[0] == '\0')
+    if (certificate->current.pair == NULL)
         return;
-    if (now_ns >= gateway->poll_ns) {
-        gateway_renew(gateway, config, logger, wall_ms);
-        gateway->poll_ns = now_ns + GATEWAY_CERTIFICATE_POLL_NS;
+    if (now_ns >= certificate->poll_ns) {
+        gateway_renew(gateway, certificate, config, logger, wall_ms);
+        certificate->poll_ns = now_ns + GATEWAY_CERTIFICATE_POLL_NS;
     }
-    if (now_ns < gateway->late_next_log_ns ||
-        !certificate_is_late(&gateway->certificate, wall_ms / 1000))
+    if (now_ns < certificate->late_next_log_ns ||
+        !certificate_is_late(&certificate->current, wall_ms / 1000))
         return;
-    gateway_log_certificate(gateway, logger, LOGGER_WARN, "certificate-ends", wall_ms);
-    gateway->late_next_log_ns = now_ns + GATEWAY_LATE_NS;
+    gateway_log_certificate(&certificate->current, logger, LOGGER_WARN, "certificate-ends",
+                            wall_ms);
+    certificate->late_next_log_ns = now_ns + GATEWAY_LATE_NS;
 }
 
-void gateway_reload_certificate(struct gateway *gateway)
+void gateway_reload(struct gateway *gateway, const struct config *config)
 {
-    gateway->poll_ns = 0;
+    mqtt_shared_configure(&gateway->mqtt, config);
+    for (unsigned i = 0; i < CERTIFICATE_USES; i++)
+        gateway->certificates[i].poll_ns = 0;
 }
 
 void gateway_log(struct gateway *gateway, const struct config *config, struct logger *logger,
@@ -367,7 +323,10 @@ void gateway_log(struct gateway *gateway, const struct config *config, struct lo
         return;
     gateway_log_open(gateway, config, logger, wall_ms);
     gateway_log_refused(gateway, logger, now_ns, wall_ms);
-    gateway_watch_certificate(gateway, config, logger, now_ns, wall_ms);
+    mqtt_shared_log(&gateway->mqtt, logger, now_ns, wall_ms);
+    for (unsigned i = 0; i < CERTIFICATE_USES; i++)
+        gateway_watch_certificate(gateway, &gateway->certificates[i], config, logger, now_ns,
+                                  wall_ms);
 }
 
 void gateway_set_tokens(struct gateway *gateway, const struct access_tokens *tokens)
@@ -437,14 +396,11 @@ static void gateway_share_settings(struct gateway *gateway, const struct config 
                                    const struct mesh *mesh)
 {
     struct http_shared *shared = &gateway->shared;
-    (void)trusted_proxies_parse(&gateway->proxies,
-                                config->web_proxies); /* gateway_check has validated them */
-    gateway->listener_options = (struct listener_options){
-        .name = FRONTENDS_WEB,
-        .proxies = &gateway->proxies,
-        .expects_proxy_header = config->web_proxy_protocol,
-        .has_tls = gateway->certificate.pair != NULL,
-    };
+    for (unsigned i = 0; i < GATEWAY_PORTS; i++)
+        gateway->ports[i].options.counters =
+            i == GATEWAY_WEB ? &gateway->counters : &gateway->mqtt.listener_counters;
+    gateway->mqtt.needs_proxy = !config->insecure && !address_is_loopback(config->mqtt_host);
+    mqtt_shared_configure(&gateway->mqtt, config);
     shared->identity = (struct node_identity){.name = config->name,
                                               .cluster = config->cluster,
                                               .zone = config->zone,
@@ -475,11 +431,7 @@ static bool gateway_start_loops(struct gateway *gateway, struct io_thread_setup 
             return false;
     }
     for (setup.index = setup.threads; setup.index-- > 0;) {
-        if (setup.index == IO_POOL_FIRST) {
-            setup.listener_fd = gateway->listener;
-            gateway->listener = -1;
-        }
-        setup.stats = collect_stats(env->mesh, &gateway->certificate, clock_now_ns(), &none, false);
+        setup.stats = collect_stats(env->mesh, gateway, clock_now_ns(), &none, false);
         gateway->io_threads[setup.index] = io_thread_new(&setup);
         if (gateway->io_threads[setup.index] == NULL)
             return false;
@@ -491,11 +443,14 @@ bool gateway_start(struct gateway *gateway, const struct config *config,
                    const struct access_tokens *tokens, const struct gateway_env *env,
                    struct config_error *error)
 {
-    if (gateway->listener < 0)
+    if (!config->web_on && !config->mqtt_on)
         return true;
-    if (config->web_certificate[0] != '\0' &&
-        !certificate_read(&gateway->certificate, config, error))
-        return false;
+    for (unsigned i = 0; i < CERTIFICATE_USES; i++) {
+        struct certificate *certificate = &gateway->certificates[i].current;
+        if (certificate_is_configured(config, certificate->use) &&
+            !certificate_read(certificate, config, error))
+            return false;
+    }
     gateway->threads = gateway_count_threads(config);
     gateway->tokens = *tokens;
     gateway_share_settings(gateway, config, env->mesh);
@@ -507,9 +462,10 @@ bool gateway_start(struct gateway *gateway, const struct config *config,
         .counters = &gateway->counters,
         .shared = &gateway->shared,
         .fds_max = env->fds_max,
-        .listener_fd = -1,
-        .listener = &gateway->listener_options,
-        .pair = gateway->certificate.pair,
+        .mqtt = &gateway->mqtt,
+        .ports = gateway->ports,
+        .pairs = {gateway->certificates[CERTIFICATE_WEB].current.pair,
+                  gateway->certificates[CERTIFICATE_MQTT].current.pair},
         .tokens = tokens,
     };
     bool is_valid =
@@ -519,7 +475,7 @@ bool gateway_start(struct gateway *gateway, const struct config *config,
     for (unsigned i = 0; is_valid && i < gateway->threads + setup.has_inline; i++)
         is_valid = mailbox_open(&gateway->members[i].box);
     return (is_valid && gateway_start_loops(gateway, setup, env)) ||
-           config_fail(error, "no memory or descriptors for the web port");
+           config_fail(error, "no memory or descriptors for the I/O threads");
 }
 
 /* Returns false if a thread does not end in time. */
@@ -556,9 +512,12 @@ bool gateway_stop(struct gateway *gateway)
         io_thread_destroy(&gateway->io_threads[i]);
     for (unsigned i = 0; i < IO_POOL_MEMBERS_MAX; i++)
         mailbox_close(&gateway->members[i].box);
-    certificate_clear(&gateway->certificate);
-    if (gateway->listener >= 0)
-        close(gateway->listener);
-    gateway->listener = -1;
+    for (unsigned i = 0; i < CERTIFICATE_USES; i++)
+        certificate_clear(&gateway->certificates[i].current);
+    for (unsigned i = 0; i < GATEWAY_PORTS; i++) {
+        if (gateway->ports[i].fd >= 0)
+            close(gateway->ports[i].fd);
+        gateway->ports[i].fd = -1;
+    }
     return true;
 }

@@ -1,5 +1,5 @@
-/* gateway.h - the web port as the core's loop sees it: opens the port, starts the I/O threads,
- * exchanges their clients' frames with the core, and reports the node's state to them.
+/* gateway.h - the web and MQTT ports as the core's loop sees them: opens them, starts the I/O
+ * threads, exchanges their clients' frames with the core, and reports the node's state to them.
  * Memory: fixed-size. A report belongs to its thread once it is posted. */
 #ifndef WEFT_DAEMON_GATEWAY_GATEWAY_H
 #define WEFT_DAEMON_GATEWAY_GATEWAY_H
@@ -13,40 +13,42 @@
 #include "daemon/gateway/io_thread.h"
 #include "daemon/stream/certificate.h"
 
+struct gateway_certificate {
+    struct certificate current; /* for new connections */
+    /* Already sent to the threads and logged; only compared. */
+    const struct ssl_ctx_st *published_pair;
+    uint64_t poll_ns, late_next_log_ns; /* when to read its files, and to warn of its end */
+    struct config_error refused;        /* why the files are not used; empty: they are */
+};
+
 struct gateway {
-    unsigned threads;              /* 0: the port is off */
+    unsigned threads;              /* 0: all ports are off */
     bool has_input;                /* `clients` must be drained before the loop sleeps */
     uint64_t wake_ns;              /* when the inline loop needs an iteration; UINT64_MAX: never */
     struct io_thread *inline_loop; /* NULL: WebSockets stay on their I/O threads */
     struct io_thread *io_threads[IO_POOL_THREADS_MAX];
     struct io_pool_member members[IO_POOL_MEMBERS_MAX];
     struct thread_message stops[IO_POOL_THREADS_MAX];
-    int listener; /* between gateway_listen and gateway_start; -1: none */
-    struct listener_options listener_options;
+    struct gateway_port ports[GATEWAY_PORTS];
     struct gateway_clients clients;
     struct access_tokens tokens; /* of web.token_file */
-    struct trusted_proxies proxies;
     struct io_counters counters;
     struct http_shared shared;
+    struct mqtt_shared mqtt;
     uint64_t refused_next_log_ns;
     bool has_logged_open;
-    struct certificate certificate; /* for new connections */
-    /* Already sent to the threads and logged; only compared. */
-    const struct ssl_ctx_st *published_pair;
-    uint64_t poll_ns, late_next_log_ns;      /* when to read its files, and to warn of its end */
-    struct config_error certificate_refused; /* why the files are not used; empty: they are */
-    char address[ADDRESS_TEXT_BYTES];        /* where it listens; empty: the port is off */
-    enum mesh_stage reported_stage;          /* as last reported to the threads */
+    struct gateway_certificate certificates[CERTIFICATE_USES];
+    enum mesh_stage reported_stage; /* as last reported to the threads */
     bool was_stopping, lacked_members;
 };
 
-/* Reads the tokens, and looks up web.host. Returns false if a start would fail. */
+/* Reads tokens and certificates, and looks up the hosts. Returns false if a start would fail. */
 bool gateway_check(struct config *config, struct access_tokens *tokens, struct config_error *error);
 
-/* Prepares a port that is off. */
+/* Prepares a gateway whose ports are off. */
 void gateway_init(struct gateway *gateway);
 
-/* Opens the port, if the configuration asks for one. Returns false if it cannot be opened. */
+/* Opens the ports that the configuration enables. Returns false if one cannot be opened. */
 bool gateway_listen(struct gateway *gateway, const struct config *config,
                     struct config_error *error);
 
@@ -108,8 +110,8 @@ static inline bool gateway_has_changed(const struct gateway *gateway, const stru
             mesh_lacks_members(mesh) != gateway->lacked_members);
 }
 
-/* Schedules a reload of the certificate within a second. */
-void gateway_reload_certificate(struct gateway *gateway);
+/* Applies the reloadable settings, and schedules a reload of the certificates within a second. */
+void gateway_reload(struct gateway *gateway, const struct config *config);
 
 /* Replaces the operator tokens. */
 void gateway_set_tokens(struct gateway *gateway, const struct access_tokens *tokens);

@@ -237,8 +237,10 @@ static void on_frame(struct gateway_clients *clients, struct core_input *core,
         address_limits_is_login_blocked(clients->address_limits, link->source, core->now_ns))
         excess = MESH_LIMIT_FAILURES;
     core_input_read_clock(core);
+    struct span proof = take_cookie(clients, link), none = {0};
     core_input_web_frame(core, link->transport, link->number, span_text(link->address_text),
-                         link_frame_bytes(frame), excess, take_cookie(clients, link));
+                         link_frame_bytes(frame), excess, link->is_certified ? none : proof,
+                         link->is_certified ? proof : none);
 }
 
 static void handle_message(struct gateway_clients *clients, struct core_input *core,

@@ -1,6 +1,7 @@
 #include "daemon/gateway/io_thread.h"
 
 #include "daemon/gateway/frontends.h"
+#include "daemon/gateway/mqtt_frontend.h"
 #include "daemon/gateway/native.h"
 #include "daemon/http/api.h"
 #include "daemon/http/sse_frontend.h"
@@ -16,9 +17,11 @@ enum { YIELD_MESSAGES_MIN = 2 }; /* in an iteration; a lone client must not wait
 struct io_thread {
     struct io_context io;
     struct stream_watch mail;
-    struct listener listener;
+    struct listener listeners[GATEWAY_PORTS];
+    unsigned listeners_count;
     struct acceptor acceptor;
     struct native_context native;
+    struct mqtt_thread mqtt;
     struct http_context http;
     pthread_t thread;
     bool is_stopping; /* the thread ends with this iteration */
@@ -35,6 +38,13 @@ static void take_stats(struct http_context *http, struct node_stats *stats)
     api_sessions_expire(&http->sessions, now_ns);
     idempotency_expire(&http->idempotency, now_ns);
     sse_frontend_heartbeat(http, now_ns);
+}
+
+static void take_certificate(struct acceptor *acceptor, struct certificate_message *message)
+{
+    SSL_CTX_free(acceptor->tls[message->use]);
+    acceptor->tls[message->use] = message->pair;
+    free(message);
 }
 
 static void dispatch_message(struct io_thread *thread, struct thread_message *message)
@@ -55,9 +65,7 @@ static void dispatch_message(struct io_thread *thread, struct thread_message *me
         free(message);
         break;
     case MESSAGE_CERTIFICATE:
-        SSL_CTX_free(thread->acceptor.tls);
-        thread->acceptor.tls = ((struct certificate_message *)message)->pair;
-        free(message);
+        take_certificate(&thread->acceptor, (struct certificate_message *)message);
         break;
     case MESSAGE_STOP:
         thread->is_stopping = true;
@@ -118,7 +126,12 @@ static uint64_t end_iteration(struct io_thread *thread)
 {
     struct io_context *io = &thread->io;
     struct mailbox_item *own = NULL;
-    listener_on_timer(&thread->listener);
+    uint64_t wake_ns = UINT64_MAX;
+    for (unsigned i = 0; i < thread->listeners_count; i++) {
+        listener_on_timer(&thread->listeners[i]);
+        wake_ns = earlier(wake_ns, thread->listeners[i].retry_ns);
+    }
+    mqtt_frontend_run(&thread->mqtt);
     acceptor_run(&thread->acceptor);
     api_sessions_retry(&thread->http.sessions);
     stream_loop_run_deferred(&io->loop);
@@ -127,10 +140,17 @@ static uint64_t end_iteration(struct io_thread *thread)
     stream_loop_flush(&io->loop);
     native_end_iteration(&thread->native);
     core_link_post(io);
-    uint64_t wake_ns = earlier(stream_loop_wake_ns(&io->loop), thread->listener.retry_ns);
+    wake_ns = earlier(wake_ns, stream_loop_wake_ns(&io->loop));
+    wake_ns = earlier(wake_ns, mqtt_frontend_wake_ns(&thread->mqtt));
     wake_ns = earlier(wake_ns, acceptor_wake_ns(&thread->acceptor));
     wake_ns = earlier(wake_ns, api_sessions_wake_ns(&thread->http.sessions));
     return earlier(wake_ns, native_wake_ns(&thread->native));
+}
+
+static void close_listeners(struct io_thread *thread)
+{
+    while (thread->listeners_count > 0)
+        listener_close(&thread->listeners[--thread->listeners_count]);
 }
 
 static void *run_thread(void *argument)
@@ -147,7 +167,7 @@ static void *run_thread(void *argument)
             sched_yield();
         to_core->iteration_count = 0;
     }
-    listener_close(&thread->listener);
+    close_listeners(thread);
     return NULL;
 }
 
@@ -176,6 +196,18 @@ struct mailbox_chain *io_thread_outbox(struct io_thread *thread)
 
 /* ---- start and end ---- */
 
+static bool open_listeners(struct io_thread *thread, struct gateway_port ports[GATEWAY_PORTS])
+{
+    for (unsigned i = 0; i < GATEWAY_PORTS; i++) {
+        int fd = ports[i].fd;
+        ports[i].fd = -1;
+        if (fd >= 0 && !listener_open(&thread->listeners[thread->listeners_count++], &thread->io,
+                                      fd, &ports[i].options))
+            return false;
+    }
+    return true;
+}
+
 static bool open_loop(struct io_thread *thread, const struct io_thread_setup *setup)
 {
     struct io_context *io = &thread->io;
@@ -185,24 +217,28 @@ static bool open_loop(struct io_thread *thread, const struct io_thread_setup *se
         .to_core = {.inbox = is_inline ? NULL : setup->core_inbox},
         .counters = setup->counters,
         .fds_max = setup->fds_max,
-        .websocket_thread = setup->has_inline ? setup->threads : setup->index,
+        .session_thread = setup->has_inline ? setup->threads : setup->index,
         .frontends = frontends_table,
         .acceptor = &thread->acceptor,
         .http = &thread->http,
         .native = &thread->native,
+        .mqtt = &thread->mqtt,
     };
     thread->mail = (struct stream_watch){.fd = mailbox_of(thread)->fd, .readable = on_mail};
     thread->acceptor.io = io;
-    if (setup->pair != NULL && SSL_CTX_up_ref(setup->pair) == 1)
-        thread->acceptor.tls = setup->pair;
+    for (unsigned i = 0; i < CERTIFICATE_USES; i++) {
+        if (setup->pairs[i] != NULL && SSL_CTX_up_ref(setup->pairs[i]) == 1)
+            thread->acceptor.tls[i] = setup->pairs[i];
+    }
+    mqtt_frontend_init(&thread->mqtt, io, setup->mqtt);
     native_init(&thread->native, io);
     thread->http.io = io;
     thread->http.shared = setup->shared;
     thread->http.tokens = *setup->tokens;
     thread->http.stats = setup->stats;
     api_init(&thread->http);
-    bool has_loop = stream_loop_init(&io->loop, &connection_stream_handler);
-    return listener_open(&thread->listener, io, setup->listener_fd, setup->listener) && has_loop &&
+    return stream_loop_init(&io->loop, &connection_stream_handler) &&
+           (setup->index != IO_POOL_FIRST || open_listeners(thread, setup->ports)) &&
            stream_loop_watch(&io->loop, &thread->mail) &&
            (is_inline || (setup->stats != NULL &&
                           pthread_create(&thread->thread, NULL, run_thread, thread) == 0));
@@ -212,7 +248,7 @@ struct io_thread *io_thread_new(const struct io_thread_setup *setup)
 {
     struct io_thread *thread = calloc(1, sizeof(*thread));
     if (thread == NULL)
-        free(setup->stats); /* the process ends, which closes the listener */
+        free(setup->stats);
     else if (!open_loop(thread, setup))
         io_thread_destroy(&thread);
     return thread;
@@ -244,8 +280,10 @@ void io_thread_destroy(struct io_thread **thread)
     bytebuf_clear(&self->http.headers);
     bytebuf_clear(&self->http.body);
     free(self->http.stats);
-    SSL_CTX_free(self->acceptor.tls);
-    listener_close(&self->listener);
+    for (unsigned i = 0; i < CERTIFICATE_USES; i++)
+        SSL_CTX_free(self->acceptor.tls[i]);
+    close_listeners(self);
+    mqtt_frontend_clear(&self->mqtt);
     stream_loop_clear(&self->io.loop);
     free(self);
     *thread = NULL;

@@ -4,6 +4,8 @@
 #ifndef WEFT_DAEMON_GATEWAY_IO_THREAD_H
 #define WEFT_DAEMON_GATEWAY_IO_THREAD_H
 
+#include "daemon/gateway/gateway_ports.h"
+#include "daemon/gateway/mqtt_shared.h"
 #include "daemon/http/http_context.h"
 #include "daemon/stream/acceptor.h"
 
@@ -14,6 +16,7 @@ struct tokens_message {
 
 struct certificate_message {
     struct thread_message message;
+    enum certificate_use use;
     struct ssl_ctx_st *pair; /* this reference belongs to the receiver */
 };
 
@@ -24,10 +27,10 @@ struct io_thread_setup {
     struct mailbox *core_inbox;
     struct io_counters *counters;
     struct http_shared *shared;
+    struct mqtt_shared *mqtt;
     int fds_max;
-    int listener_fd; /* which it takes over; -1: none */
-    const struct listener_options *listener;
-    struct ssl_ctx_st *pair; /* see certificate.h; NULL: no TLS */
+    struct gateway_port *ports;                 /* the first thread takes over their descriptors */
+    struct ssl_ctx_st *pairs[CERTIFICATE_USES]; /* see certificate.h; NULL: no TLS */
     const struct access_tokens *tokens;
     struct node_stats *stats; /* the first report, which it takes over; NULL for the inline one */
 };

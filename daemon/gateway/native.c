@@ -159,17 +159,24 @@ static bool refuse_handshake(struct client_connection *connection,
     return true;
 }
 
+bool native_admit_websocket(struct client_connection *connection,
+                            const struct http_request *request)
+{
+    if (refuse_handshake(connection, request))
+        return false;
+    if (connection_admits_session(connection))
+        return true;
+    atomic_fetch_add(&connection_io(connection)->counters->evicted, 1);
+    upgrade_and_close(connection, WS_CLOSE_TRY_LATER,
+                      "the node has no file descriptor for another client");
+    return false;
+}
+
 static void on_handshake(struct client_connection *connection, struct http_request *request)
 {
     struct io_context *io = connection_io(connection);
-    if (refuse_handshake(connection, request))
+    if (!native_admit_websocket(connection, request))
         return;
-    if (!connection_admits_session(connection)) {
-        atomic_fetch_add(&io->counters->evicted, 1);
-        upgrade_and_close(connection, WS_CLOSE_TRY_LATER,
-                          "the node has no file descriptor for another client");
-        return;
-    }
     const union socket_address address = http_access_client_address(connection, request);
     struct span cookie = http_access_cookie(connection, request);
     struct native_client *client = calloc(1, sizeof(*client));
@@ -183,7 +190,7 @@ static void on_handshake(struct client_connection *connection, struct http_reque
     }
     client->link.stream = &connection->stream;
     connection->application_state = client;
-    http_server_upgrade(connection, io->websocket_thread);
+    http_server_upgrade(connection, io->session_thread);
 }
 
 const struct frontend native_frontend = {

@@ -17,6 +17,11 @@ struct native_context {
 
 extern const struct frontend native_frontend;
 
+/* Applies the web port's rules for sessions to a WebSocket handshake: web.clients, encryption, the
+ * origin, and free descriptors. Returns false after it has refused it. */
+bool native_admit_websocket(struct client_connection *connection,
+                            const struct http_request *request);
+
 void native_init(struct native_context *native, struct io_context *io);
 
 /* Frees written frames, and resumes paused clients. Call it in each iteration, after the last

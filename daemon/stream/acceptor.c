@@ -73,15 +73,19 @@ static void on_accepted(struct client_connection *connection)
     enforce_limit(acceptor);
 }
 
+static void refuse_connection(struct client_connection *connection)
+{
+    atomic_fetch_add(&connection->listener->counters->refused, 1);
+    stream_abort(&connection->stream);
+}
+
 /* Returns the size of the header; 0 if it is incomplete or was refused. */
 static size_t read_proxy_header(struct client_connection *connection, struct span bytes)
 {
     struct proxy_header header;
     enum proxy_header_status status = proxy_header_decode(bytes, &header);
-    if (status == PROXY_HEADER_INVALID) {
-        atomic_fetch_add(&connection_io(connection)->counters->refused, 1);
-        stream_abort(&connection->stream);
-    }
+    if (status == PROXY_HEADER_INVALID)
+        refuse_connection(connection);
     if (status != PROXY_HEADER_OK)
         return 0;
     if (header.has_source)
@@ -102,8 +106,7 @@ static void read_client_hello(struct client_connection *connection, struct span 
         return;
     size_t record_bytes = TLS_HEADER_BYTES + ((size_t)bytes.data[3] << 8 | bytes.data[4]);
     if (record_bytes > TLS_RECORD_BYTES_MAX || bytes.bytes > 2 * TLS_RECORD_BYTES_MAX) {
-        atomic_fetch_add(&connection_io(connection)->counters->refused, 1);
-        stream_abort(&connection->stream);
+        refuse_connection(connection);
     } else if (bytes.bytes >= record_bytes) {
         stream_pause(&connection->stream);
         stream_set_timeout(&connection->stream, 0);
@@ -122,6 +125,8 @@ static size_t on_receive(struct client_connection *connection, uint8_t *data, si
         return used;
     if (connection->listener->has_tls && data[used] == TLS_HANDSHAKE)
         read_client_hello(connection, span_of(data + used, bytes - used));
+    else if (connection->listener->requires_tls)
+        refuse_connection(connection);
     else
         start_protocol(connection);
     return used;
@@ -162,6 +167,6 @@ void acceptor_run(struct acceptor *acceptor)
             continue;
         }
         start_protocol(next);
-        stream_start_tls(&next->stream, acceptor->tls);
+        stream_start_tls(&next->stream, acceptor->tls[next->listener->certificate]);
     }
 }

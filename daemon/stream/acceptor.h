@@ -10,18 +10,11 @@
 #include "daemon/auth/trusted_proxies.h"
 #include "daemon/stream/connection.h"
 
-struct listener_options {
-    const char *name; /* in the table of front ends */
-    const struct trusted_proxies *proxies;
-    bool expects_proxy_header; /* from `proxies`, and only from them */
-    bool has_tls;              /* plain connections are accepted too, for health checks */
-};
-
 struct acceptor {
     struct io_context *io;
-    struct ssl_ctx_st *tls; /* for new connections; NULL: there is no certificate */
-    struct list reading;    /* their PROXY header or first TLS record is incomplete */
-    struct list ready;      /* they wait for their handshake */
+    struct ssl_ctx_st *tls[CERTIFICATE_USES]; /* for new connections; NULL: no certificate */
+    struct list reading; /* their PROXY header or first TLS record is incomplete */
+    struct list ready;   /* they wait for their handshake */
     bool starts_newest, evicts_newest;
 };
 

@@ -18,27 +18,57 @@
 
 /* -- files -- */
 
-static bool certificate_load(const char *path, enum keystore_side side, struct text_file *file,
+enum { FILE_CHAIN, FILE_KEY, FILE_CLIENT_CA, FILES };
+
+struct certificate_file {
+    const char *path; /* empty: there is none */
+    enum config_key key;
+    struct text_file content;
+};
+
+static void certificate_name_files(const struct config *config, enum certificate_use use,
+                                   struct certificate_file files[FILES])
+{
+    bool is_web = use == CERTIFICATE_WEB;
+    files[FILE_CHAIN] = (struct certificate_file){
+        .path = is_web ? config->web_certificate : config->mqtt_certificate,
+        .key = is_web ? CONFIG_WEB_CERTIFICATE : CONFIG_MQTT_CERTIFICATE};
+    files[FILE_KEY] = (struct certificate_file){
+        .path = is_web ? config->web_certificate_key : config->mqtt_certificate_key,
+        .key = is_web ? CONFIG_WEB_CERTIFICATE_KEY : CONFIG_MQTT_CERTIFICATE_KEY};
+    files[FILE_CLIENT_CA] = (struct certificate_file){.path = is_web ? "" : config->mqtt_client_ca,
+                                                      .key = CONFIG_MQTT_CLIENT_CA};
+}
+
+bool certificate_is_configured(const struct config *config, enum certificate_use use)
+{
+    return use == CERTIFICATE_WEB ? config->web_on && config->web_certificate[0] != '\0'
+                                  : config->mqtt_on && config->mqtt_certificate[0] != '\0';
+}
+
+static bool certificate_load(struct certificate_file *file, enum keystore_side side,
                              struct config_error *error)
 {
     char errmsg[KEYSTORE_ERRMSG_BYTES];
+    const char *path = file->path;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
     if (fd < 0)
-        return config_fail(error, "web.certificate%s: cannot read %.300s: %s",
-                           side == KEYSTORE_PUBLIC ? "" : "_key", path, strerror(errno));
+        return config_fail(error, "%s: cannot read %.300s: %s", config_key_name(file->key), path,
+                           strerror(errno));
     bool is_read = keystore_check_permissions(fd, path, side, errmsg) &&
-                   text_file_read(fd, path, CERTIFICATE_FILE_BYTES_MAX, file, errmsg);
+                   text_file_read(fd, path, CERTIFICATE_FILE_BYTES_MAX, &file->content, errmsg);
     close(fd);
     return is_read || config_fail(error, "%s", errmsg);
 }
 
-static void certificate_hash(const struct text_file *chain, const struct text_file *key,
+static void certificate_hash(const struct certificate_file files[FILES],
                              uint8_t digest[CERTIFICATE_DIGEST_BYTES])
 {
     crypto_generichash_state state;
     crypto_generichash_init(&state, NULL, 0, CERTIFICATE_DIGEST_BYTES);
-    crypto_generichash_update(&state, (const unsigned char *)chain->text, chain->bytes + 1);
-    crypto_generichash_update(&state, (const unsigned char *)key->text, key->bytes);
+    for (size_t i = 0; i < FILES && files[i].content.text != NULL; i++)
+        crypto_generichash_update(&state, (const unsigned char *)files[i].content.text,
+                                  files[i].content.bytes + 1);
     crypto_generichash_final(&state, digest, CERTIFICATE_DIGEST_BYTES);
 }
 
@@ -113,16 +143,15 @@ static bool certificate_read_key(const struct text_file *file, const char *path,
 
 /* -- the pair -- */
 
-/* Selects HTTP/1.1 if the client offers it, and otherwise goes on without ALPN. */
+/* Selects the protocol named by `user` if the client offers it, and otherwise goes on without ALPN. */
 static int certificate_select_protocol(SSL *connection, const unsigned char **selected,
                                        unsigned char *selected_bytes, const unsigned char *offers,
                                        unsigned offers_bytes, void *user)
 {
-    static const char http[] = "http/1.1";
+    const char *name = user;
     (void)connection;
-    (void)user;
     for (unsigned at = 0; at < offers_bytes; at += 1U + offers[at]) { /* OpenSSL has checked it */
-        if (offers[at] == strlen(http) && memcmp(offers + at + 1, http, strlen(http)) == 0) {
+        if (offers[at] == strlen(name) && memcmp(offers + at + 1, name, strlen(name)) == 0) {
             *selected = offers + at + 1;
             *selected_bytes = offers[at];
             return SSL_TLSEXT_ERR_OK;
@@ -133,9 +162,11 @@ static int certificate_select_protocol(SSL *connection, const unsigned char **se
 
 /* Allows TLS from 1.2 on, with forward secrecy. The expensive part of each handshake is then the
  * response to the ClientHello, which the acceptor schedules. Returns false without memory. */
-static bool certificate_set_rules(SSL_CTX *tls)
+static bool certificate_set_rules(SSL_CTX *tls, enum certificate_use use)
 {
-    SSL_CTX_set_alpn_select_cb(tls, certificate_select_protocol, NULL);
+    static char http[] = "http/1.1", mqtt[] = "mqtt";
+    SSL_CTX_set_alpn_select_cb(tls, certificate_select_protocol,
+                               use == CERTIFICATE_WEB ? http : mqtt);
     SSL_CTX_set_session_cache_mode(tls, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_options(tls, SSL_OP_NO_TICKET);
     /* Phones without instructions for AES prefer another cipher. */
@@ -146,24 +177,57 @@ static bool certificate_set_rules(SSL_CTX *tls)
            SSL_CTX_set_cipher_list(tls, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1;
 }
 
+/* Requests a certificate from clients. One without continues, and auth.chain decides; one that
+ * these authorities have not issued, or have revoked, fails the handshake. */
+static bool certificate_verify_clients(SSL_CTX *pair, const struct certificate_file *file,
+                                       struct config_error *error)
+{
+    bool has_password = false;
+    X509_STORE *store = SSL_CTX_get_cert_store(pair);
+    BIO *text = BIO_new_mem_buf(file->content.text, (int)file->content.bytes);
+    STACK_OF(X509_INFO) *all =
+        text == NULL ? NULL
+                     : PEM_X509_INFO_read_bio(text, NULL, certificate_no_password, &has_password);
+    unsigned long flags = X509_V_FLAG_PARTIAL_CHAIN; /* an intermediate authority is enough */
+    int authorities = 0;
+    bool is_stored = true;
+    for (int i = 0; i < sk_X509_INFO_num(all) && is_stored; i++) {
+        const X509_INFO *entry = sk_X509_INFO_value(all, i);
+        authorities += entry->x509 != NULL;
+        flags |= entry->crl != NULL ? X509_V_FLAG_CRL_CHECK : 0;
+        is_stored = (entry->x509 == NULL || X509_STORE_add_cert(store, entry->x509) == 1) &&
+                    (entry->crl == NULL || X509_STORE_add_crl(store, entry->crl) == 1);
+    }
+    sk_X509_INFO_pop_free(all, X509_INFO_free);
+    BIO_free(text);
+    SSL_CTX_set_verify(pair, SSL_VERIFY_PEER, NULL);
+    return (authorities > 0 && is_stored && X509_STORE_set_flags(store, flags) == 1) ||
+           config_fail(error, "%s: %.300s is damaged or contains no certificate; expected PEM",
+                       config_key_name(file->key), file->path);
+}
+
 /* Returns the pair, ready for use; NULL with an error. */
-static SSL_CTX *certificate_join(const struct certificate_parts *parts, const struct config *config,
+static SSL_CTX *certificate_join(const struct certificate_parts *parts, enum certificate_use use,
+                                 const struct certificate_file files[FILES],
                                  struct config_error *error)
 {
     if (X509_check_private_key(parts->own, parts->key) != 1) {
         (void)config_fail(error,
                           "%.300s is not the key of the first certificate in %.300s; use both from "
                           "the same renewal",
-                          config->web_certificate_key, config->web_certificate);
+                          files[FILE_KEY].path, files[FILE_CHAIN].path);
         return NULL;
     }
     SSL_CTX *pair = SSL_CTX_new(TLS_server_method());
-    if (pair != NULL && certificate_set_rules(pair) &&
-        SSL_CTX_use_cert_and_key(pair, parts->own, parts->key, parts->chain, 1) == 1)
+    if (pair == NULL || !certificate_set_rules(pair, use) ||
+        SSL_CTX_use_cert_and_key(pair, parts->own, parts->key, parts->chain, 1) != 1) {
+        const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+        (void)config_fail(error, "OpenSSL refuses %.300s: %s", files[FILE_CHAIN].path,
+                          reason == NULL ? "no memory" : reason);
+    } else if (files[FILE_CLIENT_CA].path[0] == '\0' ||
+               certificate_verify_clients(pair, &files[FILE_CLIENT_CA], error)) {
         return pair;
-    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
-    (void)config_fail(error, "OpenSSL refuses %.300s: %s", config->web_certificate,
-                      reason == NULL ? "no memory" : reason);
+    }
     SSL_CTX_free(pair);
     return NULL;
 }
@@ -194,14 +258,14 @@ static void certificate_list_names(X509 *own, char names[CERTIFICATE_NAMES_BYTES
     GENERAL_NAMES_free(all);
 }
 
-static bool certificate_take(struct certificate *certificate, const struct text_file *chain,
-                             const struct text_file *key, const struct config *config,
-                             struct config_error *error)
+static bool certificate_take(struct certificate *certificate,
+                             const struct certificate_file files[FILES], struct config_error *error)
 {
+    const struct certificate_file *chain = &files[FILE_CHAIN], *key = &files[FILE_KEY];
     struct certificate_parts parts = {.own = NULL};
-    SSL_CTX *pair = certificate_read_chain(chain, config->web_certificate, &parts, error) &&
-                            certificate_read_key(key, config->web_certificate_key, &parts, error)
-                        ? certificate_join(&parts, config, error)
+    SSL_CTX *pair = certificate_read_chain(&chain->content, chain->path, &parts, error) &&
+                            certificate_read_key(&key->content, key->path, &parts, error)
+                        ? certificate_join(&parts, certificate->use, files, error)
                         : NULL;
     if (pair != NULL) {
         certificate_clear(certificate);
@@ -209,7 +273,7 @@ static bool certificate_take(struct certificate *certificate, const struct text_
         certificate->begins_s = certificate_seconds(X509_get0_notBefore(parts.own));
         certificate->ends_s = certificate_seconds(X509_get0_notAfter(parts.own));
         certificate_list_names(parts.own, certificate->names);
-        certificate_hash(chain, key, certificate->digest);
+        certificate_hash(files, certificate->digest);
     }
     certificate_free_parts(&parts);
     return pair != NULL;
@@ -218,29 +282,28 @@ static bool certificate_take(struct certificate *certificate, const struct text_
 bool certificate_read(struct certificate *certificate, const struct config *config,
                       struct config_error *error)
 {
-    struct text_file chain, key;
+    struct certificate_file files[FILES];
     uint8_t digest[CERTIFICATE_DIGEST_BYTES];
     enum keystore_side side =
         config->curve_group_reads_key ? KEYSTORE_GROUP_SECRET : KEYSTORE_SECRET;
-    if (!certificate_load(config->web_certificate, KEYSTORE_PUBLIC, &chain, error))
-        return false;
-    if (!certificate_load(config->web_certificate_key, side, &key, error)) {
-        text_file_clear(&chain);
-        return false;
-    }
-    certificate_hash(&chain, &key, digest);
+    certificate_name_files(config, certificate->use, files);
+    bool is_valid = certificate_load(&files[FILE_CHAIN], KEYSTORE_PUBLIC, error) &&
+                    certificate_load(&files[FILE_KEY], side, error) &&
+                    (files[FILE_CLIENT_CA].path[0] == '\0' ||
+                     certificate_load(&files[FILE_CLIENT_CA], KEYSTORE_PUBLIC, error));
+    certificate_hash(files, digest);
     bool is_known =
         certificate->pair != NULL && memcmp(digest, certificate->digest, sizeof(digest)) == 0;
-    bool is_valid = is_known || certificate_take(certificate, &chain, &key, config, error);
-    text_file_clear(&chain);
-    text_file_clear(&key);
+    is_valid = is_valid && (is_known || certificate_take(certificate, files, error));
+    for (size_t i = 0; i < FILES; i++)
+        text_file_clear(&files[i].content);
     return is_valid;
 }
 
 void certificate_clear(struct certificate *certificate)
 {
     SSL_CTX_free(certificate->pair);
-    *certificate = (struct certificate){.pair = NULL};
+    *certificate = (struct certificate){.use = certificate->use};
 }
 
 const char *certificate_lacks(const struct certificate *certificate, const char *names)

@@ -1,5 +1,5 @@
-/* certificate.h - loads and validates the web port's TLS certificate and key, and sets the TLS
- * policy.
+/* certificate.h - loads and validates a port's TLS certificate, its key and the authorities for
+ * clients, and sets the TLS policy.
  * Memory: OpenSSL reference-counts a pair, so connections keep the one that they began with. */
 #ifndef WEFT_DAEMON_STREAM_CERTIFICATE_H
 #define WEFT_DAEMON_STREAM_CERTIFICATE_H
@@ -17,14 +17,20 @@ enum {
 
 struct ssl_ctx_st;
 
+enum certificate_use { CERTIFICATE_WEB, CERTIFICATE_MQTT, CERTIFICATE_USES };
+
 struct certificate {
+    enum certificate_use use;                 /* selects the settings; set before the first read */
     struct ssl_ctx_st *pair;                  /* certificate, chain and key; NULL: there is none */
     uint64_t begins_s, ends_s;                /* since 1970 */
     char names[CERTIFICATE_NAMES_BYTES];      /* the first ones, joined by commas */
-    uint8_t digest[CERTIFICATE_DIGEST_BYTES]; /* of both files */
+    uint8_t digest[CERTIFICATE_DIGEST_BYTES]; /* of all files */
 };
 
-/* Loads both files, unless their content is unchanged. If they are unusable, returns false and
+/* Returns whether the configuration has that certificate, for a port that is on. */
+bool certificate_is_configured(const struct config *config, enum certificate_use use);
+
+/* Loads the files, unless their content is unchanged. If they are unusable, returns false and
  * leaves *certificate unchanged. */
 bool certificate_read(struct certificate *certificate, const struct config *config,
                       struct config_error *error);

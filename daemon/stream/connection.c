@@ -51,7 +51,7 @@ void connection_enqueue(struct client_connection *connection, struct list *queue
 
 void connection_evict(struct client_connection *connection)
 {
-    atomic_fetch_add(&connection_io(connection)->counters->evicted, 1);
+    atomic_fetch_add(&connection->listener->counters->evicted, 1);
     connection_enqueue(connection, NULL);
     stream_abort(&connection->stream);
 }
@@ -175,7 +175,7 @@ static void on_released(struct stream *stream)
     struct client_connection *connection = connection_of(stream);
     struct io_context *io = connection_io(connection);
     if (stream->has_stalled)
-        atomic_fetch_add(&io->counters->evicted, 1);
+        atomic_fetch_add(&connection->listener->counters->evicted, 1);
     connection_enqueue(connection, NULL);
     io_pool_add_load(&io->pool, -load_of(connection));
     free(connection);

@@ -9,6 +9,7 @@
 #define WEFT_DAEMON_STREAM_CONNECTION_H
 
 #include "daemon/base/address.h"
+#include "daemon/stream/certificate.h"
 #include "daemon/stream/io_context.h"
 #include "daemon/stream/ws_parser.h"
 
@@ -19,6 +20,17 @@ enum { CONNECTION_WAITING_MAX = 2048 };
 
 struct client_connection;
 struct http_request;
+struct trusted_proxies;
+
+struct listener_options {
+    const char *name; /* in the table of front ends */
+    const struct trusted_proxies *proxies;
+    bool expects_proxy_header; /* from `proxies`, and only from them */
+    bool has_tls;
+    bool requires_tls; /* otherwise plain connections are accepted too, for health checks */
+    enum certificate_use certificate;
+    struct io_counters *counters; /* for its connections that are refused or evicted */
+};
 
 /* A protocol needs `receive` and `timeout`, and `moved` if its connections move. An application
  * needs `open`. The other callbacks may be NULL. */
@@ -56,7 +68,7 @@ struct client_connection {
     const struct listener_options *listener;
     union socket_address peer; /* as a PROXY header names it, if there was one */
     bool is_local;             /* from loopback, without a PROXY header */
-    bool is_proxy;             /* `peer` is in web.proxies, so its X-Forwarded headers count */
+    bool is_proxy;             /* `peer` is a trusted proxy, so its X-Forwarded headers count */
     bool has_proxy_header;
     bool is_settled;
     struct list *queue; /* in which it waits; NULL: none */

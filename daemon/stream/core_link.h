@@ -33,6 +33,7 @@ struct core_link {
     enum mesh_transport transport;
     struct io_context *io;
     struct link_frame *cookie; /* credentials for a HELLO without any; NULL: none */
+    bool is_certified;         /* `cookie` is instead the name in the client's TLS certificate */
     union {
         union socket_address address;
         char address_text[CORE_LINK_ADDRESS_BYTES]; /* the core's, from MESSAGE_OPENED on */

@@ -29,13 +29,14 @@ struct io_context {
     struct core_outbox to_core;
     struct io_counters *counters;
     int fds_max;
-    unsigned websocket_thread; /* where this thread's connections go after their upgrade */
-    struct list waiting;       /* see connection_wait */
+    unsigned session_thread; /* where its WebSockets and MQTT connections go after a handshake */
+    struct list waiting;     /* see connection_wait */
     const struct frontend_route *frontends;
     /* Per-thread state of the layers above: */
     struct acceptor *acceptor;
     struct http_context *http;
     struct native_context *native;
+    struct mqtt_thread *mqtt;
 };
 
 #endif

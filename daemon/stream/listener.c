@@ -21,7 +21,7 @@ static void dispatch_socket(struct listener *listener, int fd, const union socke
         admits_descriptor(io, fd) ? connection_new(fd, peer, listener->options, &acceptor_frontend)
                                   : NULL;
     if (connection == NULL) {
-        atomic_fetch_add(&io->counters->evicted, 1);
+        atomic_fetch_add(&listener->options->counters->evicted, 1);
         close(fd);
         return;
     }
@@ -53,13 +53,12 @@ bool listener_open(struct listener *listener, struct io_context *io, int fd,
                                   .io = io,
                                   .options = options,
                                   .retry_ns = UINT64_MAX};
-    return fd < 0 || stream_loop_watch(&io->loop, &listener->watch);
+    return stream_loop_watch(&io->loop, &listener->watch);
 }
 
 void listener_close(struct listener *listener)
 {
-    if (listener->watch.fd >= 0)
-        close(listener->watch.fd);
+    close(listener->watch.fd);
     listener->watch.fd = -1;
     listener->retry_ns = UINT64_MAX;
 }

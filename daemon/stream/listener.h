@@ -5,13 +5,13 @@
 #include "daemon/stream/acceptor.h"
 
 struct listener {
-    struct stream_watch watch; /* fd -1: this thread does not listen */
+    struct stream_watch watch;
     struct io_context *io;
     const struct listener_options *options;
     uint64_t retry_ns; /* when to accept again after descriptors ran out; UINT64_MAX: accepting */
 };
 
-/* Takes ownership of a listening socket, or of none (-1). Returns false if it cannot be watched. */
+/* Takes ownership of a listening socket. Returns false if it cannot be watched. */
 bool listener_open(struct listener *listener, struct io_context *io, int fd,
                    const struct listener_options *options);
 void listener_close(struct listener *listener);

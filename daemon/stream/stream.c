@@ -93,7 +93,8 @@ static void update_timed(struct stream *stream)
 /* Restarts the stall timer if output is waiting, and stops it otherwise. */
 static void reset_stall(struct stream *stream)
 {
-    stream->stall_ns = stream->output == NULL ? 0 : clock_now_ns() + STREAM_STALL_NS;
+    uint64_t limit_ns = stream->stall_s == 0 ? STREAM_STALL_NS : stream->stall_s * CLOCK_S_NS;
+    stream->stall_ns = stream->output == NULL ? 0 : clock_now_ns() + limit_ns;
     update_timed(stream);
 }
 
@@ -277,6 +278,12 @@ static bool wants_input(const struct stream *stream)
 {
     return stream->is_readable && !stream->is_paused && !stream->has_resumed &&
            stream->state != STREAM_DEAD;
+}
+
+bool stream_has_input(const struct stream *stream)
+{
+    uint8_t byte;
+    return recv(stream->fd, &byte, 1, MSG_PEEK) == 1;
 }
 
 static void deliver_buffered(struct stream *stream)

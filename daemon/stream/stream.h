@@ -43,6 +43,7 @@ struct stream {
     bool has_hangup;  /* the peer has closed, perhaps behind unread input */
     bool has_eof;
     bool has_stalled;
+    uint8_t stall_s;             /* replaces STREAM_STALL_NS, unless it is 0 */
     bool has_ended;              /* the handler was notified */
     struct stream_buffer *input; /* bytes that the handler has not consumed; NULL: none */
     uint64_t deadline_ns;        /* of the handler, or of lingering; 0: none */
@@ -137,6 +138,9 @@ static inline bool stream_is_blocked(const struct stream *stream)
 {
     return stream->output != NULL;
 }
+
+/* Returns whether the socket has unread input. It takes a system call. */
+bool stream_has_input(const struct stream *stream);
 
 /* Stops delivering input, including its end, until stream_resume. */
 void stream_pause(struct stream *stream);

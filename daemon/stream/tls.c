@@ -111,6 +111,26 @@ ssize_t tls_read(struct tls *tls, uint8_t *plaintext, size_t space)
     return -1;
 }
 
+size_t tls_client_name(const struct tls *tls, char *name, size_t space)
+{
+    const X509 *certificate = SSL_get0_peer_certificate(tls->ssl);
+    unsigned char *text = NULL;
+    if (certificate == NULL || SSL_get_verify_result(tls->ssl) != X509_V_OK)
+        return 0;
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (at < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0)
+        return 0;
+    int bytes =
+        ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+    bool is_valid =
+        bytes > 0 && (size_t)bytes <= space && span_is_text(span_of(text, (size_t)bytes));
+    if (is_valid)
+        memcpy(name, text, (size_t)bytes);
+    OPENSSL_free(text);
+    return is_valid ? (size_t)bytes : 0;
+}
+
 void tls_prefetch(const struct tls *tls)
 {
     enum { LINE_BYTES = 64, SSL_BYTES = 512, BIO_BYTES = 128 }; /* their most used members */

@@ -25,6 +25,10 @@ void tls_feed(struct tls *tls, struct span ciphertext);
  * is needed, or -1 after the peer's close_notify or an error. */
 ssize_t tls_read(struct tls *tls, uint8_t *plaintext, size_t space);
 
+/* Copies the common name of the client's verified certificate, and returns its size. Returns 0 if
+ * there is none, or not exactly one name, or it is not text that fits. */
+size_t tls_client_name(const struct tls *tls, char *name, size_t space);
+
 /* Loads state that tls_write needs into the CPU's cache. */
 void tls_prefetch(const struct tls *tls);
 

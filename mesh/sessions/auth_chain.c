@@ -4,8 +4,13 @@
 #define HANDLER_PREFIX "handler:"
 
 static const char *const names[] = {
-    [AUTH_STEP_ANONYMOUS] = "anonymous", [AUTH_STEP_ALLOW] = "allow", [AUTH_STEP_DENY] = "deny",
-    [AUTH_STEP_USERS] = "users",         [AUTH_STEP_CURVE] = "curve", [AUTH_STEP_JWT] = "jwt",
+    [AUTH_STEP_ANONYMOUS] = "anonymous",
+    [AUTH_STEP_ALLOW] = "allow",
+    [AUTH_STEP_DENY] = "deny",
+    [AUTH_STEP_USERS] = "users",
+    [AUTH_STEP_CURVE] = "curve",
+    [AUTH_STEP_JWT] = "jwt",
+    [AUTH_STEP_CERTIFICATE] = "certificate",
 };
 
 enum { NAMES = sizeof names / sizeof names[0], PREFIX_BYTES = sizeof HANDLER_PREFIX - 1 };
@@ -40,11 +45,11 @@ static bool parse_rule(struct auth_chain_rule *rule, struct span text)
     return rule->step < NAMES;
 }
 
-/* The step `curve` must precede all asynchronous steps, because the key's owner is known only while
- * HELLO is processed. */
+/* The steps `curve` and `certificate` must precede all asynchronous steps, because the key's owner
+ * is known only while HELLO is processed. */
 static bool is_allowed_position(const struct auth_chain *chain, const struct auth_chain_rule *rule)
 {
-    return rule->step != AUTH_STEP_CURVE ||
+    return (rule->step != AUTH_STEP_CURVE && rule->step != AUTH_STEP_CERTIFICATE) ||
            (!auth_chain_has(chain, AUTH_STEP_USERS) && !auth_chain_has(chain, AUTH_STEP_JWT) &&
             !auth_chain_has(chain, AUTH_STEP_HANDLER));
 }
@@ -62,9 +67,9 @@ bool auth_chain_parse(struct auth_chain *chain, struct span text, struct strbuf 
         }
         strbuf_start(errmsg, "step ");
         strbuf_add_span(errmsg, name);
-        strbuf_add(errmsg, ": valid steps are curve (before those that check credentials), users, "
-                           "jwt, handler:NAME (1 to 64 bytes without spaces, quotes, commas and "
-                           "/), anonymous, allow and deny, at most 16");
+        strbuf_add(errmsg, ": valid steps are curve and certificate (before those that check "
+                           "credentials), users, jwt, handler:NAME (1 to 64 bytes without spaces, "
+                           "quotes, commas and /), anonymous, allow and deny, at most 16");
         return false;
     }
     return true;
@@ -154,7 +159,9 @@ enum auth_chain_verdict auth_chain_evaluate(const struct auth_chain *chain,
                 return AUTH_CHAIN_DEFERRED;
             break;
         case AUTH_STEP_CURVE:
-            if (owner.bytes > 0 && (principal.bytes == 0 || span_equal(principal, owner)))
+        case AUTH_STEP_CERTIFICATE:
+            if (proof->is_certified == (chain->rules[*at].step == AUTH_STEP_CERTIFICATE) &&
+                owner.bytes > 0 && (principal.bytes == 0 || span_equal(principal, owner)))
                 return AUTH_CHAIN_ALLOWED;
             break; /* a principal other than the key's owner needs other credentials */
         case AUTH_STEP_HANDLER:

@@ -9,14 +9,17 @@
 
 enum { AUTH_CHAIN_STEPS_MAX = 16, AUTH_CHAIN_NAME_BYTES_MAX = 64 };
 
+#define AUTH_CHAIN_CERTIFICATE_ROLE "certificate" /* the role that this step grants */
+
 enum auth_chain_step {
     AUTH_STEP_ANONYMOUS, /* allows clients without a principal, with auth.anonymous_roles */
     AUTH_STEP_ALLOW,     /* allows every client under its claimed name, without roles */
     AUTH_STEP_DENY,
-    AUTH_STEP_USERS,   /* checks clients that claim a principal against the users file */
-    AUTH_STEP_CURVE,   /* allows clients whose key is in the operator's files */
-    AUTH_STEP_JWT,     /* verifies a JSON Web Token */
-    AUTH_STEP_HANDLER, /* delegates to the named authentication handler */
+    AUTH_STEP_USERS,       /* checks clients that claim a principal against the users file */
+    AUTH_STEP_CURVE,       /* allows clients whose key is in the operator's files */
+    AUTH_STEP_JWT,         /* verifies a JSON Web Token */
+    AUTH_STEP_CERTIFICATE, /* allows clients with a verified TLS certificate, under its name */
+    AUTH_STEP_HANDLER,     /* delegates to the named authentication handler */
 };
 
 struct auth_chain_rule {
@@ -34,6 +37,7 @@ struct auth_chain {
 struct auth_chain_input {
     struct span principal, credentials;
     struct span owner; /* owner of the connection's key in the operator's files; empty: none */
+    bool is_certified; /* `owner` is instead the name in its verified TLS certificate */
     bool needs_verification; /* the step `anonymous` must not ignore the credentials */
 };
 

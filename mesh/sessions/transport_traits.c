@@ -39,6 +39,8 @@ static const struct transport_traits traits[] = {
             .heartbeat_ns = SESSION_HEARTBEAT_NS,
             .has_descending_connections = true,
             .joins_everyone = true,
+            .has_default_credentials = true,
+            .has_certificates = true,
         },
 };
 

@@ -20,6 +20,10 @@ struct transport_traits {
     /* The step `anonymous` abstains if the client presents credentials. A cookie is exempt, because
      * a browser sends it unasked. */
     bool requires_valid_credentials;
+    /* If the chain is just `anonymous`, a principal and credentials are ignored. Devices such as
+     * Tasmota's send default ones. */
+    bool has_default_credentials;
+    bool has_certificates; /* a frame's `owner` comes from a TLS certificate, not a CURVE key */
 };
 
 const struct transport_traits *transport_traits_of(enum mesh_transport transport);

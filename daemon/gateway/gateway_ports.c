@@ -1,0 +1,147 @@
+#include "daemon/gateway/gateway_ports.h"
+
+#include "daemon/gateway/frontends.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+enum { BACKLOG = 4096 }; /* a client beyond it tries again after a second */
+
+struct port_settings {
+    bool is_on;
+    const char *purpose, *host, *proxies;
+    uint32_t port;
+    enum config_key host_key, port_key, proxies_key;
+    struct listener_options options;
+};
+
+static struct port_settings settings_of(const struct config *config, unsigned kind)
+{
+    bool is_tls = kind == GATEWAY_MQTT_TLS;
+    if (kind == GATEWAY_WEB)
+        return (struct port_settings){
+            .is_on = config->web_on,
+            .purpose = "the web",
+            .host = config->web_host,
+            .proxies = config->web_proxies,
+            .port = config->web_port,
+            .host_key = CONFIG_WEB_HOST,
+            .port_key = CONFIG_WEB_PORT,
+            .proxies_key = CONFIG_WEB_PROXIES,
+            .options = {.name = FRONTENDS_WEB,
+                        .expects_proxy_header = config->web_proxy_protocol,
+                        .has_tls = config->web_certificate[0] != '\0',
+                        .certificate = CERTIFICATE_WEB},
+        };
+    return (struct port_settings){
+        .is_on = is_tls ? config->mqtt_on && config->mqtt_certificate[0] != '\0'
+                        : config_has_plain_mqtt(config),
+        .purpose = is_tls ? "MQTT over TLS" : "MQTT",
+        .host = config->mqtt_host,
+        .proxies = config->mqtt_proxies,
+        .port = is_tls ? config->mqtt_tls_port : config->mqtt_port,
+        .host_key = CONFIG_MQTT_HOST,
+        .port_key = is_tls ? CONFIG_MQTT_TLS_PORT : CONFIG_MQTT_PORT,
+        .proxies_key = CONFIG_MQTT_PROXIES,
+        .options = {.name = FRONTENDS_MQTT,
+                    .expects_proxy_header = true,
+                    .has_tls = is_tls,
+                    .requires_tls = is_tls,
+                    .certificate = CERTIFICATE_MQTT},
+    };
+}
+
+static bool resolve_host(const struct config *config, const struct port_settings *settings,
+                         struct address *address, struct config_error *error)
+{
+    const char *reason = NULL, *key = config_key_name(settings->host_key);
+    struct address name;
+    if (!address_parse(settings->host, 0, &name) || name.port != 0)
+        return config_fail_key(config, settings->host_key, error,
+                               "%s is '%.100s'; it must be a name or an address to listen on, "
+                               "without a port (%s)",
+                               key, settings->host, config_key_name(settings->port_key));
+    *address = name;
+    if (!address_is_numeric(name.host) && !address_is_any(name.host) &&
+        address_resolve(&name, address, 1, &reason) == 0)
+        return config_fail_key(config, settings->host_key, error,
+                               "%s '%.200s' does not resolve: %s", key, settings->host, reason);
+    address->port = (uint16_t)settings->port;
+    return true;
+}
+
+bool gateway_ports_check(const struct config *config, struct config_error *error)
+{
+    for (unsigned kind = 0; kind < GATEWAY_PORTS; kind++) {
+        const struct port_settings settings = settings_of(config, kind);
+        struct trusted_proxies proxies;
+        struct address address;
+        if (!settings.is_on)
+            continue;
+        if (!resolve_host(config, &settings, &address, error))
+            return false;
+        const char *bad = trusted_proxies_parse(&proxies, settings.proxies);
+        if (bad != NULL)
+            return config_fail_key(config, settings.proxies_key, error,
+                                   "%s has '%.*s'; expected up to %d IP addresses and networks, as "
+                                   "in 10.0.0.5 and 10.1.0.0/16",
+                                   config_key_name(settings.proxies_key), (int)strcspn(bad, ","),
+                                   bad, TRUSTED_PROXIES_MAX);
+    }
+    return true;
+}
+
+/* Returns a listening socket; -1 with errno. */
+static int bind_socket(const struct address *address, union socket_address *bound)
+{
+    static const int on = 1;
+    socklen_t bytes = address_to_socket(address, bound);
+    int fd = socket(bound->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return -1;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    if (bind(fd, &bound->any, bytes) == 0 && listen(fd, BACKLOG) == 0 &&
+        getsockname(fd, &bound->any, &bytes) == 0)
+        return fd;
+    int saved_errno = errno;
+    close(fd);
+    errno = saved_errno;
+    return -1;
+}
+
+static bool open_port(struct gateway_port *port, const struct config *config,
+                      const struct port_settings *settings, struct config_error *error)
+{
+    struct address address;
+    union socket_address bound = {.any = {.sa_family = AF_UNSPEC}};
+    char text[ADDRESS_TEXT_BYTES];
+    if (!resolve_host(config, settings, &address, error))
+        return false;
+    (void)trusted_proxies_parse(&port->proxies, settings->proxies); /* they were checked */
+    port->options = settings->options;
+    port->options.proxies = &port->proxies;
+    address_format(&address, text);
+    port->fd = bind_socket(&address, &bound);
+    if (port->fd < 0 && errno == EADDRINUSE)
+        return config_fail(
+            error, "cannot listen on %s for %s: %s; set another %s, or 0 for a free one", text,
+            settings->purpose, strerror(errno), config_key_name(settings->port_key));
+    if (port->fd < 0)
+        return config_fail(
+            error, "cannot listen on %s for %s: %s%s", text, settings->purpose, strerror(errno),
+            errno == EACCES ? "; ports below 1024 require CAP_NET_BIND_SERVICE" : "");
+    address_of_socket(&bound, &address);
+    address_format(&address, port->address);
+    return true;
+}
+
+bool gateway_ports_listen(struct gateway_port ports[GATEWAY_PORTS], const struct config *config,
+                          struct config_error *error)
+{
+    for (unsigned kind = 0; kind < GATEWAY_PORTS; kind++) {
+        const struct port_settings settings = settings_of(config, kind);
+        if (settings.is_on && !open_port(&ports[kind], config, &settings, error))
+            return false;
+    }
+    return true;
+}
