@@ -92,11 +92,11 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
 
     async def detach(self) -> None:
         """Like close(), but a durable session remains. Messages whose callbacks have not finished
-        are delivered again. The end of `async with` calls this."""
+        are delivered again. The end of `async with` does the same."""
         await self._close(self._session.is_durable)
 
-    async def _close(self, detach: bool) -> None:
-        await self._session.leave(detach)
+    async def _close(self, detach: bool, fire_will: bool = False) -> None:
+        await self._session.leave(detach, fire_will)
         if self._task is not None:
             self._task.cancel()
             await asyncio.wait([self._task])
@@ -114,7 +114,10 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
 
     async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
                         trace: TracebackType | None) -> None:
-        await (self.detach() if self._session.is_durable else self.close())
+        if self._session.options.name:
+            await self._close(self._session.is_durable, fire_will=kind is not None)
+        else:
+            await self.close()
 
     @property
     def session(self) -> SessionId:

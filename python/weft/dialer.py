@@ -17,6 +17,7 @@ from .websocket import WebSocket, tls_of
 if TYPE_CHECKING:
     from .dealer import Dealer
 
+ADOPTION_S = 10.0  # a login waits this long for a durable session whose node was lost
 KEY_TRIES = 16  # at one address: a load balancer may show each node's key in turn
 
 
@@ -34,7 +35,7 @@ class Dialer:
     """What a client dials with. given: the servers that the program named"""
 
     def __init__(self, options: Options, given: list[str]) -> None:
-        self._timeout = options.connect_timeout
+        self._timeout = options.connect_timeout + (ADOPTION_S if options.expiry else 0)
         self._keys, self._tls = None, None
         if not all(map(is_web, given)):
             self._dealer = _load_dealer()

@@ -84,7 +84,9 @@ class Options:
     # keeps its subscriptions with `emitted`, and queues their messages of levels 1 and 2.
     expiry: Duration = 0
     fresh: bool = False  # the first connection discards the existing session
-    will: Will | None = None  # is emitted if the connection is lost; not after close() or detach()
+    # Is emitted if the connection is lost, or if an exception leaves `async with`. close() and
+    # detach() discard it.
+    will: Will | None = None
     deltas: bool = True  # False: the node sends large values whole, and the client keeps no copy
 
     def __post_init__(self) -> None:

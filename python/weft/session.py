@@ -286,7 +286,7 @@ class Session:
         except Closed as why:
             self.end(why)
         except asyncio.CancelledError:  # also if the program ends without close()
-            self._say_goodbye(self.is_durable)
+            self._say_goodbye(self.is_durable, True)
             self._credentials.stop()
             if self.opened.done():
                 self.end(Closed(Reason.CLOSED_BY_CLIENT))
@@ -537,18 +537,18 @@ class Session:
         self._is_hurried = True
         self._break(self.here, why, is_last=True)
 
-    def _say_goodbye(self, detach: bool) -> None:
+    def _say_goodbye(self, detach: bool, fire_will: bool) -> None:
         if self.here.is_open:
             for callback in self.leaving:
                 callback()
             self.here.flush()
             self.here.tell(Kind.GOODBYE, "client_goodbye", reason=Reason.CLOSED_BY_CLIENT,
-                           detach=detach)
+                           detach=detach, fire_will=fire_will and self.options.will is not None)
 
-    async def leave(self, detach: bool) -> None:
+    async def leave(self, detach: bool, fire_will: bool) -> None:
         """Ends the session or only its connection, and waits shortly for the node to agree."""
         if self.here.is_open:
-            self._say_goodbye(detach)
+            self._say_goodbye(detach, fire_will)
             await asyncio.wait([self._over], timeout=GOODBYE_S)
             if self._over.done():
                 self._over.exception()  # read, so that asyncio does not report it

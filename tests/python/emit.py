@@ -352,7 +352,11 @@ class Durable(EmitTest):
             await self.subscribe("jobs/1", delivery=1)
             job(a, 1)
         self.assertEqual([each.kind for each in a.heard[-2:]], [Kind.ACK, Kind.GOODBYE])
-        self.assertTrue((await self.fields(a, Kind.GOODBYE, "client_goodbye"))[0]["detach"])
+        with self.assertRaises(KeyError):
+            async with self.new_client():
+                raise KeyError()
+        self.assertEqual(await self.fields(a, Kind.GOODBYE, "client_goodbye"), [
+            {"reason": 1, "detach": True}, {"reason": 1, "detach": True, "fire_will": True}])
         other = self.new_client()
         await other.open()
         await other.close()
