@@ -143,7 +143,7 @@ static bool certificate_read_key(const struct text_file *file, const char *path,
 
 /* -- the pair -- */
 
-/* Selects the protocol named by `user` if the client offers it, and otherwise goes on without ALPN. */
+/* Selects the protocol that `user` names if the client offers it; otherwise there is no ALPN. */
 static int certificate_select_protocol(SSL *connection, const unsigned char **selected,
                                        unsigned char *selected_bytes, const unsigned char *offers,
                                        unsigned offers_bytes, void *user)

@@ -1,0 +1,136 @@
+/* test_mqtt_subscribe.c - SUBSCRIBE and UNSUBSCRIBE, subscription options, and $SYS. */
+#include "tests/unit/daemon/mqtt/peers.h"
+
+#include "proto/command.h"
+
+#include <criterion/criterion.h>
+
+TestSuite(mqtt_subscribe, .init = peers_init, .fini = peers_clear);
+
+static struct subscription subscription;
+
+static uint64_t take_call(enum kind kind)
+{
+    return peers_take(kind, &subscription_schema, &subscription).correlation;
+}
+
+static void confirm(uint64_t correlation)
+{
+    peers_answer(KIND_DONE, correlation, NULL, NULL, "");
+}
+
+static void subscribe(const char *packet)
+{
+    peers_send(packet);
+    confirm(take_call(KIND_SUBSCRIBE));
+    peers_expect("90 0001 00 00");
+}
+
+static void deliver_retained(const char *path)
+{
+    peers_deliver((struct emit_delivery){.path = span_text(path), .is_retained = true}, "");
+}
+
+Test(mqtt_subscribe, suback_waits_for_all_filters_while_input_continues)
+{
+    peers_open(PEERS_V5);
+    peers_send("82 0005 00 \"a/#\" 26 \"$share/g/b\" 01 \"c\" 00");
+    uint64_t first = take_call(KIND_SUBSCRIBE);
+    cr_assert(span_equal(subscription.selector, span_text("a/**")) && subscription.emitted);
+    cr_assert(subscription.delivery == 2 && subscription.skip_own);
+    cr_assert_eq(subscription.replay, TOPIC_REPLAY_NEVER);
+    uint64_t second = take_call(KIND_SUBSCRIBE);
+    cr_assert(span_equal(subscription.group, span_text("g")));
+    peers_fail(take_call(KIND_SUBSCRIBE), ERROR_ACCESS_DENIED);
+    peers_fail(second, ERROR_LIMIT_REACHED);
+    peers_send("a2 0006 00 \"x\"");
+    peers_fail(take_call(KIND_UNSUBSCRIBE), ERROR_NO_SUCH_TOPIC);
+    peers_send("c0");
+    peers_expect("d0");
+    confirm(first);
+    peers_expect("90 0005 00 02 97 80");
+    peers_expect("b0 0006 00 11");
+}
+
+Test(mqtt_subscribe, before_version_5_there_is_one_failure_code)
+{
+    peers_open(PEERS_V311);
+    peers_send("82 0005 \"a\" 01");
+    peers_fail(take_call(KIND_SUBSCRIBE), ERROR_LIMIT_REACHED);
+    peers_expect("90 0005 80");
+    peers_send("a2 0006 \"a\"");
+    peers_fail(take_call(KIND_UNSUBSCRIBE), ERROR_NO_SUCH_TOPIC);
+    peers_expect("b0 0006");
+}
+
+Test(mqtt_subscribe, a_delivery_has_the_options_of_all_matching_subscriptions)
+{
+    peers_open(PEERS_V5);
+    subscribe("82 0001 02 0b01 \"a/b\" 00");
+    subscribe("82 0001 02 0b02 \"+/b\" 08");
+    subscribe("82 0001 02 0b03 \"a/a\" 00");
+    subscribe("82 0001 02 0b04 \"$share/g/a/b\" 00");
+    peers_deliver(
+        (struct emit_delivery){.path = span_text("a/b"), .is_group = true, .tag = subscription.tag},
+        "");
+    peers_expect("30 \"a/b\" 02 0b04");
+    peers_send("82 0001 02 0b05 \"#\" 00");
+    peers_fail(take_call(KIND_SUBSCRIBE), ERROR_ACCESS_DENIED);
+    peers_expect("90 0001 00 80");
+    deliver_retained("a/b");
+    peers_expect("31 \"a/b\" 04 0b01 0b02");
+    deliver_retained("$x/b");
+    peers_expect("30 \"$x/b\" 00");
+    subscribe("82 0001 00 \"+/b\" 00");
+    peers_send("a2 0002 00 \"a/a\"");
+    deliver_retained("a/b");
+    deliver_retained("a/a");
+    peers_expect("30 \"a/b\" 02 0b01");
+    peers_expect("30 \"a/a\" 00");
+}
+
+Test(mqtt_subscribe, a_resumed_session_recovers_its_options)
+{
+    peers_open(PEERS_V5);
+    /* selector "a", emitted, tag 9 with Retain As Published */
+    peers_answer(KIND_SUBSCRIPTIONS, 0, NULL, NULL, "0c000000 0101 'a' 860101 0b04 09000010");
+    deliver_retained("a");
+    peers_expect("31 \"a\" 02 0b09");
+}
+
+Test(mqtt_subscribe, a_bridge_gets_no_local_and_retain_as_published)
+{
+    peers_open("10 \"MQTT\" 84 02 003c \"id\"");
+    peers_send("82 0001 \"#\" 00");
+    (void)take_call(KIND_SUBSCRIBE);
+    cr_assert(subscription.skip_own);
+    deliver_retained("a");
+    peers_expect("31 \"a\"");
+}
+
+static void answer_check(enum error code)
+{
+    uint64_t correlation = peers_take(KIND_COMMAND, NULL, NULL).correlation;
+    peers_answer(KIND_RESULT, correlation, &result_schema, &(struct result){.code = (uint16_t)code},
+                 "");
+}
+
+Test(mqtt_subscribe, statistics_need_the_permission_each_time)
+{
+    peers_context.stats.uptime_s = 12;
+    peers_open(PEERS_V311);
+    for (int i = 0; i < 2; i++) {
+        peers_send("82 0001 \"$SYS/+/uptime\" 00");
+        peers_fail(take_call(KIND_SUBSCRIBE), ERROR_ACCESS_DENIED); /* it needs no read_topic */
+        answer_check(i == 0 ? ERROR_ACCESS_DENIED : ERROR_OK);
+        peers_expect(i == 0 ? "90 0001 80" : "90 0001 00");
+    }
+    peers_expect("31 \"$SYS/broker/uptime\" '12 seconds'");
+    for (int i = 0; i < 2; i++) {
+        mqtt_session_publish_stats(peers_session);
+        peers_write((struct span){0});
+        answer_check(i == 0 ? ERROR_ACCESS_DENIED : ERROR_OK);
+    }
+    peers_expect("30 \"$SYS/broker/uptime\" '12 seconds'");
+    cr_assert(peers_client_is_idle());
+}
