@@ -41,6 +41,20 @@ Test(auth_chain, is_decided_by_the_first_step_that_does_not_abstain)
     cr_assert_eq(verdict("", ""), AUTH_CHAIN_DENIED, "no steps, nobody");
 }
 
+Test(auth_chain, certificates_and_keys_have_their_own_steps)
+{
+    struct auth_chain_input proof = {.owner = span_text("ada"), .is_certified = true};
+    struct auth_chain chain;
+    struct strbuf why;
+    cr_assert_eq(verdict_of("certificate", &proof, &(uint32_t){0}), AUTH_CHAIN_ALLOWED);
+    cr_assert_eq(verdict_of("curve", &proof, &(uint32_t){0}), AUTH_CHAIN_DENIED);
+    proof.principal = span_text("bob");
+    cr_assert_eq(verdict_of("certificate,users", &proof, &(uint32_t){0}), AUTH_CHAIN_DEFERRED);
+    proof = (struct auth_chain_input){.owner = span_text("ada")};
+    cr_assert_eq(verdict_of("certificate", &proof, &(uint32_t){0}), AUTH_CHAIN_DENIED);
+    cr_assert_not(auth_chain_parse(&chain, span_text("users,certificate"), &why));
+}
+
 Test(auth_chain, a_key_is_proof_of_its_own_name_and_of_no_other)
 {
     static const char steps[] = "curve,anonymous";
