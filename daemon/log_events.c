@@ -57,6 +57,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_PAUSED .values = {"ms"}
 #define NOTICES_TOPICS_FULL .values = {"topics", "bytes", "bytes_max", "refused"}
 #define NOTICES_HISTORY_EVICTED .values = {"messages", "paths", "path_bytes_max", "bytes_max"}
+#define NOTICES_INBOX_FULL .texts = {"principal"}, .values = {NULL, NULL, "messages"}
+#define NOTICES_LINK_CONGESTED .texts = {"name"}, .values = {"dropped"}
 #define NOTICES_TOPICS_OUTDATED .values = {"entries"}
 #define NOTICES_GRANTS_SUSPENDED .values = {"members", "min_members"}
 #define NOTICES_GRANTS_RESUMED .values = {"members", "min_members"}
@@ -132,6 +134,7 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
         add_session_id(line, "asker", notice->values);
         break;
     case NOTICE_QUEUE_FULL:
+    case NOTICE_INBOX_FULL:
     case NOTICE_OVER_LIMIT:
     case NOTICE_SESSION_OPENED:
     case NOTICE_SESSION_CLOSED:

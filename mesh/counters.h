@@ -157,6 +157,31 @@
     X(history_bytes_max, "The value of memory.history.")                                           \
     X(history_evicted, "Retained messages that this node evicted at memory.history.")              \
     X(history_paths_forgotten, "Paths whose whole history this node dropped at memory.history.")   \
+    X(emit_accepted, "Emitted messages accepted from this node's sessions.")                       \
+    X(emit_refused, "Emitted messages refused as invalid, denied or at a limit.")                  \
+    X(emit_forwarded, "Emitted messages sent to other nodes, counted once per node.")              \
+    X(emit_arrived, "Emitted messages received from other nodes.")                                 \
+    X(emit_delivered, "Emitted messages and replayed values queued for subscribers.")              \
+    X(emit_dropped_queue, "Level 0 deliveries dropped because a session's queue was half full.")   \
+    X(emit_dropped_link, "Level 0 messages dropped because the link to a node was congested.")     \
+    X(emit_dropped_inbox, "Deliveries dropped because an inbox was full.")                         \
+    X(emit_expired, "Emitted messages discarded because their TTL ran out.")                       \
+    X(emit_denied, "Deliveries omitted because the subscriber lacks read_topic.")                  \
+    X(emit_unreached, "Acknowledged messages whose interested node or session was lost.")          \
+    X(emit_retransmitted, "Emitted messages sent to a node again.")                                \
+    X(emit_deduplicated, "Repeated emitted messages that were recognized and not delivered.")      \
+    X(emit_reassigned, "Emitted messages passed on to another member of their group.")             \
+    X(emit_timeouts, "Emitted messages answered with OUTCOME_UNKNOWN at emit.timeout.")            \
+    X(emit_retain_failed, "Retained messages that were routed but could not be stored.")           \
+    X(emit_barriers, "Rounds in which this node confirmed its subscriptions with all members.")    \
+    X(emit_barrier_timeouts, "Such rounds that ended after a second without every confirmation.")  \
+    X(emit_subscriptions_refused, "Subscriptions to emitted messages refused at a limit.")         \
+    X(emit_subscriptions, "Subscriptions to emitted messages on this node.")                       \
+    X(emit_interests, "Selectors of other nodes, and durable and group subscriptions of all.")     \
+    X(emit_window_messages, "Emitted messages counted against emit.window.")                       \
+    X(inbox_messages, "Unacknowledged deliveries in all inboxes.")                                 \
+    X(inbox_bytes, "Memory of all inboxes and the window, in bytes.")                              \
+    X(inbox_bytes_max, "The value of memory.inboxes.")                                             \
     X(grant_records, "Grant records on this node.")                                                \
     X(grant_bytes, "Bytes counted against memory.grants.")                                         \
     X(grant_bytes_max, "This node's memory.grants.")                                               \

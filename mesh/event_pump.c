@@ -120,6 +120,7 @@ static void dispatch_session_event(struct mesh *mesh, const struct session_event
         if (session->reason == CLOSE_REASON_MOVED ||
             !session_import_continues_elsewhere(mesh->sessions, session))
             directory_session_closed(mesh->directory, session->id);
+        emitter_session_ended(mesh->services->emitter, session);
         services_session_ended(mesh->services, session);
         topics_session_ended(mesh->topics, session);
         shared_push_session_ended(mesh->shared, session);
@@ -163,6 +164,14 @@ void event_pump_dispatch(struct mesh *mesh)
     }
 }
 
+static bool dispatch_if_pending(struct mesh *mesh)
+{
+    if (!has_events(mesh))
+        return false;
+    event_pump_dispatch(mesh);
+    return true;
+}
+
 /* Notifies missing-topic handlers of subscriptions that match no topic. */
 static void notify_missing_topics(struct mesh *mesh)
 {
@@ -180,7 +189,9 @@ void event_pump_run(struct mesh *mesh)
     services_update(mesh->services);
     topics_advance(mesh->topics);
     notify_missing_topics(mesh);
-    event_pump_dispatch(mesh); /* a session may have ended because of what it was sent */
+    do {
+        emitter_update(mesh->services->emitter);
+    } while (dispatch_if_pending(mesh)); /* a session may have ended because of what it was sent */
     lifecycle_ready_update(mesh);
     membership_publish(mesh->membership, sessions_open(mesh->sessions), mesh->lag_us,
                        directory_log_version(mesh->directory));

@@ -75,7 +75,7 @@ void lifecycle_ready_update(struct mesh *mesh)
     uint32_t alive = membership_alive(mesh->membership);
     if (alive < mesh->context.config->expect && !has_waited(mesh)) {
         warn_few_members(mesh, alive);
-    } else if (topics_open(mesh->topics)) {
+    } else if (emitter_is_synced(mesh->services->emitter) && topics_open(mesh->topics)) {
         mesh->stage = MESH_READY;
         sessions_set_ready(mesh->sessions, true);
         outbox_notice(mesh->context.outbox, NOTICE_READY, NULL, NULL);

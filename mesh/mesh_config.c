@@ -61,6 +61,11 @@ void mesh_config_defaults(struct mesh_config *config)
         .session_queue_messages = 10000,
         .session_queue_bytes = 16 * 1024 * 1024,
         .request_timeout_ms = 10000,
+        .emit_window = 65536,
+        .emit_timeout_ms = 30000,
+        .inbox_messages = 10000,
+        .inbox_bytes = 16 * 1024 * 1024,
+        .inbox_memory_max = UINT64_C(1024) * 1024 * 1024,
         .requests_in_flight_max = 65536,
         .sync_grace_ms = 250,
         .work_budget = 60000,   /* 6 ms: a probe waits for no more, and a pull costs a hundredth */

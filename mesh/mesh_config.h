@@ -73,6 +73,10 @@ struct mesh_config {
     uint32_t will_grace_ms;      /* how long wills wait after their node was lost or has stopped */
     uint32_t copies_number;      /* replicas of each session: 0 to 3 */
     uint32_t request_timeout_ms; /* when the caller names none */
+    uint32_t emit_window;        /* emitted messages that await acknowledgement */
+    uint32_t emit_timeout_ms;    /* then their publisher receives OUTCOME_UNKNOWN */
+    uint32_t inbox_messages, inbox_bytes; /* per session */
+    uint64_t inbox_memory_max;            /* node-wide */
     uint32_t requests_in_flight_max;
     uint32_t sync_grace_ms;  /* how long a lookup waits for the first synchronization */
     uint32_t stop_delay_ms;  /* after MESH_DRAIN the node keeps serving for this long */

@@ -207,6 +207,17 @@ enum mesh_denial {
       "the start. At most once per minute.",                                                       \
       "the largest paths lose messages before their retention rule allows it; raise "              \
       "memory.history or narrow the rules")                                                        \
+    /* texts: principal; values: id, messages; once a minute */                                    \
+    X(INBOX_FULL, warn, "inbox-full", "principal messages session",                                \
+      "An emitted message was dropped because a session's inbox was full. At most once per "       \
+      "minute.",                                                                                   \
+      "the subscriber is slow or offline; speed it up, or raise sessions.inbox_messages, "         \
+      "sessions.inbox_bytes or memory.inboxes")                                                    \
+    /* texts: name; values: dropped; once a minute */                                              \
+    X(LINK_CONGESTED, warn, "link-congested", "name dropped",                                      \
+      "Level 0 messages for this member are dropped because 4 MiB are queued for it. `dropped` "   \
+      "counts since the start. At most once per minute.",                                          \
+      "the node or the network is too slow for the emitted messages; check both")                  \
     /* values: topics, bytes, bytes_max, refused; a minute */                                      \
     X(TOPICS_FULL, warn, "topics-full", "topics bytes bytes_max refused",                          \
       "Updates are refused at the limit of topic count or memory. At most once per minute.",       \

@@ -34,6 +34,11 @@ uint8_t receive_single_kind(unsigned kind)
 
 bool receive_pump(struct mesh *mesh, const struct message *message)
 {
+    if (message->kind == KIND_EMIT || message->kind == KIND_ACK ||
+        message->kind == KIND_EMIT_FORWARD || message->kind == KIND_EMIT_ACK) {
+        emitter_update(mesh->services->emitter);
+        return event_pump_run_if_pending(mesh);
+    }
     if (message->kind == KIND_REQUEST || message->kind == KIND_RESPONSE ||
         receive_single_kind(message->kind) != 0)
         return event_pump_run_if_pending(mesh);

@@ -176,8 +176,14 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_GRANT:
     case KIND_GOODBYE:
         return handle_control(mesh, session, message);
+    case KIND_EMIT:
+    case KIND_ACK:
+        return emitter_from_session(mesh->services->emitter, session, message);
     case KIND_SUBSCRIBE:
     case KIND_UNSUBSCRIBE:
+        return emitter_is_subscription(message)
+                   ? emitter_from_session(mesh->services->emitter, session, message)
+                   : topics_from_session(mesh->topics, session, message);
     case KIND_SET:
     case KIND_REMOVE:
     case KIND_FETCH:
@@ -213,8 +219,6 @@ KIND_CASES_OF_GOSSIP:
     case KIND_DELIVER:
     case KIND_SUBSCRIPTIONS:
         return ERROR_INVALID_MESSAGE; /* only nodes send these */
-    case KIND_EMIT:
-    case KIND_ACK:
         break;
     }
     return skip_unknown_kind(mesh, message);
@@ -389,7 +393,8 @@ static bool begin_frame(struct mesh *mesh, const struct mesh_input *input, struc
 static struct session *reject_over_limit(struct mesh *mesh, struct session *session,
                                          uint32_t connection, const struct message *message)
 {
-    rate_limits_reject(mesh->sessions, session, message);
+    if (emitter_reports_rejection(mesh->services->emitter, session, message))
+        rate_limits_reject(mesh->sessions, session, message);
     return pump_events(mesh, session, connection, message);
 }
 

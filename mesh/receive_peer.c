@@ -58,6 +58,8 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
         return requests_from_node(&mesh->services->requests, node, message);
     if (message->kind == KIND_RESPONSE)
         return responses_from_node(&mesh->services->requests, node, message);
+    if (message->kind >= KIND_EMIT_FORWARD && message->kind <= KIND_BARRIER_DONE)
+        return emitter_from_node(mesh->services->emitter, node, message);
     if (message->kind == KIND_SPREAD)
         return scatter_spread_from_node(&mesh->services->requests, node, message);
     if (message->kind == KIND_PART)
@@ -157,6 +159,10 @@ static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
     case KIND_COPY:
     case KIND_GRANTS_CHECK:
     case KIND_GRANTS_CHECKED:
+    case KIND_EMIT_FORWARD:
+    case KIND_EMIT_ACK:
+    case KIND_BARRIER:
+    case KIND_BARRIER_DONE:
         return dispatch_service_message(mesh, sender, message);
     case KIND_REQUESTS:
     case KIND_RESPONSES:
@@ -233,6 +239,7 @@ static bool needs_member(unsigned kind)
     case KIND_COPY:
     case KIND_SET:
     case KIND_REMOVE:
+    case KIND_EMIT_FORWARD:
         return true;
     default:
         return false;

@@ -227,6 +227,7 @@ void report_totals(struct mesh *mesh)
     const struct outbox_overflow *relief = outbox_overflow(mesh->context.outbox);
     counters[COUNTER_clients_slow] = relief->full;
     counters[COUNTER_updates_merged] = relief->merged;
+    emitter_report(mesh->services->emitter);
     counters[COUNTER_subscriptions_ended] = relief->ended;
     counters[COUNTER_queues_given_up] = relief->evicted;
 }
@@ -239,7 +240,7 @@ static void fill_memory_stats(const struct memory *memory, struct mesh_stats *st
         [MEMORY_TABLES] = "tables",         [MEMORY_QUEUES] = "queues",
         [MEMORY_PROPERTIES] = "properties", [MEMORY_DIRECTORY] = "directory",
         [MEMORY_MEMBERS] = "members",       [MEMORY_TOPICS] = "topics",
-        [MEMORY_REPLICAS] = "copies",
+        [MEMORY_REPLICAS] = "copies",       [MEMORY_INBOXES] = "inboxes",
     };
     _Static_assert(sizeof kinds / sizeof kinds[0] == STATS_MEMORY_KINDS, "all kinds are told");
     for (int kind = 0; kind < MEMORY_KINDS; kind++)

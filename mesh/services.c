@@ -70,11 +70,12 @@ struct services *services_new(struct context *context, struct sessions *sessions
     failover->arrivals = failover_new(context);
     failover->replicator = session_replicator_new(context);
     failover->replicas = session_replicas_new(context);
-    if (!is_ok || requests->local_handlers == NULL || requests->route_cache == NULL ||
-        services->env.filters == NULL || commands->dedup == NULL || requests->table == NULL ||
-        auth->logins == NULL || auth->pending == NULL || requests->missing == NULL ||
-        services->presence.members == NULL || failover->arrivals == NULL ||
-        failover->replicator == NULL || failover->replicas == NULL)
+    services->emitter = is_ok ? emitter_new(&services->env) : NULL;
+    if (services->emitter == NULL || requests->local_handlers == NULL ||
+        requests->route_cache == NULL || services->env.filters == NULL || commands->dedup == NULL ||
+        requests->table == NULL || auth->logins == NULL || auth->pending == NULL ||
+        requests->missing == NULL || services->presence.members == NULL ||
+        failover->arrivals == NULL || failover->replicator == NULL || failover->replicas == NULL)
         services_destroy(&services);
     return services;
 }
@@ -84,6 +85,7 @@ void services_destroy(struct services **services)
     struct services *self = *services;
     if (self == NULL)
         return;
+    emitter_destroy(&self->emitter);
     inflight_destroy(&self->requests.table);
     memory_free(&self->env.context->memory, MEMORY_TABLES, self->requests.route_cache,
                 sizeof(struct route_cache));
@@ -116,9 +118,11 @@ void services_node_joined(struct services *services, uint64_t instance, struct s
 {
     /* The table is as large as that of membership, so it cannot be full. Without memory the node is
      * never selected; requests that need it end with CLUSTER_ROUTING. */
-    if (peers_joined(&services->peers, instance, name, zone))
-        listeners_notify(&services->events, EVENT_MEMBER_JOINED,
-                         peers_find(&services->peers, instance));
+    if (peers_joined(&services->peers, instance, name, zone)) {
+        const struct node *node = peers_find(&services->peers, instance);
+        emitter_node_joined(services->emitter, node);
+        listeners_notify(&services->events, EVENT_MEMBER_JOINED, node);
+    }
     event_subscriptions_node_joined(&services->events, instance);
     session_replicator_members_changed(&services->failover);
 }
@@ -140,6 +144,7 @@ void services_node_gone(struct services *services, uint64_t instance, enum event
     if (node == NULL || instance == services->env.context->instance)
         return;
     listeners_notify(&services->events, event_type, node);
+    emitter_node_gone(services->emitter, node);
     commands_node_lost(&services->commands, node, "was lost before it answered");
     request_recovery_node(&services->requests, node); /* frees the node's slot */
     auth_handlers_node_gone(&services->auth, instance);
@@ -151,6 +156,7 @@ void services_link_lost(struct services *services, uint64_t instance)
     struct node *node = peers_find(&services->peers, instance);
     if (node == NULL)
         return;
+    emitter_link_lost(services->emitter);
     commands_node_lost(&services->commands, node, "lost its connection before it answered");
     request_recovery_link(&services->requests, node);
     auth_handlers_link_lost(&services->auth, instance);
@@ -200,7 +206,8 @@ uint32_t services_in_flight(const struct services *services, const struct sessio
         count += pending->requester == session->slot;
     while ((scatter = records_next(services->requests.scatters, scatter)) != NULL)
         count += scatter->requester == session->slot;
-    return count + grant_confirm_in_flight(&services->grants, session);
+    return count + emitter_in_flight(services->emitter, session) +
+           grant_confirm_in_flight(&services->grants, session);
 }
 
 void services_session_changed(struct services *services, struct session *session, unsigned changes)
@@ -217,6 +224,7 @@ void services_session_changed(struct services *services, struct session *session
         event_sender_session_changed(&services->events, session, changes & of_events);
     if ((changes & of_record) != 0 && sessions_state(session) != SESSION_CLOSED)
         replicate_change(services, session, changes);
+    emitter_session_changed(services->emitter, session, changes);
     if ((changes & SESSION_CHANGED_BACK) != 0)
         request_recovery_returned(&services->requests, session);
     if ((changes & SESSION_CHANGED_LOSSY) != 0)
@@ -257,6 +265,7 @@ void services_session_ended(struct services *services, struct session *session)
 
 static void recheck_session(struct services *services, struct session *session)
 {
+    emitter_permissions_changed(services->emitter, session);
     registrations_permissions_changed(&services->requests, session);
     listeners_permissions_changed(&services->events, session);
     room_members_permissions_changed(&services->presence, session);
@@ -317,6 +326,9 @@ void services_due(struct services *services, const struct deadline *due)
     case SERVICE_TIMER_REPLICATOR:
         session_replicator_due(&services->failover);
         break;
+    case SERVICE_TIMER_EMIT:
+        emitter_due(services->emitter, due);
+        break;
     case SERVICE_TIMER_PRESENCE:
         room_members_due(&services->presence, due);
         break;
@@ -342,6 +354,7 @@ void services_check(const struct services *services)
     require(outcomes == counters[COUNTER_requests_received]);
     require(!services->commands.deferred.is_open);
     inflight_check(services->requests.table);
+    emitter_check(services->emitter);
     scatter_check(&services->requests);
     scatter_local_check(&services->requests);
     local_handlers_check(services->requests.local_handlers);

@@ -7,6 +7,7 @@
 
 #include "mesh/auth/auth.h"
 #include "mesh/commands/commands.h"
+#include "mesh/emit/emitter.h"
 #include "mesh/events/events.h"
 #include "mesh/failover/failover.h"
 #include "mesh/grants/grants.h"
@@ -24,6 +25,7 @@ struct services {
     struct presence presence;
     struct event_service events;
     struct grants grants;
+    struct emitter *emitter;
 };
 
 struct services *services_new(struct context *context, struct sessions *sessions,

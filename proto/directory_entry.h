@@ -33,6 +33,9 @@ enum {
     OWNERSHIP_VALUE_BYTES_MAX = 512,
     OWNERSHIP_KIND_LISTENER = 64, /* kinds from here on are not handlers */
     OWNERSHIP_KIND_ROOM = 65,
+    OWNERSHIP_KIND_NODE_INTEREST =
+        66, /* path: a selector; kinds from here on have pseudo-sessions */
+    OWNERSHIP_KIND_SESSION_INTEREST = 67, /* see struct session_interest in emit_node.h */
 };
 
 enum ownership_entry_type {

@@ -76,7 +76,11 @@
     X(78, DELIVER, "node to client")                                                               \
     X(79, ACK, "client to node")                                                                   \
     X(80, SUBSCRIPTIONS, "node to client")                                                         \
-    X(81, DELTAS_OFF, "client to node")
+    X(81, DELTAS_OFF, "client to node")                                                            \
+    X(82, EMIT_FORWARD, "node to node, forward")                                                   \
+    X(83, EMIT_ACK, "node to node, forward")                                                       \
+    X(84, BARRIER, "node to node, forward")                                                        \
+    X(85, BARRIER_DONE, "node to node, forward")
 
 enum kind {
 #define KIND_ENUM(number, name, where) KIND_##name = (number),
@@ -101,6 +105,10 @@ enum kind {
     case KIND_LOG_PULL:                                                                            \
     case KIND_LOG_SNAPSHOT:                                                                        \
     case KIND_LOG_HEADS:                                                                           \
+    case KIND_EMIT_FORWARD:                                                                        \
+    case KIND_EMIT_ACK:                                                                            \
+    case KIND_BARRIER:                                                                             \
+    case KIND_BARRIER_DONE:                                                                        \
     case KIND_LOG_COLLECT:                                                                         \
     case KIND_LOG_COLLECTED:                                                                       \
     case KIND_TAKE:                                                                                \

@@ -177,9 +177,23 @@ enum config_type {
     X(QUEUE_BYTES, "sessions.queue_bytes", SIZE, mesh.session_queue_bytes, 2097152, 1073741824,    \
       "Like `sessions.queue_messages`, in bytes. The minimum holds one frame of the largest "      \
       "size.")                                                                                     \
+    X(INBOX_MESSAGES, "sessions.inbox_messages", NUMBER, mesh.inbox_messages, 4, 10000000,         \
+      "Maximum unacknowledged emitted messages per session. Further ones are dropped for that "    \
+      "session, and counted in the publisher's `dropped`.")                                        \
+    X(INBOX_BYTES, "sessions.inbox_bytes", SIZE, mesh.inbox_bytes, 2097152, 1073741824,            \
+      "Like `sessions.inbox_messages`, in bytes.")                                                 \
+    X(EMIT_WINDOW, "emit.window", NUMBER, mesh.emit_window, 16, 1000000,                           \
+      "Maximum emitted messages, of at most 64 MiB together, that await other nodes. Publishers "  \
+      "then wait for 5 s and receive `LIMIT_REACHED`. One node may hold up half of it.")           \
+    X(EMIT_TIMEOUT, "emit.timeout", DURATION, mesh.emit_timeout_ms, 1000, 3600000,                 \
+      "How long an emitted message may await other nodes before its publisher receives "           \
+      "`OUTCOME_UNKNOWN`.")                                                                        \
     X(QUEUES, "memory.queues", SIZE64, mesh.queue_memory_max, 16777216, 1099511627776,             \
       "Memory for all queues of the node. At the limit the largest queues are conflated, and "     \
       "then their sessions are closed.")                                                           \
+    X(INBOXES, "memory.inboxes", SIZE64, mesh.inbox_memory_max, 1048576, 1099511627776,            \
+      "Memory for all inboxes of the node. At the limit, inboxes of at least average size drop "   \
+      "new messages.")                                                                             \
     X(PROPERTIES, "memory.properties", SIZE64, mesh.property_memory_max, 1048576, 1099511627776,   \
       "Memory for all session properties of the node. Exceeding it yields `LIMIT_REACHED`.")       \
     X(TOPICS, "memory.topics", SIZE64, mesh.topic_memory_max, 1048576, 1099511627776,              \

@@ -19,6 +19,7 @@ enum memory_kind {
     MEMORY_MEMBERS,
     MEMORY_TOPICS,   /* paths, values */
     MEMORY_REPLICAS, /* replicas of other nodes' sessions */
+    MEMORY_INBOXES,  /* emitted messages that await acknowledgement */
     MEMORY_KINDS
 };
 

@@ -215,7 +215,12 @@ enum error conflation_send(struct send_queue *queue, const struct update *update
     require(!update->is_end || update->marks == 0);
     if (!update->is_end && is_ended(queue, update->key))
         return ERROR_OK; /* (U4) */
-    if (update->is_retained && defers_retained(queue))
+    bool is_lossy = update->is_retained && update->key == UPDATE_KEY_EMITTED;
+    if (is_lossy && send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0) {
+        queue->outbox->on_dropped(queue->outbox->drop_observer, queue->owner, update->message);
+        return ERROR_OK;
+    }
+    if (update->is_retained && !is_lossy && defers_retained(queue))
         return defer_update(queue, update);
     while ((error = find_merge_target(queue, update, &older)) == ERROR_OK) {
         size_t replaced_bytes = older == NULL ? 0 : queued_bytes(older);

@@ -36,6 +36,7 @@ enum service_timer {
     SERVICE_TIMER_ARRIVAL,
     SERVICE_TIMER_REPLICATOR, /* send this node's session records */
     SERVICE_TIMER_REPLICAS,   /* sweep the replicas held here */
+    SERVICE_TIMER_EMIT,
     SERVICE_TIMER_PRESENCE,
     SERVICE_TIMER_ROOM,   /* notify the watchers of a room */
     SERVICE_TIMER_GRANTS, /* repeat the confirmation of a grant write */

@@ -35,6 +35,7 @@ static struct demand demand_of(const struct message *message)
     case KIND_REQUEST:
     case KIND_COMMAND:
     case KIND_SET:
+    case KIND_EMIT:
     case KIND_REMOVE:
     case KIND_FETCH:
     case KIND_KEEP:

@@ -139,8 +139,10 @@ struct session {
     uint64_t credential;     /* fingerprint of its credential (mesh_config.revoked); 0: none */
     struct renewal *renewal; /* NULL: its login does not expire */
     uint32_t login;          /* used by mesh/auth: number of its authentication + 1; 0: none */
-    uint32_t operations;     /* used by mesh/topics: its pending SETs and REMOVEs */
-    uint32_t removals;       /* of those, the REMOVEs of many topics */
+    uint16_t window;         /* unacknowledged deliveries allowed, as in HELLO */
+    uint32_t emitted_subscriptions; /* set by mesh/emit */
+    uint32_t operations;            /* used by mesh/topics: its pending SETs and REMOVEs */
+    uint32_t removals;              /* of those, the REMOVEs of many topics */
     struct {
         enum session_leaving state;
         uint64_t since_ns; /* when this state began */

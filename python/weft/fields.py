@@ -169,7 +169,10 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (21, "key", "text", False, True, 255),
         (22, "ttl_ms", "uint", False, True, 18446744073709551615),
         (23, "amends", "bool", False, True, 0),
-        (24, "is_erased", "bool", False, False, 0)],
+        (24, "is_erased", "bool", False, False, 0),
+        (25, "is_emitted", "bool", False, False, 0),
+        (26, "delivery", "uint", False, False, 255),
+        (27, "headers", "groups", False, False, 3072)],
     "topic_remove": [
         (1, "selector", "text", False, False, 1024)],
     "topic_result": [

@@ -11,6 +11,7 @@
 #include "proto/command.h"
 #include "proto/directory_entry.h"
 #include "proto/emit.h"
+#include "proto/emit_node.h"
 #include "proto/envelope.h"
 #include "proto/event.h"
 #include "proto/gossip.h"
@@ -87,6 +88,10 @@ static inline const struct schema *frame_schema(unsigned kind)
         [KIND_EMITTED] = &emit_result_schema,
         [KIND_DELIVER] = &emit_delivery_schema,
         [KIND_ACK] = &emit_ack_schema,
+        [KIND_EMIT_FORWARD] = &emit_forward_schema,
+        [KIND_EMIT_ACK] = &emit_link_ack_schema,
+        [KIND_BARRIER] = &emit_barrier_schema,
+        [KIND_BARRIER_DONE] = &emit_barrier_schema,
     };
     return kind < sizeof schemas / sizeof schemas[0] ? schemas[kind] : NULL;
 }
@@ -97,8 +102,10 @@ static inline const struct schema *frame_body_schema(unsigned kind)
     if (kind == KIND_HELLO || kind == KIND_AUTHENTICATE || kind == KIND_DECISION ||
         kind == KIND_MISSING_TOPIC)
         return &property_schema;
-    if (kind == KIND_LOG_HEADS || kind == KIND_LOG_COLLECTED)
+    if (kind == KIND_LOG_HEADS || kind == KIND_LOG_COLLECTED || kind == KIND_BARRIER_DONE)
         return &log_head_schema;
+    if (kind == KIND_EMIT_ACK)
+        return &emit_exception_schema;
     if (kind == KIND_RECORD || kind == KIND_COPY)
         return &session_record_schema;
     if (kind == KIND_SHARED_DOCUMENT)

@@ -32,7 +32,7 @@ MESH_ROOMS = {
 }
 for service, used in {"requests": set(), "commands": {"requests", "failover"}, "events": set(),
                       "presence": set(), "auth": {"requests"}, "failover": set(),
-                      "grants": set()}.items():
+                      "grants": set(), "emit": set()}.items():
     MESH_ROOMS[service] = MESH_ROOMS["routing"] | {"routing"} | used
 DOOR = "mesh/mesh.h"
 PATTERNS = "mesh/filter/regex.c"  # the one file that knows PCRE2

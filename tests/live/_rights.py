@@ -172,7 +172,7 @@ class Session:
     def read_answer(asked: str, kind: str, fields: dict[int, bytes], body: bytes) -> str:
         if kind == "PONG":
             return "PONG" if asked == "PING" else "-"
-        if kind == "DONE":
+        if kind in ("DONE", "EMITTED"):
             return "OK"
         code = CODES[number(fields, 1)]
         if kind == "TOPICS":

@@ -235,6 +235,9 @@ export const TABLES = {
         '22 ttl_ms? uint',
         '23 amends? bool',
         '24 is_erased bool',
+        '25 is_emitted bool',
+        '26 delivery uint 255',
+        '27 headers groups 3072',
     ],
     topic_remove: [
         '1 selector text 1024',

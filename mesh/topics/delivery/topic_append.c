@@ -213,7 +213,7 @@ static void deliver_from(struct topics *topics, struct append_buffer *buffer, ui
     buffer->delivered = topic->version;
     buffer->delivered_bytes = (uint32_t)topic_append_value(topic).bytes;
     buffer->delivered_ns = topics->context->now_ns;
-    if (topics->subscriptions.count == 0)
+    if (!delivery_has_receivers(topics))
         return;
     const uint64_t *sent = &topics->context->counters[COUNTER_topic_updates_told];
     uint64_t before = *sent;

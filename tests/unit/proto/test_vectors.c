@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/emit_node.h"
 #include "proto/room.h"
 #include "tests/fuzz/proto_frames.h"
 #include "tests/unit/proto/messages.h"
@@ -211,6 +212,7 @@ static struct span parts_of(const cJSON *json, const struct schema *schema)
     union {
         struct topic_parts of_topic;
         struct room_entry of_room;
+        struct session_interest of_interest;
     } parts;
     if (fields == NULL)
         return (struct span){0};
@@ -225,6 +227,10 @@ static struct directory_entry entry_of(const cJSON *json)
 {
     const cJSON *path = cJSON_GetObjectItemCaseSensitive(json, "path");
     const cJSON *value = cJSON_GetObjectItemCaseSensitive(json, "value");
+    const struct schema *parts_schema =
+        number_or_0(json, "handler_kind") == OWNERSHIP_KIND_SESSION_INTEREST
+            ? &session_interest_schema
+            : &room_entry_schema;
     return (struct directory_entry){
         .type = (enum ownership_entry_type)number_of(member(json, "type")),
         .session = id_of(text_of(json, "session")),
@@ -232,7 +238,7 @@ static struct directory_entry entry_of(const cJSON *json)
         .claim = (uint32_t)number_or_0(json, "claim"),
         .handler_kind = (uint8_t)number_or_0(json, "handler_kind"),
         .path = path == NULL ? (struct span){0} : span_text(path->valuestring),
-        .value = value == NULL ? parts_of(json, &room_entry_schema) : span_text(value->valuestring),
+        .value = value == NULL ? parts_of(json, parts_schema) : span_text(value->valuestring),
     };
 }
 
@@ -528,8 +534,8 @@ static bool is_field_shown(const struct schema *schema, const char *field)
             is_in_parts(cJSON_GetObjectItemCaseSensitive(vector, "topic_entries"), field))
             return true;
         const cJSON *entries = cJSON_GetObjectItemCaseSensitive(vector, "entries");
-        if (schema == &room_entry_schema && entries != NULL &&
-            is_in_parts(member(entries, "list"), field))
+        if ((schema == &room_entry_schema || schema == &session_interest_schema) &&
+            entries != NULL && is_in_parts(member(entries, "list"), field))
             return true;
     }
     return false;

@@ -28,7 +28,8 @@ SORTS = ("property node_address node_answer session_row member_row handler_row s
          "role session_item topic_path topic_row session_record setting_row "
          "log_line_row shared_document shared_change topic_place "
          "room_user room_row topic_receipt grant_record grant_query "
-         "explanation emit emit_header subscription").split()  # as in fuzz_groups.c
+         "explanation emit emit_header subscription "
+         "emit_target emit_exception session_interest").split()  # as in fuzz_groups.c
 CHANNELS = {"client": 1, "gossip": 2, "forward": 3}
 CONVERSATION = [
     ("The client opens an anonymous session", frames.HELLO),
@@ -158,7 +159,8 @@ def encode_entries(entries):
             out += struct.pack("<BI", entry["state"], entry["claim"])
         elif entry["type"] in (4, 5):
             path, value = entry["path"].encode(), entry.get("value", "").encode()
-            value = encode_fields("room_entry", entry["parts"]) if "parts" in entry else value
+            if "parts" in entry:
+                value = encode_fields(parts_schema("room_entry", entry), entry["parts"])
             out += struct.pack("<BH", entry["handler_kind"], len(path))
             out += struct.pack("<H", len(value)) if entry["type"] == 4 else b""
             out += path + value
@@ -171,7 +173,7 @@ def encode_topic_entries(entries):
         path = entry.get("path", "").encode()
         data = struct.pack("<BQQQQH", entry["type"], entry["position"], entry.get("term", 0),
                            int(entry.get("instance", "0"), 0), entry.get("n", 0), len(path)) + path
-        parts = encode_fields("topic_parts", entry.get("parts", {}))
+        parts = encode_fields("topic_parts", plain(entry.get("parts", {})))
         parts = struct.pack("<H", len(parts)) + parts
         if entry["type"] == 1:
             creator = entry.get("creator")
@@ -252,9 +254,13 @@ def groups_json(groups):
     return out
 
 
+def parts_schema(schema, entry):
+    return "session_interest" if entry.get("handler_kind") == 67 else schema
+
+
 def with_parts(schema, entries):
-    return [{**entry, "parts": as_json(schema, entry["parts"])} if "parts" in entry else entry
-            for entry in entries.values]
+    return [{**entry, "parts": as_json(parts_schema(schema, entry), plain(entry["parts"]))}
+            if "parts" in entry else entry for entry in entries.values]
 
 
 def message_json(message):

@@ -193,12 +193,13 @@ static void serve(void)
 /* Writes the answer as in the table. Those that have a code have it first. */
 static void answer_read(uint32_t client, char text[ANSWER_BYTES])
 {
-    static const enum kind kinds[] = {KIND_PONG,   KIND_DONE,  KIND_ERROR, KIND_RESPONSE,
-                                      KIND_RESULT, KIND_TOPIC, KIND_TOPICS};
+    static const enum kind kinds[] = {KIND_PONG,   KIND_DONE,  KIND_ERROR,  KIND_RESPONSE,
+                                      KIND_RESULT, KIND_TOPIC, KIND_TOPICS, KIND_EMITTED};
     const struct message *message = NULL;
     for (size_t i = 0; message == NULL && i < sizeof kinds / sizeof kinds[0]; i++)
         message = cluster_find(client, kinds[i], CORRELATION);
-    if (message == NULL || message->kind == KIND_PONG || message->kind == KIND_DONE) {
+    if (message == NULL || message->kind == KIND_PONG || message->kind == KIND_DONE ||
+        message->kind == KIND_EMITTED) {
         const char *word = message == NULL ? "-" : message->kind == KIND_PONG ? "PONG" : "OK";
         (void)snprintf(text, ANSWER_BYTES, "%s", word);
         return;
