@@ -98,6 +98,8 @@ static uint32_t max_replies(const struct message *message)
     case KIND_CANCEL:
     case KIND_DECISION:
         return 0;
+    case KIND_ACK:
+        return (message->flags & MESSAGE_WANTS_ANSWER) != 0;
     case KIND_REQUESTS:
         return PACK_MESSAGES_MAX;
     case KIND_SUBSCRIBE: /* each cursor may name a path that this node does not know */
@@ -166,7 +168,8 @@ enum backlog_verdict backlog_check(struct mesh *mesh, const struct mesh_input *i
     uint64_t since_ns = mesh->context.now_ns - input->now_ns;
     if (!must_flush_held(mesh) &&
         ((!has_reply_capacity(session, message) && is_reading(mesh, &session->outbound)) ||
-         topics_must_wait(mesh->topics, session, message, since_ns)))
+         topics_must_wait(mesh->topics, session, message, since_ns) ||
+         emitter_must_wait(mesh->services->emitter, session, message, since_ns)))
         return BACKLOG_HOLD;
     return session->admission_threshold > 0 ? BACKLOG_ACCEPT
                                             : check_rate_limits(mesh, input, session, message);

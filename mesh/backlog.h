@@ -8,6 +8,7 @@
  *
  * Some messages are held even with budget left:
  *     - a topic update, while its subscribers lag (mesh/topics/read/subscribers.h)
+ *     - an emitted message, while they do, or a link or the window is full (mesh/emit/publish.h)
  *     - a client's message, while its send queue has no space for the reply
  *     - a client's message over its session's rate limit (mesh/sessions/rate_limits.h)
  *     - a client's frame, while a node without seeds starts (lifecycle_holds_clients)
@@ -76,7 +77,9 @@ bool backlog_may_wait(const struct mesh *mesh, const struct mesh_input *input, u
 /* Returns whether backlog_check is needed. Most messages are accepted without it. */
 static inline bool backlog_must_check(const struct session *session, const struct message *message)
 {
-    return message->kind == KIND_SET || session->outbound.others >= session->admission_threshold;
+    return message->kind == KIND_SET || message->kind == KIND_EMIT || message->kind == KIND_ACK ||
+           session->emitted_subscriptions > 0 ||
+           session->outbound.others >= session->admission_threshold;
 }
 
 /* Holds one message of a peer, bytes from .. to of its frame. Later requests overtake it, because

@@ -3,6 +3,7 @@
 
 #include "proto/client.h"
 #include "proto/compiled.h"
+#include "proto/emit.h"
 
 enum { LENGTH_BYTES = 4, CREATOR_BYTES = 16, PARTS_LENGTH_BYTES = 2, HAS_AT = 2 };
 
@@ -33,6 +34,9 @@ FIELDS(topic_parts) = {
     FIELD(topic_parts, 22, amended_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(topic_parts, 24, removal_term, UINT, OPTIONAL, UINT64_MAX),
     FIELD(topic_parts, 25, removal_instance, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(topic_parts, 26, is_emitted, BOOL, OPTIONAL, 0),
+    FIELD(topic_parts, 27, delivery, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(topic_parts, 28, headers, GROUPS, OPTIONAL, EMIT_RETAINED_HEADERS_BYTES_MAX),
 };
 SCHEMA_COMPILED(topic_parts); /* several times for each message */
 
@@ -193,6 +197,7 @@ static void set_parts_decode(struct topic_entry *entry)
                                       .ttl_ms = parts.ttl_ms};
     entry->is_identified = !session_id_is_none(parts.producer);
     entry->ttl_ms = parts.ttl_ms;
+    entry->is_emitted = parts.is_emitted;
     if ((entry->is_identified || entry->ttl_ms != 0) &&
         schema_measure(&topic_parts_schema, &known) == entry->parts.bytes)
         entry->transient_bytes = (uint16_t)(PARTS_LENGTH_BYTES + entry->parts.bytes);
@@ -217,6 +222,13 @@ static bool set_decode(struct topic_entry *entry)
     if (entry->parts.bytes > 0)
         set_parts_decode(entry);
     return !reader.is_bad && is_valid && entry->value.bytes <= TOPIC_VALUE_BYTES_MAX;
+}
+
+bool topic_entry_stored_parts(struct span rest, size_t value_at, struct topic_parts *parts)
+{
+    struct topic_entry entry = {.rest = span_of(rest.data, value_at)};
+    return set_decode(&entry) && entry.parts.bytes > 0 &&
+           schema_decode(&topic_parts_schema, entry.parts, parts) == ERROR_OK;
 }
 
 /* Decodes what follows the path in the types from MESSAGE on. */

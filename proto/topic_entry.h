@@ -39,7 +39,7 @@
 
 enum {
     TOPIC_ENTRY_HEAD_BYTES = 39,
-    TOPIC_PARTS_BYTES_MAX = 4096, /* this version writes about 400 at most */
+    TOPIC_PARTS_BYTES_MAX = 4096, /* this version writes about 3,200 at most */
     TOPIC_ENTRY_BYTES_MAX = TOPIC_ENTRY_HEAD_BYTES + PATH_BYTES_MAX + 3 + 16 + 2 +
                             TOPIC_PARTS_BYTES_MAX + TOPIC_VALUE_BYTES_MAX
 };
@@ -83,6 +83,9 @@ struct topic_parts {
     bool is_keyed;       /* the producer stands for an idempotency key */
     bool is_unknown;     /* STUB: stands for what a crash of the whole cluster may have lost */
     bool is_erased;      /* AMENDMENT: it erases the target. STUB: stands for an erased message */
+    bool is_emitted;     /* SET: a retained message, with the next two as in struct emit */
+    uint8_t delivery;
+    struct span headers;
 };
 extern const struct schema topic_parts_schema;
 
@@ -109,6 +112,7 @@ struct topic_entry {
     uint32_t from;              /* only decoded: as in the parts of a PIECE */
     bool is_identified;         /* only decoded: the parts have a producer */
     bool is_erased;             /* only decoded: as in the parts */
+    bool is_emitted;            /* only decoded: as in the parts of a SET */
     uint64_t ttl_ms;            /* only decoded: as in the parts of a SET */
     /* only decoded: the bytes of a SET's `rest` that topic_entry_store leaves out */
     uint16_t transient_bytes;
@@ -122,6 +126,10 @@ void topic_entry_identify(struct topic_parts *parts, const struct topic_set *set
 
 /* Fills in the receipt of a decoded entry. Returns false if it is not an identified write. */
 bool topic_entry_receipt(const struct topic_entry *entry, struct topic_receipt *receipt);
+
+/* Decodes the parts in the stored `rest` of a SET, in which the value begins at value_at. Returns
+ * false if it has none. */
+bool topic_entry_stored_parts(struct span rest, size_t value_at, struct topic_parts *parts);
 
 /* Copies a decoded entry's `rest` without the identity and TTL of a SET, which are stored elsewhere
  * and which releases up to 0.2.0 reject. `copy` must have topic_entry_stored_bytes. */

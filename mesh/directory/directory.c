@@ -198,6 +198,46 @@ enum error directory_handler_unregistered(struct directory *directory, enum hand
                                                              .path = path});
 }
 
+static const struct handler *registration_of(const struct directory *directory,
+                                             const struct directory_entry *entry)
+{
+    return handler_index_find(&directory->index.handlers, directory->own, entry->handler_kind,
+                              entry->path, entry->session);
+}
+
+enum error directory_put(struct directory *directory, const struct directory_entry *entry)
+{
+    const struct handler *before = registration_of(directory, entry);
+    struct directory_entry registered = *entry;
+    registered.type = OWNERSHIP_HANDLER_REGISTERED;
+    bool is_same = before != NULL && span_equal(handler_index_value(before), entry->value);
+    return is_same ? ERROR_OK : record_entry(directory, &registered);
+}
+
+void directory_delete(struct directory *directory, const struct directory_entry *entry)
+{
+    struct directory_entry removed = *entry;
+    removed.type = OWNERSHIP_HANDLER_REMOVED;
+    if (registration_of(directory, entry) != NULL)
+        (void)record_entry(directory, &removed);
+}
+
+const struct handler_path *directory_registered_at(const struct directory *directory, uint8_t kind,
+                                                   struct span path)
+{
+    return handler_index_at(&directory->index.handlers, kind, path);
+}
+
+uint32_t directory_registrations(const struct directory *directory)
+{
+    return directory->own->registrations;
+}
+
+void directory_set_observer(struct directory *directory, struct registration_observer observer)
+{
+    directory->index.handlers.observer = observer;
+}
+
 bool directory_confirm_later(struct directory *directory, struct session_id session,
                              uint64_t correlation, bool is_new)
 {
@@ -322,6 +362,12 @@ static struct host *host_find(const struct directory *directory, uint64_t instan
 {
     const struct replica *replica = replica_set_find(&directory->replicas, instance);
     return replica == NULL ? NULL : directory_host_of(replica);
+}
+
+bool directory_has_log(const struct directory *directory, uint64_t instance, uint64_t version)
+{
+    const struct host *host = host_find(directory, instance);
+    return host != NULL && host->replica.have >= version;
 }
 
 static enum error entries_received(struct directory *directory, uint64_t peer,
@@ -476,6 +522,7 @@ struct session_location directory_locate(const struct directory *directory, stru
         return location;
     location.instance = shard->writer;
     location.is_host_down = shard->visibility == SHARD_LOST;
+    location.lost_ns = shard->lost_ns;
     location.epoch = directory_shard_session(shard, id).claim;
     return location;
 }

@@ -48,6 +48,21 @@ enum error directory_handler_registered(struct directory *directory, enum handle
 enum error directory_handler_unregistered(struct directory *directory, enum handler_kind kind,
                                           struct span path, struct session_id session);
 
+/* Add, replace or remove a registration of this node under a pseudo-session, which need not exist.
+ * Only session, handler_kind, path and value of the entry count. ERROR_LIMIT_REACHED changes
+ * nothing. */
+enum error directory_put(struct directory *directory, const struct directory_entry *entry);
+void directory_delete(struct directory *directory, const struct directory_entry *entry);
+
+/* Returns all nodes' registrations at exactly that path, in shards of any visibility; NULL: none. */
+const struct handler_path *directory_registered_at(const struct directory *directory, uint8_t kind,
+                                                   struct span path);
+uint32_t directory_registrations(const struct directory *directory); /* of this node, of any kind */
+void directory_set_observer(struct directory *directory, struct registration_observer observer);
+
+/* Returns whether this node has another's log up to that version. */
+bool directory_has_log(const struct directory *directory, uint64_t instance, uint64_t version);
+
 /* Defers the confirmation of a local registration; call it right after
  * directory_handler_registered. directory_next_confirmed returns it once all live nodes that are
  * reachable and reply within a second have it. Returns false if it is confirmed now. Without
@@ -121,6 +136,7 @@ struct session_location {
     uint64_t instance; /* 0: none */
     bool is_host_down;
     uint32_t epoch, epoch_highest;
+    uint64_t lost_ns; /* is_host_down: since when */
 };
 struct session_location directory_locate(const struct directory *directory, struct session_id id);
 

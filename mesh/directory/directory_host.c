@@ -109,6 +109,8 @@ static void mark_lost(struct host *host, struct log *log, uint64_t keep_ns)
     if (host->replica.state != REPLICA_UNFOLLOWED)
         replica_unfollow(&host->replica, log);
     directory_shard_destroy(&host->staged);
+    if (host->shard->visibility == SHARD_LIVE)
+        host->shard->lost_ns = log->context->now_ns;
     directory_shard_show(host->shard, SHARD_LOST);
     /* Its sessions must have left their rooms before it is forgotten. */
     uint64_t least_ns = host->grace.at_ns + late_log_ns, drop_ns = log->context->now_ns + keep_ns;

@@ -62,6 +62,7 @@ void directory_shard_destroy(struct directory_shard **holder)
         return;
     struct directory_index *directory = shard->directory;
     directory_shard_show(shard, SHARD_LOST); /* a moving session counts until it has arrived */
+    shard->lost_ns = 0;
     presence_entries_shard_ended(&directory->entries, shard);
     for (uint32_t i = 0; i < shard->tables_count; i++)
         session_index_origins_remove(&directory->origins, shard->tables[i]);
@@ -259,11 +260,29 @@ static enum error session_set(struct directory_shard *shard, struct session_id s
     return ERROR_OK;
 }
 
+static bool is_pseudo(uint8_t kind)
+{
+    return kind >= OWNERSHIP_KIND_NODE_INTEREST;
+}
+
+static bool may_register(const struct directory_shard *shard, uint8_t kind)
+{
+    return is_pseudo(kind) ? shard->pseudo < SHARD_PSEUDO_MAX
+                           : shard->registrations - shard->pseudo < SHARD_REGISTRATIONS_MAX;
+}
+
+static bool notify_observer(const struct handler_index *handlers, struct handler *handler)
+{
+    return !is_pseudo(handler->path->kind) || handlers->observer.added == NULL ||
+           handlers->observer.added(handlers->observer.self, handler);
+}
+
 static void handler_remove(struct directory_shard *shard, struct handler *handler,
                            enum entries_end reason)
 {
     note_removed(shard, handler_part(handler));
     shard->registrations--;
+    shard->pseudo -= is_pseudo(handler->path->kind);
     if (!presence_entries_ended(&shard->directory->entries, handler, reason))
         handler_index_remove(&shard->directory->handlers, handler);
 }
@@ -297,18 +316,20 @@ static enum error handler_set(struct directory_shard *shard, const struct direct
     struct handler *before = handler_of(shard, entry);
     if (before != NULL && span_equal(handler_index_value(before), entry->value))
         return ERROR_OK;
-    if (before == NULL && shard->registrations >= SHARD_REGISTRATIONS_MAX)
+    if (before == NULL && !may_register(shard, entry->handler_kind))
         return ERROR_LIMIT_REACHED;
     struct handler *handler =
         handler_index_add(&shard->directory->handlers, shard, entry->handler_kind, entry->path,
                           entry->session, entry->value);
     if (handler == NULL)
         return ERROR_LIMIT_REACHED;
-    if (!presence_entries_added(&shard->directory->entries, handler, before)) {
+    if (!notify_observer(&shard->directory->handlers, handler) ||
+        !presence_entries_added(&shard->directory->entries, handler, before)) {
         handler_index_remove(&shard->directory->handlers, handler);
         return ERROR_LIMIT_REACHED;
     }
     shard->registrations++;
+    shard->pseudo += is_pseudo(entry->handler_kind);
     note_added(shard, handler_part(handler));
     if (before != NULL)
         handler_remove(shard, before, ENTRIES_LEFT);
@@ -463,7 +484,13 @@ static bool path_write(struct chunk *chunk, const struct handler_path *path,
 
 static bool handlers_write(struct chunk *chunk, const struct directory_entry *cursor)
 {
-    const struct handler_path *path = handler_index_in_order(&chunk->shard->directory->handlers);
+    struct handler_index *handlers = &chunk->shard->directory->handlers;
+    const struct handler_path *path = handler_index_in_order(handlers);
+    /* The cursor's path usually still exists, which spares a walk from the first one. */
+    const struct handler_path *resumed =
+        cursor == NULL ? NULL : handler_index_at(handlers, cursor->handler_kind, cursor->path);
+    if (resumed != NULL)
+        path = resumed;
     for (; path != NULL; path = path->next) {
         int order = cursor == NULL
                         ? 1

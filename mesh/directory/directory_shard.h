@@ -61,8 +61,9 @@ void directory_shard_totals_subtract(struct directory_totals *totals,
 enum {
     SHARD_SESSIONS_MAX = 1 << 20,
     SHARD_REGISTRATIONS_MAX = 1 << 18,
-    SHARD_ORIGINS_MAX = 4096, /* nodes that created sessions which this one hosts */
-    SHARD_FREED_AT_ONCE = 128 /* registrations: some 200 us */
+    SHARD_PSEUDO_MAX = 1 << 22, /* in addition, registrations under pseudo-sessions */
+    SHARD_ORIGINS_MAX = 4096,   /* nodes that created sessions which this one hosts */
+    SHARD_FREED_AT_ONCE = 128   /* registrations: some 200 us */
 };
 
 enum shard_visibility { SHARD_STAGED, SHARD_LOST, SHARD_LIVE };
@@ -74,6 +75,8 @@ struct directory_shard {
     enum shard_visibility visibility;
     struct directory_totals totals;
     uint32_t registrations; /* of any kind; the totals count only known kinds */
+    uint32_t pseudo;        /* of these, the kinds from OWNERSHIP_KIND_NODE_INTEREST on */
+    uint64_t lost_ns; /* LOST: when its node was lost; 0: it was never live, or is destroyed */
     struct handler *registered;
     struct hosted **tables; /* ascending by origin */
     uint32_t tables_count, tables_capacity;

@@ -435,6 +435,8 @@ void handler_index_remove(struct handler_index *handlers, struct handler *handle
 {
     struct handler_path *path = handler->path;
     handlers->listeners_changes += path->kind == OWNERSHIP_KIND_LISTENER;
+    if (handler->interest != NULL && handlers->observer.removed != NULL)
+        handlers->observer.removed(handlers->observer.self, handler->interest);
     unlink_from_path(handler);
     unlink_from_content(handler);
     record_remove(handlers, handler);

@@ -26,6 +26,16 @@ void handler_index_path_order_merge(struct handler_path **ordered, struct handle
 
 struct directory_shard;
 struct presence_entry;
+struct interest;
+struct handler;
+
+/* A higher layer that indexes the registrations from OWNERSHIP_KIND_NODE_INTEREST on. */
+struct registration_observer {
+    void *self;
+    /* May set handler->interest. Returns false without memory, which refuses the registration. */
+    bool (*added)(void *self, struct handler *handler);
+    void (*removed)(void *self, struct interest *interest);
+};
 
 struct handler_path {
     struct handler **at; /* `count` registrations, by node, then session */
@@ -46,6 +56,7 @@ struct handler {
     struct handler *next_of_session;
     struct handler *next, *previous; /* in content->registered */
     struct presence_entry *presence; /* of a session in a room, see presence_index.c */
+    struct interest *interest;       /* the observer's; NULL: none */
     uint32_t number;
     uint32_t count; /* registrations of the session from this one on */
     uint32_t value_bytes;
@@ -61,6 +72,7 @@ struct handler_index {
     struct handler_path *ordered, *unordered;
     const struct handler_path *last_found; /* by handler_index_at_cached, or NULL */
     uint64_t listeners_changes;            /* changes whenever a listener may have come or gone */
+    struct registration_observer observer;
 };
 
 void handler_index_init(struct handler_index *handlers, struct memory *memory, uint64_t salt);

@@ -268,7 +268,8 @@ bool presence_entries_path(const struct presence_entries *entries, struct sessio
     }
     bool has_capacity = taken != UINT64_MAX &&
                         entries->directory->rooms.entries < ENTRIES_OF_MESH_MAX &&
-                        entries->directory->own->registrations < ENTRIES_OF_NODE_MAX;
+                        entries->directory->own->registrations - entries->directory->own->pseudo <
+                            ENTRIES_OF_NODE_MAX;
     if (before == NULL && !has_capacity)
         return false;
     entry->number = entry->number == 0 ? number : entry->number;

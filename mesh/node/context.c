@@ -7,15 +7,16 @@
 enum { LINKS_SPARE = MESH_SEEDS_MAX * MESH_ADDRESSES_PER_SEED_MAX };
 
 /* Sets the memory limits. Tables and the directory have their own limits; these are a backstop at
- * ten times what 100,000 local sessions and 1,000,000 in the mesh need. */
+ * ten times what 100,000 local sessions, and 1,000,000 sessions and selectors in the mesh, need. */
 static void limits_set(struct memory *memory, const struct mesh_config *config)
 {
-    memory->limit[MEMORY_TABLES] = 2048 * MEBIBYTE;
+    memory->limit[MEMORY_TABLES] = 4096 * MEBIBYTE;
     memory->limit[MEMORY_QUEUES] = config->queue_memory_max;
     memory->limit[MEMORY_PROPERTIES] = config->property_memory_max;
-    memory->limit[MEMORY_DIRECTORY] = 1024 * MEBIBYTE;
+    memory->limit[MEMORY_DIRECTORY] = 16384 * MEBIBYTE;
     memory->limit[MEMORY_TOPICS] = UINT64_MAX; /* topic_quota.h enforces the limit */
     memory->limit[MEMORY_REPLICAS] = config->copies_memory_max;
+    memory->limit[MEMORY_INBOXES] = UINT64_MAX; /* mesh/emit enforces the limits */
     memory->limit[MEMORY_MEMBERS] = 512 * MEBIBYTE;
 }
 

@@ -31,6 +31,8 @@ struct outbox {
     struct common_frame common;  /* for fanout.c */
     struct common_merges merges; /* for fanout.c */
     struct outbox_overflow overflow;
+    outbox_drop_fn *on_dropped;
+    void *drop_observer;
     uint64_t held_bytes; /* sent and not acknowledged, of all queues, with their records */
     struct outbox_totals totals;
 };

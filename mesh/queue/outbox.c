@@ -243,6 +243,12 @@ uint64_t outbox_deadline_ns(const struct outbox *outbox)
     return wait_ms == UINT32_MAX ? UINT64_MAX : (outbox->now_ms + wait_ms) * MS_NS;
 }
 
+void outbox_set_drop_observer(struct outbox *outbox, outbox_drop_fn *on_dropped, void *self)
+{
+    outbox->on_dropped = on_dropped;
+    outbox->drop_observer = self;
+}
+
 void outbox_hold_updates(struct outbox *outbox, bool are_held)
 {
     outbox->holds_updates = are_held;

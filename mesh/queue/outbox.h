@@ -35,6 +35,13 @@ enum error outbox_reply(struct outbox *outbox, enum channel channel, uint32_t co
 /* Returns whether the next pull has output ready, in which case the caller must not sleep. */
 bool outbox_has_more(const struct outbox *outbox);
 
+/* With this key, an update with is_retained is not deferred by a half-full queue but dropped, which
+ * the observer learns together with the queue's owner. No topic has the key. */
+#define UPDATE_KEY_EMITTED UINT32_MAX
+struct shared_message;
+typedef void outbox_drop_fn(void *self, uint32_t owner, const struct shared_message *message);
+void outbox_set_drop_observer(struct outbox *outbox, outbox_drop_fn *on_dropped, void *self);
+
 /* Pauses or resumes frames that hold only topic updates. */
 void outbox_hold_updates(struct outbox *outbox, bool are_held);
 

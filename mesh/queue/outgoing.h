@@ -18,6 +18,7 @@ struct outgoing {
     struct span body;           /* must live until the current pull ends */
     bool consumes_credit;       /* waits for the receiver's grant, as do all later messages */
     bool is_urgent;             /* overtakes all others and needs no credit */
+    bool is_copied;             /* the body is copied at once, so it need not live on */
 };
 
 /* Returns the size up to which a frame of the channel is filled. */

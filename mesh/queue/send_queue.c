@@ -309,7 +309,7 @@ static struct queued *push_message(struct send_queue *queue, const struct outgoi
                                    size_t head_bytes)
 {
     struct chain_pool *pool = &queue->outbox->pool;
-    bool is_whole = message->is_urgent || queue->keeps_sent;
+    bool is_whole = message->is_urgent || message->is_copied || queue->keeps_sent;
     size_t beside_bytes = is_whole ? 0 : message->body.bytes;
     size_t bytes = head_bytes + message->body.bytes - beside_bytes;
     if (!memory_reserve(pool->memory, pool->kind, beside_bytes))

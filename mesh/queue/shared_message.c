@@ -17,7 +17,7 @@ struct shared_spare {
 
 void shared_message_pool_init(struct shared_pool *pool, struct memory *memory)
 {
-    *pool = (struct shared_pool){.memory = memory};
+    *pool = (struct shared_pool){.memory = memory, .kind = MEMORY_QUEUES};
 }
 
 static size_t block_bytes(uint32_t size_class, uint32_t bytes)
@@ -32,7 +32,7 @@ void shared_message_pool_trim(struct shared_pool *pool)
         while (pool->spare[i] != NULL) {
             struct shared_spare *spare = pool->spare[i];
             pool->spare[i] = spare->next;
-            memory_free(pool->memory, MEMORY_QUEUES, spare, block_bytes(i, 0));
+            memory_free(pool->memory, pool->kind, spare, block_bytes(i, 0));
         }
     }
     pool->spare_bytes = 0;
@@ -49,7 +49,7 @@ struct shared_message *shared_message_new(struct shared_pool *pool, uint32_t byt
         pool->spare[size_class] = pool->spare[size_class]->next;
         pool->spare_bytes -= block_bytes(size_class, bytes);
     } else {
-        block = memory_new(pool->memory, MEMORY_QUEUES, block_bytes(size_class, bytes));
+        block = memory_new(pool->memory, pool->kind, block_bytes(size_class, bytes));
     }
     struct shared_message *message = block;
     if (message != NULL)
@@ -66,7 +66,7 @@ void shared_message_release(struct shared_pool *pool, struct shared_message *mes
     uint32_t size_class = message->size_class;
     size_t bytes = block_bytes(size_class, message->bytes);
     if (size_class == SHARED_CLASSES || pool->spare_bytes + bytes > SPARE_BYTES_MAX) {
-        memory_free(pool->memory, MEMORY_QUEUES, message, bytes);
+        memory_free(pool->memory, pool->kind, message, bytes);
         return;
     }
     void *block = message;

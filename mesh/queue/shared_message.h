@@ -23,6 +23,7 @@ struct shared_spare;
 
 struct shared_pool {
     struct memory *memory;
+    enum memory_kind kind; /* MEMORY_QUEUES, unless the owner sets another before use */
     struct shared_spare *spare[SHARED_CLASSES]; /* the free lists */
     size_t spare_bytes;
 };

@@ -7,6 +7,7 @@
 #include "mesh/sessions/sessions.h"
 #include "mesh/topics/index/subscription_index.h"
 #include "mesh/topics/index/topic_tree.h"
+#include "mesh/topics/topic_observer.h"
 #include "mesh/topics/topics.h"
 
 /* Timer purposes. */
@@ -57,6 +58,7 @@ struct log_writer {
     uint64_t died_ns;
     uint64_t lost_ns;             /* 0: it will never return */
     uint64_t lost_era, lost_head; /* of this node, when it last declared the writer dead */
+    uint64_t returned_ns; /* when it, or this node, last came back from the dead; 0: never */
     enum collect_state collect;
     bool is_retired;     /* is leaving and no longer sequences: sequencer_handover.h */
     bool is_new;         /* joined since this node serves, and may have served without it */
@@ -269,6 +271,9 @@ struct topics {
     struct scan_budget scan_budget;
     struct missing_selector *missing; /* selectors without a topic, the newest first */
     bool has_joined, is_retired;
+    struct topic_observer observer;
+    bool is_observed;      /* some session has a subscription to emitted messages */
+    bool is_catching_up;   /* the entries being merged were written while this node was cut off */
     bool has_logged_parts; /* the ring may hold entries that older members must not get */
     uint64_t value_checked_ns, value_logged_ns; /* see sample_value in writes.c; 0: never */
 };

@@ -63,6 +63,15 @@ static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, 
     return merged;
 }
 
+/* Returns whether entries that were pulled may date from a time when the two nodes were apart. */
+static bool is_catching_up(const struct topics *topics, const struct log_writer *log_writer)
+{
+    enum { CATCH_UP_MS = 30000 };
+    uint64_t own_ns = topics->own.returned_ns;
+    uint64_t returned_ns = log_writer->returned_ns > own_ns ? log_writer->returned_ns : own_ns;
+    return returned_ns != 0 && topics->context->now_ns - returned_ns < CATCH_UP_MS * MS_NS;
+}
+
 /* Notifies the modules that wait for `replica.have` to advance. */
 static void log_writer_advanced(struct topics *topics, struct log_writer *log_writer,
                                 uint64_t before)
@@ -113,7 +122,10 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
         replica_not_applied(replica, &topics->log);
         return ERROR_INVALID_MESSAGE;
     }
+    topics->is_catching_up =
+        message->correlation != 0 && is_catching_up(topics, log_writers_of(replica));
     run_apply(topics, log_writers_of(replica), message->body, &entries, skip);
+    topics->is_catching_up = false;
     return ERROR_OK;
 }
 
@@ -171,7 +183,9 @@ static enum error chunk_merge(struct topics *topics, struct log_writer *log_writ
     struct topic_entry entry;
     enum error error;
     while (topic_entry_next(&body, &entry, &error)) {
+        topics->is_catching_up = is_catching_up(topics, log_writer);
         error = topic_merge_entry(topics, log_writer, &entry);
+        topics->is_catching_up = false;
         if (error != ERROR_OK)
             return error;
         *last = entry.position;
@@ -266,7 +280,7 @@ static size_t chunk_measure(const struct topics *topics, struct chunk_cursor *at
         uint64_t position = is_entry ? at->topic->position : at->receipt->position;
         size_t more;
         if (is_entry) {
-            uint8_t parts[TOPIC_MERGE_TTL_BYTES];
+            uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
             struct topic_entry entry = entry_at(topics, at, parts);
             more = topic_entry_measure(&entry);
         } else {
@@ -305,7 +319,7 @@ static void chunk_send(struct topics *topics, uint64_t peer, uint64_t correlatio
     struct writer writer;
     writer_init(&writer, chunk, bytes);
     for (; at.topic != end.topic; at.topic = at.topic->newer) {
-        uint8_t parts[TOPIC_MERGE_TTL_BYTES];
+        uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
         struct topic_entry entry = entry_at(topics, &at, parts);
         topic_entry_encode(&entry, &writer);
     }

@@ -2,8 +2,10 @@
  * (U3) A session receives a change once, however many of its subscriptions match. */
 #include "mesh/topics/delivery/delivery.h"
 
+#include "mesh/queue/outbox.h"
 #include "mesh/topics/delivery/catch_up.h"
 #include "mesh/topics/delivery/topic_append.h"
+#include "mesh/topics/index/expiry_index.h"
 #include "mesh/topics/index/history.h"
 #include "proto/kind.h"
 
@@ -17,11 +19,13 @@ void delivery_message_of_value(struct topic_message *message, const struct topic
         value.bytes = buffer->delivered_bytes;
     *message = (struct topic_message){
         .path = topic_tree_path(topic),
+        .topic = topic,
         .value = {.path = topic_tree_path(topic),
                   .type = topic->value_type,
                   .term = version->term,
                   .instance = version->instance,
-                  .n = version->n},
+                  .n = version->n,
+                  .is_emitted = topic->is_emitted},
         .update = {.key = topic->key,
                    .policy = (enum topic_policy)topic->policy,
                    .marks = marks,
@@ -300,6 +304,46 @@ static void send_to_groups(struct topics *topics, struct groups *groups,
     send_to_group(topics, &groups->slow, message);
 }
 
+struct retained_value delivery_retained_value(const struct topics *topics,
+                                              const struct topic *topic)
+{
+    struct retained_value value = {.path = topic_tree_path(topic),
+                                   .value = topic_tree_value(topic),
+                                   .ttl_ms = expiry_index_left_ms(topics, topic),
+                                   .type = topic->value_type};
+    struct topic_parts parts;
+    if (topic->is_emitted && topic_entry_stored_parts(span_of(topic->rest, topic->rest_bytes),
+                                                      topic->value_at, &parts)) {
+        value.is_emitted = true;
+        value.level = parts.delivery;
+        value.headers = parts.headers;
+    }
+    return value;
+}
+
+/* Passes an UPDATE on to the subscriptions to emitted messages. They cannot catch up or be
+ * unsubscribed, so a half-full queue drops what it would otherwise defer or end. */
+static void notify_observer(struct topics *topics, const struct topic_message *message)
+{
+    const struct topic_message *whole = message->append != NULL ? message->plain : message;
+    struct topic_change change = {
+        .path = whole->path,
+        .message = &whole->outgoing,
+        .update = {.key = whole->update.key, .policy = whole->update.policy},
+    };
+    struct retained_value missed;
+    if (whole->outgoing.kind != KIND_UPDATE || (whole->value.is_emitted && !topics->is_catching_up))
+        return;
+    if (whole->value.is_emitted) {
+        missed = delivery_retained_value(topics, whole->topic);
+        change.missed = &missed;
+    } else if (whole->history != NULL || whole->update.policy == TOPIC_POLICY_UNSUBSCRIBE) {
+        change.update = (struct update){
+            .key = UPDATE_KEY_EMITTED, .policy = TOPIC_POLICY_OFF, .is_retained = true};
+    }
+    topics->observer.changed(topics->observer.self, &change);
+}
+
 /* Serves all subscribers at once. In slices, each session would get frames of one or two updates
  * instead of hundreds, which takes several times as long overall. */
 void delivery_fanout(struct topics *topics, struct topic_message *message)
@@ -317,6 +361,8 @@ void delivery_fanout(struct topics *topics, struct topic_message *message)
             send_to_groups(topics, &found->exact_groups, message);
         }
     }
+    if (topics->is_observed)
+        notify_observer(topics, message);
     delivery_message_clear(topics, message);
 }
 
@@ -339,7 +385,7 @@ void delivery_fanout_value(struct topics *topics, const struct topic *topic, boo
         topic_append_deliver_replaced(topics, topic, is_resync, delta);
         return;
     }
-    if (topics->subscriptions.count == 0)
+    if (!delivery_has_receivers(topics))
         return;
     delivery_message_of_value(&message, topic, is_resync ? TOPIC_MARK_RESYNC : 0);
     message.delta = delta;
@@ -370,7 +416,7 @@ void delivery_fanout_published(struct topics *topics, struct history *history,
 {
     struct topic_message message;
     published->delivered_at = ++topics->subscribers->changes;
-    if (topics->subscriptions.count == 0)
+    if (!delivery_has_receivers(topics))
         return;
     delivery_message_of_published(&message, history, published);
     message.value.is_resync = history->is_resync;

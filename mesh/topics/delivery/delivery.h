@@ -9,6 +9,7 @@
 
 struct topic_message {
     struct span path;
+    const struct topic *topic;     /* of a whole value */
     const struct history *history; /* NULL: it concerns a value */
     const struct topic *late;      /* of a MISSED: the first entry with HISTORY_LATE */
     /* of a MISSED that only advances the cursor: what sessions with `amendments` get instead */
@@ -46,6 +47,16 @@ void delivery_send(struct topics *topics, struct session *session, struct topic_
 
 /* Releases the encoded form after the last delivery_send. */
 void delivery_message_clear(struct topics *topics, struct topic_message *message);
+
+/* Returns whether any session has a subscription of either kind. */
+static inline bool delivery_has_receivers(const struct topics *topics)
+{
+    return topics->subscriptions.count > 0 || topics->is_observed;
+}
+
+/* Returns a topic's value as subscribers have received it, with the options of its EMIT. */
+struct retained_value delivery_retained_value(const struct topics *topics,
+                                              const struct topic *topic);
 
 /* Sends a message to all subscribers of its path and clears it. */
 void delivery_fanout(struct topics *topics, struct topic_message *message);

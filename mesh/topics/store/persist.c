@@ -34,7 +34,7 @@ static size_t written(const struct writer *writer)
 static void encode_entry(const struct topics *topics, struct writer *writer,
                          const struct topic *topic)
 {
-    uint8_t parts[TOPIC_MERGE_TTL_BYTES];
+    uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
     struct topic_entry entry = topic_merge_entry_with_ttl(topics, topic, parts);
     topic_entry_encode(&entry, writer);
     require(!writer->is_bad);

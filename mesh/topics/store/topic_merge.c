@@ -21,8 +21,6 @@
 #include "mesh/topics/store/topic_quota.h"
 #include "proto/delta.h"
 
-enum { PARTS_MADE_BYTES = 512 }; /* this version writes at most about 440 */
-
 #define TOMBSTONE_TTL_NS (UINT64_C(3600000000000) * TOMBSTONE_TTL_HOURS)
 #define TOMBSTONE_TTL_MIN_NS (UINT64_C(1000000000) * TOMBSTONE_TTL_MIN_S)
 
@@ -158,6 +156,7 @@ static void install_entry(struct topics *topics, struct topic *topic, struct log
         topics->topic_count++;
         topics->hash += hash_of(topic);
         topic->owner = owner;
+        topic->is_emitted = entry->is_emitted;
         if (entry->ttl_ms != 0)
             expiry_index_add(topics, topic, entry->ttl_ms);
     } else if (topic->type == TOPIC_ENTRY_REMOVED) {
@@ -289,6 +288,7 @@ static enum error merge_piece(struct topics *topics, struct log_writer *log_writ
     topics->quota.bytes += entry->value.bytes;
     list_leave(topic);
     topic->version.n = entry->n;
+    topic->is_emitted = false;
     topic->position = entry->position;
     list_enter(topic, log_writer);
     topics->hash += hash_of(topic);
@@ -394,7 +394,7 @@ static uint8_t entry_type_of(const struct topic *topic)
     return (topic->marks & HISTORY_AMENDMENT) != 0 ? TOPIC_ENTRY_AMENDMENT : TOPIC_ENTRY_MESSAGE;
 }
 
-struct topic_entry topic_merge_entry_of(const struct topic *topic)
+static struct topic_entry stored_entry(const struct topic *topic)
 {
     return (struct topic_entry){.type = entry_type_of(topic),
                                 .position = topic->position,
@@ -405,27 +405,56 @@ struct topic_entry topic_merge_entry_of(const struct topic *topic)
                                 .rest = span_of(topic->rest, topic->rest_bytes)};
 }
 
-struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
-                                              const struct topic *topic,
-                                              uint8_t parts[TOPIC_MERGE_TTL_BYTES])
+/* Returns a value's entry with other parts than it has stored. */
+static struct topic_entry entry_with_parts(const struct topic *topic, struct span parts)
 {
-    struct topic_entry entry = topic_merge_entry_of(topic);
-    if (!expiry_index_has(topic))
-        return entry;
-    const struct topic_parts fields = {.at_ms = topics->context->wall_ms,
-                                       .ttl_ms = expiry_index_left_ms(topics, topic)};
-    struct writer writer;
-    writer_init(&writer, parts, TOPIC_MERGE_TTL_BYTES);
-    schema_encode(&topic_parts_schema, &fields, &writer);
-    require(!writer.is_bad);
+    struct topic_entry entry = stored_entry(topic);
     entry.rest = (struct span){0};
     entry.value_type = topic->value_type;
     entry.policy = topic->policy;
     if (topic->owner != NULL)
         entry.creator = topic->owner->session;
-    entry.parts = span_of(parts, TOPIC_MERGE_TTL_BYTES - writer.left);
+    entry.parts = parts;
     entry.value = topic_tree_value(topic);
     return entry;
+}
+
+/* Decodes the options of the EMIT that stored the value, also if it was appended to since. */
+static bool read_emit_parts(const struct topic *topic, struct topic_parts *parts)
+{
+    return topic_tree_has_value(topic) &&
+           topic_entry_stored_parts(span_of(topic->rest, topic->rest_bytes), topic->value_at,
+                                    parts) &&
+           parts->is_emitted;
+}
+
+struct topic_entry topic_merge_entry_of(const struct topic *topic)
+{
+    struct topic_parts stored;
+    return read_emit_parts(topic, &stored) ? entry_with_parts(topic, (struct span){0})
+                                           : stored_entry(topic);
+}
+
+struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
+                                              const struct topic *topic,
+                                              uint8_t parts[TOPIC_MERGE_TTL_BYTES])
+{
+    struct topic_parts stored, fields = {0};
+    bool was_emitted = read_emit_parts(topic, &stored);
+    if (!was_emitted && !expiry_index_has(topic))
+        return stored_entry(topic);
+    if (was_emitted && topic->is_emitted)
+        fields = (struct topic_parts){
+            .is_emitted = true, .delivery = stored.delivery, .headers = stored.headers};
+    if (expiry_index_has(topic)) {
+        fields.at_ms = topics->context->wall_ms;
+        fields.ttl_ms = expiry_index_left_ms(topics, topic);
+    }
+    struct writer writer;
+    writer_init(&writer, parts, TOPIC_MERGE_TTL_BYTES);
+    schema_encode(&topic_parts_schema, &fields, &writer);
+    require(!writer.is_bad);
+    return entry_with_parts(topic, span_of(parts, TOPIC_MERGE_TTL_BYTES - writer.left));
 }
 
 void topic_merge_drop(struct topics *topics, struct topic *topic)
@@ -551,7 +580,7 @@ enum error topic_merge_write(struct topics *topics, struct topic_entry *entry)
 enum error topic_merge_write_parts(struct topics *topics, struct topic_entry *entry,
                                    const struct topic_parts *parts)
 {
-    uint8_t bytes[PARTS_MADE_BYTES];
+    uint8_t bytes[TOPIC_PARTS_BYTES_MAX] MEMORY_UNINITIALIZED;
     struct writer writer;
     writer_init(&writer, bytes, sizeof bytes);
     schema_encode(&topic_parts_schema, parts, &writer);
@@ -562,8 +591,10 @@ enum error topic_merge_write_parts(struct topics *topics, struct topic_entry *en
 
 enum error topic_merge_write_copy(struct topics *topics, const struct topic *topic)
 {
-    uint8_t parts[TOPIC_MERGE_TTL_BYTES];
-    bool has_ttl = expiry_index_has(topic) && !topics->quota.lacks_receipts;
+    uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
+    bool has_ttl =
+        (expiry_index_has(topic) || (topic_tree_has_value(topic) && topic->is_emitted)) &&
+        !topics->quota.lacks_receipts;
     struct topic_entry entry =
         has_ttl ? topic_merge_entry_with_ttl(topics, topic, parts) : topic_merge_entry_of(topic);
     topics->has_logged_parts = topics->has_logged_parts || has_ttl;

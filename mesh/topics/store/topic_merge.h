@@ -30,12 +30,12 @@ uint64_t topic_merge_new_term(struct topics *topics);
 void topic_merge_next_version(struct topics *topics, const struct topic *topic,
                               struct topic_entry *entry);
 
-/* Returns the topic as a log entry with the full value, but without a TTL. The result points into
+/* Returns the topic as a log entry with the full value, but without a TTL or the options of an EMIT, which older releases reject. The result points into
  * the topic. */
 struct topic_entry topic_merge_entry_of(const struct topic *topic);
 
-/* The same with the time that a value has left, which it encodes in `parts`. */
-enum { TOPIC_MERGE_TTL_BYTES = 20 };
+/* The same with both, which it encodes in `parts`. */
+enum { TOPIC_MERGE_TTL_BYTES = TOPIC_PARTS_BYTES_MAX };
 struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
                                               const struct topic *topic,
                                               uint8_t parts[TOPIC_MERGE_TTL_BYTES]);

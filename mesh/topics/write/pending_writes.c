@@ -237,9 +237,20 @@ void pending_writes_release(struct topics *topics, struct pending_write *operati
     all->count--;
 }
 
+struct session *pending_writes_session(const struct topics *topics,
+                                       const struct pending_write *operation)
+{
+    return operation->session == SESSION_NONE ? NULL
+                                              : sessions_at(topics->sessions, operation->session);
+}
+
 void pending_writes_reply(struct topics *topics, struct session *session, uint64_t correlation,
                           const struct topic_result *result)
 {
+    if (session == NULL) {
+        topics->observer.written(topics->observer.self, correlation, (enum error)result->code);
+        return;
+    }
     struct topic_result fields = *result;
     struct outgoing message = {.kind = KIND_TOPIC,
                                .correlation = correlation,
@@ -251,7 +262,7 @@ void pending_writes_reply(struct topics *topics, struct session *session, uint64
 
 void pending_writes_finish(struct topics *topics, struct pending_write *operation)
 {
-    struct session *session = sessions_at(topics->sessions, operation->session);
+    struct session *session = pending_writes_session(topics, operation);
     const struct topic_result *result = &operation->result;
     if (!operation->is_keep)
         pending_writes_reply(topics, session, operation->correlation, result);

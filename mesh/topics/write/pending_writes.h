@@ -16,7 +16,8 @@
 enum {
     OPERATIONS_MAX = 16384,       /* then LIMIT_REACHED; a power of two, see `number` */
     OPERATIONS_OF_ONE_MAX = 4096, /* per session */
-    PARKED_MAX = 1024,            /* then CLUSTER_REPARTITION */
+    OPERATIONS_OF_NODE_OWN_MAX = OPERATIONS_MAX / 2, /* beyond it, retained messages are retried */
+    PARKED_MAX = 1024,                               /* then CLUSTER_REPARTITION */
     PARKED_BYTES_MAX = 16 * 1024 * 1024,
     WALKING_MAX = 64, /* REMOVEs that scan in slices; then LIMIT_REACHED */
     /* per session, so that one cannot starve the others */
@@ -102,7 +103,11 @@ void pending_writes_finish_unsent(struct topics *topics, struct pending_write *o
 /* Ends an operation that was executed here with OUTCOME_UNKNOWN, because no peer confirmed it. */
 void pending_writes_finish_unconfirmed(struct topics *topics, struct pending_write *operation);
 
-/* Sends TOPIC to a session. */
+/* Returns the operation's session; NULL: it is a peer's, or this node's own. */
+struct session *pending_writes_session(const struct topics *topics,
+                                       const struct pending_write *operation);
+
+/* Sends TOPIC to a session, or (NULL) reports the result of an own write to the observer. */
 void pending_writes_reply(struct topics *topics, struct session *session, uint64_t correlation,
                           const struct topic_result *result);
 

@@ -90,11 +90,12 @@ static bool batch_add(struct topics *topics, struct round *round, uint64_t targe
 static bool topic_take(struct topics *topics, struct pending_write *operation, struct round *round,
                        const struct topic *topic)
 {
-    const struct session *session = sessions_at(topics->sessions, operation->session);
+    const struct session *session = pending_writes_session(topics, operation);
     struct span path = topic_tree_path(topic);
     const struct history *history = history_at(topic);
     bool exists = history == NULL ? topic_tree_has_value(topic) : history_exists(history);
-    if (!exists || !sessions_is_permitted(topics->sessions, session, PERMISSION_MODIFY_TOPIC, path))
+    if (!exists || (session != NULL && !sessions_is_permitted(topics->sessions, session,
+                                                              PERMISSION_MODIFY_TOPIC, path)))
         return true;
     uint64_t target = sequencer_map_find(topics, topic->path_hash);
     if (target != 0 && target != topics->own.instance)
@@ -109,10 +110,25 @@ static bool topic_take(struct topics *topics, struct pending_write *operation, s
     return false;
 }
 
+/* Takes the one topic of an own removal, unless an earlier round has. */
+static void gather_own(struct topics *topics, struct pending_write *operation, struct round *round)
+{
+    struct span path = selector_of(operation);
+    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path);
+    if (operation->cursor_bytes == 0 && topic_tree_has_value(topic) &&
+        topic_take(topics, operation, round, topic))
+        cursor_set(operation, path);
+    round->is_over = true;
+}
+
 static void round_gather(struct topics *topics, struct pending_write *operation,
                          struct round *round)
 {
     const struct topic_tree *tree = &topics->tree;
+    if (operation->session == SESSION_NONE) {
+        gather_own(topics, operation, round);
+        return;
+    }
     bool is_first = operation->cursor_bytes == 0 && !operation->is_walking;
     uint32_t scans = is_first ? scan_budget_take(topics, ROUND_AT_ONCE) : ROUND_LATER;
     struct topic *next, *topic = topic_tree_next_after(tree, TOPIC_ENTRY_SET, cursor_of(operation));
@@ -248,4 +264,16 @@ enum error removals_from_session(struct topics *topics, struct session *session,
     else
         pending_writes_reply(topics, session, message->correlation, &refused);
     return ERROR_OK;
+}
+
+void removals_own(struct topics *topics, struct span path, uint64_t token)
+{
+    struct pending_write *operation = pending_writes_count(topics) >= OPERATIONS_OF_NODE_OWN_MAX
+                                          ? NULL
+                                          : pending_writes_take_removal(topics, NULL, token, path);
+    if (operation != NULL)
+        removals_continue(topics, operation);
+    else
+        pending_writes_reply(topics, NULL, token,
+                             &(struct topic_result){.code = ERROR_CLUSTER_REPARTITION});
 }

@@ -9,6 +9,9 @@
 enum error removals_from_session(struct topics *topics, struct session *session,
                                  const struct message *message);
 
+/* Starts the removal of one topic by this node itself. The observer receives the result. */
+void removals_own(struct topics *topics, struct span path, uint64_t token);
+
 /* Returns whether all topics of the last round are removed here, or were recreated since. */
 bool removals_are_applied(const struct topics *topics, const struct pending_write *operation);
 

@@ -133,8 +133,9 @@ static bool may_update(struct topics *topics, const struct topic *topic,
              result);
         return false;
     }
+    bool may_retype = set->is_emitted && (set->rights & TOPIC_PERMISSION_MODIFY) != 0;
     if (set->mode == TOPIC_SET_CREATE ? !has_definition(topic, set)
-                                      : topic->value_type != set->type) {
+                                      : topic->value_type != set->type && !may_retype) {
         refuse_mismatch(topics, topic, set, result);
         return false;
     }
@@ -227,9 +228,15 @@ static bool can_log_delta(const struct topics *topics, const struct topic *topic
 static enum error write_entry(struct topics *topics, struct topic_entry *entry,
                               const struct topic_set *set, uint64_t ttl_ms)
 {
-    if (!dedup_is_identified(set) && ttl_ms == 0)
+    bool is_emitted = set->is_emitted && !topics->quota.lacks_receipts;
+    if (!dedup_is_identified(set) && ttl_ms == 0 && !is_emitted)
         return topic_merge_write(topics, entry);
     struct topic_parts parts = {.ttl_ms = ttl_ms};
+    if (is_emitted) {
+        parts.is_emitted = true;
+        parts.delivery = set->delivery;
+        parts.headers = set->headers;
+    }
     topic_entry_identify(&parts, set);
     topics->has_logged_parts = true;
     return topic_merge_write_parts(topics, entry, &parts);

@@ -120,6 +120,7 @@ static void forward_set(struct topics *topics, struct pending_write *operation, 
                                 .correlation = operation->number,
                                 .schema = &topic_set_schema,
                                 .fields = &timed,
+                                .is_copied = set->is_emitted,
                                 .body = body};
     operation->until_ms = set->until_ms;
     operation->is_identified = dedup_is_identified(set) && !topics->quota.lacks_receipts;
@@ -217,6 +218,7 @@ enum error writes_set_from_session(struct topics *topics, struct session *sessio
         errmsg = dedup_bind(&set, session_table_principal(session), message->body, &error);
     set.until_ms = pending_writes_until_ms(topics, 0);
     set.era = eras_current(topics);
+    set.is_emitted = false;
     if (errmsg == NULL && set.until_ms == 0) {
         error = ERROR_CLUSTER_REPARTITION;
         errmsg = stalled;
@@ -232,6 +234,17 @@ enum error writes_set_from_session(struct topics *topics, struct session *sessio
         route_set(topics, session, &set, message);
     }
     return ERROR_OK;
+}
+
+void writes_set_own(struct topics *topics, struct topic_set *set, struct span value, uint64_t token)
+{
+    const struct message message = {.correlation = token, .body = value};
+    set->until_ms = topics->context->now_ns / MS_NS + SET_BEGIN_MS;
+    set->era = eras_current(topics);
+    if (pending_writes_count(topics) >= OPERATIONS_OF_NODE_OWN_MAX)
+        reply_error(topics, NULL, token, ERROR_CLUSTER_REPARTITION, too_many_wait);
+    else
+        route_set(topics, NULL, set, &message);
 }
 
 enum error writes_keep_from_session(struct topics *topics, struct session *session,
@@ -536,8 +549,8 @@ static void unpark_set(struct topics *topics, struct pending_write *operation)
     struct span body;
     pending_writes_load_message(operation, &topic_set_schema, &set, &body);
     /* its permissions may have changed since */
-    set.rights =
-        write_permissions(topics, sessions_at(topics->sessions, operation->session), set.path);
+    if (operation->session != SESSION_NONE)
+        set.rights = write_permissions(topics, pending_writes_session(topics, operation), set.path);
     uint64_t hash = topic_path_hash(set.path);
     uint64_t target = sequencer_map_find(topics, hash);
     bool is_own = target == topics->own.instance;

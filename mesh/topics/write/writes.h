@@ -18,6 +18,10 @@
 enum error writes_set_from_session(struct topics *topics, struct session *session,
                                    const struct message *message);
 
+/* Starts a valid SET of this node itself. The observer receives the result. */
+void writes_set_own(struct topics *topics, struct topic_set *set, struct span value,
+                    uint64_t token);
+
 /* Handles a KEEP from a local session. On ERROR_OK the session receives DONE or ERROR. */
 enum error writes_keep_from_session(struct topics *topics, struct session *session,
                                     const struct message *message);

@@ -1,0 +1,312 @@
+/* arrival.c - first collects the matching sessions with their highest level, and then delivers.
+ *
+ * (A1) Outside groups, a session receives a message once, however many subscriptions match.
+ * (A2) A durable session receives levels 1 and 2 only by address, so that they can follow it. */
+#include "mesh/emit/arrival.h"
+
+#include "mesh/emit/recipient.h"
+#include "mesh/emit/replay.h"
+#include "mesh/queue/outbox.h"
+
+struct shared_message *arrival_share(struct arrival *arrival)
+{
+    if (arrival->shared != NULL)
+        return arrival->shared;
+    struct outgoing message = {.kind = KIND_DELIVER, .body = arrival->value};
+    if (arrival->encoded.bytes == 0) {
+        message.schema = &emit_delivery_schema;
+        message.fields = arrival->fields;
+    } else {
+        message.encoded_fields =
+            span_of(arrival->encoded.data + MESSAGE_HEADER_BYTES,
+                    arrival->encoded.bytes - MESSAGE_HEADER_BYTES - arrival->value.bytes);
+    }
+    return arrival->shared = conflation_share(arrival->emitter->env.context->outbox, &message);
+}
+
+static struct emit_message *hold_message(struct arrival *arrival)
+{
+    if (arrival->message == NULL)
+        arrival->message = emit_message_new(&arrival->emitter->store.pool, arrival->fields,
+                                            arrival->value, arrival->level, arrival->expires_ns);
+    return arrival->message;
+}
+
+void arrival_clear(struct arrival *arrival)
+{
+    conflation_unshare(arrival->emitter->env.context->outbox, &arrival->shared);
+    emit_message_release(&arrival->emitter->store.pool, arrival->message);
+    arrival->message = NULL;
+}
+
+static bool is_expired(const struct arrival *arrival)
+{
+    if (arrival->expires_ns == 0 || arrival->expires_ns > emit_now_ns(arrival->emitter))
+        return false;
+    count(arrival->emitter->env.context, COUNTER_emit_expired);
+    return true;
+}
+
+static bool is_duplicate(const struct arrival *arrival, struct marks *marks, bool is_continued)
+{
+    struct context *context = arrival->emitter->env.context;
+    if (arrival->seq == 0 ||
+        marks_admit(marks, &context->memory, arrival->origin, arrival->seq, is_continued))
+        return false;
+    count(context, COUNTER_emit_deduplicated);
+    return true;
+}
+
+/* A retained message may fill the whole queue, because its subscribers would keep an old value. */
+static struct update update_of(struct arrival *arrival)
+{
+    return (struct update){.message = arrival_share(arrival),
+                           .key = UPDATE_KEY_EMITTED,
+                           .policy = TOPIC_POLICY_OFF,
+                           .is_retained = !arrival->fields->is_retained};
+}
+
+static bool has_replay(const struct recipient *recipient)
+{
+    return recipient->replay != NULL || recipient->inbox.replays_waiting > 0;
+}
+
+static void send_at_most_once(struct arrival *arrival, struct recipient *recipient,
+                              const struct emit_subscription *member)
+{
+    struct emitter *emitter = arrival->emitter;
+    const struct update update = update_of(arrival);
+    bool is_full = send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0;
+    if (update.message == NULL || (is_full && (update.is_retained || member != NULL))) {
+        recipient_note_loss(emitter, recipient, arrival->fields->path);
+    } else if (member != NULL) {
+        const struct emit_delivery own = {.is_group = true, .tag = member->tag};
+        struct span fields = span_of(update.message->content + MESSAGE_HEADER_BYTES,
+                                     update.message->head_bytes - MESSAGE_HEADER_BYTES);
+        recipient_send(emitter, recipient, fields, &own, arrival->value);
+    } else {
+        if (arrival->fields->is_retained && has_replay(recipient))
+            replay_supersede(emitter, recipient, arrival->fields->path, true);
+        recipient_send_update(emitter, recipient, &update);
+        count(emitter->env.context, COUNTER_emit_delivered);
+    }
+}
+
+/* Delivers to a session, or to its subscription in a group. */
+static enum error deliver(struct arrival *arrival, struct recipient *recipient, uint8_t level,
+                          const struct emit_subscription *member)
+{
+    struct emitter *emitter = arrival->emitter;
+    if (!recipient_may_read(emitter, recipient, arrival->fields->path) &&
+        (level == 0 || !recipient_is_paused(emitter, recipient))) {
+        count(emitter->env.context, COUNTER_emit_denied);
+        return ERROR_UNHANDLED;
+    }
+    if (level == 0) {
+        if (!recipient_is_listening(recipient))
+            return ERROR_UNHANDLED;
+        send_at_most_once(arrival, recipient, member);
+        return ERROR_OK;
+    }
+    const struct inbox_entry entry = {.message = hold_message(arrival),
+                                      .tag = member == NULL ? 0 : member->tag,
+                                      .group = member == NULL ? 0 : member->id,
+                                      .level = level};
+    if (!recipient_has_space(emitter, recipient, entry.message->bytes)) {
+        if (member == NULL) /* another member may take it */
+            recipient_note_full(emitter, recipient);
+        return ERROR_LIMIT_REACHED;
+    }
+    if (member == NULL && arrival->fields->is_retained && recipient->replay != NULL)
+        replay_supersede(emitter, recipient, arrival->fields->path, false);
+    recipient_append(emitter, recipient, &entry);
+    return ERROR_OK;
+}
+
+/* Returns the highest level of the session's matching subscriptions outside groups; -1: none. */
+static int find_level(const struct arrival *arrival, const struct recipient *recipient)
+{
+    int level = -1;
+    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+        const struct emit_subscription *subscription =
+            node->local == NULL
+                ? NULL
+                : emit_subscription_of(arrival->emitter, recipient, node->local->id);
+        if (subscription != NULL && subscription->level > level)
+            level = subscription->level;
+    }
+    return level;
+}
+
+static enum error deliver_addressed(struct arrival *arrival, struct recipient *recipient,
+                                    const struct emit_target *target)
+{
+    if (target->group != 0) {
+        const struct emit_subscription *member =
+            emit_subscription_of(arrival->emitter, recipient, target->group);
+        if (member == NULL || member->is_suspended)
+            return ERROR_UNHANDLED;
+        return deliver(arrival, recipient, emit_lower_level(target->delivery, member->level),
+                       member);
+    }
+    int level = find_level(arrival, recipient);
+    if (level < 0)
+        return ERROR_UNHANDLED;
+    recipient->addressed_origin = arrival->origin;
+    recipient->addressed_seq = arrival->seq;
+    return deliver(arrival, recipient, emit_lower_level(target->delivery, (uint8_t)level), NULL);
+}
+
+enum error arrival_deliver_target(struct arrival *arrival, const struct emit_target *target)
+{
+    struct emitter *emitter = arrival->emitter;
+    struct session *session = sessions_find(emitter->env.sessions, target->session);
+    if (session == NULL || session->epoch != target->epoch || sessions_drain_has_moved(session))
+        return ERROR_MOVED;
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient == NULL)
+        return ERROR_UNHANDLED;
+    if (recipient->is_frozen)
+        return ERROR_MOVED;
+    enum error code = ERROR_OK;
+    if (!is_duplicate(arrival, &recipient->inbox.marks, target->is_continued) &&
+        !is_expired(arrival))
+        code = deliver_addressed(arrival, recipient, target);
+    /* Also of a duplicate, whose first copy may not have committed yet. */
+    if (recipient->ticket > arrival->ticket)
+        arrival->ticket = recipient->ticket;
+    return code;
+}
+
+/* Adds a session to the list of matches, or raises its level there. */
+static void add_match(const struct emitter *emitter, struct recipient **matches,
+                      struct recipient *recipient, uint8_t level)
+{
+    if (recipient->stamp != emitter->stamp) {
+        recipient->stamp = emitter->stamp;
+        recipient->level = level;
+        recipient->next = *matches;
+        *matches = recipient;
+    } else if (level > recipient->level) {
+        recipient->level = level;
+    }
+}
+
+static void collect_listed(const struct arrival *arrival, const struct local_selector *selector,
+                           struct recipient **matches)
+{
+    const struct emitter *emitter = arrival->emitter;
+    for (struct list_node *at = selector->listed.last; at != NULL; at = at->previous) {
+        const struct emit_subscription *subscription =
+            CONTAINER_OF(at, struct emit_subscription, of_selector);
+        struct recipient *recipient = subscription->recipient;
+        uint8_t level = emit_lower_level(arrival->level, subscription->level);
+        if (subscription->skip_own && session_id_equal(recipient->session->id, arrival->sender))
+            continue;
+        if (subscription->is_addressed && arrival->level > 0) { /* (A2) */
+            if ((recipient->addressed_seq == arrival->seq &&
+                 recipient->addressed_origin == arrival->origin) ||
+                (level > 0 && subscription->raised_until <= emitter->barrier.passed))
+                continue;
+            level = 0;
+        }
+        add_match(emitter, matches, recipient, level);
+    }
+}
+
+static void send_to_followers(struct arrival *arrival, const struct local_selector *selector)
+{
+    struct context *context = arrival->emitter->env.context;
+    const struct update update = update_of(arrival);
+    if (update.message != NULL) {
+        fanout_append(context->outbox, selector->batches, &update);
+        context->counters[COUNTER_emit_delivered] += selector->following.count;
+        return;
+    }
+    for (struct list_node *at = selector->following.first; at != NULL; at = at->next)
+        recipient_note_loss(arrival->emitter,
+                            CONTAINER_OF(at, struct emit_subscription, of_selector)->recipient,
+                            arrival->fields->path);
+}
+
+uint32_t arrival_deliver_node(struct arrival *arrival)
+{
+    struct emitter *emitter = arrival->emitter;
+    struct recipient *matches = NULL;
+    uint32_t dropped = 0;
+    if (is_duplicate(arrival, &emitter->marks, false) || is_expired(arrival))
+        return 0;
+    emitter->stamp++;
+    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+        if (node->local == NULL)
+            continue;
+        collect_listed(arrival, node->local, &matches);
+        if (node->local->batches != NULL)
+            send_to_followers(arrival, node->local);
+    }
+    for (; matches != NULL; matches = matches->next)
+        dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
+    return dropped;
+}
+
+/* -- changes of topics -- */
+
+static void collect_all(const struct emitter *emitter, const struct list *subscriptions,
+                        struct recipient **matches)
+{
+    for (struct list_node *at = subscriptions->last; at != NULL; at = at->previous)
+        add_match(emitter, matches,
+                  CONTAINER_OF(at, struct emit_subscription, of_selector)->recipient, 0);
+}
+
+/* Delivers a retained value whose message did not reach this node. */
+static void deliver_missed(struct emitter *emitter, const struct retained_value *value)
+{
+    const struct emit_delivery fields = {.path = value->path,
+                                         .type = value->type,
+                                         .headers = value->headers,
+                                         .ttl_ms = value->ttl_ms,
+                                         .is_retained = true};
+    struct arrival arrival = {.emitter = emitter,
+                              .fields = &fields,
+                              .value = value->value,
+                              .matches = interest_index_match(&emitter->index, value->path)};
+    (void)arrival_deliver_node(&arrival);
+    arrival_clear(&arrival);
+}
+
+void arrival_deliver_change(struct emitter *emitter, const struct topic_change *change)
+{
+    struct outbox *outbox = emitter->env.context->outbox;
+    struct recipient *matches = NULL;
+    struct update update = change->update;
+    if (change->missed != NULL) {
+        deliver_missed(emitter, change->missed);
+        return;
+    }
+    emitter->stamp++;
+    const struct selector_node *node = interest_index_match(&emitter->index, change->path);
+    for (; node != NULL; node = node->next) {
+        if (node->local != NULL) {
+            collect_all(emitter, &node->local->listed, &matches);
+            collect_all(emitter, &node->local->following, &matches);
+        }
+    }
+    for (; matches != NULL; matches = matches->next) {
+        if (!recipient_is_listening(matches) ||
+            !recipient_may_read(emitter, matches, change->path) ||
+            retained_values_is_subscribed(emitter->env.topics, matches->session, change->path))
+            continue;
+        if (update.message == NULL)
+            update.message = conflation_share(outbox, change->message);
+        if (update.message == NULL) {
+            recipient_note_loss(emitter, matches, change->path);
+            continue;
+        }
+        if (!update.is_retained && has_replay(matches))
+            replay_supersede(emitter, matches, change->path, true);
+        recipient_send_update(emitter, matches, &update);
+        count(emitter->env.context, COUNTER_topic_updates_told);
+    }
+    conflation_unshare(outbox, &update.message);
+}

@@ -1,0 +1,193 @@
+/* barrier.c - the correlation of both messages is the barrier's number. Satisfied peers leave the
+ * front of their lists, so the checks between inputs are amortized O(1). */
+#include "mesh/emit/barrier.h"
+
+#include "mesh/emit/retained.h"
+#include "mesh/topics/retained_values.h"
+#include "mesh/topics/topics.h"
+#include "proto/log.h"
+
+enum { RETRY_MS = 100 }; /* in case a link was reset or its queue was full */
+
+uint64_t barrier_request(struct emitter *emitter)
+{
+    return emitter->barrier.wanted = emitter->barrier.started + 1;
+}
+
+static void send_request(struct emitter *emitter, const struct emit_peer *peer)
+{
+    const struct emit_barrier fields = {.head = emitter->barrier.head};
+    const struct outgoing message = {.kind = KIND_BARRIER,
+                                     .correlation = emitter->barrier.started,
+                                     .schema = &emit_barrier_schema,
+                                     .fields = &fields};
+    struct link *link = emit_link_of(emitter, peer);
+    /* A frozen peer's queue must not fill up with requests. */
+    if (link != NULL && (!peer->barrier.is_silent || !link->forward.is_blocked))
+        (void)send_queue_send(&link->forward, &message);
+}
+
+static void start_barrier(struct emitter *emitter)
+{
+    emitter->barrier.started++;
+    emitter->barrier.started_ns = emit_now_ns(emitter);
+    emitter->barrier.head = directory_log_version(emitter->env.directory);
+    emitter->barrier.write_number = emitter->retained.write_number;
+    count(emitter->env.context, COUNTER_emit_barriers);
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        struct emit_peer *peer = &emitter->peers[slot];
+        if (peer->instance == 0 || !topics_peer_is_current(emitter->env.topics, peer->instance))
+            continue;
+        send_request(emitter, peer);
+        peer->barrier.has_answered = false;
+        if (!peer->barrier.is_silent)
+            list_append(&emitter->barrier.awaited, &peer->barrier.awaited);
+    }
+}
+
+static bool is_awaited(const struct emitter *emitter, const struct emit_peer *peer)
+{
+    return emit_link_of(emitter, peer) != NULL &&
+           (!peer->barrier.has_answered ||
+            !directory_has_log(emitter->env.directory, peer->instance,
+                               peer->barrier.directory_head));
+}
+
+static bool is_lagging(const struct emitter *emitter, const struct emit_peer *peer)
+{
+    return !peer->barrier.is_silent && emit_link_of(emitter, peer) != NULL &&
+           !retained_values_has_log(emitter->env.topics, peer->instance, peer->barrier.topics_head);
+}
+
+/* Returns whether the running barrier has passed. Once it is overdue, it waits for nothing. */
+static bool advance_barrier(struct emitter *emitter)
+{
+    struct list *awaited = &emitter->barrier.awaited, *lagging = &emitter->barrier.lagging;
+    bool is_overdue = emit_now_ns(emitter) - emitter->barrier.started_ns >= BARRIER_WAIT_MS * MS_NS;
+    bool is_complete = retained_is_settled(emitter, emitter->barrier.write_number);
+    struct emit_peer *peer;
+    while ((peer = EMIT_ITEM(awaited->first, emit_peer, barrier.awaited)) != NULL) {
+        bool waits = is_awaited(emitter, peer);
+        if (waits && !is_overdue)
+            return false;
+        peer->barrier.is_silent = waits;
+        is_complete = is_complete && !waits;
+        list_remove(awaited, &peer->barrier.awaited);
+    }
+    while ((peer = EMIT_ITEM(lagging->first, emit_peer, barrier.lagging)) != NULL) {
+        bool waits = is_lagging(emitter, peer);
+        if (waits && !is_overdue)
+            return false;
+        is_complete = is_complete && !waits;
+        list_remove(lagging, &peer->barrier.lagging);
+    }
+    if (!is_complete && is_overdue)
+        count(emitter->env.context, COUNTER_emit_barrier_timeouts);
+    return is_complete || is_overdue;
+}
+
+static void send_answer(struct emitter *emitter, const struct emit_peer *peer)
+{
+    const struct emit_barrier fields = {.head = directory_log_version(emitter->env.directory)};
+    struct outgoing message = {.kind = KIND_BARRIER_DONE,
+                               .correlation = peer->barrier.correlation,
+                               .schema = &emit_barrier_schema,
+                               .fields = &fields,
+                               .is_copied = true};
+    if (emit_now_ns(emitter) < emitter->retained.recent_until_ns)
+        message.body =
+            retained_values_heads(emitter->env.topics, emitter->scratch, EMIT_SCRATCH_BYTES);
+    (void)links_send(emitter->env.context->links, peer->instance, &message);
+}
+
+static void answer_requests(struct emitter *emitter)
+{
+    struct list *requesting = &emitter->barrier.requesting;
+    struct list_node *next;
+    for (struct list_node *at = requesting->first; at != NULL; at = next) {
+        const struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, barrier.requesting);
+        next = at->next;
+        if (!directory_has_log(emitter->env.directory, peer->instance, peer->barrier.head) ||
+            !retained_is_settled(emitter, peer->barrier.write_number))
+            continue;
+        list_remove(requesting, at);
+        send_answer(emitter, peer);
+    }
+}
+
+void barrier_update(struct emitter *emitter)
+{
+    answer_requests(emitter);
+    while (emitter->barrier.passed < emitter->barrier.wanted) {
+        if (emitter->barrier.started == emitter->barrier.passed)
+            start_barrier(emitter);
+        if (!advance_barrier(emitter)) {
+            emit_wake_in(emitter, EMIT_TIMER_BARRIER, RETRY_MS);
+            return;
+        }
+        emitter->barrier.passed = emitter->barrier.started;
+        timer_wheel_cancel(emitter->env.context->deadlines, &emitter->timers[EMIT_TIMER_BARRIER]);
+    }
+}
+
+static enum error receive_answer(struct emitter *emitter, struct emit_peer *peer,
+                                 const struct message *message, uint64_t head)
+{
+    struct span body = message->body;
+    struct log_head log;
+    enum error error;
+    peer->barrier.is_silent = false;
+    if (message->correlation != emitter->barrier.started || peer->barrier.has_answered ||
+        emitter->barrier.passed == emitter->barrier.started)
+        return ERROR_OK;
+    peer->barrier.has_answered = true;
+    peer->barrier.directory_head = head;
+    while (schema_group_next(&log_head_schema, &body, &log, &error)) {
+        struct emit_peer *writer = emit_peer_of(emitter, log.writer);
+        if (writer == NULL || writer == emitter->peers)
+            continue;
+        if (!list_has(&emitter->barrier.lagging, &writer->barrier.lagging)) {
+            list_append(&emitter->barrier.lagging, &writer->barrier.lagging);
+            writer->barrier.topics_head = 0;
+        }
+        if (log.have > writer->barrier.topics_head)
+            writer->barrier.topics_head = log.have;
+    }
+    return error == ERROR_OK ? ERROR_OK : ERROR_INVALID_MESSAGE;
+}
+
+enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
+                           const struct message *message)
+{
+    struct emit_barrier fields;
+    if (schema_decode(&emit_barrier_schema, message->fields, &fields) != ERROR_OK)
+        return ERROR_INVALID_MESSAGE;
+    directory_log_head(emitter->env.directory, peer->instance, fields.head);
+    if (message->kind == KIND_BARRIER_DONE)
+        return receive_answer(emitter, peer, message, fields.head);
+    if (message->correlation < peer->barrier.correlation)
+        return ERROR_OK;
+    if (message->correlation > peer->barrier.correlation)
+        peer->barrier.write_number = emitter->retained.write_number;
+    peer->barrier.correlation = message->correlation;
+    peer->barrier.head = fields.head;
+    if (!list_has(&emitter->barrier.requesting, &peer->barrier.requesting))
+        list_append(&emitter->barrier.requesting, &peer->barrier.requesting);
+    return ERROR_OK;
+}
+
+void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer)
+{
+    list_remove(&emitter->barrier.awaited, &peer->barrier.awaited);
+    list_remove(&emitter->barrier.lagging, &peer->barrier.lagging);
+    list_remove(&emitter->barrier.requesting, &peer->barrier.requesting);
+}
+
+void barrier_due(struct emitter *emitter)
+{
+    for (struct list_node *at = emitter->barrier.awaited.first; at != NULL; at = at->next) {
+        const struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, barrier.awaited);
+        if (!peer->barrier.has_answered)
+            send_request(emitter, peer);
+    }
+}

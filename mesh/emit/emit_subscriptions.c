@@ -1,0 +1,493 @@
+/* emit_subscriptions.c - a subscription takes effect here at once, and is acknowledged after a
+ * barrier. Only the subscriber's node enforces limits.
+ *
+ * (S1) A subscription has its directory entry unless it is suspended.
+ * (S2) A local selector exists while it has subscriptions or node interest. */
+#include "mesh/emit/emit_subscriptions.h"
+
+#include "mesh/emit/barrier.h"
+#include "mesh/emit/following.h"
+#include "mesh/emit/recipient.h"
+#include "mesh/emit/replay.h"
+#include "mesh/emit/replies.h"
+#include "mesh/topics/retained_values.h"
+#include "mesh/topics/topics.h"
+#include "proto/path.h"
+#include "proto/selector.h"
+
+enum {
+    LINGER_MS = 5000,        /* a page reload then changes nothing in the directory */
+    WITHDRAWN_AT_ONCE = 512, /* per millisecond */
+    INTERESTS_MAX = 2000000,
+    /* Earlier releases stop replicating a node that has more than 262,144 registrations. */
+    REGISTRATIONS_OF_OLDER_MAX = 200000,
+    VALUE_BYTES_MAX = 48,
+};
+
+static const char *const too_many =
+    "too many subscriptions: the limits are 10,000 and 1 MiB of selectors per session, and "
+    "2,000,000 per node, or 200,000 while a member is older than 0.4.0; selectors with two or more "
+    "`+` may use 32 distinct sets of positions per session, 128 per node";
+
+void emit_subscriptions_init(struct emitter *emitter)
+{
+    struct context *context = emitter->env.context;
+    slots_init(&emitter->subscriptions.slots, &context->memory);
+    hashmap_init(&emitter->subscriptions.by_id, &context->memory, MEMORY_TABLES,
+                 random_u64(&context->random));
+}
+
+/* -- directory entries -- */
+
+static bool may_register(const struct emitter *emitter)
+{
+    uint32_t count = directory_registrations(emitter->env.directory);
+    return count < (topics_has_older_member(emitter->env.topics) ? REGISTRATIONS_OF_OLDER_MAX
+                                                                 : INTERESTS_MAX);
+}
+
+static struct directory_entry node_entry_of(const struct emitter *emitter,
+                                            const struct local_selector *selector)
+{
+    return (struct directory_entry){
+        .session = {.instance = emitter->env.context->instance, .serial = selector->id},
+        .handler_kind = OWNERSHIP_KIND_NODE_INTEREST,
+        .path = emit_selector_text(selector),
+    };
+}
+
+static struct directory_entry session_entry_of(const struct emit_subscription *subscription,
+                                               uint8_t key[PATH_BYTES_MAX])
+{
+    const struct local_selector *selector = subscription->selector;
+    struct session_id session = subscription->recipient->session->id;
+    memcpy(key, subscription->group, subscription->group_bytes);
+    memcpy(key + subscription->group_bytes, selector->text, selector->bytes);
+    return (struct directory_entry){
+        .session = {.instance = session.instance, .serial = session.serial ^ subscription->id},
+        .handler_kind = OWNERSHIP_KIND_SESSION_INTEREST,
+        .path = span_of(key, (size_t)subscription->group_bytes + selector->bytes),
+    };
+}
+
+/* Adds or updates the session interest. Returns false without memory. */
+static bool register_session(struct emitter *emitter, const struct emit_subscription *subscription)
+{
+    const struct session *session = subscription->recipient->session;
+    const struct session_interest value = {.session = session->id,
+                                           .group_bytes = subscription->group_bytes,
+                                           .delivery = subscription->level,
+                                           .is_durable = session->is_durable,
+                                           .skip_own = subscription->skip_own};
+    uint8_t key[PATH_BYTES_MAX], bytes[VALUE_BYTES_MAX];
+    struct writer writer;
+    writer_init(&writer, bytes, sizeof bytes);
+    schema_encode(&session_interest_schema, &value, &writer);
+    struct directory_entry entry = session_entry_of(subscription, key);
+    entry.value = span_of(bytes, sizeof bytes - writer.left);
+    return directory_put(emitter->env.directory, &entry) == ERROR_OK;
+}
+
+static void withdraw_session(struct emitter *emitter, const struct emit_subscription *subscription)
+{
+    uint8_t key[PATH_BYTES_MAX];
+    const struct directory_entry entry = session_entry_of(subscription, key);
+    directory_delete(emitter->env.directory, &entry);
+}
+
+static bool hold_node_interest(struct emitter *emitter, struct local_selector *selector)
+{
+    const struct directory_entry entry = node_entry_of(emitter, selector);
+    if (!selector->is_registered &&
+        (!may_register(emitter) || directory_put(emitter->env.directory, &entry) != ERROR_OK))
+        return false;
+    selector->is_registered = true;
+    selector->node_references++;
+    list_remove(&emitter->subscriptions.lingering, &selector->lingering);
+    return true;
+}
+
+static void release_node_interest(struct emitter *emitter, struct local_selector *selector)
+{
+    if (--selector->node_references > 0)
+        return;
+    selector->withdraw_ns = emit_now_ns(emitter) + LINGER_MS * MS_NS;
+    list_append(&emitter->subscriptions.lingering, &selector->lingering);
+    emit_wake_at(emitter, EMIT_TIMER_LINGER, selector->withdraw_ns);
+}
+
+/* -- local selectors -- */
+
+static struct local_selector *get_selector(struct emitter *emitter, struct span text)
+{
+    struct selector_node *node = interest_index_node(&emitter->index, text);
+    if (node == NULL || node->local != NULL)
+        return node == NULL ? NULL : node->local;
+    struct local_selector *selector =
+        memory_new(&emitter->env.context->memory, MEMORY_TABLES, sizeof *selector + text.bytes);
+    if (selector == NULL) {
+        interest_index_prune(&emitter->index, node);
+        return NULL;
+    }
+    selector->node = node;
+    selector->id = interest_index_id((struct span){0}, text);
+    selector->bytes = (uint16_t)text.bytes;
+    memcpy(selector->text, text.data, text.bytes);
+    return node->local = selector;
+}
+
+static void free_if_unused(struct emitter *emitter, struct local_selector *selector)
+{
+    if (selector == NULL || selector->references > 0 || selector->is_registered)
+        return;
+    selector->node->local = NULL;
+    interest_index_prune(&emitter->index, selector->node);
+    memory_free(&emitter->env.context->memory, MEMORY_TABLES, selector,
+                sizeof *selector + selector->bytes);
+}
+
+static void end_lingering(struct emitter *emitter, struct local_selector *selector)
+{
+    list_remove(&emitter->subscriptions.lingering, &selector->lingering);
+    selector->is_registered = false;
+    free_if_unused(emitter, selector);
+}
+
+static struct local_selector *first_lingering(const struct emitter *emitter)
+{
+    return EMIT_ITEM(emitter->subscriptions.lingering.first, local_selector, lingering);
+}
+
+void emit_subscriptions_due(struct emitter *emitter)
+{
+    struct local_selector *selector;
+    for (uint32_t left = WITHDRAWN_AT_ONCE; (selector = first_lingering(emitter)) != NULL; left--) {
+        if (left == 0 || selector->withdraw_ns > emit_now_ns(emitter)) {
+            emit_wake_at(emitter, EMIT_TIMER_LINGER, selector->withdraw_ns);
+            return;
+        }
+        const struct directory_entry entry = node_entry_of(emitter, selector);
+        directory_delete(emitter->env.directory, &entry);
+        end_lingering(emitter, selector);
+    }
+}
+
+void emit_subscriptions_clear(struct emitter *emitter)
+{
+    while (first_lingering(emitter) != NULL)
+        end_lingering(emitter, first_lingering(emitter));
+    slots_clear(&emitter->subscriptions.slots);
+    hashmap_clear(&emitter->subscriptions.by_id);
+}
+
+/* -- subscriptions -- */
+
+static void note_count(struct emitter *emitter, const struct recipient *recipient)
+{
+    recipient->session->emitted_subscriptions = recipient->subscriptions.count;
+    retained_values_observe(emitter->env.topics, emitter->subscriptions.slots.count > 0);
+}
+
+/* Frees a subscription that has no directory entry. */
+static void free_subscription(struct emitter *emitter, struct emit_subscription *subscription)
+{
+    struct recipient *recipient = subscription->recipient;
+    struct local_selector *selector = subscription->selector;
+    struct shapes *shapes = &emitter->subscriptions.shapes;
+    replay_cancel(emitter, subscription);
+    list_remove(&selector->listed, &subscription->of_selector);
+    list_remove(&recipient->subscriptions, &subscription->of_recipient);
+    recipient->subscriptions_bytes -= (uint32_t)selector->bytes + subscription->group_bytes;
+    hashmap_remove(&emitter->subscriptions.by_id, emit_key_of(recipient, subscription->id));
+    slots_remove(&emitter->subscriptions.slots, subscription->number);
+    subscription_index_shapes_remove(shapes, emit_selector_text(selector));
+    if (recipient->subscriptions.count == 0)
+        subscription_index_shapes_session_left(shapes, recipient->session->slot);
+    memory_free(&emitter->env.context->memory, MEMORY_TABLES, subscription,
+                sizeof *subscription + subscription->group_bytes);
+    selector->references--;
+    free_if_unused(emitter, selector);
+    note_count(emitter, recipient);
+}
+
+static bool has_capacity(struct emitter *emitter, const struct recipient *recipient, size_t bytes)
+{
+    struct hashmap *by_id = &emitter->subscriptions.by_id;
+    return recipient->subscriptions.count < SUBSCRIPTIONS_OF_SESSION_MAX &&
+           recipient->subscriptions_bytes + bytes <= SUBSCRIPTIONS_BYTES_OF_SESSION_MAX &&
+           by_id->count < INTERESTS_MAX && hashmap_reserve(by_id, by_id->count + 1);
+}
+
+/* Makes a subscription without options or a directory entry. Returns NULL at a limit. */
+static struct emit_subscription *new_subscription(struct emitter *emitter,
+                                                  struct recipient *recipient, struct span group,
+                                                  struct span text, uint64_t id)
+{
+    struct memory *memory = &emitter->env.context->memory;
+    struct shapes *shapes = &emitter->subscriptions.shapes;
+    size_t bytes = sizeof(struct emit_subscription) + group.bytes;
+    if (!has_capacity(emitter, recipient, group.bytes + text.bytes) ||
+        !subscription_index_shapes_add(shapes, recipient->session->slot, text))
+        return NULL;
+    struct local_selector *selector = get_selector(emitter, text);
+    struct emit_subscription *added =
+        selector == NULL ? NULL : memory_new(memory, MEMORY_TABLES, bytes);
+    if (added == NULL || !slots_add(&emitter->subscriptions.slots, added, &added->number)) {
+        memory_free(memory, MEMORY_TABLES, added, bytes);
+        free_if_unused(emitter, selector);
+        subscription_index_shapes_remove(shapes, text);
+        return NULL;
+    }
+    require(hashmap_put(&emitter->subscriptions.by_id, emit_key_of(recipient, id), added->number));
+    added->recipient = recipient;
+    added->selector = selector;
+    added->id = id;
+    added->is_addressed = group.bytes > 0 || recipient->session->is_durable;
+    added->group_bytes = (uint16_t)group.bytes;
+    if (group.bytes > 0)
+        memcpy(added->group, group.data, group.bytes);
+    else
+        list_append(&selector->listed, &added->of_selector);
+    selector->references++;
+    list_append(&recipient->subscriptions, &added->of_recipient);
+    recipient->subscriptions_bytes += (uint32_t)(group.bytes + text.bytes);
+    note_count(emitter, recipient);
+    return added;
+}
+
+static bool may_join(const struct emitter *emitter, const struct session *session, struct span text)
+{
+    return permissions_cover(sessions_permissions(emitter->env.sessions), &session->permissions,
+                             PERMISSION_READ_TOPIC, text);
+}
+
+/* Sets the options and the directory entry. Returns false, with the old options, at a limit. */
+static bool apply_options(struct emitter *emitter, struct emit_subscription *subscription,
+                          const struct subscription *fields, bool is_new)
+{
+    const struct emit_subscription before = *subscription;
+    subscription->level = fields->delivery;
+    subscription->skip_own = fields->skip_own;
+    subscription->tag = fields->tag;
+    subscription->wants_replay = fields->replay != TOPIC_REPLAY_NEVER && fields->group.bytes == 0;
+    subscription->is_suspended =
+        fields->group.bytes > 0 &&
+        !may_join(emitter, subscription->recipient->session, fields->selector);
+    if (!subscription->is_addressed)
+        return !is_new || hold_node_interest(emitter, subscription->selector);
+    if (subscription->is_suspended) {
+        withdraw_session(emitter, subscription);
+    } else if ((is_new && !may_register(emitter)) || !register_session(emitter, subscription)) {
+        *subscription = before;
+        return false;
+    }
+    if (!is_new && before.level == 0)
+        subscription->raised_until = barrier_request(emitter);
+    return true;
+}
+
+/* Adds a subscription or replaces its options, and queues the reply. False: a limit is reached. */
+static bool subscribe(struct emitter *emitter, struct session *session,
+                      const struct subscription *fields, struct reply reply)
+{
+    struct recipient *recipient = recipient_get(emitter, session);
+    if (recipient == NULL)
+        return false;
+    uint64_t id = interest_index_id(fields->group, fields->selector);
+    struct emit_subscription *subscription = emit_subscription_of(emitter, recipient, id);
+    bool is_new = subscription == NULL;
+    bool replays = fields->group.bytes == 0 && (fields->replay == TOPIC_REPLAY_ALWAYS ||
+                                                (fields->replay == TOPIC_REPLAY_IF_NEW && is_new));
+    if (replays && !replay_reserve(emitter, recipient))
+        return false;
+    following_stop(emitter, recipient);
+    if (is_new)
+        subscription = new_subscription(emitter, recipient, fields->group, fields->selector, id);
+    bool is_applied = subscription != NULL && apply_options(emitter, subscription, fields, is_new);
+    if (is_applied) {
+        recipient->subscribes++;
+        if (replays)
+            replay_expect(emitter, subscription);
+        sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);
+        reply.barrier = barrier_request(emitter);
+        reply.subscription = id;
+        replies_add(emitter, recipient, reply);
+    } else if (is_new && subscription != NULL) {
+        free_subscription(emitter, subscription);
+    }
+    following_update(emitter, recipient);
+    return is_applied;
+}
+
+static void remove_subscription(struct emitter *emitter, struct emit_subscription *subscription,
+                                bool keeps_interest)
+{
+    following_stop(emitter, subscription->recipient);
+    if (!subscription->is_addressed)
+        release_node_interest(emitter, subscription->selector);
+    else if (!keeps_interest)
+        withdraw_session(emitter, subscription);
+    free_subscription(emitter, subscription);
+}
+
+static struct emit_subscription *subscription_at(struct list_node *node)
+{
+    return EMIT_ITEM(node, emit_subscription, of_recipient);
+}
+
+void emit_subscriptions_remove_all(struct emitter *emitter, struct recipient *recipient,
+                                   bool keeps_interest)
+{
+    while (recipient->subscriptions.first != NULL)
+        remove_subscription(emitter, subscription_at(recipient->subscriptions.first),
+                            keeps_interest);
+    replay_clear(emitter, recipient);
+}
+
+/* Returns false if the session has no such subscription. */
+static bool unsubscribe(struct emitter *emitter, struct session *session,
+                        const struct subscription *fields, uint64_t correlation)
+{
+    struct recipient *recipient = recipient_find(emitter, session);
+    uint64_t id = interest_index_id(fields->group, fields->selector);
+    struct emit_subscription *subscription =
+        recipient == NULL ? NULL : emit_subscription_of(emitter, recipient, id);
+    if (subscription == NULL)
+        return false;
+    remove_subscription(emitter, subscription, false);
+    if (fields->group.bytes > 0)
+        recipient_reassign(emitter, recipient, id, REASSIGN_ALL);
+    following_update(emitter, recipient);
+    sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);
+    /* It follows the replies to earlier SUBSCRIBEs, but needs no barrier of its own. */
+    uint64_t barrier = recipient->unanswered > 0 ? emitter->barrier.wanted : 0;
+    replies_add(emitter, recipient, (struct reply){.correlation = correlation, .barrier = barrier});
+    return true;
+}
+
+/* Parses the selector in place. Returns NULL, or an error message and *code. */
+static const char *validate(struct subscription *fields, enum error *code)
+{
+    *code = ERROR_INVALID_PATH;
+    if (selector_parse(fields->selector, &fields->selector) != ERROR_OK)
+        return "a selector is a path in which `+` matches one segment and a final `**` matches the "
+               "path and everything below it";
+    *code = ERROR_INVALID_ARGUMENT;
+    if (fields->delivery >= EMIT_LEVELS || fields->replay >= TOPIC_REPLAYS)
+        return "delivery and replay must be 0, 1 or 2";
+    if (fields->group.bytes + fields->selector.bytes > PATH_BYTES_MAX)
+        return "a group's name and its selector are limited to 1,024 bytes together";
+    if (fields->last != 0)
+        return "a subscription to emitted messages has no history; use `last` in an ordinary one";
+    return NULL;
+}
+
+enum error emit_subscriptions_restore(struct emitter *emitter, struct session *session,
+                                      const struct subscription *fields)
+{
+    struct subscription parsed = *fields;
+    enum error code;
+    if (validate(&parsed, &code) != NULL)
+        return code;
+    return subscribe(emitter, session, &parsed, (struct reply){.is_silent = true})
+               ? ERROR_OK
+               : ERROR_LIMIT_REACHED;
+}
+
+/* A wildcard needs read_topic at some path that it matches, and a group at all of them. */
+static bool is_permitted(const struct emitter *emitter, const struct session *session,
+                         const struct subscription *fields)
+{
+    if (fields->group.bytes > 0)
+        return may_join(emitter, session, fields->selector);
+    return permissions_allow_subscription(sessions_permissions(emitter->env.sessions),
+                                          &session->permissions, fields->selector);
+}
+
+void emit_subscriptions_from_session(struct emitter *emitter, struct session *session,
+                                     const struct message *message,
+                                     const struct subscription *fields)
+{
+    struct sessions *sessions = emitter->env.sessions;
+    struct subscription parsed = *fields;
+    uint64_t correlation = message->correlation;
+    enum error code;
+    const char *errmsg = validate(&parsed, &code);
+    if (errmsg != NULL) {
+        sessions_send_error(sessions, session, correlation, code, span_text(errmsg));
+    } else if (message->kind == KIND_UNSUBSCRIBE) {
+        if (!unsubscribe(emitter, session, &parsed, correlation))
+            sessions_send_error(sessions, session, correlation, ERROR_NO_SUCH_TOPIC,
+                                span_text("the session is not subscribed to that selector"));
+    } else if (!is_permitted(emitter, session, &parsed)) {
+        struct strbuf denied;
+        sessions_format_denied(sessions, session, PERMISSION_READ_TOPIC, parsed.selector, &denied);
+        sessions_send_error(sessions, session, correlation, ERROR_ACCESS_DENIED,
+                            strbuf_span(&denied));
+    } else if (!subscribe(
+                   emitter, session, &parsed,
+                   (struct reply){.correlation = correlation, .wants_end = parsed.wants_end})) {
+        count(emitter->env.context, COUNTER_emit_subscriptions_refused);
+        sessions_send_error(sessions, session, correlation, ERROR_LIMIT_REACHED,
+                            span_text(too_many));
+    }
+}
+
+void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recipient)
+{
+    struct emit_subscription *member = subscription_at(recipient->subscriptions.first);
+    for (; member != NULL; member = subscription_at(member->of_recipient.next)) {
+        if (member->group_bytes == 0 ||
+            member->is_suspended !=
+                may_join(emitter, recipient->session, emit_selector_text(member->selector)))
+            continue;
+        if (member->is_suspended) {
+            member->is_suspended = !register_session(emitter, member);
+            continue;
+        }
+        member->is_suspended = true;
+        withdraw_session(emitter, member);
+        recipient_reassign(emitter, recipient, member->id, REASSIGN_IF_CONNECTED);
+    }
+}
+
+/* -- records -- */
+
+static struct subscription describe(const struct emit_subscription *subscription)
+{
+    bool replays = subscription->recipient->session->is_durable
+                       ? subscription->replay_state != REPLAY_NONE
+                       : subscription->wants_replay;
+    return (struct subscription){.selector = emit_selector_text(subscription->selector),
+                                 .emitted = true,
+                                 .delivery = subscription->level,
+                                 .group = span_of(subscription->group, subscription->group_bytes),
+                                 .skip_own = subscription->skip_own,
+                                 .replay = replays ? TOPIC_REPLAY_ALWAYS : TOPIC_REPLAY_NEVER,
+                                 .tag = subscription->tag};
+}
+
+static struct list_node *first_of(const struct emitter *emitter, const struct session *session)
+{
+    const struct recipient *recipient = recipient_find(emitter, session);
+    return recipient == NULL ? NULL : recipient->subscriptions.first;
+}
+
+size_t emit_subscriptions_measure(const struct emitter *emitter, const struct session *session)
+{
+    size_t bytes = 0;
+    for (struct list_node *at = first_of(emitter, session); at != NULL; at = at->next) {
+        const struct subscription fields = describe(subscription_at(at));
+        bytes += sizeof(uint32_t) + schema_measure(&subscription_schema, &fields);
+    }
+    return bytes;
+}
+
+void emit_subscriptions_encode(const struct emitter *emitter, const struct session *session,
+                               struct writer *writer)
+{
+    for (struct list_node *at = first_of(emitter, session); at != NULL; at = at->next) {
+        const struct subscription fields = describe(subscription_at(at));
+        schema_group_encode(&subscription_schema, &fields, writer);
+    }
+}

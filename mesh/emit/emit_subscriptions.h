@@ -1,0 +1,44 @@
+/* emit_subscriptions.h - the subscriptions with `emitted` of local sessions, and the directory
+ * entries that attract messages to them:
+ *
+ *     node interest     one per selector, for all ordinary sessions; withdrawn 5 s after the last
+ *     session interest  one per subscription of a durable session or in a group
+ *
+ * Both are registered under a pseudo-session, so they do not count toward a session's handlers.
+ * Memory: MEMORY_TABLES. */
+#ifndef WEFT_MESH_EMIT_EMIT_SUBSCRIPTIONS_H
+#define WEFT_MESH_EMIT_EMIT_SUBSCRIPTIONS_H
+
+#include "mesh/emit/state.h"
+
+void emit_subscriptions_init(struct emitter *emitter);
+void emit_subscriptions_clear(struct emitter *emitter); /* no recipient may have any */
+
+/* Handles SUBSCRIBE or UNSUBSCRIBE with `emitted`, and replies now or later. */
+void emit_subscriptions_from_session(struct emitter *emitter, struct session *session,
+                                     const struct message *message,
+                                     const struct subscription *fields);
+
+/* Measure and write a session's subscriptions as groups of struct subscription. Their `replay` is
+ * what another node should do: a durable session gets only replays that have not finished. */
+size_t emit_subscriptions_measure(const struct emitter *emitter, const struct session *session);
+void emit_subscriptions_encode(const struct emitter *emitter, const struct session *session,
+                               struct writer *writer);
+
+/* Adds one of these to a session, without a reply or a check of permissions. Returns
+ * ERROR_INVALID_ARGUMENT, ERROR_INVALID_PATH or ERROR_LIMIT_REACHED if nothing has changed. */
+enum error emit_subscriptions_restore(struct emitter *emitter, struct session *session,
+                                      const struct subscription *fields);
+
+/* Removes all of a session's subscriptions. With keeps_interest, its session interest stays in the
+ * directory, because this node is leaving and another will adopt the session. */
+void emit_subscriptions_remove_all(struct emitter *emitter, struct recipient *recipient,
+                                   bool keeps_interest);
+
+/* Suspends and resumes the session's memberships in groups, after its permissions have changed. */
+void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recipient);
+
+/* Withdraws the node interest that is no longer needed. Handles EMIT_TIMER_LINGER. */
+void emit_subscriptions_due(struct emitter *emitter);
+
+#endif

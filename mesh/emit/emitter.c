@@ -1,0 +1,444 @@
+/* emitter.c - lifecycle of the module, and dispatch of its inputs. */
+#include "mesh/emit/emitter.h"
+
+#include "mesh/emit/barrier.h"
+#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/following.h"
+#include "mesh/emit/link_receiver.h"
+#include "mesh/emit/publish.h"
+#include "mesh/emit/recipient.h"
+#include "mesh/emit/replay.h"
+#include "mesh/emit/replies.h"
+#include "mesh/emit/retained.h"
+#include "mesh/emit/routes.h"
+#include "mesh/emit/routing.h"
+#include "mesh/emit/transfers.h"
+#include "mesh/emit/window.h"
+#include "mesh/queue/outbox.h"
+
+/* -- callbacks of lower layers -- */
+
+static bool on_registered(void *self, struct handler *handler)
+{
+    struct emitter *emitter = self;
+    uint8_t kind = handler->path->kind;
+    return (kind != OWNERSHIP_KIND_NODE_INTEREST && kind != OWNERSHIP_KIND_SESSION_INTEREST) ||
+           interest_index_add(&emitter->index, handler, &handler->interest);
+}
+
+static void on_unregistered(void *self, struct interest *interest)
+{
+    struct emitter *emitter = self;
+    interest_index_remove(&emitter->index, interest);
+}
+
+static void on_topic_changed(void *self, const struct topic_change *change)
+{
+    arrival_deliver_change(self, change);
+}
+
+static void on_topic_written(void *self, uint64_t token, enum error code)
+{
+    retained_written(self, token, code);
+}
+
+static void on_dropped(void *self, uint32_t slot, const struct shared_message *dropped)
+{
+    struct emitter *emitter = self;
+    struct span fields = span_of(dropped->content + MESSAGE_HEADER_BYTES,
+                                 dropped->head_bytes - MESSAGE_HEADER_BYTES);
+    struct emit_delivery delivery;
+    struct topic_update update;
+    if (emitter->recipients[slot] == NULL)
+        return;
+    if (dropped->content[0] == KIND_DELIVER) {
+        if (schema_decode(&emit_delivery_schema, fields, &delivery) == ERROR_OK)
+            recipient_note_loss(emitter, emitter->recipients[slot], delivery.path);
+    } else if (schema_decode(&topic_update_schema, fields, &update) == ERROR_OK) {
+        recipient_note_loss(emitter, emitter->recipients[slot], update.path);
+    }
+}
+
+/* -- lifecycle -- */
+
+static size_t recipients_bytes(const struct emitter *emitter)
+{
+    return sessions_capacity(emitter->env.sessions) * sizeof(struct recipient *);
+}
+
+static size_t peers_bytes(const struct emitter *emitter)
+{
+    return emitter->env.peers->capacity * sizeof *emitter->peers;
+}
+
+struct emitter *emitter_new(const struct service_env *env)
+{
+    struct context *context = env->context;
+    struct memory *memory = &context->memory;
+    struct emitter *emitter = memory_new(memory, MEMORY_TABLES, sizeof *emitter);
+    if (emitter == NULL)
+        return NULL;
+    emitter->env = *env;
+    shared_message_pool_init(&emitter->store.pool, memory);
+    emitter->store.pool.kind = MEMORY_INBOXES;
+    chain_pool_init(&emitter->chains, memory, MEMORY_INBOXES);
+    for (uint32_t timer = 0; timer < EMIT_TIMERS; timer++)
+        emitter->timers[timer] = (struct deadline){
+            .module = DEADLINE_ROUTING, .purpose = SERVICE_TIMER_EMIT, .slot = timer};
+    emit_subscriptions_init(emitter);
+    window_init(emitter);
+    routes_init(emitter);
+    retained_init(emitter);
+    emitter->recipients = memory_new(memory, MEMORY_TABLES, recipients_bytes(emitter));
+    emitter->peers = memory_new(memory, MEMORY_TABLES, peers_bytes(emitter));
+    emitter->scratch = memory_new(memory, MEMORY_TABLES, EMIT_SCRATCH_BYTES);
+    if (!interest_index_init(&emitter->index, context) || emitter->recipients == NULL ||
+        emitter->peers == NULL || emitter->scratch == NULL) {
+        emitter_destroy(&emitter);
+        return NULL;
+    }
+    emitter->peers->instance = context->instance;
+    directory_set_observer(env->directory,
+                           (struct registration_observer){emitter, on_registered, on_unregistered});
+    retained_values_set_observer(
+        env->topics, (struct topic_observer){emitter, on_topic_changed, on_topic_written});
+    outbox_set_drop_observer(context->outbox, on_dropped, emitter);
+    return emitter;
+}
+
+static void clear_tables(struct emitter *emitter)
+{
+    routes_clear(emitter);
+    for (uint32_t slot = 0; emitter->peers != NULL && slot < emitter->env.peers->used; slot++) {
+        struct emit_peer *peer = &emitter->peers[slot];
+        while (transfers_first(peer) != NULL)
+            transfers_pop(emitter, peer);
+        link_receiver_clear(emitter, peer);
+    }
+    for (uint32_t slot = 0;
+         emitter->recipients != NULL && slot < sessions_used(emitter->env.sessions); slot++) {
+        if (emitter->recipients[slot] == NULL)
+            continue;
+        emit_subscriptions_remove_all(emitter, emitter->recipients[slot], true);
+        recipient_free(emitter, emitter->recipients[slot]);
+    }
+    emit_subscriptions_clear(emitter);
+    retained_clear(emitter);
+    window_clear(emitter);
+    interest_index_clear(&emitter->index);
+}
+
+void emitter_destroy(struct emitter **emitter)
+{
+    struct emitter *self = *emitter;
+    if (self == NULL)
+        return;
+    struct context *context = self->env.context;
+    struct memory *memory = &context->memory;
+    clear_tables(self);
+    directory_set_observer(self->env.directory, (struct registration_observer){0});
+    retained_values_set_observer(self->env.topics, (struct topic_observer){0});
+    outbox_set_drop_observer(context->outbox, NULL, NULL);
+    for (uint32_t timer = 0; timer < EMIT_TIMERS; timer++)
+        timer_wheel_cancel(context->deadlines, &self->timers[timer]);
+    marks_clear(&self->marks, memory);
+    chain_clear(&self->chains, &self->replies[0]);
+    chain_clear(&self->chains, &self->replies[1]);
+    chain_pool_trim(&self->chains);
+    shared_message_pool_trim(&self->store.pool);
+    memory_free(memory, MEMORY_TABLES, self->scratch, EMIT_SCRATCH_BYTES);
+    memory_free(memory, MEMORY_TABLES, self->peers, peers_bytes(self));
+    memory_free(memory, MEMORY_TABLES, self->recipients, recipients_bytes(self));
+    memory_free(memory, MEMORY_TABLES, self, sizeof *self);
+    *emitter = NULL;
+}
+
+/* -- messages -- */
+
+bool emitter_is_subscription(const struct message *message)
+{
+    struct subscription fields;
+    return schema_decode(&subscription_schema, message->fields, &fields) == ERROR_OK &&
+           fields.emitted;
+}
+
+static enum error handle_ack(struct emitter *emitter, struct session *session,
+                             const struct message *message)
+{
+    struct emit_ack ack;
+    enum error error = schema_decode(&emit_ack_schema, message->fields, &ack);
+    if (error != ERROR_OK)
+        return error;
+    struct recipient *recipient = recipient_find(emitter, session);
+    bool wants_answer = (message->flags & MESSAGE_WANTS_ANSWER) != 0;
+    if (recipient == NULL) {
+        if (wants_answer)
+            sessions_send_done(emitter->env.sessions, session, message->correlation);
+        return ERROR_OK;
+    }
+    if (ack.position != 0)
+        recipient_acknowledge(emitter, recipient, &ack);
+    struct window_key *key = ack.key == 0 ? NULL : window_find_key(emitter, recipient, ack.key);
+    if (key != NULL)
+        window_remove_key(emitter, recipient, key);
+    if (wants_answer)
+        replies_add(emitter, recipient, (struct reply){.correlation = message->correlation});
+    return ERROR_OK;
+}
+
+enum error emitter_from_session(struct emitter *emitter, struct session *session,
+                                const struct message *message)
+{
+    if (message->kind == KIND_EMIT)
+        return publish_from_session(emitter, session, message);
+    if (message->kind == KIND_ACK)
+        return handle_ack(emitter, session, message);
+    struct subscription fields;
+    enum error error = schema_decode(&subscription_schema, message->fields, &fields);
+    if (error == ERROR_OK)
+        emit_subscriptions_from_session(emitter, session, message, &fields);
+    return error;
+}
+
+bool emitter_must_wait(struct emitter *emitter, const struct session *session,
+                       const struct message *message, uint64_t waited_ns)
+{
+    if (message->kind != KIND_EMIT && message->kind != KIND_SUBSCRIBE &&
+        message->kind != KIND_UNSUBSCRIBE &&
+        (message->kind != KIND_ACK || (message->flags & MESSAGE_WANTS_ANSWER) == 0))
+        return false;
+    /* The replies may all come at once, beside an inbox that fills half of the queue. */
+    const struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient != NULL && recipient->unanswered >= session->outbound.messages_max / 8 * 3)
+        return true;
+    return message->kind == KIND_EMIT && publish_must_wait(emitter, message, waited_ns);
+}
+
+bool emitter_reports_rejection(struct emitter *emitter, struct session *session,
+                               const struct message *message)
+{
+    struct emit emit;
+    if (message->kind != KIND_EMIT)
+        return true;
+    count(emitter->env.context, COUNTER_emit_refused);
+    return (message->flags & MESSAGE_WANTS_ANSWER) != 0 ||
+           schema_decode(&emit_schema, message->fields, &emit) != ERROR_OK || emit.delivery > 0 ||
+           window_may_report(emitter, recipient_get(emitter, session));
+}
+
+enum error emitter_from_node(struct emitter *emitter, const struct node *node,
+                             const struct message *message)
+{
+    struct emit_peer *peer = &emitter->peers[node->slot];
+    if (node->slot == 0)
+        return ERROR_INVALID_MESSAGE;
+    if (message->kind == KIND_EMIT_FORWARD)
+        return link_receiver_receive(emitter, peer, message);
+    if (message->kind == KIND_EMIT_ACK)
+        return routing_acknowledged(emitter, peer, message);
+    return barrier_receive(emitter, peer, message);
+}
+
+static bool has_routing_work(const struct emitter *emitter)
+{
+    const struct window_entry *entry =
+        EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
+    const struct transfer *transfer = transfers_first(emitter->peers);
+    return (entry != NULL && entry->ticket <= emitter->committed) ||
+           (transfer != NULL && transfer->ticket <= emitter->committed) ||
+           emitter->routes.touched.first != NULL;
+}
+
+void emitter_update(struct emitter *emitter)
+{
+    const struct list *ready = &emitter->waiting[RECIPIENT_READY];
+    do {
+        if (has_routing_work(emitter))
+            routing_update(emitter);
+        if (emitter->retained.due.first != NULL)
+            retained_update(emitter);
+        if (!barrier_is_idle(emitter))
+            barrier_update(emitter);
+        if (!replies_are_empty(emitter))
+            replies_update(emitter);
+        if (emitter->replays.ready.first != NULL)
+            replay_update(emitter);
+        if (ready->first != NULL)
+            recipient_update(emitter);
+    } while (has_routing_work(emitter)); /* a recipient has passed a message to its group */
+}
+
+void emitter_flush(struct emitter *emitter)
+{
+    if (emitter->acknowledging.first != NULL)
+        link_receiver_flush(emitter);
+}
+
+void emitter_committed(struct emitter *emitter, uint64_t ticket)
+{
+    if (ticket <= emitter->committed)
+        return;
+    emitter->committed = ticket;
+    link_receiver_committed(emitter);
+    recipient_wake_all(emitter, RECIPIENT_COMMITTING);
+}
+
+bool emitter_is_synced(struct emitter *emitter)
+{
+    if (emitter->barrier.started == 0) {
+        (void)barrier_request(emitter);
+        barrier_update(emitter);
+    }
+    return barrier_has_passed(emitter, 1);
+}
+
+/* -- members and sessions -- */
+
+void emitter_node_joined(struct emitter *emitter, const struct node *node)
+{
+    struct emit_peer *peer = &emitter->peers[node->slot];
+    if (peer->instance == node->instance)
+        return;
+    *peer = (struct emit_peer){.instance = node->instance};
+    transfers_init_peer(emitter, peer);
+    emitter->is_congested = true; /* its link may not be up yet */
+}
+
+void emitter_node_gone(struct emitter *emitter, const struct node *node)
+{
+    struct emit_peer *peer = &emitter->peers[node->slot];
+    routing_peer_lost(emitter, peer);
+    link_receiver_clear(emitter, peer);
+    barrier_peer_lost(emitter, peer);
+    peer->instance = 0;
+}
+
+void emitter_link_up(struct emitter *emitter, uint64_t instance)
+{
+    struct emit_peer *peer = emit_peer_of(emitter, instance);
+    if (peer != NULL && peer != emitter->peers)
+        transfers_rewind(emitter, peer);
+}
+
+void emitter_link_lost(struct emitter *emitter)
+{
+    emitter->is_congested = true;
+}
+
+static void resume_delivery(struct emitter *emitter, struct recipient *recipient)
+{
+    following_update(emitter, recipient);
+    recipient_wake(emitter, recipient);
+    replay_wake(emitter, recipient);
+}
+
+void emitter_session_changed(struct emitter *emitter, struct session *session, unsigned changes)
+{
+    const unsigned of_connection =
+        SESSION_CHANGED_STATE | SESSION_CHANGED_BACK | SESSION_CHANGED_LOSSY;
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient == NULL || (changes & of_connection) == 0)
+        return;
+    if ((changes & SESSION_CHANGED_LOSSY) != 0)
+        inbox_rewind(&recipient->inbox);
+    if (sessions_state(session) == SESSION_DISCONNECTED && !recipient->is_frozen)
+        recipient_reassign(emitter, recipient, 0, REASSIGN_IF_CONNECTED);
+    resume_delivery(emitter, recipient);
+}
+
+void emitter_permissions_changed(struct emitter *emitter, struct session *session)
+{
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient == NULL)
+        return;
+    emit_subscriptions_recheck(emitter, recipient);
+    resume_delivery(emitter, recipient);
+}
+
+void emitter_session_ended(struct emitter *emitter, struct session *session)
+{
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient == NULL)
+        return;
+    fanout_session_ended(&session->outbound);
+    emit_subscriptions_remove_all(emitter, recipient, false);
+    recipient_reassign(emitter, recipient, 0, REASSIGN_ALL);
+    recipient_free(emitter, recipient);
+}
+
+uint32_t emitter_in_flight(const struct emitter *emitter, const struct session *session)
+{
+    const struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient == NULL)
+        return 0;
+    return recipient->emitting;
+}
+
+void emitter_report(const struct emitter *emitter)
+{
+    uint64_t *counters = emitter->env.context->counters;
+    counters[COUNTER_emit_subscriptions] = emitter->subscriptions.slots.count;
+    counters[COUNTER_emit_interests] = emitter->index.count;
+    counters[COUNTER_emit_window_messages] = emitter->window.entries.count;
+    counters[COUNTER_inbox_messages] = emitter->store.entries;
+    counters[COUNTER_inbox_bytes] =
+        emitter->env.context->memory.used[MEMORY_INBOXES] - emitter->store.pool.spare_bytes;
+    counters[COUNTER_inbox_bytes_max] = emitter->env.context->config->inbox_memory_max;
+}
+
+void emitter_due(struct emitter *emitter, const struct deadline *due)
+{
+    switch ((enum emit_timer)due->slot) {
+    case EMIT_TIMER_BARRIER:
+        barrier_due(emitter);
+        break;
+    case EMIT_TIMER_LINGER:
+        emit_subscriptions_due(emitter);
+        break;
+    case EMIT_TIMER_TRANSFERS:
+        transfers_due(emitter);
+        break;
+    case EMIT_TIMER_ROUTES:
+        routes_due(emitter);
+        break;
+    case EMIT_TIMER_WINDOW:
+        window_due(emitter);
+        break;
+    case EMIT_TIMER_RETAINED:
+        retained_due(emitter);
+        break;
+    case EMIT_TIMER_CONGESTED:
+        recipient_wake_all(emitter, RECIPIENT_CONGESTED);
+        break;
+    case EMIT_TIMER_SHRINK:
+        recipient_shrink_due(emitter);
+        break;
+    case EMIT_TIMER_REPLAY:
+        replay_update(emitter);
+        break;
+    case EMIT_TIMERS:
+        require(false);
+    }
+}
+
+void emitter_check(const struct emitter *emitter)
+{
+    uint32_t subscriptions = 0;
+    for (uint32_t slot = 0; slot < sessions_used(emitter->env.sessions); slot++) {
+        const struct recipient *recipient = emitter->recipients[slot];
+        if (recipient == NULL)
+            continue;
+        require(recipient->session->phase != SESSION_PHASE_FREE);
+        require(recipient->session->emitted_subscriptions == recipient->subscriptions.count);
+        inbox_check(&recipient->inbox);
+        subscriptions += recipient->subscriptions.count;
+    }
+    require(subscriptions == emitter->subscriptions.slots.count);
+    for (uint32_t slot = 0; slot < emitter->env.peers->used; slot++) {
+        const struct emit_peer *peer = &emitter->peers[slot];
+        require(peer->out.acknowledged + peer->out.transfers.count == peer->out.link_seq); /* T1 */
+        require(peer->in.acknowledged <= peer->in.committed &&
+                peer->in.committed <= peer->in.received); /* L1 */
+    }
+    require(emitter->selected == NULL && emitter->peers->out.unsent == NULL);
+}

@@ -1,0 +1,70 @@
+/* emitter.h - emitted messages: publish/subscribe that is routed by interest. A message travels
+ * only to the nodes with a matching subscription, and needs no sequencer or per-path state. See
+ * docs/internals/emit.md.
+ * Memory: the index in MEMORY_DIRECTORY, subscriptions in MEMORY_TABLES, level 0 messages in
+ * MEMORY_QUEUES, and all others in MEMORY_INBOXES. */
+#ifndef WEFT_MESH_EMIT_EMITTER_H
+#define WEFT_MESH_EMIT_EMITTER_H
+
+#include "mesh/routing/service_env.h"
+
+struct emitter;
+
+struct emitter *emitter_new(const struct service_env *env);
+void emitter_destroy(struct emitter **emitter);
+
+/* Returns whether a SUBSCRIBE or UNSUBSCRIBE is for this module. */
+bool emitter_is_subscription(const struct message *message);
+
+/* Handles EMIT, ACK or such a subscription. Returns an error if the message is malformed. */
+enum error emitter_from_session(struct emitter *emitter, struct session *session,
+                                const struct message *message);
+
+/* Backpressure: returns whether such a message should stay in the backlog after waited_ns. */
+bool emitter_must_wait(struct emitter *emitter, const struct session *session,
+                       const struct message *message, uint64_t waited_ns);
+
+/* Returns whether a message over the session's rate limit gets its ERROR. A level 0 EMIT that wants
+ * no answer gets one per second. */
+bool emitter_reports_rejection(struct emitter *emitter, struct session *session,
+                               const struct message *message);
+
+/* Handles EMIT_FORWARD, EMIT_ACK, BARRIER or BARRIER_DONE. An error is a protocol violation. */
+enum error emitter_from_node(struct emitter *emitter, const struct node *node,
+                             const struct message *message);
+
+/* Continues the work that the last input made possible. Call it after each message. */
+void emitter_update(struct emitter *emitter);
+
+/* Sends this iteration's acknowledgements to other nodes. Call it before a pull. */
+void emitter_flush(struct emitter *emitter);
+
+/* Opens the commit gate (state.h) up to this ticket. */
+void emitter_committed(struct emitter *emitter, uint64_t ticket);
+
+/* Returns whether this node has passed its first barrier, which it starts if necessary. From then
+ * on it knows every subscription that was acknowledged without it. */
+bool emitter_is_synced(struct emitter *emitter);
+
+void emitter_node_joined(struct emitter *emitter, const struct node *node);
+void emitter_node_gone(struct emitter *emitter, const struct node *node);
+void emitter_link_up(struct emitter *emitter, uint64_t instance);
+void emitter_link_lost(struct emitter *emitter);
+
+/* Handles bits of enum session_change, and new permissions. */
+void emitter_session_changed(struct emitter *emitter, struct session *session, unsigned changes);
+void emitter_permissions_changed(struct emitter *emitter, struct session *session);
+
+/* Frees all state of a session. Its groups' messages go to other members. */
+void emitter_session_ended(struct emitter *emitter, struct session *session);
+
+/* Returns how many messages of the session are in the window. */
+uint32_t emitter_in_flight(const struct emitter *emitter, const struct session *session);
+
+/* Sets the gauges. */
+void emitter_report(const struct emitter *emitter);
+
+void emitter_due(struct emitter *emitter, const struct deadline *due);
+void emitter_check(const struct emitter *emitter);
+
+#endif

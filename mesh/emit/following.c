@@ -1,0 +1,61 @@
+/* following.c - a follower receives every message of its selector in the same form. It has no other
+ * subscription, because the batches of two selectors would lose the publisher's order. */
+#include "mesh/emit/following.h"
+
+#include "mesh/emit/recipient.h"
+
+/* A batch costs three allocations per pull, which is as much as this many single deliveries. */
+enum { SUBSCRIBERS_MIN = 8 };
+
+static struct emit_subscription *first_of(const struct recipient *recipient)
+{
+    return EMIT_ITEM(recipient->subscriptions.first, emit_subscription, of_recipient);
+}
+
+static bool may_follow(const struct emitter *emitter, const struct recipient *recipient)
+{
+    if (recipient->subscriptions.count != 1 || recipient->replay != NULL ||
+        !recipient_is_listening(recipient))
+        return false;
+    const struct emit_subscription *subscription = first_of(recipient);
+    const struct local_selector *selector = subscription->selector;
+    return subscription->group_bytes == 0 && subscription->level == 0 && !subscription->skip_own &&
+           selector->listed.count + selector->following.count >= SUBSCRIBERS_MIN &&
+           permissions_cover(sessions_permissions(emitter->env.sessions),
+                             &recipient->session->permissions, PERMISSION_READ_TOPIC,
+                             emit_selector_text(selector));
+}
+
+void following_stop(struct emitter *emitter, struct recipient *recipient)
+{
+    if (recipient->follower.groups == NULL)
+        return;
+    struct emit_subscription *subscription = first_of(recipient);
+    struct local_selector *selector = subscription->selector;
+    fanout_unfollow(&recipient->follower);
+    list_remove(&selector->following, &subscription->of_selector);
+    list_append(&selector->listed, &subscription->of_selector);
+    if (selector->following.count > 0)
+        return;
+    memory_free(&emitter->env.context->memory, MEMORY_TABLES, selector->batches,
+                sizeof *selector->batches);
+    selector->batches = NULL;
+}
+
+void following_update(struct emitter *emitter, struct recipient *recipient)
+{
+    if (!may_follow(emitter, recipient)) {
+        following_stop(emitter, recipient);
+        return;
+    }
+    struct emit_subscription *subscription = first_of(recipient);
+    struct local_selector *selector = subscription->selector;
+    if (selector->batches == NULL)
+        selector->batches =
+            memory_new(&emitter->env.context->memory, MEMORY_TABLES, sizeof *selector->batches);
+    if (selector->batches == NULL || recipient->follower.groups != NULL)
+        return;
+    list_remove(&selector->listed, &subscription->of_selector);
+    list_append(&selector->following, &subscription->of_selector);
+    fanout_follow(selector->batches, &recipient->follower, &recipient->session->outbound);
+}

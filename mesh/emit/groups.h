@@ -1,0 +1,36 @@
+/* groups.h - chooses the member of a group that receives a message: round-robin among the best. */
+#ifndef WEFT_MESH_EMIT_GROUPS_H
+#define WEFT_MESH_EMIT_GROUPS_H
+
+#include "mesh/emit/state.h"
+
+/* How well a member can take a message now, worst first. */
+enum member_rank {
+    MEMBER_UNUSABLE,
+    MEMBER_REFUSING, /* it has just refused one */
+    MEMBER_ORPHANED, /* durable, and its node is lost */
+    MEMBER_OFFLINE,  /* its client is disconnected, or the link to its node is down */
+    MEMBER_CONNECTED,
+};
+
+struct member_query {
+    struct session_id sender; /* members with skip_own omit it */
+    bool omits_sender;        /* all members do */
+    enum member_rank rank_min;
+};
+
+/* Returns the next member of the highest rank, or NULL if that is below the minimum. O(members
+ * that are not connected), amortized over a round. */
+struct interest *groups_choose(struct emitter *emitter, struct interest_group *group,
+                               const struct member_query *query);
+
+/* Returns whether groups_choose would find a member in the group with that id. */
+bool groups_has_member(struct emitter *emitter, uint64_t id, const struct member_query *query);
+
+/* Prefers other members for a moment, because this one has refused a message. O(members). */
+void groups_avoid(struct emitter *emitter, uint64_t id, struct session_id session);
+
+/* Returns whether a durable session's interest counts although its node is lost. */
+bool groups_is_orphaned(const struct emitter *emitter, const struct interest *interest);
+
+#endif

@@ -1,0 +1,147 @@
+/* inbox.c - a ring indexed by position. Slots outside first .. next are zeroed. */
+#include "mesh/emit/inbox.h"
+
+enum { CAPACITY_MIN = 8 };
+
+void inbox_init(struct inbox *inbox, uint64_t position)
+{
+    *inbox = (struct inbox){.first = position, .cursor = position, .next = position};
+}
+
+void inbox_shrink(struct inbox_store *store, struct inbox *inbox)
+{
+    if (inbox->count > 0)
+        return;
+    memory_free(store->pool.memory, MEMORY_INBOXES, inbox->ring,
+                inbox->capacity * sizeof *inbox->ring);
+    inbox->ring = NULL;
+    inbox->capacity = 0;
+}
+
+void inbox_clear(struct inbox_store *store, struct inbox *inbox)
+{
+    while (inbox->count > 0)
+        inbox_settle(store, inbox, inbox->first);
+    inbox_shrink(store, inbox);
+    marks_clear(&inbox->marks, store->pool.memory);
+}
+
+static void grow_ring(struct memory *memory, struct inbox *inbox, uint64_t span)
+{
+    uint32_t capacity = inbox->capacity == 0 ? CAPACITY_MIN : inbox->capacity;
+    require(span <= UINT32_MAX / 2);
+    while (capacity < span)
+        capacity *= 2;
+    struct inbox_entry *ring = memory_new(memory, MEMORY_INBOXES, capacity * sizeof *ring);
+    require_memory(ring);
+    for (uint64_t at = inbox->first; at < inbox->next; at++)
+        ring[at & (capacity - 1)] = inbox->ring[at & (inbox->capacity - 1)];
+    memory_free(memory, MEMORY_INBOXES, inbox->ring, inbox->capacity * sizeof *ring);
+    inbox->ring = ring;
+    inbox->capacity = capacity;
+}
+
+struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, uint64_t position,
+                              const struct inbox_entry *entry)
+{
+    require(position >= inbox->next && entry->level > 0 && !entry->is_stub_due);
+    if (inbox->count == 0) {
+        inbox->first = inbox->cursor = inbox->next = position;
+        store->used++;
+    }
+    if (position - inbox->first >= inbox->capacity)
+        grow_ring(store->pool.memory, inbox, position - inbox->first + 1);
+    struct inbox_entry *stored = &inbox->ring[position & (inbox->capacity - 1)];
+    *stored = *entry;
+    inbox->next = position + 1;
+    inbox->count++;
+    inbox->replays_waiting += entry->is_replay;
+    store->entries++;
+    if (entry->message != NULL) {
+        inbox->bytes += emit_message_hold(entry->message)->bytes;
+        store->bytes += entry->message->bytes;
+    }
+    return stored;
+}
+
+static void release_message(struct inbox_store *store, struct inbox *inbox,
+                            struct inbox_entry *entry)
+{
+    if (entry->message == NULL)
+        return;
+    inbox->bytes -= entry->message->bytes;
+    store->bytes -= entry->message->bytes;
+    emit_message_release(&store->pool, entry->message);
+    entry->message = NULL;
+}
+
+void inbox_settle(struct inbox_store *store, struct inbox *inbox, uint64_t position)
+{
+    struct inbox_entry *entry = inbox_at(inbox, position);
+    require(entry != NULL);
+    release_message(store, inbox, entry);
+    inbox->in_flight -= position < inbox->cursor;
+    inbox->replays_waiting -= entry->is_replay && position >= inbox->cursor;
+    inbox->stubs_due -= entry->is_stub_due;
+    *entry = (struct inbox_entry){0};
+    store->entries--;
+    store->used -= --inbox->count == 0;
+
+    while (inbox->first < inbox->next && inbox_at(inbox, inbox->first) == NULL)
+        inbox->first++;
+    if (inbox->cursor < inbox->first)
+        inbox->cursor = inbox->first;
+}
+
+void inbox_make_stub(struct inbox_store *store, struct inbox *inbox, uint64_t position)
+{
+    struct inbox_entry *entry = inbox_at(inbox, position);
+    require(entry != NULL);
+    release_message(store, inbox, entry);
+    entry->was_sent = true;
+    if (position < inbox->cursor && !entry->is_stub_due) {
+        entry->is_stub_due = true;
+        inbox->stubs_due++;
+    }
+}
+
+void inbox_advance(struct inbox *inbox)
+{
+    const struct inbox_entry *entry = inbox_at(inbox, inbox->cursor++);
+    if (entry == NULL)
+        return;
+    inbox->in_flight++;
+    inbox->replays_waiting -= entry->is_replay;
+}
+
+void inbox_rewind(struct inbox *inbox)
+{
+    while (inbox->cursor > inbox->first) {
+        struct inbox_entry *entry = inbox_at(inbox, --inbox->cursor);
+        if (entry == NULL)
+            continue;
+        entry->is_stub_due = false;
+        inbox->replays_waiting += entry->is_replay;
+    }
+    inbox->in_flight = inbox->stubs_due = 0;
+}
+
+void inbox_check(const struct inbox *inbox)
+{
+    struct inbox sum = {0};
+    require(inbox->first <= inbox->cursor && inbox->cursor <= inbox->next);
+    require(inbox->first == inbox->next || inbox_at(inbox, inbox->first) != NULL);
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL)
+            continue;
+        sum.count++;
+        sum.in_flight += at < inbox->cursor;
+        sum.stubs_due += entry->is_stub_due;
+        sum.replays_waiting += entry->is_replay && at >= inbox->cursor;
+        sum.bytes += entry->message == NULL ? 0 : entry->message->bytes;
+    }
+    require(sum.count == inbox->count && sum.in_flight == inbox->in_flight);
+    require(sum.stubs_due == inbox->stubs_due && sum.replays_waiting == inbox->replays_waiting);
+    require(sum.bytes == inbox->bytes);
+}

@@ -1,0 +1,80 @@
+/* inbox.h - a session's unacknowledged deliveries, by position. It is plain data: recipient.h sends
+ * from it.
+ *
+ *     first            cursor           next
+ *       | sent, or settled | waiting      |
+ *
+ * Memory: a ring in MEMORY_INBOXES, and a reference to each message. */
+#ifndef WEFT_MESH_EMIT_INBOX_H
+#define WEFT_MESH_EMIT_INBOX_H
+
+#include "mesh/emit/emit_message.h"
+#include "mesh/emit/marks.h"
+
+/* What all inboxes of a node share. */
+struct inbox_store {
+    struct shared_pool pool; /* of messages, and of the records of mesh/emit */
+    uint32_t used;           /* inboxes that are not empty */
+    uint64_t entries, bytes; /* sums over them; a message counts in each inbox that holds it */
+};
+
+struct inbox_entry {
+    struct emit_message *message; /* NULL: a stub, or settled */
+    uint64_t tag;                 /* of the subscription, for groups and replay */
+    uint64_t group;               /* id of the group; 0: none */
+    uint64_t ticket;              /* it is sent once this has committed: see struct emitter */
+    uint8_t level;                /* 1 or 2; 0: settled */
+    bool is_replay;
+    bool was_sent;      /* the client may have it, so it no longer expires */
+    bool is_stub_due;   /* it became a stub after it was sent, and the client lacks the stub */
+    bool is_reassigned; /* it is on its way to another member of its group */
+};
+
+struct inbox {
+    struct inbox_entry *ring;
+    uint32_t capacity;            /* 0 or a power of two */
+    uint64_t first, cursor, next; /* positions; the entry at `first` is not settled */
+    uint32_t count;               /* entries that are not settled */
+    uint32_t in_flight;           /* of these, before the cursor */
+    uint32_t stubs_due;           /* entries with is_stub_due */
+    uint32_t replays_waiting;     /* entries with is_replay from the cursor on */
+    uint64_t bytes;               /* of the messages */
+    struct marks marks;           /* of the messages that were addressed to the session */
+};
+
+/* Prepares an empty inbox whose first entry gets that position, at least 1. */
+void inbox_init(struct inbox *inbox, uint64_t position);
+
+/* Releases everything. The inbox stays usable, and its positions continue. */
+void inbox_clear(struct inbox_store *store, struct inbox *inbox);
+
+/* Frees the ring if the inbox is empty. */
+void inbox_shrink(struct inbox_store *store, struct inbox *inbox);
+
+/* Copies an entry to a position from `next` on, and takes a reference to its message. The caller
+ * enforces the limits, which include the distance from `first`. Amortized O(1). */
+struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, uint64_t position,
+                              const struct inbox_entry *entry);
+
+/* Returns the entry at any position; NULL if it is settled or out of range. */
+static inline struct inbox_entry *inbox_at(const struct inbox *inbox, uint64_t position)
+{
+    if (position < inbox->first || position >= inbox->next)
+        return NULL;
+    struct inbox_entry *entry = &inbox->ring[position & (inbox->capacity - 1)];
+    return entry->level == 0 ? NULL : entry;
+}
+
+/* Remove an existing entry, or reduce it to a stub. */
+void inbox_settle(struct inbox_store *store, struct inbox *inbox, uint64_t position);
+void inbox_make_stub(struct inbox_store *store, struct inbox *inbox, uint64_t position);
+
+/* Moves the cursor past one position. */
+void inbox_advance(struct inbox *inbox);
+
+/* Moves the cursor back to the first entry, so that everything is sent again. O(in flight). */
+void inbox_rewind(struct inbox *inbox);
+
+void inbox_check(const struct inbox *inbox);
+
+#endif

@@ -1,0 +1,95 @@
+/* interest_index.h - a trie of the selectors that any node subscribes to with `emitted`. One walk
+ * finds the local subscriptions, the interested nodes, the addressed sessions and the groups of a
+ * path. The index follows the directory, and never refuses a peer's entry while memory lasts.
+ * Memory: MEMORY_DIRECTORY; a node per distinct prefix, and a record per directory entry. */
+#ifndef WEFT_MESH_EMIT_INTEREST_INDEX_H
+#define WEFT_MESH_EMIT_INTEREST_INDEX_H
+
+#include "common/list.h"
+#include "mesh/directory/directory.h"
+#include "mesh/directory/directory_shard.h"
+
+struct local_selector;
+
+struct selector_node {
+    struct selector_node *parent;
+    struct selector_node *any, *rest; /* the children `+` and two stars */
+    struct selector_node *next;       /* in the result of interest_index_match */
+    struct local_selector *local;     /* NULL: no session of this node has the selector */
+    struct list interests;            /* outside groups */
+    struct list groups;
+    uint32_t number;
+    uint32_t literals; /* the other children */
+    uint8_t bytes;
+    uint8_t segment[];
+};
+
+/* The subscriptions with one group name and selector. */
+struct interest_group {
+    struct list_node of_node;
+    struct list members; /* the next to be chosen first */
+    struct selector_node *node;
+    uint64_t id;
+    uint32_t number;
+};
+
+/* A directory entry: the interest of a node, or of a session. */
+struct interest {
+    struct list_node link;               /* in node->interests or group->members */
+    const struct directory_shard *shard; /* of the node that registered it */
+    struct selector_node *node;
+    struct interest_group *group;
+    struct session_id session; /* none: it is a node's */
+    uint64_t avoided_until_ns; /* of a member that refused a message */
+    uint8_t level;
+    bool is_durable, skip_own;
+};
+
+struct interest_index {
+    struct context *context;
+    struct slots nodes, groups;
+    struct hashmap by_segment, by_group;
+    struct selector_node *root;
+    uint32_t count; /* of interests */
+};
+
+/* Initializes the index, which the directory must have no interest for yet. False: no memory. */
+bool interest_index_init(struct interest_index *index, struct context *context);
+void interest_index_clear(struct interest_index *index); /* no node may have `local` */
+
+/* Returns the id of a group, or with an empty name of a selector. It is equal on all nodes, and
+ * never 0. */
+uint64_t interest_index_id(struct span group, struct span selector);
+
+/* Returns the node of a parsed selector, which it creates if necessary; NULL without memory. */
+struct selector_node *interest_index_node(struct interest_index *index, struct span selector);
+
+/* Frees the node and its ancestors as far as they are unused. */
+void interest_index_prune(struct interest_index *index, struct selector_node *node);
+
+/* Indexes a registration of either kind of interest. *interest stays NULL if there is nothing to
+ * index. Returns false without memory. */
+bool interest_index_add(struct interest_index *index, const struct handler *handler,
+                        struct interest **interest);
+void interest_index_remove(struct interest_index *index, struct interest *interest);
+
+/* Returns the nodes whose selectors match a parsed path, linked by `next` and valid until the next
+ * call. A leading wildcard does not match a leading `$`. */
+struct selector_node *interest_index_match(struct interest_index *index, struct span path);
+
+/* Returns whether a selector that matches the path is subject to that exception. */
+bool interest_index_is_hidden(struct span selector, struct span path);
+
+struct interest_group *interest_index_group(const struct interest_index *index, uint64_t id);
+
+static inline struct interest *interest_of(struct list_node *link)
+{
+    return link == NULL ? NULL : CONTAINER_OF(link, struct interest, link);
+}
+
+static inline struct interest_group *interest_group_of(struct list_node *link)
+{
+    return link == NULL ? NULL : CONTAINER_OF(link, struct interest_group, of_node);
+}
+
+#endif

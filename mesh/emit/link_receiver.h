@@ -1,0 +1,21 @@
+/* link_receiver.h - the receiving side of EMIT_FORWARD. It accepts only the next link_seq, and
+ * acknowledges cumulatively once per loop iteration.
+ * Memory: chains in MEMORY_INBOXES, bounded by the sender's window. */
+#ifndef WEFT_MESH_EMIT_LINK_RECEIVER_H
+#define WEFT_MESH_EMIT_LINK_RECEIVER_H
+
+#include "mesh/emit/state.h"
+
+/* Handles EMIT_FORWARD from a member. An error is a protocol violation, and changes nothing. */
+enum error link_receiver_receive(struct emitter *emitter, struct emit_peer *peer,
+                                 const struct message *message);
+
+/* Makes the messages whose tickets have committed due for acknowledgement. O(members). */
+void link_receiver_committed(struct emitter *emitter);
+
+/* Sends the acknowledgements that are due. */
+void link_receiver_flush(struct emitter *emitter);
+
+void link_receiver_clear(struct emitter *emitter, struct emit_peer *peer);
+
+#endif

@@ -1,0 +1,321 @@
+/* publish.c - a refused message reaches no subscriber: all checks precede routing. */
+#include "mesh/emit/publish.h"
+
+#include "mesh/emit/recipient.h"
+#include "mesh/emit/retained.h"
+#include "mesh/emit/routing.h"
+#include "mesh/emit/window.h"
+#include "mesh/queue/outbox.h"
+#include "mesh/topics/topics.h"
+#include "mesh/write_timeouts.h"
+#include "proto/path.h"
+#include "proto/request.h"
+#include "proto/selector.h"
+
+enum {
+    NUMBER_BYTES = 8,
+    HOLD_MS = 5000, /* for space in the window, or for a link; then the message is refused */
+};
+
+static const char *validate_headers(struct span headers)
+{
+    struct emit_header header;
+    enum error error;
+    while (schema_group_next(&emit_header_schema, &headers, &header, &error)) {
+        if (!span_is_text(header.value) && !span_equal(header.name, span_text(":correlation")))
+            return "a header's value must be UTF-8 without NUL";
+    }
+    return error == ERROR_OK ? NULL : "a header is malformed";
+}
+
+const char *publish_validate(struct emit *emit, struct span value, enum error *code)
+{
+    *code = ERROR_INVALID_PATH;
+    if (path_parse(emit->path, &emit->path) != ERROR_OK)
+        return "a path consists of UTF-8 segments of 1 to 255 bytes joined by '/', at most 1,024 "
+               "bytes in total";
+    if (!selector_is_path(emit->path))
+        return "a message's path cannot contain a star or a `+` segment: these are for selectors";
+    *code = ERROR_LIMIT_REACHED;
+    if (emit->headers.bytes >
+        (emit->retain ? EMIT_RETAINED_HEADERS_BYTES_MAX : EMIT_HEADERS_BYTES_MAX))
+        return "the headers of a message are limited to 32 KiB, or 3 KiB if it is retained";
+    *code = ERROR_INVALID_ARGUMENT;
+    if (emit->type < VALUE_JSON || emit->type > VALUE_DOUBLE)
+        return "the value's type must be 1 json, 2 string, 3 binary, 4 int64 or 5 double";
+    if (emit->delivery >= EMIT_LEVELS)
+        return "delivery must be 0, 1 or 2";
+    if (emit->key != 0 && emit->delivery != EMIT_EXACTLY_ONCE)
+        return "a key requires delivery 2";
+    if (emit->ttl_ms != 0 && (emit->ttl_ms < EMIT_TTL_MS_MIN || emit->ttl_ms > EMIT_TTL_MS_MAX))
+        return "the TTL of a message must be between 1 second and 10 years";
+    if (emit->clears && (!emit->retain || value.bytes > 0))
+        return "clears requires retain and an empty value";
+    if (emit->type >= VALUE_INT64 && !emit->clears && value.bytes != NUMBER_BYTES)
+        return "an int64 or a double has 8 bytes";
+    return emit->headers.bytes == 0 ? NULL : validate_headers(emit->headers);
+}
+
+static bool needs_window(const struct emit *emit)
+{
+    return emit->delivery > 0 || emit->retain;
+}
+
+static enum error refuse(struct strbuf *text, enum error code, const char *errmsg)
+{
+    strbuf_start(text, errmsg);
+    return code;
+}
+
+static bool is_permitted(const struct emitter *emitter, const struct session *session,
+                         enum permission permission, struct span path)
+{
+    return sessions_is_permitted(emitter->env.sessions, session, permission, path);
+}
+
+static enum error deny(const struct emitter *emitter, const struct session *session,
+                       enum permission permission, struct span path, struct strbuf *text)
+{
+    sessions_format_denied(emitter->env.sessions, session, permission, path, text);
+    return ERROR_ACCESS_DENIED;
+}
+
+/* Checks a retained message against this node's copy of the topic. */
+static enum error check_retained(struct emitter *emitter, const struct session *session,
+                                 const struct emit *emit, struct span value, struct strbuf *text)
+{
+    const struct retained_value retained = {
+        .path = emit->path, .type = emit->type, .value = value, .ttl_ms = emit->ttl_ms};
+    struct topics *topics = emitter->env.topics;
+    if ((emit->clears || retained_values_redefines(topics, &retained)) &&
+        !is_permitted(emitter, session, PERMISSION_MODIFY_TOPIC, emit->path))
+        return deny(emitter, session, PERMISSION_MODIFY_TOPIC, emit->path, text);
+    enum error code;
+    const char *errmsg = retained_values_admit(topics, &retained, emit->clears, &code);
+    return errmsg == NULL ? ERROR_OK : refuse(text, code, errmsg);
+}
+
+/* Validates and authorizes a message, whose path it parses in place. */
+static enum error check_message(struct emitter *emitter, const struct session *session,
+                                struct emit *emit, struct span value, struct strbuf *text)
+{
+    enum error code;
+    const char *errmsg = publish_validate(emit, value, &code);
+    if (errmsg != NULL)
+        return refuse(text, code, errmsg);
+    if (!is_permitted(emitter, session, PERMISSION_UPDATE_TOPIC, emit->path))
+        return deny(emitter, session, PERMISSION_UPDATE_TOPIC, emit->path, text);
+    if (needs_window(emit) && !topics_has_min_members(emitter->env.topics))
+        return refuse(text, ERROR_CLUSTER_REPARTITION,
+                      "this node sees fewer members than writes.min_members; nothing was "
+                      "delivered; try another node");
+    return emit->retain ? check_retained(emitter, session, emit, value, text) : ERROR_OK;
+}
+
+/* Checks that the window and the links can take the message. */
+static enum error check_capacity(struct emitter *emitter, const struct emit *emit,
+                                 struct strbuf *text)
+{
+    enum routing_obstacle obstacle = OBSTACLE_NONE;
+    uint64_t instance = 0;
+    if (emit->delivery > 0 && routing_has_obstacles(emitter))
+        obstacle = routing_find_obstacle(emitter, interest_index_match(&emitter->index, emit->path),
+                                         emit->delivery, &instance);
+    if (obstacle == OBSTACLE_FULL || window_is_full(emitter))
+        return refuse(text, ERROR_LIMIT_REACHED,
+                      "too many messages await the acknowledgement of other nodes (emit.window); "
+                      "nothing was delivered; try again");
+    if (obstacle != OBSTACLE_NO_LINK)
+        return ERROR_OK;
+    links_format_unreachable(text, "nothing was delivered",
+                             peers_name(peers_find(emitter->env.peers, instance)),
+                             "which has a subscriber");
+    return ERROR_CLUSTER_ROUTING;
+}
+
+/* Gives the message its identity. */
+static struct emit_delivery accept_message(struct emitter *emitter, const struct emit *emit)
+{
+    count(emitter->env.context, COUNTER_emit_accepted);
+    return (struct emit_delivery){.path = emit->path,
+                                  .type = emit->type,
+                                  .headers = emit->headers,
+                                  .origin = emitter->env.context->instance,
+                                  .seq = ++emitter->seq,
+                                  .ttl_ms = emit->ttl_ms,
+                                  .is_retained = emit->retain,
+                                  .clears = emit->clears};
+}
+
+static void send_once(struct emitter *emitter, const struct session *session,
+                      const struct emit_delivery *fields, struct span value)
+{
+    struct arrival arrival = {.emitter = emitter,
+                              .fields = fields,
+                              .value = value,
+                              .sender = session->id,
+                              .matches = interest_index_match(&emitter->index, fields->path)};
+    routing_send_once(emitter, &arrival);
+    arrival_clear(&arrival);
+}
+
+static struct window_entry *add_entry(struct emitter *emitter, const struct session *session,
+                                      const struct emit *emit, const struct emit_delivery *fields,
+                                      struct span value)
+{
+    uint64_t expires_ns = emit_message_expiry_ns(emit_now_ns(emitter), emit->ttl_ms, 0);
+    struct emit_message *message =
+        emit_message_new(&emitter->store.pool, fields, value, emit->delivery, expires_ns);
+    struct window_entry *entry = window_add(emitter, message, fields->seq);
+    emit_message_release(&emitter->store.pool, message);
+    entry->sender = session->id;
+    entry->may_modify =
+        emit->retain && is_permitted(emitter, session, PERMISSION_MODIFY_TOPIC, emit->path);
+    return entry;
+}
+
+enum error publish_internal(struct emitter *emitter, const struct session *session,
+                            const struct emit *emit, struct span value, uint64_t token)
+{
+    struct emit parsed = *emit;
+    struct strbuf text MEMORY_UNINITIALIZED;
+    enum error code = check_message(emitter, session, &parsed, value, &text);
+    if (code != ERROR_OK)
+        return code;
+    const struct emit_delivery fields = accept_message(emitter, &parsed);
+    struct window_entry *entry = add_entry(emitter, session, &parsed, &fields, value);
+    entry->token = token;
+    window_enqueue(emitter, entry);
+    return ERROR_OK;
+}
+
+/* Answers a level 2 retry like the first attempt, once that has ended. */
+static enum error answer_retry(struct emitter *emitter, struct recipient *recipient,
+                               struct window_key *key, uint64_t correlation, struct strbuf *text)
+{
+    if (key->entry != NULL && window_is_full(emitter))
+        return refuse(text, ERROR_OUTCOME_UNKNOWN,
+                      "the first attempt is still pending, and emit.window is full; try again");
+    count(emitter->env.context, COUNTER_emit_deduplicated);
+    if (key->entry == NULL) {
+        window_send_result(emitter, recipient->session, correlation, key->dropped);
+        return ERROR_OK;
+    }
+    struct window_entry *retry = window_add(emitter, NULL, 0);
+    window_set_owner(retry, recipient, correlation, true);
+    retry->key = key->key;
+    key->entry->parent = retry;
+    key->entry = retry;
+    return ERROR_OK;
+}
+
+static bool is_awaited(const struct message *message, const struct emit *emit)
+{
+    return emit->delivery > 0 || (message->flags & MESSAGE_WANTS_ANSWER) != 0;
+}
+
+static enum error publish_in_window(struct emitter *emitter, struct session *session,
+                                    const struct message *message, const struct emit *emit,
+                                    struct strbuf *text)
+{
+    enum error code = check_capacity(emitter, emit, text);
+    if (code != ERROR_OK)
+        return code;
+    struct recipient *recipient = recipient_get(emitter, session);
+    struct window_key *key =
+        recipient == NULL || emit->key == 0 ? NULL : window_add_key(emitter, recipient, emit->key);
+    if (recipient == NULL || (emit->key != 0 && key == NULL))
+        return refuse(text, ERROR_LIMIT_REACHED,
+                      "the session has 65,536 unreleased keys, or the node has no memory for it");
+
+    const struct emit_delivery fields = accept_message(emitter, emit);
+    struct window_entry *entry = add_entry(emitter, session, emit, &fields, message->body);
+    window_set_owner(entry, recipient, message->correlation, is_awaited(message, emit));
+    entry->key = emit->key;
+    if (key != NULL)
+        key->entry = entry;
+    if (emit->delivery > 0) {
+        window_enqueue(emitter, entry);
+        return ERROR_OK;
+    }
+    /* It takes the route of the publisher's other level 0 messages, to stay in order. */
+    send_once(emitter, session, &fields, message->body);
+    retained_add(emitter, entry);
+    window_release(emitter, entry);
+    return ERROR_OK;
+}
+
+static enum error publish(struct emitter *emitter, struct session *session,
+                          const struct message *message, struct emit *emit, struct strbuf *text)
+{
+    struct recipient *recipient = emit->key == 0 ? NULL : recipient_find(emitter, session);
+    struct window_key *key = recipient == NULL || emit->delivery != EMIT_EXACTLY_ONCE
+                                 ? NULL
+                                 : window_find_key(emitter, recipient, emit->key);
+    if (key != NULL)
+        return answer_retry(emitter, recipient, key, message->correlation, text);
+    enum error code = check_message(emitter, session, emit, message->body, text);
+    if (code != ERROR_OK)
+        return code;
+    if (needs_window(emit))
+        return publish_in_window(emitter, session, message, emit, text);
+    const struct emit_delivery fields = accept_message(emitter, emit);
+    send_once(emitter, session, &fields, message->body);
+    if (is_awaited(message, emit))
+        window_send_result(emitter, session, message->correlation, 0);
+    return ERROR_OK;
+}
+
+enum error publish_from_session(struct emitter *emitter, struct session *session,
+                                const struct message *message)
+{
+    struct emit emit;
+    struct strbuf text MEMORY_UNINITIALIZED;
+    enum error code = schema_decode(&emit_schema, message->fields, &emit);
+    if (code != ERROR_OK)
+        return code;
+    code = publish(emitter, session, message, &emit, &text);
+    if (code == ERROR_OK)
+        return ERROR_OK;
+    count(emitter->env.context, COUNTER_emit_refused);
+    if (is_awaited(message, &emit) || window_may_report(emitter, recipient_get(emitter, session)))
+        sessions_send_error(emitter->env.sessions, session, message->correlation, code,
+                            strbuf_span(&text));
+    return ERROR_OK;
+}
+
+/* Returns whether the node has much to send to the local subscribers, as for a SET. */
+static bool are_subscribers_behind(const struct emitter *emitter,
+                                   const struct selector_node *matches, uint64_t waited_ns)
+{
+    static const struct groups no_followers;
+    struct batches_lag lag = {.followers = 0};
+    for (; matches != NULL; matches = matches->next) {
+        const struct local_selector *local = matches->local;
+        if (local != NULL)
+            fanout_add_lag(emitter->env.context->outbox,
+                           local->batches != NULL ? local->batches : &no_followers,
+                           local->listed.count > 0, &lag);
+    }
+    return lag.is_full || fanout_has_laggards(&lag) ||
+           (lag.is_behind && waited_ns < SET_SUBSCRIBERS_MS * MS_NS);
+}
+
+bool publish_must_wait(struct emitter *emitter, const struct message *message, uint64_t waited_ns)
+{
+    bool is_behind = outbox_batches(emitter->env.context->outbox)->is_behind;
+    bool has_obstacles = routing_has_obstacles(emitter);
+    if ((!is_behind && !has_obstacles && !window_is_full(emitter)) || waited_ns >= HOLD_MS * MS_NS)
+        return false;
+    struct emit emit;
+    uint64_t instance;
+    if (schema_decode(&emit_schema, message->fields, &emit) != ERROR_OK ||
+        path_parse(emit.path, &emit.path) != ERROR_OK)
+        return false;
+    if (needs_window(&emit) && window_is_full(emitter))
+        return true;
+    const struct selector_node *matches = interest_index_match(&emitter->index, emit.path);
+    return (is_behind && are_subscribers_behind(emitter, matches, waited_ns)) ||
+           (has_obstacles &&
+            routing_find_obstacle(emitter, matches, emit.delivery, &instance) != OBSTACLE_NONE);
+}

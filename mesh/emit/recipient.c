@@ -1,0 +1,453 @@
+/* recipient.c - the inbox fills at most half of the outbound queue, so replies never wait behind a
+ * slow consumer.
+ *
+ * (R1) An entry is sent only after its ticket has committed, and in the order of positions.
+ * (R2) read_topic is checked whenever a message leaves the inbox. */
+#include "mesh/emit/recipient.h"
+
+#include "mesh/emit/groups.h"
+#include "mesh/emit/window.h"
+#include "mesh/queue/outbox.h"
+#include "mesh/sessions/session_table.h"
+#include "proto/hash.h"
+
+enum {
+    WINDOW_DEFAULT = 1024,
+    CONGESTED_MS = 10, /* a client reads half a default queue in about this time */
+    SHRINK_MS = 5000,  /* bursts that are closer together reuse their ring */
+    LOSSES_MAX = 256,  /* paths per session; losses on further ones count for the last of them */
+    LOG_INTERVAL_MS = 60000,
+    /* A session that fails over gets an empty inbox. Its positions begin above the old ones, which
+     * late ACKs may still name. */
+    EPOCH_POSITION_BITS = 36,
+};
+
+struct loss {
+    struct list_node link;
+    uint64_t hash, count;
+    uint16_t bytes;
+    uint8_t path[];
+};
+
+struct recipient *recipient_get(struct emitter *emitter, struct session *session)
+{
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient != NULL)
+        return recipient;
+    recipient = memory_new(&emitter->env.context->memory, MEMORY_TABLES, sizeof *recipient);
+    if (recipient == NULL)
+        return NULL;
+    recipient->session = session;
+    recipient->number = ++emitter->recipients_made;
+    inbox_init(&recipient->inbox, ((uint64_t)(uint16_t)session->epoch << EPOCH_POSITION_BITS) + 1);
+    return emitter->recipients[session->slot] = recipient;
+}
+
+static void set_wait(struct emitter *emitter, struct recipient *recipient, enum recipient_wait wait)
+{
+    if (recipient->wait == wait)
+        return;
+    if (recipient->wait != RECIPIENT_IDLE)
+        list_remove(&emitter->waiting[recipient->wait], &recipient->waiting);
+    if (wait != RECIPIENT_IDLE)
+        list_append(&emitter->waiting[wait], &recipient->waiting);
+    recipient->wait = wait;
+    if (wait == RECIPIENT_CONGESTED)
+        emit_wake_in(emitter, EMIT_TIMER_CONGESTED, CONGESTED_MS);
+}
+
+static void free_loss(struct emitter *emitter, struct recipient *recipient, struct loss *loss)
+{
+    list_remove(&recipient->losses, &loss->link);
+    emit_message_pool_release(&emitter->store.pool, loss);
+}
+
+static void forget_losses(struct emitter *emitter, struct recipient *recipient)
+{
+    while (recipient->losses.first != NULL)
+        free_loss(emitter, recipient, EMIT_ITEM(recipient->losses.first, loss, link));
+}
+
+void recipient_free(struct emitter *emitter, struct recipient *recipient)
+{
+    require(recipient->subscriptions.count == 0 && recipient->replay == NULL);
+    set_wait(emitter, recipient, RECIPIENT_IDLE);
+    list_remove(&emitter->shrinking, &recipient->shrinking);
+    inbox_clear(&emitter->store, &recipient->inbox);
+    forget_losses(emitter, recipient);
+    while (recipient->keys.first != NULL)
+        window_remove_key(emitter, recipient,
+                          EMIT_ITEM(recipient->keys.first, window_key, of_recipient));
+    emitter->recipients[recipient->session->slot] = NULL;
+    memory_free(&emitter->env.context->memory, MEMORY_TABLES, recipient, sizeof *recipient);
+}
+
+bool recipient_is_paused(const struct emitter *emitter, const struct recipient *recipient)
+{
+    return recipient->session->permissions.uses_grants &&
+           emitter->env.sessions->are_grants_suspended;
+}
+
+void recipient_wake(struct emitter *emitter, struct recipient *recipient)
+{
+    set_wait(emitter, recipient, RECIPIENT_READY);
+}
+
+void recipient_wake_all(struct emitter *emitter, enum recipient_wait wait)
+{
+    while (emitter->waiting[wait].first != NULL)
+        recipient_wake(emitter, EMIT_ITEM(emitter->waiting[wait].first, recipient, waiting));
+}
+
+/* -- level 0 -- */
+
+void recipient_send_update(struct emitter *emitter, struct recipient *recipient,
+                           const struct update *update)
+{
+    struct session *session = recipient->session;
+    if (session->outbound.followers != NULL)
+        fanout_catch_up(&session->outbound);
+    sessions_send_update(emitter->env.sessions, session, update);
+}
+
+void recipient_send(struct emitter *emitter, struct recipient *recipient, struct span fields,
+                    const struct emit_delivery *own, struct span value)
+{
+    struct writer writer;
+    writer_init(&writer, emitter->scratch, EMIT_SCRATCH_BYTES);
+    writer_span(&writer, fields);
+    schema_encode(&emit_delivery_schema, own, &writer);
+    const struct outgoing message = {
+        .kind = KIND_DELIVER,
+        .encoded_fields = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left),
+        .body = value,
+        .is_copied = true,
+    };
+    sessions_send(emitter->env.sessions, recipient->session, &message);
+    if (!own->is_stub)
+        count(emitter->env.context, COUNTER_emit_delivered);
+}
+
+void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path)
+{
+    uint64_t hash = hash_fnv1a(HASH_FNV1A_SEED, path);
+    struct loss *loss = EMIT_ITEM(recipient->losses.last, loss, link);
+    while (loss != NULL &&
+           (loss->hash != hash || !span_equal(span_of(loss->path, loss->bytes), path)))
+        loss = EMIT_ITEM(loss->link.previous, loss, link);
+    if (loss == NULL && recipient->losses.count == LOSSES_MAX)
+        loss = EMIT_ITEM(recipient->losses.last, loss, link);
+    if (loss == NULL) {
+        loss = emit_message_pool_take(&emitter->store.pool, sizeof *loss + path.bytes);
+        loss->hash = hash;
+        loss->bytes = (uint16_t)path.bytes;
+        memcpy(loss->path, path.data, path.bytes);
+        list_append(&recipient->losses, &loss->link);
+    }
+    loss->count++;
+    count(emitter->env.context, COUNTER_emit_dropped_queue);
+    outbox_charge(emitter->env.context->outbox, 1 + recipient->losses.count / 32);
+    if (recipient->wait == RECIPIENT_IDLE)
+        set_wait(emitter, recipient, RECIPIENT_CONGESTED);
+}
+
+/* Sends MISSED, and returns false if some remain. It may go a little beyond half of the queue,
+ * which live messages would otherwise keep filled. */
+static bool report_losses(struct emitter *emitter, struct recipient *recipient)
+{
+    const struct send_queue *queue = &recipient->session->outbound;
+    struct loss *loss;
+    while ((loss = EMIT_ITEM(recipient->losses.first, loss, link)) != NULL) {
+        if (send_queue_must_wait(queue) && send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0)
+            return false;
+        if (queue->messages >= queue->messages_max / 8 * 5 ||
+            queue->bytes >= queue->bytes_max / 8 * 7)
+            return false;
+        const struct topic_missed missed = {.path = span_of(loss->path, loss->bytes),
+                                            .count = loss->count};
+        const struct outgoing message = {
+            .kind = KIND_MISSED, .schema = &topic_missed_schema, .fields = &missed};
+        sessions_send(emitter->env.sessions, recipient->session, &message);
+        free_loss(emitter, recipient, loss);
+    }
+    return true;
+}
+
+/* -- the inbox -- */
+
+void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint64_t position)
+{
+    inbox_settle(&emitter->store, &recipient->inbox, position);
+    if (recipient->inbox.count > 0 || list_has(&emitter->shrinking, &recipient->shrinking))
+        return;
+    list_append(&emitter->shrinking, &recipient->shrinking);
+    emit_wake_in(emitter, EMIT_TIMER_SHRINK, SHRINK_MS);
+}
+
+void recipient_shrink_due(struct emitter *emitter)
+{
+    struct recipient *recipient;
+    while ((recipient = EMIT_ITEM(emitter->shrinking.first, recipient, shrinking)) != NULL) {
+        list_remove(&emitter->shrinking, &recipient->shrinking);
+        inbox_shrink(&emitter->store, &recipient->inbox);
+    }
+}
+
+static bool is_expired(const struct emitter *emitter, const struct inbox_entry *entry)
+{
+    return !entry->was_sent && emit_message_is_expired(entry->message, emit_now_ns(emitter));
+}
+
+/* Discards the expired entries at the front of those that wait. */
+static void discard_expired(struct emitter *emitter, struct recipient *recipient)
+{
+    struct inbox *inbox = &recipient->inbox;
+    for (uint64_t at = inbox->cursor; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || entry->was_sent)
+            continue;
+        if (!is_expired(emitter, entry))
+            return;
+        recipient_settle(emitter, recipient, at);
+        count(emitter->env.context, COUNTER_emit_expired);
+    }
+}
+
+/* Beyond memory.inboxes, only inboxes below the average grow, and by a quarter of it at most. */
+static bool has_node_space(const struct emitter *emitter, const struct inbox *inbox)
+{
+    const struct context *context = emitter->env.context;
+    const struct inbox_store *store = &emitter->store;
+    uint64_t limit = context->config->inbox_memory_max;
+    uint64_t used = context->memory.used[MEMORY_INBOXES];
+    uint64_t others = store->pool.spare_bytes + emitter->window.bytes +
+                      emitter->window.entries.count * sizeof(struct window_entry);
+    if (used < limit + others)
+        return true;
+    return used < limit + limit / 4 + others && inbox->bytes * store->used < store->bytes;
+}
+
+static bool fits_inbox(const struct emitter *emitter, const struct inbox *inbox, size_t bytes)
+{
+    const struct mesh_config *config = emitter->env.context->config;
+    return inbox->count < config->inbox_messages && inbox->bytes + bytes <= config->inbox_bytes &&
+           inbox->next - inbox->first < (uint64_t)config->inbox_messages + EMIT_POSITIONS_SPAN &&
+           has_node_space(emitter, inbox);
+}
+
+bool recipient_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes)
+{
+    if (fits_inbox(emitter, &recipient->inbox, bytes))
+        return true;
+    discard_expired(emitter, recipient);
+    return fits_inbox(emitter, &recipient->inbox, bytes);
+}
+
+void recipient_note_full(struct emitter *emitter, const struct recipient *recipient)
+{
+    struct context *context = emitter->env.context;
+    const struct session *session = recipient->session;
+    count(context, COUNTER_emit_dropped_inbox);
+    if (context->now_ns < emitter->inbox_log_ns)
+        return;
+    emitter->inbox_log_ns = context->now_ns + LOG_INTERVAL_MS * MS_NS;
+    const uint64_t values[4] = {session->id.instance, session->id.serial, recipient->inbox.count};
+    const struct span texts[3] = {session_table_principal(session)};
+    outbox_notice(context->outbox, NOTICE_INBOX_FULL, values, texts);
+}
+
+void recipient_append(struct emitter *emitter, struct recipient *recipient,
+                      const struct inbox_entry *entry)
+{
+    struct inbox *inbox = &recipient->inbox;
+    inbox_put(&emitter->store, inbox, inbox->next, entry)->ticket = recipient->ticket;
+    outbox_charge(emitter->env.context->outbox, OUTBOX_MESSAGE_WORK);
+    if (recipient->wait == RECIPIENT_IDLE)
+        recipient_wake(emitter, recipient);
+}
+
+static void send_entry(struct emitter *emitter, struct recipient *recipient, uint64_t position,
+                       struct inbox_entry *entry)
+{
+    const struct emit_message *message = entry->message;
+    if (message == NULL) {
+        const struct emit_delivery stub = {.position = position, .is_stub = true};
+        recipient_send(emitter, recipient, (struct span){0}, &stub, (struct span){0});
+        return;
+    }
+    const struct emit_delivery own = {.position = position,
+                                      .delivery = entry->level,
+                                      .age_ms = emit_message_age_ms(message, emit_now_ns(emitter)),
+                                      .is_replay = entry->is_replay,
+                                      .is_redelivery = entry->was_sent,
+                                      .is_group = entry->group != 0,
+                                      .tag = entry->tag};
+    recipient_send(emitter, recipient, emit_message_fields(message), &own,
+                   emit_message_value(message));
+    entry->was_sent = true;
+}
+
+/* Returns what an entry that is due has to wait for; RECIPIENT_READY: nothing. */
+static enum recipient_wait wait_of(const struct emitter *emitter, const struct recipient *recipient,
+                                   const struct inbox_entry *entry)
+{
+    if (entry->ticket > emitter->committed)
+        return RECIPIENT_COMMITTING;
+    return send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0
+               ? RECIPIENT_CONGESTED
+               : RECIPIENT_READY;
+}
+
+/* Sends the due stubs from a position on. */
+static enum recipient_wait send_stubs(struct emitter *emitter, struct recipient *recipient,
+                                      uint64_t from, uint64_t to)
+{
+    struct inbox *inbox = &recipient->inbox;
+    for (uint64_t at = from; inbox->stubs_due > 0 && at < to; at++) {
+        struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || !entry->is_stub_due)
+            continue;
+        enum recipient_wait wait = wait_of(emitter, recipient, entry);
+        if (wait != RECIPIENT_READY)
+            return wait;
+        send_entry(emitter, recipient, at, entry);
+        entry->is_stub_due = false;
+        inbox->stubs_due--;
+    }
+    return RECIPIENT_READY;
+}
+
+static bool may_reassign(const struct inbox_entry *entry)
+{
+    return entry->group != 0 && entry->message != NULL && !entry->is_reassigned &&
+           (entry->level == EMIT_AT_LEAST_ONCE || !entry->was_sent);
+}
+
+/* Settles the entry at the cursor if it must not be sent, and returns whether it did. */
+static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
+                          const struct inbox_entry *entry)
+{
+    if (entry->message == NULL)
+        return false;
+    if (is_expired(emitter, entry))
+        count(emitter->env.context, COUNTER_emit_expired);
+    else if (recipient_may_read(emitter, recipient, emit_message_path(entry->message)))
+        return false;
+    else if (may_reassign(entry))
+        (void)window_reassign(emitter, entry->message, entry->group, entry->level,
+                              recipient->session->id);
+    else
+        count(emitter->env.context, COUNTER_emit_denied);
+    recipient_settle(emitter, recipient, recipient->inbox.cursor);
+    return true;
+}
+
+static enum recipient_wait send_waiting(struct emitter *emitter, struct recipient *recipient)
+{
+    struct inbox *inbox = &recipient->inbox;
+    uint32_t window = recipient->session->window == 0 ? WINDOW_DEFAULT : recipient->session->window;
+    while (inbox->cursor < inbox->next && inbox->in_flight < window &&
+           inbox->cursor - inbox->first < EMIT_POSITIONS_SPAN) {
+        struct inbox_entry *entry = inbox_at(inbox, inbox->cursor);
+        if (entry != NULL && !entry->is_reassigned) {
+            enum recipient_wait wait = wait_of(emitter, recipient, entry);
+            if (wait != RECIPIENT_READY)
+                return wait;
+            if (discard_entry(emitter, recipient, entry))
+                continue;
+            send_entry(emitter, recipient, inbox->cursor, entry);
+        }
+        inbox_advance(inbox);
+    }
+    return RECIPIENT_READY;
+}
+
+static bool can_send(const struct emitter *emitter, const struct recipient *recipient)
+{
+    return sessions_state(recipient->session) == SESSION_ACTIVE && !recipient->is_frozen &&
+           !recipient_is_paused(emitter, recipient);
+}
+
+static enum recipient_wait serve_recipient(struct emitter *emitter, struct recipient *recipient)
+{
+    const struct inbox *inbox = &recipient->inbox;
+    if (!can_send(emitter, recipient))
+        return RECIPIENT_IDLE;
+    bool has_reported = report_losses(emitter, recipient);
+    enum recipient_wait stubs = send_stubs(emitter, recipient, inbox->first, inbox->cursor);
+    enum recipient_wait others = send_waiting(emitter, recipient);
+    if (!has_reported || stubs == RECIPIENT_CONGESTED || others == RECIPIENT_CONGESTED)
+        return RECIPIENT_CONGESTED;
+    return stubs == RECIPIENT_READY && others == RECIPIENT_READY ? RECIPIENT_IDLE
+                                                                 : RECIPIENT_COMMITTING;
+}
+
+void recipient_update(struct emitter *emitter)
+{
+    const struct list *ready = &emitter->waiting[RECIPIENT_READY];
+    struct recipient *recipient;
+    while ((recipient = EMIT_ITEM(ready->first, recipient, waiting)) != NULL)
+        set_wait(emitter, recipient, serve_recipient(emitter, recipient));
+}
+
+void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
+                           const struct emit_ack *ack)
+{
+    struct inbox *inbox = &recipient->inbox;
+    if (ack->position >= inbox->next)
+        return;
+    uint64_t from = ack->position > inbox->first ? ack->position : inbox->first;
+    uint64_t to = ack->position + ack->more + 1;
+    to = to < inbox->next ? to : inbox->next;
+    bool had_stubs = inbox->stubs_due > 0;
+    for (uint64_t at = from; at < to; at++) {
+        struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || !entry->was_sent)
+            continue;
+        if (!ack->is_received) {
+            recipient_settle(emitter, recipient, at);
+        } else if (entry->level == EMIT_EXACTLY_ONCE) {
+            inbox_make_stub(&emitter->store, inbox, at);
+            entry->ticket = recipient->ticket;
+        }
+    }
+    outbox_charge(emitter->env.context->outbox, from < to ? (uint32_t)(to - from) / 8 : 0);
+    if (!had_stubs && can_send(emitter, recipient)) /* spares a scan of all that is in flight */
+        (void)send_stubs(emitter, recipient, from, to);
+    if (recipient->wait != RECIPIENT_COMMITTING &&
+        (inbox->cursor < inbox->next || inbox->stubs_due > 0))
+        recipient_wake(emitter, recipient);
+}
+
+void recipient_reassign(struct emitter *emitter, struct recipient *recipient, uint64_t group,
+                        enum reassignment how)
+{
+    struct inbox *inbox = &recipient->inbox;
+    const struct member_query query = {
+        .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_CONNECTED};
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || !may_reassign(entry) || (group != 0 && entry->group != group) ||
+            (how == REASSIGN_IF_CONNECTED && !groups_has_member(emitter, entry->group, &query)))
+            continue;
+        struct window_entry *reassigned =
+            window_reassign(emitter, entry->message, entry->group, entry->level, query.sender);
+        if (how == REASSIGN_IF_CONNECTED) {
+            reassigned->owner = emit_ref_of(recipient);
+            reassigned->position = at;
+            entry->is_reassigned = true;
+        } else {
+            recipient_settle(emitter, recipient, at);
+        }
+    }
+    recipient_wake(emitter, recipient);
+}
+
+void recipient_restart(struct emitter *emitter, struct recipient *recipient)
+{
+    recipient->connection++;
+    recipient->unanswered = 0;
+    forget_losses(emitter, recipient);
+    inbox_rewind(&recipient->inbox);
+    recipient_wake(emitter, recipient);
+}

@@ -1,0 +1,93 @@
+/* recipient.h - delivers to one local session: level 0 through its outbound queue, and levels 1 and
+ * 2 from its inbox, within its window of unacknowledged deliveries.
+ * Memory: a record in MEMORY_TABLES for each session that has needed one. */
+#ifndef WEFT_MESH_EMIT_RECIPIENT_H
+#define WEFT_MESH_EMIT_RECIPIENT_H
+
+#include "mesh/emit/state.h"
+
+static inline struct recipient *recipient_find(const struct emitter *emitter,
+                                               const struct session *session)
+{
+    return emitter->recipients[session->slot];
+}
+
+/* Returns the session's recipient, which it creates if necessary; NULL without memory. */
+struct recipient *recipient_get(struct emitter *emitter, struct session *session);
+
+/* Frees a recipient without subscriptions, with its inbox and keys. */
+void recipient_free(struct emitter *emitter, struct recipient *recipient);
+
+/* Returns whether the session receives level 0 messages and values. A disconnected one does while
+ * its client can resume its outbound queue. */
+static inline bool recipient_is_listening(const struct recipient *recipient)
+{
+    const struct session *session = recipient->session;
+    return session->phase == SESSION_PHASE_OPEN && !recipient->is_frozen &&
+           !(session->is_connection_lost && session->is_durable);
+}
+
+static inline bool recipient_may_read(const struct emitter *emitter,
+                                      const struct recipient *recipient, struct span path)
+{
+    return sessions_is_permitted(emitter->env.sessions, recipient->session, PERMISSION_READ_TOPIC,
+                                 path);
+}
+
+/* Returns whether the session's permissions are unknown, because grants are suspended. */
+bool recipient_is_paused(const struct emitter *emitter, const struct recipient *recipient);
+
+/* Queues a shared message, or drops it if the update is lossy and the queue half full. */
+void recipient_send_update(struct emitter *emitter, struct recipient *recipient,
+                           const struct update *update);
+
+/* Queues a DELIVER made of shared fields, per-receiver fields and a value, which it copies. */
+void recipient_send(struct emitter *emitter, struct recipient *recipient, struct span fields,
+                    const struct emit_delivery *own, struct span value);
+
+/* Counts a dropped level 0 message, which MISSED reports once the queue has space. */
+void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path);
+
+/* Returns whether the inbox takes a message of that size. Discards expired ones to make space. */
+bool recipient_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes);
+
+/* Counts and logs a message that was dropped because the inbox was full. */
+void recipient_note_full(struct emitter *emitter, const struct recipient *recipient);
+
+/* Appends an entry to the inbox. It is sent by the next recipient_update. */
+void recipient_append(struct emitter *emitter, struct recipient *recipient,
+                      const struct inbox_entry *entry);
+
+/* Removes an entry from the inbox. */
+void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint64_t position);
+
+/* Applies the positions of an ACK. */
+void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
+                           const struct emit_ack *ack);
+
+enum reassignment {
+    REASSIGN_IF_CONNECTED, /* entries stay unless the group has a connected member that takes them */
+    REASSIGN_ALL,          /* the session leaves the group, or ends */
+};
+
+/* Passes the level 1 and unsent level 2 entries of a group (0: of all) to its other members.
+ * O(inbox). */
+void recipient_reassign(struct emitter *emitter, struct recipient *recipient, uint64_t group,
+                        enum reassignment how);
+
+/* Starts a new connection of the session: earlier replies are void, and the inbox is sent again. */
+void recipient_restart(struct emitter *emitter, struct recipient *recipient);
+
+/* Makes the next recipient_update send what the recipient may send. */
+void recipient_wake(struct emitter *emitter, struct recipient *recipient);
+
+/* Does that for all recipients that wait for a commit, or for space in their queue. */
+void recipient_wake_all(struct emitter *emitter, enum recipient_wait wait);
+
+/* Serves the recipients that were woken. */
+void recipient_update(struct emitter *emitter);
+
+/* Frees the rings of inboxes that are empty. Handles EMIT_TIMER_SHRINK. */
+void recipient_shrink_due(struct emitter *emitter);
+
+#endif

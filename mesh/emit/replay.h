@@ -1,0 +1,36 @@
+/* replay.h - sends the current values to a new subscription. A replay is paced and never dropped:
+ * it fills at most a quarter of the session's queue or inbox. It skips the paths whose live values
+ * the session has received since it subscribed, so an old value never follows a newer message.
+ * Memory: a cursor per replaying session, and a hash of each such path; MEMORY_TABLES. */
+#ifndef WEFT_MESH_EMIT_REPLAY_H
+#define WEFT_MESH_EMIT_REPLAY_H
+
+#include "mesh/emit/state.h"
+
+/* Prepares a session for replay_expect. Returns false without memory. */
+bool replay_reserve(struct emitter *emitter, struct recipient *recipient);
+
+/* Notes that the subscription gets a replay, or a new one, after its reply. */
+void replay_expect(struct emitter *emitter, struct emit_subscription *subscription);
+
+/* Starts that replay, if there is one (NULL: none). With wants_end, SNAPSHOTS_SENT follows the
+ * session's replays. */
+void replay_start(struct emitter *emitter, struct recipient *recipient,
+                  struct emit_subscription *subscription, bool wants_end);
+
+void replay_cancel(struct emitter *emitter, struct emit_subscription *subscription);
+
+/* Frees the state of a session whose replays have all been cancelled. */
+void replay_clear(struct emitter *emitter, struct recipient *recipient);
+
+/* Records that the session receives a live value of the path. is_overtaking: not by its inbox. */
+void replay_supersede(struct emitter *emitter, struct recipient *recipient, struct span path,
+                      bool is_overtaking);
+
+/* Continues the replays of a session that can receive again. */
+void replay_wake(struct emitter *emitter, struct recipient *recipient);
+
+/* Sends within this millisecond's budget. Also handles EMIT_TIMER_REPLAY. */
+void replay_update(struct emitter *emitter);
+
+#endif

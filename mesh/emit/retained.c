@@ -1,0 +1,162 @@
+/* retained.c - a path has at most one write in progress, so a retry cannot overtake a later value.
+ * That allows one write per round trip to the sequencer; a longer backlog is conflated. */
+#include "mesh/emit/retained.h"
+
+#include "mesh/emit/window.h"
+#include "mesh/topics/retained_values.h"
+
+enum {
+    BACKLOG_MAX = 64, /* with more values of a path waiting, only the newest is written */
+    RETRY_MS = 50,
+    RECENT_MS = 10000, /* replication to every node takes far less */
+};
+
+struct retained_path {
+    struct list_node link; /* in retained.due or retained.failed, unless it is being written */
+    struct list entries;
+    struct window_entry *written; /* the entry of the last attempt; NULL: none yet */
+    struct hashmap_key key;
+    uint32_t number;
+    enum error code; /* of that attempt */
+};
+
+void retained_init(struct emitter *emitter)
+{
+    struct context *context = emitter->env.context;
+    slots_init(&emitter->retained.paths, &context->memory);
+    hashmap_init_trusted(&emitter->retained.by_path, &context->memory, MEMORY_INBOXES,
+                         random_u64(&context->random));
+}
+
+void retained_clear(struct emitter *emitter)
+{
+    struct retained_path *path;
+    for (uint32_t number = 0; (path = slots_next(&emitter->retained.paths, &number)) != NULL;)
+        emit_message_pool_release(&emitter->store.pool, path);
+    slots_clear(&emitter->retained.paths);
+    hashmap_clear(&emitter->retained.by_path);
+}
+
+static struct retained_path *get_path(struct emitter *emitter, struct span text)
+{
+    struct hashmap_key key = hashmap_key_of_bytes(&emitter->retained.by_path, text);
+    uint32_t number = hashmap_get(&emitter->retained.by_path, key);
+    if (number != HASHMAP_NONE)
+        return slots_get(&emitter->retained.paths, number);
+    struct retained_path *path = emit_message_pool_take(&emitter->store.pool, sizeof *path);
+    if (!slots_add(&emitter->retained.paths, path, &path->number)) {
+        emit_message_pool_release(&emitter->store.pool, path);
+        return NULL;
+    }
+    if (!hashmap_put(&emitter->retained.by_path, key, path->number))
+        require_memory_failed();
+    path->key = key;
+    list_append(&emitter->retained.due, &path->link);
+    return path;
+}
+
+void retained_add(struct emitter *emitter, struct window_entry *entry)
+{
+    struct retained_path *path = get_path(emitter, emit_message_path(entry->message));
+    if (path == NULL) {
+        entry->code = ERROR_LIMIT_REACHED;
+        return;
+    }
+    entry->pending++;
+    entry->write_number = ++emitter->retained.write_number;
+    list_append(&path->entries, &entry->queued);
+    list_append(&emitter->retained.pending, &entry->of_write);
+}
+
+bool retained_is_settled(const struct emitter *emitter, uint64_t write_number)
+{
+    const struct window_entry *oldest =
+        EMIT_ITEM(emitter->retained.pending.first, window_entry, of_write);
+    return oldest == NULL || oldest->write_number > write_number;
+}
+
+static bool is_transient(enum error code)
+{
+    return code == ERROR_CLUSTER_REPARTITION || code == ERROR_CLUSTER_ROUTING ||
+           code == ERROR_OUTCOME_UNKNOWN;
+}
+
+void retained_written(struct emitter *emitter, uint64_t token, enum error code)
+{
+    struct retained_path *path = slots_get(&emitter->retained.paths, (uint32_t)token);
+    require(path != NULL && path->written != NULL);
+    path->code = code;
+    if (is_transient(code) && emit_now_ns(emitter) < path->written->deadline_ns) {
+        path->written = NULL;
+        list_append(&emitter->retained.failed, &path->link);
+        emit_wake_in(emitter, EMIT_TIMER_RETAINED, RETRY_MS);
+    } else {
+        list_append(&emitter->retained.due, &path->link);
+    }
+}
+
+/* Ends the entries up to the one that was written. */
+static void finish_entries(struct emitter *emitter, struct retained_path *path)
+{
+    emitter->retained.recent_until_ns = emit_now_ns(emitter) + RECENT_MS * MS_NS;
+    while (path->written != NULL) {
+        struct window_entry *entry = EMIT_ITEM(path->entries.first, window_entry, queued);
+        if (entry == path->written)
+            path->written = NULL;
+        list_remove(&path->entries, &entry->queued);
+        list_remove(&emitter->retained.pending, &entry->of_write);
+        if (path->code != ERROR_OK) {
+            entry->code = (uint16_t)(is_transient(path->code) ? ERROR_OUTCOME_UNKNOWN : path->code);
+            count(emitter->env.context, COUNTER_emit_retain_failed);
+        }
+        window_release(emitter, entry);
+    }
+}
+
+static void start_write(struct emitter *emitter, struct retained_path *path)
+{
+    struct list_node *node =
+        path->entries.count > BACKLOG_MAX ? path->entries.last : path->entries.first;
+    struct window_entry *entry = CONTAINER_OF(node, struct window_entry, queued);
+    const struct emit_message *message = entry->message;
+    struct emit_delivery fields;
+    struct retained_value value = {.value = emit_message_decode(message, &fields)};
+    value.path = fields.path;
+    value.type = fields.type;
+    value.headers = fields.headers;
+    value.level = message->level;
+    value.ttl_ms = message->ttl_ms - emit_message_age_ms(message, emit_now_ns(emitter));
+    if (message->ttl_ms != 0 && value.ttl_ms == 0)
+        value.ttl_ms = 1; /* it still replaces the previous value */
+    path->written = entry;
+    if (fields.clears)
+        retained_values_remove(emitter->env.topics, fields.path, path->number);
+    else
+        retained_values_write(emitter->env.topics, &value, entry->may_modify, path->number);
+}
+
+void retained_update(struct emitter *emitter)
+{
+    struct retained_path *path;
+    while ((path = EMIT_ITEM(emitter->retained.due.first, retained_path, link)) != NULL) {
+        list_remove(&emitter->retained.due, &path->link);
+        if (path->written != NULL)
+            finish_entries(emitter, path);
+        if (path->entries.count > 0) {
+            start_write(emitter, path);
+            continue;
+        }
+        hashmap_remove(&emitter->retained.by_path, path->key);
+        slots_remove(&emitter->retained.paths, path->number);
+        emit_message_pool_release(&emitter->store.pool, path);
+    }
+}
+
+void retained_due(struct emitter *emitter)
+{
+    struct list_node *node;
+    while ((node = emitter->retained.failed.first) != NULL) {
+        list_remove(&emitter->retained.failed, node);
+        list_append(&emitter->retained.due, node);
+    }
+}

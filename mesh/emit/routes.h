@@ -1,0 +1,35 @@
+/* routes.h - addressed delivery. A route holds the pending targets of one session in order, and
+ * follows the session through the directory:
+ *
+ *     flowing --refused, or the host is lost--> parked --another host or epoch--> flowing, resent
+ *                                                      --ended, or 10 s--> given up
+ *
+ * Memory: the pool of emit_message.h; targets count toward the bytes of the window. */
+#ifndef WEFT_MESH_EMIT_ROUTES_H
+#define WEFT_MESH_EMIT_ROUTES_H
+
+#include "mesh/emit/state.h"
+
+void routes_init(struct emitter *emitter);
+void routes_clear(struct emitter *emitter);
+
+/* Addresses the entry to a session, for a group or (0) for its other subscriptions. */
+void routes_add(struct emitter *emitter, struct window_entry *entry, struct session_id session,
+                uint64_t group, uint8_t level);
+
+/* Puts the targets added since the last call into transfers. Calls `opened` for their peers. */
+typedef void routes_peer_fn(struct emitter *emitter, struct emit_peer *peer);
+void routes_dispatch(struct emitter *emitter, routes_peer_fn *opened);
+
+/* Records that a target of the transfer was refused. Ignores one that has moved on since. */
+void routes_refuse(struct emitter *emitter, const struct transfer *transfer,
+                   const struct emit_exception *exception);
+
+/* End the targets of a transfer that was acknowledged, or park them because its node is lost. */
+void routes_acknowledged(struct emitter *emitter, struct transfer *transfer);
+void routes_lost(struct emitter *emitter, struct transfer *transfer);
+
+/* Reviews the parked routes, before routes_dispatch. Handles EMIT_TIMER_ROUTES. */
+void routes_due(struct emitter *emitter);
+
+#endif

@@ -1,0 +1,407 @@
+/* routing.c - the work per message depends on its matches, never on the number of members. */
+#include "mesh/emit/routing.h"
+
+#include "mesh/emit/groups.h"
+#include "mesh/emit/retained.h"
+#include "mesh/emit/routes.h"
+#include "mesh/emit/transfers.h"
+#include "mesh/emit/window.h"
+#include "mesh/queue/outbox.h"
+
+enum {
+    CONGESTED_HOLD_MS = 1000, /* level 0 publishers wait this long for a link, and then lose */
+    INSPECT_MS = 100,
+    LOG_INTERVAL_MS = 60000,
+    TARGET_BYTES_MAX = 64,
+};
+
+static bool is_self(const struct emitter *emitter, const struct emit_peer *peer)
+{
+    return peer == emitter->peers;
+}
+
+static struct emit_peer *live_peer(const struct emitter *emitter, const struct interest *interest)
+{
+    return interest->shard->visibility == SHARD_LIVE
+               ? emit_peer_of(emitter, interest->shard->writer)
+               : NULL;
+}
+
+static bool skips(const struct interest *interest, struct session_id sender)
+{
+    return interest->skip_own && session_id_equal(interest->session, sender);
+}
+
+static bool has_local(const struct selector_node *node)
+{
+    return node->local != NULL && node->local->listed.count + node->local->following.count > 0;
+}
+
+/* -- level 0 -- */
+
+static void note_link_loss(struct emitter *emitter, const struct link *link)
+{
+    struct context *context = emitter->env.context;
+    count(context, COUNTER_emit_dropped_link);
+    if (link == NULL || context->now_ns < emitter->link_log_ns)
+        return;
+    emitter->link_log_ns = context->now_ns + LOG_INTERVAL_MS * MS_NS;
+    const uint64_t values[4] = {context->counters[COUNTER_emit_dropped_link]};
+    const struct span texts[3] = {span_text(link->name)};
+    outbox_notice(context->outbox, NOTICE_LINK_CONGESTED, values, texts);
+}
+
+/* Queues a message for a member, or (forward != NULL) for a target there. */
+static void forward_once(struct emitter *emitter, struct emit_peer *peer, struct arrival *arrival,
+                         const struct emit_forward *forward)
+{
+    struct context *context = emitter->env.context;
+    struct link *link = links_of_instance(context->links, peer->instance);
+    const struct shared_message *shared = arrival_share(arrival);
+    if (link == NULL || !link->forward_open || shared == NULL ||
+        link->forward.bytes >= EMIT_LINK_BYTES_MAX) {
+        note_link_loss(emitter, link);
+        return;
+    }
+    if (link->forward.bytes < EMIT_LINK_BYTES_MAX / 2)
+        peer->congested_ns = 0;
+    const struct outgoing message = {.kind = KIND_EMIT_FORWARD,
+                                     .schema = forward == NULL ? NULL : &emit_forward_schema,
+                                     .fields = forward,
+                                     .body = span_of(shared->content, shared->bytes),
+                                     .is_copied = true};
+    if (send_queue_send(&link->forward, &message) == ERROR_OK)
+        count(context, COUNTER_emit_forwarded);
+    else
+        note_link_loss(emitter, link);
+    if (link->forward.bytes >= EMIT_LINK_BYTES_MAX) {
+        emitter->is_congested = true;
+        peer->congested_ns = peer->congested_ns != 0 ? peer->congested_ns : context->now_ns;
+    }
+}
+
+static void send_to_member(struct emitter *emitter, struct arrival *arrival,
+                           struct interest_group *group)
+{
+    const struct member_query query = {.sender = arrival->sender, .rank_min = MEMBER_REFUSING};
+    const struct interest *member = groups_choose(emitter, group, &query);
+    struct emit_peer *peer = member == NULL ? NULL : live_peer(emitter, member);
+    if (peer == NULL)
+        return;
+    const struct emit_target target = {
+        .session = member->session,
+        .epoch = directory_shard_session(member->shard, member->session).claim,
+        .group = group->id,
+    };
+    if (is_self(emitter, peer)) {
+        (void)arrival_deliver_target(arrival, &target);
+        return;
+    }
+    uint8_t bytes[TARGET_BYTES_MAX];
+    struct writer writer;
+    writer_init(&writer, bytes, sizeof bytes);
+    schema_group_encode(&emit_target_schema, &target, &writer);
+    const struct emit_forward forward = {.is_addressed = true,
+                                         .targets = span_of(bytes, sizeof bytes - writer.left)};
+    forward_once(emitter, peer, arrival, &forward);
+}
+
+void routing_send_once(struct emitter *emitter, struct arrival *arrival)
+{
+    uint64_t stamp = emitter->peers->stamp = ++emitter->stamp;
+    bool is_local = false;
+    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+        is_local = is_local || has_local(node);
+        for (const struct interest *interest = interest_of(node->interests.first); interest != NULL;
+             interest = interest_of(interest->link.next)) {
+            struct emit_peer *peer = live_peer(emitter, interest);
+            if (peer == NULL || peer->stamp == stamp)
+                continue;
+            peer->stamp = stamp;
+            forward_once(emitter, peer, arrival, NULL);
+        }
+        for (struct list_node *at = node->groups.first; at != NULL; at = at->next)
+            send_to_member(emitter, arrival, interest_group_of(at));
+    }
+    if (is_local)
+        (void)arrival_deliver_node(arrival);
+}
+
+/* -- through the window -- */
+
+/* Adds a peer to those whose transfers are sent when the current entry is complete. */
+static void select_peer(struct emitter *emitter, struct emit_peer *peer)
+{
+    if (peer->is_selected)
+        return;
+    peer->is_selected = true;
+    peer->next = emitter->selected;
+    emitter->selected = peer;
+}
+
+static void address_member(struct emitter *emitter, struct window_entry *entry,
+                           struct interest_group *group)
+{
+    bool is_reassigned = entry->group != 0;
+    const struct member_query query = {
+        .sender = entry->sender,
+        .omits_sender = is_reassigned,
+        .rank_min = is_reassigned ? MEMBER_ORPHANED : MEMBER_REFUSING,
+    };
+    const struct interest *member = group == NULL ? NULL : groups_choose(emitter, group, &query);
+    if (member != NULL) {
+        routes_add(emitter, entry, member->session, group->id,
+                   emit_lower_level(entry->level, member->level));
+    } else if (entry->position != 0) {
+        entry->dropped++; /* which returns it to its inbox */
+    } else if (entry->is_after_overflow) {
+        entry->dropped++;
+        count(emitter->env.context, COUNTER_emit_dropped_inbox);
+    } else if (is_reassigned) {
+        count(emitter->env.context, COUNTER_emit_unreached);
+    }
+}
+
+/* Addresses the sessions of a selector, and selects its nodes with the current stamp. */
+static void collect_node(struct emitter *emitter, struct window_entry *entry,
+                         const struct selector_node *node)
+{
+    if (has_local(node) && (node->local->node_references > 0 || entry->level == 0)) {
+        emitter->peers->stamp = emitter->stamp;
+        select_peer(emitter, emitter->peers);
+    }
+    for (const struct interest *interest = interest_of(node->interests.first); interest != NULL;
+         interest = interest_of(interest->link.next)) {
+        struct emit_peer *peer = live_peer(emitter, interest);
+        uint8_t level = emit_lower_level(entry->level, interest->level);
+        if (skips(interest, entry->sender))
+            continue;
+        if (level > 0 && (peer != NULL || groups_is_orphaned(emitter, interest))) {
+            routes_add(emitter, entry, interest->session, 0, level);
+        } else if (peer != NULL) {
+            peer->stamp = emitter->stamp;
+            select_peer(emitter, peer);
+        }
+    }
+    for (struct list_node *at = node->groups.first; at != NULL; at = at->next)
+        address_member(emitter, entry, interest_group_of(at));
+}
+
+static void deliver_locally(struct emitter *emitter, struct transfer *transfer)
+{
+    struct emit_message *message = transfer->message;
+    struct emit_delivery fields = {.path = emit_message_path(message),
+                                   .is_retained = message->is_retained};
+    struct arrival arrival = {.emitter = emitter,
+                              .fields = &fields,
+                              .value = emit_message_value(message),
+                              .encoded = emit_message_encoded(message),
+                              .level = transfer->level,
+                              .expires_ns = message->expires_ns,
+                              .origin = emitter->env.context->instance,
+                              .seq = transfer->seq,
+                              .matches = interest_index_match(&emitter->index, fields.path),
+                              .message = emit_message_hold(message)};
+    for (struct list_node *at = transfer->targets.first; at != NULL; at = at->next) {
+        struct target *target = CONTAINER_OF(at, struct target, of_transfer);
+        const struct emit_target described = transfers_describe(target);
+        target->refusal = (uint16_t)arrival_deliver_target(&arrival, &described);
+    }
+    if (transfer->entry != NULL) {
+        arrival.sender = transfer->entry->sender;
+        transfer->dropped = arrival_deliver_node(&arrival);
+    }
+    transfer->ticket = arrival.ticket;
+    transfer->was_sent = true;
+    arrival_clear(&arrival);
+}
+
+/* Sends the transfers of the selected peers. Those with the current stamp get the entry, if there
+ * is one, for their ordinary subscriptions. */
+static void send_selected(struct emitter *emitter, struct window_entry *entry)
+{
+    struct emit_peer *peer, *self = emitter->peers;
+    routes_dispatch(emitter, select_peer);
+    while ((peer = emitter->selected) != NULL) {
+        emitter->selected = peer->next;
+        peer->is_selected = false;
+        if (entry != NULL && peer->stamp == emitter->stamp) {
+            transfers_open(emitter, peer, entry)->entry = entry;
+            entry->pending++;
+        }
+        if (peer != self)
+            transfers_send(emitter, peer);
+    }
+    for (; self->out.unsent != NULL;
+         self->out.unsent = EMIT_ITEM(self->out.unsent->of_peer.next, transfer, of_peer))
+        deliver_locally(emitter, self->out.unsent);
+}
+
+static void route_entry(struct emitter *emitter, struct window_entry *entry)
+{
+    emitter->stamp++;
+    if (entry->group != 0) {
+        address_member(emitter, entry, interest_index_group(&emitter->index, entry->group));
+    } else {
+        const struct selector_node *node =
+            interest_index_match(&emitter->index, emit_message_path(entry->message));
+        for (; node != NULL; node = node->next)
+            collect_node(emitter, entry, node);
+    }
+    send_selected(emitter, entry);
+    if (entry->group == 0 && entry->message->is_retained)
+        retained_add(emitter, entry);
+    window_release(emitter, entry);
+}
+
+static void finish_transfer(struct emitter *emitter, struct emit_peer *peer)
+{
+    struct transfer *transfer = transfers_first(peer);
+    struct window_entry *entry = transfer->entry;
+    routes_acknowledged(emitter, transfer);
+    if (entry != NULL)
+        entry->dropped += transfer->dropped;
+    transfers_pop(emitter, peer);
+    window_release(emitter, entry);
+}
+
+void routing_update(struct emitter *emitter)
+{
+    struct emit_peer *self = emitter->peers;
+    if (emitter->routes.touched.first != NULL)
+        send_selected(emitter, NULL);
+    for (;;) {
+        while (transfers_first(self) != NULL && transfers_first(self)->ticket <= emitter->committed)
+            finish_transfer(emitter, self);
+        struct window_entry *entry =
+            EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
+        if (entry == NULL || entry->ticket > emitter->committed)
+            return;
+        list_remove(&emitter->window.unrouted, &entry->queued);
+        route_entry(emitter, entry);
+    }
+}
+
+/* Finishes the transfers below a link_seq that were sent. */
+static void finish_below(struct emitter *emitter, struct emit_peer *peer, uint64_t link_seq)
+{
+    const struct transfer *first;
+    while ((first = transfers_first(peer)) != NULL && first->link_seq < link_seq && first->was_sent)
+        finish_transfer(emitter, peer);
+}
+
+static bool are_exceptions_valid(struct span body)
+{
+    struct emit_exception exception;
+    enum error error;
+    while (schema_group_next(&emit_exception_schema, &body, &exception, &error))
+        continue;
+    return error == ERROR_OK;
+}
+
+enum error routing_acknowledged(struct emitter *emitter, struct emit_peer *peer,
+                                const struct message *message)
+{
+    struct emit_link_ack ack;
+    struct emit_exception exception;
+    struct span body = message->body;
+    enum error error = schema_decode(&emit_link_ack_schema, message->fields, &ack);
+    if (error != ERROR_OK || !are_exceptions_valid(body) || ack.link_seq > peer->out.link_seq)
+        return ERROR_INVALID_MESSAGE;
+    if (ack.after > peer->out.acknowledged) { /* an earlier one is lost, with its exceptions */
+        transfers_probe(emitter, peer);
+        return ERROR_OK;
+    }
+    while (schema_group_next(&emit_exception_schema, &body, &exception, &error) &&
+           exception.link_seq <= ack.link_seq) {
+        finish_below(emitter, peer, exception.link_seq);
+        struct transfer *transfer = transfers_first(peer);
+        if (transfer == NULL || transfer->link_seq != exception.link_seq)
+            continue;
+        if (session_id_is_none(exception.session))
+            transfer->dropped = exception.dropped;
+        else
+            routes_refuse(emitter, transfer, &exception);
+    }
+    finish_below(emitter, peer, ack.link_seq + 1);
+    if (ack.has_gap)
+        transfers_rewind(emitter, peer);
+    else
+        transfers_send(emitter, peer);
+    return ERROR_OK;
+}
+
+void routing_peer_lost(struct emitter *emitter, struct emit_peer *peer)
+{
+    struct transfer *transfer;
+    while ((transfer = transfers_first(peer)) != NULL) {
+        routes_lost(emitter, transfer);
+        if (transfer->entry != NULL)
+            count(emitter->env.context, COUNTER_emit_unreached);
+        finish_transfer(emitter, peer);
+    }
+}
+
+/* -- backpressure -- */
+
+static enum routing_obstacle obstacle_at(const struct emitter *emitter,
+                                         const struct emit_peer *peer, uint8_t level)
+{
+    if (level > 0 && transfers_is_full(emitter, peer))
+        return OBSTACLE_FULL;
+    if (is_self(emitter, peer))
+        return OBSTACLE_NONE;
+    const struct link *link = emit_link_of(emitter, peer);
+    if (level > 0)
+        return link == NULL ? OBSTACLE_NO_LINK : OBSTACLE_NONE;
+    bool is_congested = link != NULL && link->forward.bytes >= EMIT_LINK_BYTES_MAX &&
+                        emit_now_ns(emitter) - peer->congested_ns < CONGESTED_HOLD_MS * MS_NS;
+    return is_congested ? OBSTACLE_CONGESTED : OBSTACLE_NONE;
+}
+
+bool routing_has_obstacles(struct emitter *emitter)
+{
+    if (!emitter->is_congested || emit_now_ns(emitter) - emitter->inspected_ns < INSPECT_MS * MS_NS)
+        return emitter->is_congested;
+    emitter->inspected_ns = emit_now_ns(emitter);
+    for (uint32_t slot = 0; slot < emitter->env.peers->used; slot++) {
+        const struct emit_peer *peer = &emitter->peers[slot];
+        if (peer->instance != 0 && (obstacle_at(emitter, peer, 0) != OBSTACLE_NONE ||
+                                    obstacle_at(emitter, peer, 1) != OBSTACLE_NONE))
+            return true;
+    }
+    return emitter->is_congested = false;
+}
+
+/* Returns the obstacle of the first interest in the list that has one. With is_group, returns none
+ * unless every live one has. */
+static enum routing_obstacle search_list(const struct emitter *emitter, const struct list *list,
+                                         bool is_group, uint8_t level, uint64_t *instance)
+{
+    enum routing_obstacle obstacle = OBSTACLE_NONE;
+    for (const struct interest *interest = interest_of(list->first); interest != NULL;
+         interest = interest_of(interest->link.next)) {
+        const struct emit_peer *peer = live_peer(emitter, interest);
+        if (peer == NULL)
+            continue;
+        *instance = peer->instance;
+        obstacle = obstacle_at(emitter, peer, level);
+        if ((obstacle == OBSTACLE_NONE) == is_group)
+            break;
+    }
+    return obstacle;
+}
+
+enum routing_obstacle routing_find_obstacle(struct emitter *emitter,
+                                            const struct selector_node *matches, uint8_t level,
+                                            uint64_t *instance)
+{
+    enum routing_obstacle found = OBSTACLE_NONE;
+    for (; matches != NULL && found == OBSTACLE_NONE; matches = matches->next) {
+        found = search_list(emitter, &matches->interests, false, level, instance);
+        for (struct list_node *at = matches->groups.first; at != NULL && found == OBSTACLE_NONE;
+             at = at->next)
+            found = search_list(emitter, &interest_group_of(at)->members, true, level, instance);
+    }
+    return found;
+}

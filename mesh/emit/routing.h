@@ -1,0 +1,37 @@
+/* routing.h - sends a message that this node has accepted to the nodes and sessions that are
+ * interested in it, and processes their acknowledgements. */
+#ifndef WEFT_MESH_EMIT_ROUTING_H
+#define WEFT_MESH_EMIT_ROUTING_H
+
+#include "mesh/emit/arrival.h"
+
+/* Routes a level 0 message without the window: one encoding, and one append per destination. */
+void routing_send_once(struct emitter *emitter, struct arrival *arrival);
+
+/* Routes the window's new entries, and delivers and acknowledges those for this node. */
+void routing_update(struct emitter *emitter);
+
+/* Handles EMIT_ACK. An error is a protocol violation. */
+enum error routing_acknowledged(struct emitter *emitter, struct emit_peer *peer,
+                                const struct message *message);
+
+/* Ends the transfers to a member that is gone. */
+void routing_peer_lost(struct emitter *emitter, struct emit_peer *peer);
+
+/* Why a message should wait before it is accepted. */
+enum routing_obstacle {
+    OBSTACLE_NONE,
+    OBSTACLE_CONGESTED, /* level 0: a link has just become congested */
+    OBSTACLE_FULL,      /* other levels: an interested node holds half of the window */
+    OBSTACLE_NO_LINK,   /* other levels: the link to an interested node is down */
+};
+
+/* Returns whether routing_find_obstacle can find anything. Amortized O(1). */
+bool routing_has_obstacles(struct emitter *emitter);
+
+/* Returns the obstacle of a message with these matches, and the member that causes it. */
+enum routing_obstacle routing_find_obstacle(struct emitter *emitter,
+                                            const struct selector_node *matches, uint8_t level,
+                                            uint64_t *instance);
+
+#endif

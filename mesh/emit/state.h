@@ -1,0 +1,376 @@
+/* state.h - the data that the files of mesh/emit share. emitter.c owns it.
+ *
+ *     EMIT -> publish -> routing ---- level 0 ----------------------> arrival -> recipient
+ *                \-> window -> routing -> routes -> transfers -> link_receiver -/    | inbox
+ *                                 \-> retained -> mesh/topics -> replay ----------->/
+ *
+ * Lower files do not call higher ones. They put work into lists that emitter_update processes. */
+#ifndef WEFT_MESH_EMIT_STATE_H
+#define WEFT_MESH_EMIT_STATE_H
+
+#include "mesh/emit/inbox.h"
+#include "mesh/emit/interest_index.h"
+#include "mesh/queue/fanout.h"
+#include "mesh/routing/service_env.h"
+#include "mesh/topics/index/subscription_index.h"
+#include "proto/emit_node.h"
+
+/* Each has one deadline, with purpose SERVICE_TIMER_EMIT and this slot. */
+enum emit_timer {
+    EMIT_TIMER_BARRIER,
+    EMIT_TIMER_LINGER,    /* withdraws unused node interest */
+    EMIT_TIMER_TRANSFERS, /* sends what waited for a link, and retransmits */
+    EMIT_TIMER_ROUTES,    /* looks for the new hosts of sessions */
+    EMIT_TIMER_WINDOW,    /* emit.timeout */
+    EMIT_TIMER_RETAINED,  /* retries writes */
+    EMIT_TIMER_CONGESTED, /* retries recipients whose queue was full */
+    EMIT_TIMER_SHRINK,    /* frees the rings of empty inboxes */
+    EMIT_TIMER_REPLAY,
+    EMIT_TIMERS
+};
+
+enum {
+    EMIT_SCRATCH_BYTES = 128 * 1024,
+    EMIT_WINDOW_BYTES_MAX = 64 * 1024 * 1024,
+    EMIT_LINK_BYTES_MAX = 4 * 1024 * 1024, /* a link with more queued is congested */
+};
+
+/* The subscriptions of this node's sessions to one selector. */
+struct local_selector {
+    struct selector_node *node;
+    uint64_t id;                /* interest_index_id of the selector alone */
+    struct list listed;         /* subscriptions outside groups that are served one by one */
+    struct list following;      /* those that are served in batches .. */
+    struct groups *batches;     /* .. through these (mesh/queue/fanout.h); NULL: there are none */
+    uint32_t references;        /* all subscriptions */
+    uint32_t node_references;   /* those that need node interest */
+    bool is_registered;         /* the directory has the node interest */
+    struct list_node lingering; /* registered without need, until withdraw_ns */
+    uint64_t withdraw_ns;
+    uint16_t bytes;
+    uint8_t text[];
+};
+
+enum replay_state { REPLAY_NONE, REPLAY_AWAITS_REPLY, REPLAY_DUE };
+
+struct emit_subscription {
+    struct list_node of_selector, of_recipient, of_replay;
+    struct recipient *recipient;
+    struct local_selector *selector;
+    uint64_t id; /* interest_index_id of group and selector */
+    uint64_t tag;
+    uint64_t raised_until; /* it had level 0, which peers may assume until this barrier passes */
+    uint32_t number;
+    uint32_t replay_serial; /* recipient->subscribes at the SUBSCRIBE that asked for the replay */
+    uint8_t replay_state;   /* enum replay_state */
+    uint8_t level;
+    bool wants_replay; /* its option `replay` is not `never` */
+    bool skip_own;
+    bool is_addressed; /* by session interest; otherwise by node interest */
+    bool is_suspended; /* a group member that may not read its whole selector */
+    uint16_t group_bytes;
+    uint8_t group[];
+};
+
+/* What keeps a recipient from sending more of its inbox. */
+enum recipient_wait {
+    RECIPIENT_IDLE,
+    RECIPIENT_READY,
+    RECIPIENT_COMMITTING,
+    RECIPIENT_CONGESTED,
+    RECIPIENT_WAITS
+};
+
+/* All state of one local session. */
+struct recipient {
+    struct session *session;
+    uint64_t number; /* never reused; references from the window name it */
+    struct list subscriptions;
+    uint32_t subscriptions_bytes;
+    uint32_t subscribes; /* counts its SUBSCRIBEs */
+    struct inbox inbox;
+    uint64_t ticket; /* of its newest operation that must commit; see struct emitter */
+    bool is_frozen;  /* it is moving: addressed messages are refused, and nothing is sent */
+
+    /* As a publisher: */
+    struct list keys;
+    uint32_t connection;    /* counts its connections; replies belong to one */
+    uint32_t unanswered;    /* replies that this connection awaits */
+    uint32_t emitting;      /* its entries in the window */
+    uint64_t next_error_ns; /* when a level 0 failure may be reported again */
+
+    /* Used by recipient.c: */
+    enum recipient_wait wait;
+    struct list_node waiting, shrinking;
+    struct follower follower; /* of its only subscription, in batches */
+    struct list losses;       /* level 0 messages that were dropped and not reported yet */
+
+    /* Used by arrival.c: */
+    uint64_t stamp;                           /* the arrival that matched it last .. */
+    uint8_t level;                            /* .. at this level */
+    struct recipient *next;                   /* among its matches */
+    uint64_t addressed_origin, addressed_seq; /* the last addressed message outside groups */
+
+    struct replay *replay; /* NULL: no subscription has one pending */
+};
+
+/* Refers to a recipient that may have ended since. */
+struct recipient_ref {
+    uint64_t number; /* 0: none */
+    uint32_t slot, connection;
+};
+
+/* A message that this node has accepted, until all its destinations have it. */
+struct window_entry {
+    struct list_node of_window;
+    struct list_node queued;      /* waits to be routed, and then for its retained write */
+    struct list_node of_write;    /* in retained.pending */
+    struct emit_message *message; /* NULL: a level 2 retry, which only waits for the original */
+    uint64_t seq;
+    uint64_t ticket; /* it is routed once this has committed, and all later ones after it */
+    uint64_t deadline_ns;
+    uint64_t write_number;       /* counts retained writes */
+    struct window_entry *parent; /* waits for this one */
+    struct session_id sender;
+    struct recipient_ref owner; /* the publisher, or with `position` the previous group member */
+    uint64_t correlation, key;
+    uint64_t token;    /* for emitter->on_finished; 0: none */
+    uint64_t group;    /* it is only for another member of this group than `sender` */
+    uint64_t position; /* of the entry in the owner's inbox that it replaces */
+    uint32_t pending;  /* what it still waits for */
+    uint32_t dropped;
+    uint16_t code; /* enum error: of the retained write */
+    uint8_t level;
+    uint8_t hops;           /* how often it was reassigned */
+    bool may_modify;        /* the publisher has modify_topic at the path */
+    bool is_awaited;        /* the owner's connection expects a reply */
+    bool is_after_overflow; /* it was reassigned because an inbox was full */
+    bool is_answered;
+};
+
+/* One EMIT_FORWARD with a link_seq, until it is acknowledged. */
+struct transfer {
+    struct list_node of_peer;
+    struct emit_message *message;
+    struct window_entry *entry; /* set if it is also for ordinary subscriptions */
+    uint64_t seq, link_seq;
+    uint64_t ticket; /* to this node: it is acknowledged once this has committed */
+    struct list targets;
+    uint32_t dropped;
+    uint8_t level;
+    bool was_sent;
+};
+
+/* An addressed delivery of a window entry. */
+struct target {
+    struct list_node of_route, of_transfer;
+    struct window_entry *entry;
+    struct route *route;
+    struct transfer *transfer; /* NULL: not on its way */
+    uint64_t group;
+    uint16_t refusal; /* enum error, as in struct emit_exception */
+    uint8_t level;
+    bool may_have_arrived; /* in an earlier transfer, to a node that was lost */
+    bool is_continued;
+};
+
+/* The pending targets of one session, in order. */
+struct route {
+    struct session_id session;
+    struct list targets;
+    struct list_node link; /* in routes.touched or routes.parked */
+    uint64_t instance;     /* where they were last sent .. */
+    uint32_t epoch;        /* .. and for which epoch */
+    uint32_t number;
+    uint64_t parked_ns; /* since when they have had no host; 0: they have one */
+    bool is_touched;
+};
+
+/* What this node knows of a member, or of itself. */
+struct emit_peer {
+    uint64_t instance;      /* 0: the slot is free */
+    uint64_t stamp;         /* the last message for its ordinary subscriptions */
+    bool is_selected;       /* it has transfers of the entry being routed .. */
+    struct emit_peer *next; /* .. as have these: see emitter->selected */
+    uint64_t congested_ns;  /* since when its link is congested; 0: it is not */
+
+    struct {
+        struct list transfers;
+        struct transfer *unsent; /* the next to send */
+        struct list_node active; /* in emitter->sending */
+        uint64_t link_seq;       /* the last one given */
+        uint64_t acknowledged;
+        uint64_t bytes;
+        uint64_t progress_ns; /* of the last acknowledgement or probe */
+    } out;
+
+    struct {
+        uint64_t received, committed, acknowledged; /* link_seqs */
+        struct chain commits;                       /* of received ones that wait for a ticket */
+        struct chain exceptions;                    /* that the sender may not have yet */
+        struct list_node due;                       /* in emitter->acknowledging */
+        uint64_t gap_ns;                            /* when a gap was last reported */
+        bool has_gap;
+    } in;
+
+    struct {
+        struct list_node awaited, lagging, requesting;
+        bool has_answered;
+        bool is_silent;          /* it missed a barrier, and is not awaited until it answers */
+        uint64_t directory_head; /* of its log, as needed here */
+        uint64_t topics_head;
+        uint64_t correlation, head, write_number; /* of its own request */
+    } barrier;
+};
+
+struct emitter {
+    struct service_env env;
+    struct interest_index index;
+    struct inbox_store store;
+    struct chain_pool chains;
+    struct deadline timers[EMIT_TIMERS];
+    struct recipient **recipients; /* by session slot */
+    struct emit_peer *peers;       /* by the slot in env.peers; the first is this node */
+    uint8_t *scratch;              /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
+    uint64_t recipients_made;
+    uint64_t seq;       /* of the last message that was accepted here */
+    uint64_t stamp;     /* counts walks over matches */
+    struct marks marks; /* of the messages for ordinary subscriptions */
+
+    /* The commit gate. Whoever replicates a session gives its recipient ascending tickets.
+     * Deliveries, acknowledgements and replies wait until emitter_committed has passed them. */
+    uint64_t committed;
+
+    /* Reports the outcome of publish_internal. It must not call into mesh/emit. */
+    void (*on_finished)(void *owner, uint64_t token, enum error code);
+    void *owner;
+
+    struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
+    struct list shrinking;
+    struct list sending, acknowledging; /* peers */
+    struct emit_peer *selected;
+    uint64_t transfers_made;
+    bool is_congested;     /* some link may be down or congested; see routing_find_obstacle */
+    uint64_t inspected_ns; /* when that was last verified */
+    uint64_t inbox_log_ns, link_log_ns; /* when a loss may be logged again */
+
+    struct {
+        struct slots slots;
+        struct hashmap by_id; /* from recipient and id */
+        struct shapes shapes;
+        struct list lingering;
+    } subscriptions;
+
+    struct chain replies[2]; /* DONEs that wait for a barrier, and then for a ticket */
+
+    struct {
+        struct list entries, unrouted;
+        struct window_entry *timed; /* the oldest whose deadline has not passed */
+        uint64_t bytes;
+        struct slots keys;
+        struct hashmap by_key;
+    } window;
+
+    struct {
+        struct slots slots;
+        struct hashmap by_session;
+        struct list touched, parked;
+        uint64_t directory_hash, scanned_ns; /* at the last scan of the parked ones */
+    } routes;
+
+    struct {
+        uint64_t started, passed, wanted; /* numbers of barriers */
+        uint64_t head, write_number;      /* of this node when the current one started */
+        uint64_t started_ns;
+        struct list awaited, lagging, requesting; /* peers */
+    } barrier;
+
+    struct {
+        struct slots paths;
+        struct hashmap by_path;
+        struct list pending;     /* window entries, by write_number */
+        struct list due, failed; /* paths */
+        uint64_t write_number;
+        uint64_t recent_until_ns; /* other nodes may still lack a write until then */
+    } retained;
+
+    struct {
+        struct list ready, blocked;
+        uint64_t round_ns, blocked_ns;
+        uint32_t budget; /* left in the round */
+    } replays;
+};
+
+static inline uint64_t emit_now_ns(const struct emitter *emitter)
+{
+    return emitter->env.context->now_ns;
+}
+
+/* Makes a timer expire at that time or earlier. */
+static inline void emit_wake_at(struct emitter *emitter, enum emit_timer timer, uint64_t at_ns)
+{
+    struct deadline *deadline = &emitter->timers[timer];
+    if (!timer_wheel_is_set(deadline) || deadline->at_ns > at_ns)
+        timer_wheel_set(emitter->env.context->deadlines, deadline, at_ns);
+}
+
+static inline void emit_wake_in(struct emitter *emitter, enum emit_timer timer, uint64_t ms)
+{
+    emit_wake_at(emitter, timer, emit_now_ns(emitter) + ms * MS_NS);
+}
+
+/* Returns a live member, or this node; NULL for any other instance. */
+static inline struct emit_peer *emit_peer_of(const struct emitter *emitter, uint64_t instance)
+{
+    const struct node *node = peers_sender(emitter->env.peers, instance);
+    return node == NULL ? NULL : &emitter->peers[node->slot];
+}
+
+/* Returns the link to a member if it is up. */
+static inline struct link *emit_link_of(const struct emitter *emitter, const struct emit_peer *peer)
+{
+    struct link *link = links_of_instance(emitter->env.context->links, peer->instance);
+    return link != NULL && link->forward_up ? link : NULL;
+}
+
+static inline struct recipient_ref emit_ref_of(const struct recipient *recipient)
+{
+    return (struct recipient_ref){.number = recipient->number,
+                                  .slot = recipient->session->slot,
+                                  .connection = recipient->connection};
+}
+
+static inline struct recipient *emit_deref(const struct emitter *emitter, struct recipient_ref ref)
+{
+    struct recipient *recipient = ref.number == 0 ? NULL : emitter->recipients[ref.slot];
+    return recipient != NULL && recipient->number == ref.number ? recipient : NULL;
+}
+
+static inline struct hashmap_key emit_key_of(const struct recipient *recipient, uint64_t id)
+{
+    return (struct hashmap_key){.high = recipient->number, .low = id};
+}
+
+/* Returns the recipient's subscription with that interest_index_id; NULL: none. */
+static inline struct emit_subscription *
+emit_subscription_of(const struct emitter *emitter, const struct recipient *recipient, uint64_t id)
+{
+    uint32_t number = hashmap_get(&emitter->subscriptions.by_id, emit_key_of(recipient, id));
+    return number == HASHMAP_NONE ? NULL : slots_get(&emitter->subscriptions.slots, number);
+}
+
+static inline struct span emit_selector_text(const struct local_selector *selector)
+{
+    return span_of(selector->text, selector->bytes);
+}
+
+static inline uint8_t emit_lower_level(uint8_t a, uint8_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Returns the item of a list node, or NULL for NULL. */
+#define EMIT_ITEM(node, type, member)                                                              \
+    ((node) == NULL ? NULL : CONTAINER_OF(node, struct type, member))
+
+#endif

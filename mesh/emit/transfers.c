@@ -1,0 +1,151 @@
+/* transfers.c - a silent receiver is probed rather than sent everything again: it may only be
+ * waiting for its replicas. It reports a gap if it lacks something.
+ *
+ * (T1) A peer's transfers have the contiguous link_seqs above `acknowledged`. */
+#include "mesh/emit/transfers.h"
+
+enum {
+    TARGETS_MAX = 1024, /* of at most 48 bytes each, in fields of at most 64 KiB */
+    PROBE_MS = 250,
+    /* Above the limit of level 0, which therefore cannot starve the other levels. */
+    LINK_BYTES_MAX = EMIT_LINK_BYTES_MAX + 1024 * 1024,
+};
+
+void transfers_init_peer(const struct emitter *emitter, struct emit_peer *peer)
+{
+    peer->out.link_seq = peer->out.acknowledged = emitter->transfers_made;
+}
+
+bool transfers_is_full(const struct emitter *emitter, const struct emit_peer *peer)
+{
+    return peer->out.transfers.count >= emitter->env.context->config->emit_window / 2 ||
+           peer->out.bytes >= EMIT_WINDOW_BYTES_MAX / 2;
+}
+
+struct transfer *transfers_open(struct emitter *emitter, struct emit_peer *peer,
+                                const struct window_entry *entry)
+{
+    struct transfer *transfer = EMIT_ITEM(peer->out.transfers.last, transfer, of_peer);
+    if (transfer != NULL && transfer->seq == entry->seq && !transfer->was_sent &&
+        transfer->targets.count < TARGETS_MAX)
+        return transfer;
+    if (transfer == NULL && peer != emitter->peers) {
+        peer->out.progress_ns = emit_now_ns(emitter);
+        list_append(&emitter->sending, &peer->out.active);
+        emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, PROBE_MS);
+    }
+    transfer = emit_message_pool_take(&emitter->store.pool, sizeof *transfer);
+    transfer->message = emit_message_hold(entry->message);
+    transfer->seq = entry->seq;
+    transfer->level = entry->level;
+    transfer->link_seq = ++peer->out.link_seq;
+    emitter->transfers_made++;
+    list_append(&peer->out.transfers, &transfer->of_peer);
+    peer->out.bytes += entry->message->bytes;
+    if (peer->out.unsent == NULL)
+        peer->out.unsent = transfer;
+    if (transfers_is_full(emitter, peer))
+        emitter->is_congested = true;
+    return transfer;
+}
+
+void transfers_pop(struct emitter *emitter, struct emit_peer *peer)
+{
+    struct transfer *transfer = transfers_first(peer);
+    if (peer->out.unsent == transfer)
+        peer->out.unsent = EMIT_ITEM(transfer->of_peer.next, transfer, of_peer);
+    list_remove(&peer->out.transfers, &transfer->of_peer);
+    peer->out.acknowledged = transfer->link_seq;
+    peer->out.bytes -= transfer->message->bytes;
+    peer->out.progress_ns = emit_now_ns(emitter);
+    if (peer->out.transfers.count == 0)
+        list_remove(&emitter->sending, &peer->out.active);
+    emit_message_release(&emitter->store.pool, transfer->message);
+    emit_message_pool_release(&emitter->store.pool, transfer);
+}
+
+struct emit_target transfers_describe(const struct target *target)
+{
+    return (struct emit_target){.session = target->route->session,
+                                .epoch = target->route->epoch,
+                                .delivery = target->level,
+                                .group = target->group,
+                                .is_continued = target->is_continued};
+}
+
+static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer, struct link *link,
+                          const struct transfer *transfer)
+{
+    struct writer writer;
+    writer_init(&writer, emitter->scratch, EMIT_SCRATCH_BYTES);
+    for (struct list_node *at = transfer->targets.first; at != NULL; at = at->next) {
+        const struct emit_target target =
+            transfers_describe(CONTAINER_OF(at, struct target, of_transfer));
+        schema_group_encode(&emit_target_schema, &target, &writer);
+    }
+    const struct emit_forward forward = {
+        .link_seq = transfer->link_seq,
+        .link_floor = peer->out.acknowledged + 1,
+        .seq = transfer->seq,
+        .age_ms = emit_message_age_ms(transfer->message, emit_now_ns(emitter)),
+        .delivery = transfer->level,
+        .is_addressed = transfer->entry == NULL,
+        .targets = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left),
+    };
+    const struct outgoing message = {.kind = KIND_EMIT_FORWARD,
+                                     .schema = &emit_forward_schema,
+                                     .fields = &forward,
+                                     .body = emit_message_encoded(transfer->message),
+                                     .is_copied = true};
+    return link->forward.bytes < LINK_BYTES_MAX &&
+           send_queue_send(&link->forward, &message) == ERROR_OK;
+}
+
+void transfers_send(struct emitter *emitter, struct emit_peer *peer)
+{
+    struct link *link = peer->out.unsent == NULL ? NULL : emit_link_of(emitter, peer);
+    struct transfer *transfer;
+    while (link != NULL && (transfer = peer->out.unsent) != NULL) {
+        if (!send_transfer(emitter, peer, link, transfer)) {
+            emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, 1);
+            return;
+        }
+        count(emitter->env.context,
+              transfer->was_sent ? COUNTER_emit_retransmitted : COUNTER_emit_forwarded);
+        transfer->was_sent = true;
+        peer->out.unsent = EMIT_ITEM(transfer->of_peer.next, transfer, of_peer);
+    }
+}
+
+void transfers_rewind(struct emitter *emitter, struct emit_peer *peer)
+{
+    peer->out.unsent = transfers_first(peer);
+    transfers_send(emitter, peer);
+}
+
+void transfers_probe(struct emitter *emitter, struct emit_peer *peer)
+{
+    const struct transfer *unsent = peer->out.unsent;
+    const struct emit_forward forward = {
+        .link_seq = unsent == NULL ? peer->out.link_seq : unsent->link_seq - 1,
+        .link_floor = peer->out.acknowledged + 1,
+    };
+    const struct outgoing message = {
+        .kind = KIND_EMIT_FORWARD, .schema = &emit_forward_schema, .fields = &forward};
+    struct link *link = emit_link_of(emitter, peer);
+    peer->out.progress_ns = emit_now_ns(emitter);
+    if (link != NULL && forward.link_seq >= forward.link_floor)
+        (void)send_queue_send(&link->forward, &message);
+}
+
+void transfers_due(struct emitter *emitter)
+{
+    for (struct list_node *at = emitter->sending.first; at != NULL; at = at->next) {
+        struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, out.active);
+        transfers_send(emitter, peer);
+        if (emit_now_ns(emitter) - peer->out.progress_ns >= PROBE_MS * MS_NS)
+            transfers_probe(emitter, peer);
+    }
+    if (emitter->sending.count > 0)
+        emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, PROBE_MS);
+}

@@ -1,0 +1,243 @@
+/* window.c - an entry counts what it waits for. A level 2 retry waits for the previous attempt, and
+ * a message for a group waits for its reassignment, by being their `parent`.
+ *
+ * (W1) An entry is answered at most once, and only on the connection that sent it. */
+#include "mesh/emit/window.h"
+
+#include "mesh/topics/topics.h"
+
+void window_init(struct emitter *emitter)
+{
+    struct context *context = emitter->env.context;
+    slots_init(&emitter->window.keys, &context->memory);
+    hashmap_init(&emitter->window.by_key, &context->memory, MEMORY_TABLES,
+                 random_u64(&context->random));
+}
+
+static size_t bytes_of(const struct window_entry *entry)
+{
+    return entry->message == NULL ? 0 : entry->message->bytes;
+}
+
+static void free_entry(struct emitter *emitter, struct window_entry *entry)
+{
+    if (emitter->window.timed == entry)
+        emitter->window.timed = EMIT_ITEM(entry->of_window.next, window_entry, of_window);
+    list_remove(&emitter->window.entries, &entry->of_window);
+    emitter->window.bytes -= bytes_of(entry);
+    emit_message_release(&emitter->store.pool, entry->message);
+    emit_message_pool_release(&emitter->store.pool, entry);
+}
+
+void window_clear(struct emitter *emitter)
+{
+    while (emitter->window.entries.first != NULL)
+        free_entry(emitter, EMIT_ITEM(emitter->window.entries.first, window_entry, of_window));
+    slots_clear(&emitter->window.keys);
+    hashmap_clear(&emitter->window.by_key);
+}
+
+struct window_entry *window_add(struct emitter *emitter, struct emit_message *message, uint64_t seq)
+{
+    struct window_entry *entry = emit_message_pool_take(&emitter->store.pool, sizeof *entry);
+    if (message != NULL) {
+        entry->message = emit_message_hold(message);
+        entry->level = message->level;
+    }
+    entry->seq = seq;
+    entry->pending = 1;
+    entry->deadline_ns =
+        emit_now_ns(emitter) + emitter->env.context->config->emit_timeout_ms * MS_NS;
+    list_append(&emitter->window.entries, &entry->of_window);
+    emitter->window.bytes += bytes_of(entry);
+    if (emitter->window.timed == NULL) {
+        emitter->window.timed = entry;
+        emit_wake_at(emitter, EMIT_TIMER_WINDOW, entry->deadline_ns);
+    }
+    return entry;
+}
+
+void window_enqueue(struct emitter *emitter, struct window_entry *entry)
+{
+    list_append(&emitter->window.unrouted, &entry->queued);
+}
+
+void window_set_owner(struct window_entry *entry, struct recipient *recipient, uint64_t correlation,
+                      bool is_awaited)
+{
+    entry->owner = emit_ref_of(recipient);
+    entry->sender = recipient->session->id;
+    entry->correlation = correlation;
+    entry->is_awaited = is_awaited;
+    recipient->emitting++;
+    recipient->unanswered += is_awaited;
+}
+
+struct window_entry *window_reassign(struct emitter *emitter, struct emit_message *message,
+                                     uint64_t group, uint8_t level, struct session_id member)
+{
+    /* The other member's mark may be above the message's own seq. */
+    struct window_entry *entry = window_add(emitter, message, ++emitter->seq);
+    entry->group = group;
+    entry->level = level;
+    entry->sender = member;
+    entry->is_answered = true;
+    window_enqueue(emitter, entry);
+    count(emitter->env.context, COUNTER_emit_reassigned);
+    return entry;
+}
+
+/* -- keys -- */
+
+struct window_key *window_find_key(const struct emitter *emitter, const struct recipient *recipient,
+                                   uint64_t key)
+{
+    uint32_t number = hashmap_get(&emitter->window.by_key, emit_key_of(recipient, key));
+    return number == HASHMAP_NONE ? NULL : slots_get(&emitter->window.keys, number);
+}
+
+struct window_key *window_add_key(struct emitter *emitter, struct recipient *recipient,
+                                  uint64_t key)
+{
+    struct hashmap *by_key = &emitter->window.by_key;
+    if (recipient->keys.count >= WINDOW_KEYS_OF_SESSION_MAX ||
+        !hashmap_reserve(by_key, by_key->count + 1))
+        return NULL;
+    struct window_key *added = emit_message_pool_take(&emitter->store.pool, sizeof *added);
+    if (!slots_add(&emitter->window.keys, added, &added->number)) {
+        emit_message_pool_release(&emitter->store.pool, added);
+        return NULL;
+    }
+    require(hashmap_put(by_key, emit_key_of(recipient, key), added->number));
+    added->key = key;
+    list_append(&recipient->keys, &added->of_recipient);
+    return added;
+}
+
+void window_remove_key(struct emitter *emitter, struct recipient *recipient, struct window_key *key)
+{
+    list_remove(&recipient->keys, &key->of_recipient);
+    hashmap_remove(&emitter->window.by_key, emit_key_of(recipient, key->key));
+    slots_remove(&emitter->window.keys, key->number);
+    emit_message_pool_release(&emitter->store.pool, key);
+}
+
+/* Records the outcome for retries. A refusal frees the key. */
+static void settle_key(struct emitter *emitter, struct recipient *recipient,
+                       const struct window_entry *entry)
+{
+    struct window_key *key = window_find_key(emitter, recipient, entry->key);
+    if (key == NULL || key->entry != entry)
+        return;
+    key->entry = NULL;
+    key->dropped = entry->dropped;
+    if (entry->code != ERROR_OK)
+        window_remove_key(emitter, recipient, key);
+}
+
+/* -- replies -- */
+
+void window_send_result(struct emitter *emitter, struct session *session, uint64_t correlation,
+                        uint32_t dropped)
+{
+    const struct emit_result result = {.dropped = dropped};
+    const struct outgoing message = {.kind = KIND_EMITTED,
+                                     .correlation = correlation,
+                                     .schema = dropped == 0 ? NULL : &emit_result_schema,
+                                     .fields = &result};
+    sessions_send(emitter->env.sessions, session, &message);
+}
+
+bool window_may_report(struct emitter *emitter, struct recipient *recipient)
+{
+    if (recipient == NULL || emit_now_ns(emitter) < recipient->next_error_ns)
+        return false;
+    recipient->next_error_ns = emit_now_ns(emitter) + 1000 * MS_NS;
+    return true;
+}
+
+static void answer_entry(struct emitter *emitter, struct window_entry *entry, enum error code,
+                         const char *text)
+{
+    struct recipient *recipient = emit_deref(emitter, entry->owner);
+    if (entry->is_answered)
+        return;
+    entry->is_answered = true;
+    if (entry->token != 0)
+        emitter->on_finished(emitter->owner, entry->token, code);
+    if (recipient == NULL || recipient->connection != entry->owner.connection)
+        return;
+    recipient->unanswered -= entry->is_awaited;
+    if (code == ERROR_OK && entry->is_awaited)
+        window_send_result(emitter, recipient->session, entry->correlation, entry->dropped);
+    else if (code != ERROR_OK && (entry->is_awaited || window_may_report(emitter, recipient)))
+        sessions_send_error(emitter->env.sessions, recipient->session, entry->correlation, code,
+                            span_text(text));
+}
+
+/* Ends the inbox entry that was reassigned. If no other member took it, its own gets it back. */
+static void finish_reassignment(struct emitter *emitter, struct recipient *recipient,
+                                const struct window_entry *entry)
+{
+    struct inbox *inbox = &recipient->inbox;
+    const struct inbox_entry *reassigned = inbox_at(inbox, entry->position);
+    if (reassigned == NULL)
+        return;
+    if (entry->dropped > 0) {
+        struct inbox_entry returned = *reassigned;
+        returned.is_reassigned = false;
+        (void)inbox_put(&emitter->store, inbox, inbox->next, &returned);
+    }
+    inbox_settle(&emitter->store, inbox, entry->position);
+    if (recipient->wait == RECIPIENT_IDLE) {
+        recipient->wait = RECIPIENT_READY;
+        list_append(&emitter->waiting[RECIPIENT_READY], &recipient->waiting);
+    }
+}
+
+static void finish_entry(struct emitter *emitter, struct window_entry *entry)
+{
+    struct recipient *recipient = emit_deref(emitter, entry->owner);
+    if (entry->code == ERROR_OK && !topics_has_min_members(emitter->env.topics))
+        entry->code = ERROR_OUTCOME_UNKNOWN;
+    answer_entry(emitter, entry, (enum error)entry->code,
+                 entry->code == ERROR_OUTCOME_UNKNOWN
+                     ? "members were lost or did not respond; the message may have been delivered"
+                     : "the value could not be retained; the message may have been delivered");
+    if (recipient != NULL && entry->position != 0) {
+        finish_reassignment(emitter, recipient, entry);
+    } else if (recipient != NULL) {
+        recipient->emitting--;
+        if (entry->key != 0)
+            settle_key(emitter, recipient, entry);
+    }
+}
+
+void window_release(struct emitter *emitter, struct window_entry *entry)
+{
+    while (entry != NULL && --entry->pending == 0) {
+        struct window_entry *parent = entry->parent;
+        finish_entry(emitter, entry);
+        if (parent != NULL) {
+            parent->dropped += entry->dropped;
+            parent->code = parent->code == ERROR_OK ? entry->code : parent->code;
+        }
+        free_entry(emitter, entry);
+        entry = parent;
+    }
+}
+
+void window_due(struct emitter *emitter)
+{
+    struct window_entry *entry;
+    while ((entry = emitter->window.timed) != NULL && entry->deadline_ns <= emit_now_ns(emitter)) {
+        emitter->window.timed = EMIT_ITEM(entry->of_window.next, window_entry, of_window);
+        if (!entry->is_answered)
+            count(emitter->env.context, COUNTER_emit_timeouts);
+        answer_entry(emitter, entry, ERROR_OUTCOME_UNKNOWN,
+                     "an interested node has not acknowledged the message within emit.timeout; it "
+                     "may still be delivered");
+    }
+    if (entry != NULL)
+        emit_wake_at(emitter, EMIT_TIMER_WINDOW, entry->deadline_ns);
+}

@@ -1,0 +1,67 @@
+/* window.h - the messages that this node has accepted and not yet handed to all destinations, the
+ * replies to their publishers, and the keys of level 2.
+ *
+ *     window_add -> unrouted -> routing.h -> window_release, once per destination -> reply
+ *
+ * Memory: the pool of emit_message.h; the keys in MEMORY_TABLES. */
+#ifndef WEFT_MESH_EMIT_WINDOW_H
+#define WEFT_MESH_EMIT_WINDOW_H
+
+#include "mesh/emit/state.h"
+
+enum { WINDOW_KEYS_OF_SESSION_MAX = 65536 }; /* one for each packet identifier of MQTT */
+
+/* A publisher's level 2 key, until an ACK releases it. */
+struct window_key {
+    struct list_node of_recipient;
+    uint64_t key;
+    struct window_entry *entry; /* the newest EMIT with the key; NULL: it has succeeded */
+    uint32_t dropped;
+    uint32_t number;
+};
+
+void window_init(struct emitter *emitter);
+void window_clear(struct emitter *emitter);
+
+static inline bool window_is_full(const struct emitter *emitter)
+{
+    return emitter->window.entries.count >= emitter->env.context->config->emit_window ||
+           emitter->window.bytes >= EMIT_WINDOW_BYTES_MAX;
+}
+
+/* Adds an entry that takes a reference to the message, if there is one. It waits for one
+ * window_release, which routing makes after window_enqueue. */
+struct window_entry *window_add(struct emitter *emitter, struct emit_message *message,
+                                uint64_t seq);
+void window_enqueue(struct emitter *emitter, struct window_entry *entry);
+
+/* Makes the entry a publisher's. With is_awaited, its connection gets EMITTED or ERROR. */
+void window_set_owner(struct window_entry *entry, struct recipient *recipient, uint64_t correlation,
+                      bool is_awaited);
+
+/* Queues a message for another member of the group than `member`. */
+struct window_entry *window_reassign(struct emitter *emitter, struct emit_message *message,
+                                     uint64_t group, uint8_t level, struct session_id member);
+
+/* Ends one wait of the entry. After the last one, replies and frees it. */
+void window_release(struct emitter *emitter, struct window_entry *entry);
+
+/* Sends EMITTED. */
+void window_send_result(struct emitter *emitter, struct session *session, uint64_t correlation,
+                        uint32_t dropped);
+
+/* Returns whether the failure of an EMIT that awaits no reply is reported: one per second is. */
+bool window_may_report(struct emitter *emitter, struct recipient *recipient);
+
+/* Finds, adds (NULL at the limit or without memory) and removes a key. */
+struct window_key *window_find_key(const struct emitter *emitter, const struct recipient *recipient,
+                                   uint64_t key);
+struct window_key *window_add_key(struct emitter *emitter, struct recipient *recipient,
+                                  uint64_t key);
+void window_remove_key(struct emitter *emitter, struct recipient *recipient,
+                       struct window_key *key);
+
+/* Answers the entries that have reached emit.timeout with OUTCOME_UNKNOWN. They stay. */
+void window_due(struct emitter *emitter);
+
+#endif

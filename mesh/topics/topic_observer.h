@@ -1,0 +1,32 @@
+/* topic_observer.h - the callbacks by which mesh/topics reports to mesh/emit, a higher layer. */
+#ifndef WEFT_MESH_TOPICS_TOPIC_OBSERVER_H
+#define WEFT_MESH_TOPICS_TOPIC_OBSERVER_H
+
+#include "mesh/queue/conflation.h"
+
+/* A topic's value, with the options of the EMIT that stored it. */
+struct retained_value {
+    struct span path, value, headers;
+    uint64_t ttl_ms; /* the time left; 0: it does not expire */
+    uint8_t type;    /* enum value_type */
+    uint8_t level;   /* enum emit_level */
+    bool is_emitted;
+};
+
+/* A new value that no EMIT has delivered, or a published message. */
+struct topic_change {
+    struct span path;
+    const struct outgoing *message; /* its UPDATE, with the whole value */
+    struct update update;           /* how to queue it; without `message` */
+    /* Instead: a retained value whose message was probably not routed to this node. */
+    const struct retained_value *missed;
+};
+
+struct topic_observer {
+    void *self;
+    void (*changed)(void *self, const struct topic_change *change);
+    /* Must not call into mesh/topics. */
+    void (*written)(void *self, uint64_t token, enum error code);
+};
+
+#endif
