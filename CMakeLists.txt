@@ -96,6 +96,8 @@ endif()
 if(NOT WEFT_PROFILE STREQUAL "tsan")
   weft_library(weft_sim FROM tests/sim POSIX LINK weft_mesh m)
   target_sources(weft_sim PRIVATE daemon/base/stall.c) # simulated processes stop, too
+  file(GLOB mqtt_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/daemon/mqtt/*.c") # it has no I/O
+  target_sources(weft_sim PRIVATE ${mqtt_sources} daemon/base/bytebuf.c)
   weft_program(weftsim FROM tests/sim LINK weft_sim weft_mesh)
   weft_knows_commit(weftsim)
 endif()
