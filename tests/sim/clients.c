@@ -25,6 +25,7 @@ struct clients *clients_new(struct world *world, uint32_t count, struct clients_
     require(clients != NULL);
     *clients = (struct clients){.owner = owner,
                                 .count = count,
+                                .first_guest = count,
                                 .lines = calloc(count, sizeof *clients->lines),
                                 .alarms = calloc(count, sizeof *clients->alarms)};
     require(clients->lines != NULL && clients->alarms != NULL);
@@ -40,6 +41,27 @@ void clients_destroy(struct clients **clients)
     }
     free(*clients);
     *clients = NULL;
+}
+
+uint32_t clients_add_guests(struct world *world, uint32_t count, struct clients_owner owner)
+{
+    struct clients *clients = world->clients;
+    uint32_t first = clients->count;
+    clients->guests = owner;
+    clients->count += count;
+    clients->lines = realloc(clients->lines, clients->count * sizeof *clients->lines);
+    clients->alarms = realloc(clients->alarms, clients->count * sizeof *clients->alarms);
+    require(clients->lines != NULL && clients->alarms != NULL);
+    memset(clients->lines + first, 0, count * sizeof *clients->lines);
+    memset(clients->alarms + first, 0, count * sizeof *clients->alarms);
+    return first;
+}
+
+bool clients_is_guest(const struct world *world, uint32_t connection)
+{
+    const struct sim_dialler *dialler = connections_dialler(&world->connections, connection);
+    return dialler != NULL && dialler->channel == CHANNEL_CLIENT &&
+           dialler->node >= world->clients->first_guest;
 }
 
 static uint64_t travel_ns(struct world *world)
@@ -194,20 +216,21 @@ void clients_due(struct world *world, const struct event_queue_event *event)
     struct clients *clients = world->clients;
     uint32_t client = event->link;
     struct client_line *line = &clients->lines[client];
+    const struct clients_owner *owner =
+        client < clients->first_guest ? &clients->owner : &clients->guests;
     if (event->kind == EVENT_CLIENT_DUE) {
         if (event->number == clients->alarms[client])
-            clients->owner.on_due(clients->owner.state, world, client);
+            owner->on_due(owner->state, world, client);
         return;
     }
     if (event->connection != line->connection)
         return; /* of an earlier line */
     if (event->frame == NULL) {
         line->connection = 0;
-        clients->owner.on_lost(clients->owner.state, world, client);
+        owner->on_lost(owner->state, world, client);
         return;
     }
-    clients->owner.on_frame(clients->owner.state, world, client,
-                            span_of(event->frame, event->bytes));
+    owner->on_frame(owner->state, world, client, span_of(event->frame, event->bytes));
 }
 
 void clients_delivered(struct world *world, const struct event_queue_event *event)

@@ -37,7 +37,8 @@ struct clients_owner {
 
 struct clients {
     struct clients_owner owner;
-    uint32_t count;
+    struct clients_owner guests; /* of the lines from first_guest on */
+    uint32_t count, first_guest;
     struct client_line *lines;
     uint32_t *alarms; /* counts plans; older ones are void */
 };
@@ -45,6 +46,11 @@ struct clients {
 /* Creates lines for this many clients, none connected, and registers them with the world. */
 struct clients *clients_new(struct world *world, uint32_t count, struct clients_owner owner);
 void clients_destroy(struct clients **clients);
+
+/* Adds lines for clients that are none of sim_clients, and returns the first. Their owner gets only
+ * on_frame, on_lost and on_due, and the world's watchers do not see their frames. */
+uint32_t clients_add_guests(struct world *world, uint32_t count, struct clients_owner owner);
+bool clients_is_guest(const struct world *world, uint32_t connection);
 
 /* Connects to a node. If no process listens there, the line is lost a moment later. */
 void clients_connect(struct world *world, uint32_t client, uint32_t node);

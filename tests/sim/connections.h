@@ -9,6 +9,7 @@
 struct sim_dialler {
     uint32_t node, link;
     enum channel channel;
+    bool is_mqtt;  /* a front end translates for it */
     bool is_reset; /* frames under way are lost */
 };
 

@@ -27,6 +27,7 @@ enum event_kind {
     EVENT_STOP,         /* SIGTERM */
     EVENT_CLIENT,       /* at a client: link its number; connection, frame; without: lost */
     EVENT_CLIENT_DUE,   /* a client's alarm `number`: link */
+    EVENT_FRONT_END,    /* from a core to its MQTT front end: connection, frame; without: closed */
     EVENT_FAULT,        /* the fault schedule's entry `number` begins or ends */
 };
 

@@ -11,6 +11,7 @@
 #include "proto/kind.h"
 #include "tests/sim/addresses.h"
 #include "tests/sim/clocks.h"
+#include "tests/sim/devices/front_ends.h"
 #include "tests/sim/disk_topics.h"
 #include "tests/sim/disks.h"
 #include "tests/sim/orphans.h"
@@ -125,7 +126,7 @@ static void read_frame(struct world *world, uint32_t node, const struct mesh_out
             tell_watchers(world, node, &message);
         else if (output->channel == CHANNEL_FORWARD)
             tell_forward(world, node, &envelope, &message);
-        else
+        else if (!clients_is_guest(world, output->connection))
             tell_client(world, output->connection, &message);
         if (world->trace != NULL && at < sizeof kinds - 32)
             at += (size_t)snprintf(kinds + at, sizeof kinds - at, " %s", kind_name(message.kind));
@@ -166,7 +167,9 @@ static void carry_frame(struct world *world, uint32_t node, const struct mesh_ou
         world->gossip_bytes += output->bytes;
     else if (output->channel == CHANNEL_FORWARD)
         world->forward_bytes += output->bytes;
-    if (output->channel == CHANNEL_CLIENT)
+    if (output->channel == CHANNEL_CLIENT && front_ends_serve(world, output->connection))
+        front_ends_post(world, node, output->connection, frame, output->bytes, output->content);
+    else if (output->channel == CHANNEL_CLIENT)
         clients_reply(world, output->connection, frame, output->bytes);
     else if (output->type == MESH_SEND)
         network_send(world, node, output->link, output->channel, frame, output->bytes);
@@ -234,7 +237,9 @@ static void carry_out(struct world *world, uint32_t node, const struct mesh_outp
         network_probe(world, node, output->link, output->address);
         break;
     case MESH_DISCONNECT:
-        if (output->channel == CHANNEL_CLIENT)
+        if (output->channel == CHANNEL_CLIENT && front_ends_serve(world, output->connection))
+            front_ends_post(world, node, output->connection, NULL, 0, 0);
+        else if (output->channel == CHANNEL_CLIENT)
             clients_cut(world, output->connection);
         else
             network_cut_connection(world, output->channel, output->connection);
@@ -353,6 +358,10 @@ static void tell_frame(struct world *world, const struct event_queue_event *even
     bool is_clients = event->channel == CHANNEL_CLIENT;
     if (is_clients && connections_dialler(&world->connections, event->connection)->is_reset)
         return;
+    if (front_ends_serve(world, event->connection)) {
+        front_ends_due(world, event);
+        return;
+    }
     struct mesh_input input = {
         .type = MESH_FRAME,
         .channel = (enum channel)event->channel,
@@ -362,6 +371,18 @@ static void tell_frame(struct world *world, const struct event_queue_event *even
                               : span_text(world->nodes[event->from].gossip_address)};
     loop_tell(world, event->node, &input);
     if (is_clients)
+        clients_delivered(world, event);
+}
+
+static void tell_lost(struct world *world, const struct event_queue_event *event)
+{
+    struct mesh_input input = {.type = MESH_CONNECTION_LOST,
+                               .channel = (enum channel)event->channel,
+                               .connection = event->connection};
+    if (front_ends_serve(world, event->connection))
+        front_ends_due(world, event);
+    loop_tell(world, event->node, &input);
+    if (event->channel == CHANNEL_CLIENT)
         clients_delivered(world, event);
 }
 
@@ -397,12 +418,11 @@ static void work_on(struct world *world, const struct event_queue_event *event)
     case EVENT_FRAME:
         tell_frame(world, event);
         return;
+    case EVENT_FRONT_END:
+        front_ends_due(world, event);
+        return;
     case EVENT_CONNECTION_LOST:
-        input.type = MESH_CONNECTION_LOST;
-        input.connection = event->connection;
-        loop_tell(world, event->node, &input);
-        if (event->channel == CHANNEL_CLIENT)
-            clients_delivered(world, event);
+        tell_lost(world, event);
         return;
     case EVENT_LINK_REFUSED:
         input.type = MESH_LINK_REFUSED;
@@ -466,7 +486,8 @@ static bool is_of_node(const struct event_queue_event *event)
  * which order it turns to them is drawn for each stop. */
 static uint32_t rank_of(const struct world *world, const struct event_queue_event *event)
 {
-    bool is_incoming = event->kind == EVENT_FRAME || event->kind == EVENT_CONNECTION_LOST;
+    bool is_incoming = event->kind == EVENT_FRAME || event->kind == EVENT_CONNECTION_LOST ||
+                       event->kind == EVENT_FRONT_END;
     bool is_own = event->kind == EVENT_TICK || event->kind == EVENT_STOP ||
                   event->kind == EVENT_RESOLVED || event->kind == EVENT_PASSWORD ||
                   event->kind == EVENT_WRITTEN || event->kind == EVENT_SAVE;

@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "tests/sim/devices/incidents.h"
 #include "tests/sim/measure.h"
 #include "tests/sim/planted.h"
 #include "tests/sim/run.h"
@@ -85,6 +86,10 @@ static const struct argp_option options[] = {
      "clients set values with a TTL, and replace and erase messages, while nodes fail", 0},
     {"limits", KEY_SUBJECT + SUBJECT_LIMITS, NULL, 0,
      "sessions may make few calls a second, and clients make more, at changing nodes", 0},
+    {"emit", KEY_SUBJECT + SUBJECT_EMIT, NULL, 0,
+     "native clients emit and subscribe at all levels, while one node after another fails", 0},
+    {"mqtt", KEY_SUBJECT + SUBJECT_MQTT, NULL, 0,
+     "the same with MQTT clients, durable sessions, takeovers and wills", 0},
     {"trace", KEY_TRACE, "FILE", 0, "write what happens, a line each, to FILE", 0},
     {"bug", KEY_BUG, "NAME", 0,
      "weftsim_bugs only: switch on this bug of tests/sim/planted_bugs.txt", 0},
@@ -236,6 +241,8 @@ static error_t parse(int key, char *text, struct argp_state *state)
     case ARGP_KEY_END:
         if (arguments->is_alone && arguments->measure == NULL)
             argp_error(state, "--alone goes with --measure");
+        if (arguments->run.subject >= SUBJECT_EMIT && arguments->run.nodes >= INCIDENTS_NODES_MAX)
+            argp_error(state, "--emit and --mqtt take at most %d nodes", INCIDENTS_NODES_MAX - 1);
         return 0;
     case ARGP_KEY_ARG:
         argp_error(state, "takes no argument '%s'", text);
@@ -354,6 +361,7 @@ static int run_all(struct arguments *arguments)
             code = EXIT_CHECK_FAILED;
         tally_add(&sum, &result.tally);
     }
+    promises_report(&sum.promises);
     if (arguments->is_sometimes && !tally_report(&sum, arguments->run.faults))
         code = EXIT_CHECK_FAILED;
     return code;

@@ -105,7 +105,11 @@ static void converge(struct run *run)
     check_members_converge(&run->members, world);
     check_links_converge(&run->links, world);
     /* A changed byte in a log entry makes another valid entry, which no node can notice. */
-    if (!faults_can_forge(run->faults)) {
+    if (!faults_can_forge(run->faults) && world_has_devices(world)) {
+        uint64_t from_ns = world->now_ns;
+        workload_probe(run->workload, world);
+        run->end_ns += world->now_ns - from_ns; /* their rounds would leave no time for storms */
+    } else if (!faults_can_forge(run->faults)) {
         check_directory_converge(&run->directory, world);
         workload_probe(run->workload, world);
     }
@@ -127,7 +131,8 @@ static void storm(struct run *run)
         look(run);
     }
     /* With disks, all nodes lose their power in quiet, and those that were apart would be alone. */
-    faults_end(run->faults, world, world->nodes_count > 2 && world->disk_topics == NULL);
+    faults_end(run->faults, world,
+               world->nodes_count > 2 && world->disk_topics == NULL && !world_has_devices(world));
     converge(run);
 }
 

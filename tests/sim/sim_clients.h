@@ -67,6 +67,7 @@ enum sim_clients_matter {
     MATTER_GRANTS,
     MATTER_TTLS,
     MATTER_AMENDMENTS,
+    MATTER_DEVICES,
 };
 
 static inline uint64_t sim_clients_correlation(enum sim_clients_matter matter, uint32_t number)

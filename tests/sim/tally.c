@@ -128,6 +128,7 @@ void tally_add(struct tally *sum, const struct tally *tally)
         sum->items[i] += tally->items[i];
     for (size_t i = 0; i < FAULTS; i++)
         sum->struck[i] += tally->struck[i];
+    promises_add(&sum->promises, &tally->promises);
 }
 
 static bool tell(const char *where, const char *what, uint64_t times, bool is_asked_for)

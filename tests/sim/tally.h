@@ -3,6 +3,7 @@
 #ifndef WEFT_TESTS_SIM_TALLY_H
 #define WEFT_TESTS_SIM_TALLY_H
 
+#include "tests/sim/devices/promises.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/world.h"
 
@@ -113,6 +114,7 @@ enum tally_item {
 struct tally {
     uint64_t items[TALLY_ITEMS];
     uint64_t struck[FAULTS]; /* by kind */
+    struct promises promises;
 };
 
 /* Watches a world from now on. */

@@ -248,6 +248,10 @@ static void configure(struct world *world, struct world_node *n)
         n->config.auth_step_timeout_ms = world->auth_step_ms;
     if (world->queue_messages > 0)
         n->config.session_queue_messages = world->queue_messages;
+    if (world->copies > 0)
+        n->config.copies_number = world->copies;
+    if (world->inbox_messages > 0)
+        n->config.inbox_messages = world->inbox_messages;
     if (world->topic_memory > 0)
         n->config.topic_memory_max = world->topic_memory;
     n->config.rate = world->rate;

@@ -19,7 +19,7 @@
 #include "tests/sim/network.h"
 #include "tests/sim/views.h"
 
-enum { WORLD_NODES_MAX = 10000, WORLD_WATCHERS_MAX = 16, WORLD_CHECK_BYTES = 32 };
+enum { WORLD_NODES_MAX = 10000, WORLD_WATCHERS_MAX = 24, WORLD_CHECK_BYTES = 32 };
 
 /* Every session has this role at first. The path needs the role and has no handler. */
 #define WORLD_DRAIN_MS 15000 /* a node that drains has so long */
@@ -50,6 +50,7 @@ enum world_stream {
     STREAM_TAKEOVERS,
     STREAM_FAULTS = 16,
     STREAM_DISKS = 60,
+    STREAM_DEVICES = 61,
     STREAM_MOVERS = 62,
     STREAM_SHARED = 63
 };
@@ -104,12 +105,15 @@ enum world_subject {
     SUBJECT_RETRIES,
     SUBJECT_GRANTS,
     SUBJECT_EXPIRY,
+    SUBJECT_EMIT,
+    SUBJECT_MQTT,
     SUBJECTS
 };
 
 struct world;
 struct disks;
 struct disk_topics;
+struct front_ends;
 struct shared_acl;
 
 /* Callbacks for all that leaves the cores. A checker keeps its own books from this alone. */
@@ -165,6 +169,9 @@ struct world {
     struct clients *clients;              /* NULL: none */
     struct disks *disks;                  /* NULL: no node takes part in a shared configuration */
     struct disk_topics *disk_topics;      /* NULL: topics end with the last node */
+    struct front_ends *front_ends;        /* NULL: no client speaks MQTT */
+    uint32_t copies;                      /* replicas of each session; 0: the default */
+    uint32_t inbox_messages;              /* of each session at most; 0: the default */
     uint32_t expect;                      /* of nodes that start; 0: one */
     char failed_check[WORLD_CHECK_BYTES]; /* empty: none */
     uint64_t failed_ns;
@@ -265,6 +272,11 @@ void world_note(struct world *world, const char *format, ...)
     __attribute__((format(printf, 2, 3)));                              /* a line of the trace */
 uint32_t world_node_at(const struct world *world, uint32_t host);       /* UINT32_MAX: none */
 uint32_t world_node_named(const struct world *world, struct span name); /* the same */
+
+static inline bool world_has_devices(const struct world *world)
+{
+    return world->subject == SUBJECT_EMIT || world->subject == SUBJECT_MQTT;
+}
 
 static inline bool world_is_cut(const struct world *world, uint32_t from, uint32_t to)
 {

@@ -1,0 +1,338 @@
+#include "tests/sim/devices/checks.h"
+
+/* A message is owed to each subscription that was confirmed when it was first sent. The debt is due
+ * once the publisher has its acknowledgement, and is void if the subscriber gives up the
+ * subscription or the session first. */
+
+#include <inttypes.h>
+
+enum {
+    WILL_MARGIN_MS = 100, /* a node may publish a will before its client notices the end */
+    TTL_MARGIN_MS = 500,
+};
+
+static bool is_skipped_own(const struct device *device, const struct entry *entry)
+{
+    return device->skips_own && entry->device == device->index;
+}
+
+static void record_debt(struct fleet *fleet, const struct device *device, struct entry *entry)
+{
+    struct receipt *receipt = &entry->receipts[device->index];
+    uint64_t before_ns = fleet_before(fleet->world->now_ns, entry->will != 0 ? WILL_MARGIN_MS : 0);
+    for (uint32_t i = 0; i < SLOT_GROUP && !is_skipped_own(device, entry); i++) {
+        const struct slot *slot = &device->slots[i];
+        uint8_t level = slot->level < entry->level ? slot->level : entry->level;
+        if (slot->state != SLOT_CONFIRMED || slot->confirmed_ns > before_ns ||
+            !ledger_matches(device->index, i, entry) ||
+            (level == 0 && (device->state != DEVICE_OPEN || device->opened_ns > before_ns)) ||
+            (receipt->is_owed && level <= receipt->level))
+            continue;
+        receipt->is_owed = receipt->was_owed = true;
+        receipt->slot = (uint8_t)i;
+        receipt->level = level;
+    }
+}
+
+void check_deliveries_sent(struct fleet *fleet, struct entry *entry, uint32_t node)
+{
+    uint32_t nodes = node == UINT32_MAX ? UINT32_MAX : NODE_BIT(node);
+    entry->nodes |= node == UINT32_MAX ? 0 : nodes;
+    entry->sends++;
+    if (entry->sends > 1 && entry->retain)
+        fleet->devices[entry->device].raced_ns[entry->path] = fleet->world->now_ns;
+    for (uint32_t i = 0; i < fleet->count && !entry->clears; i++) {
+        struct receipt *receipt = &entry->receipts[i];
+        if (entry->sends == 1)
+            record_debt(fleet, &fleet->devices[i], entry);
+        uint32_t skipped = fleet->devices[i].slots[receipt->slot].skipped;
+        receipt->is_skipped |= ((skipped | fleet->incidents.unsynced) & nodes) != 0;
+    }
+    check_groups_sent(fleet, entry, node);
+}
+
+/* ---- on receipt ------------------------------------------------------------------------------*/
+
+static bool has_subscription(const struct device *device, const struct entry *entry,
+                             const struct delivery *delivery)
+{
+    for (uint32_t i = 0; i < SLOTS; i++) {
+        const struct slot *slot = &device->slots[i];
+        bool is_for_it = delivery->group != 0 ? i == delivery->group : i < SLOT_GROUP;
+        /* What waits in the inbox outlasts its subscription. */
+        uint64_t since_ns = delivery->is_replay ? device->session_ns : entry->sent_ns;
+        if (is_for_it && ledger_matches(device->index, i, entry) &&
+            (slot->state != SLOT_NONE || slot->ended_ns >= since_ns) &&
+            (!delivery->is_replay || slot->wants_replay) && delivery->level <= slot->level)
+            return true;
+    }
+    return false;
+}
+
+static void verify_intact(struct fleet *fleet, const struct device *device,
+                          const struct entry *entry, const struct delivery *delivery)
+{
+    char text[LEDGER_TEXT_BYTES];
+    struct span path = ledger_path(entry, text);
+    bool has_header = entry->has_header && device->protocol != PROTOCOL_MQTT3;
+    /* A value that is merged after a partition arrives as an update, without headers. */
+    bool may_be_update = entry->retain && delivery->level == 0 &&
+                         fleet_split_since(fleet, entry->sent_ns) != WAIVER_NONE;
+    fleet_verify(
+        fleet, PROMISE_WANTED,
+        span_equal(delivery->path, path) && delivery->level <= entry->level &&
+            (!delivery->is_replay || entry->retain) &&
+            (may_be_update || span_equal(delivery->header, has_header ? path : span_text(""))),
+        WAIVER_NONE, "d%u receives m%u with another path, level, flag or header", device->index,
+        entry->number);
+    fleet_verify(fleet, PROMISE_WANTED, has_subscription(device, entry, delivery),
+                 fleet_split_since(fleet, device->session_ns),
+                 "d%u receives m%u at level %u, which none of its subscriptions allows",
+                 device->index, entry->number, delivery->level);
+}
+
+static void verify_wanted(struct fleet *fleet, const struct device *device,
+                          const struct entry *entry, const struct delivery *delivery)
+{
+    const struct receipt *receipt = &entry->receipts[device->index];
+    uint64_t now_ns = fleet->world->now_ns;
+    enum waiver trouble = fleet_trouble_since(fleet, UINT32_MAX, entry->sent_ns);
+    if (is_skipped_own(device, entry) && entry->session == device->session && entry->will == 0)
+        fleet_verify(fleet, PROMISE_WANTED, false, fleet_split_since(fleet, entry->sent_ns),
+                     "d%u receives its own m%u", device->index, entry->number);
+    if (entry->acked_ns != 0 && entry->acked_ns < device->session_ns && entry->sends == 1)
+        fleet_verify(fleet, PROMISE_WANTED, false, fleet_split_since(fleet, entry->sent_ns),
+                     "d%u receives m%u, which is older than its session", device->index,
+                     entry->number);
+    if (receipt->is_owed && device->slots[receipt->slot].withdrawn_ns < entry->sent_ns)
+        fleet_verify(fleet, PROMISE_WANTED, delivery->level >= receipt->level,
+                     receipt->is_skipped ? WAIVER_BARRIER
+                                         : fleet_split_since(fleet, entry->sent_ns),
+                     "d%u receives m%u at level %u instead of %u", device->index, entry->number,
+                     delivery->level, receipt->level);
+    if (entry->ttl_ms != 0 && entry->acked_ns != 0 && !delivery->is_redelivery &&
+        device->slow_ns < entry->sent_ns)
+        fleet_verify(fleet, PROMISE_WANTED,
+                     now_ns < entry->acked_ns + (entry->ttl_ms + TTL_MARGIN_MS) * MS_NS, trouble,
+                     "d%u receives m%u after its ttl of %u ms", device->index, entry->number,
+                     entry->ttl_ms);
+}
+
+/* A resent message may be delivered late if its first copy rightly was not. */
+static enum waiver order_waiver(const struct fleet *fleet, const struct device *device,
+                                const struct entry *entry)
+{
+    const struct receipt *receipt = &entry->receipts[device->index];
+    bool may_have_missed = !receipt->was_owed || receipt->is_skipped || receipt->level == 0 ||
+                           entry->ttl_ms != 0 || fleet->drop_ns >= entry->sent_ns ||
+                           device->slots[receipt->slot].withdrawn_ns >= entry->sent_ns ||
+                           check_access_may_deny(fleet, device, entry);
+    if (entry->sends > 1 && may_have_missed)
+        return WAIVER_RETRIED;
+    return fleet_split_since(fleet, entry->sent_ns);
+}
+
+/* Checks a message against the newest one of a class that it must not follow. */
+static void verify_order(struct fleet *fleet, const struct device *device,
+                         const struct entry *entry, uint32_t newest, bool spans_connections)
+{
+    if (newest == 0)
+        return;
+    const struct entry *other = fleet_entry(fleet, newest);
+    if (spans_connections ? other->session == entry->session : other->visit == entry->visit)
+        fleet_verify(fleet, PROMISE_ORDER, newest < entry->number,
+                     order_waiver(fleet, device, entry), "d%u receives m%u of d%u after m%u",
+                     device->index, entry->number, entry->device, newest);
+}
+
+static void raise_to(uint32_t *newest, uint32_t number)
+{
+    *newest = number > *newest ? number : *newest;
+}
+
+/* Level 0 may overtake the others, and is ordered only while both connections last. */
+static void verify_first(struct fleet *fleet, struct device *device, const struct entry *entry,
+                         const struct delivery *delivery)
+{
+    struct newest *newest = &device->newest[entry->device];
+    if (delivery->level > 0) {
+        verify_order(fleet, device, entry, newest->queued, true);
+        raise_to(&newest->queued, entry->number);
+    } else {
+        verify_order(fleet, device, entry, entry->level == 0 ? newest->any : newest->acked, false);
+    }
+    raise_to(&newest->any, entry->number);
+    if (entry->level > 0)
+        raise_to(&newest->acked, entry->number);
+}
+
+/* At level 1, only a publisher's retry or the subscriber's reconnect explains a repeat. */
+static void verify_repeat(struct fleet *fleet, const struct device *device,
+                          const struct entry *entry, const struct delivery *delivery)
+{
+    const struct receipt *receipt = &entry->receipts[device->index];
+    enum waiver waiver = fleet_split_since(fleet, entry->sent_ns);
+    bool is_resumed = delivery->level == 1 && receipt->visit != device->visit &&
+                      delivery->is_redelivery && delivery->position == receipt->position;
+    if (entry->level == 0 && !entry->retain)
+        waiver = WAIVER_NONE;
+    fleet_verify(fleet, PROMISE_ONCE,
+                 receipt->count == 0 || is_resumed || (entry->level == 1 && entry->sends > 1),
+                 waiver,
+                 "d%u receives m%u again at level %u: position %" PRIu64 " after %" PRIu64
+                 "; it was sent %u times",
+                 device->index, entry->number, delivery->level, delivery->position,
+                 receipt->position, entry->sends);
+}
+
+static void receive_live(struct fleet *fleet, struct device *device, struct entry *entry,
+                         const struct delivery *delivery)
+{
+    struct receipt *receipt = &entry->receipts[device->index];
+    bool is_repeat = receipt->count > 0 && receipt->session == device->session;
+    if (entry->will != 0) {
+        check_wills_received(fleet, device, entry,
+                             is_repeat && !(delivery->level == 1 && delivery->is_redelivery));
+    } else {
+        if (is_repeat || receipt->count == 0)
+            verify_repeat(fleet, device, entry, delivery);
+        if (receipt->count == 0)
+            verify_first(fleet, device, entry, delivery);
+        if (!is_repeat)
+            verify_wanted(fleet, device, entry, delivery);
+    }
+    receipt->count++;
+    receipt->session = device->session;
+    receipt->visit = device->visit;
+    receipt->position = delivery->position;
+}
+
+void check_deliveries_received(struct fleet *fleet, struct device *device,
+                               const struct delivery *delivery)
+{
+    if (delivery->payload.bytes == 0)
+        return; /* it clears a value, and cannot be identified */
+    struct entry *entry = ledger_find(&fleet->ledger, delivery->payload);
+    if (entry == NULL || delivery->group >= SLOTS ||
+        (delivery->group != 0 && delivery->group < SLOT_GROUP)) {
+        fleet_verify(fleet, PROMISE_WANTED, false, WAIVER_NONE,
+                     "d%u receives a message that nobody has published", device->index);
+        return;
+    }
+    verify_intact(fleet, device, entry, delivery);
+    check_access_received(fleet, device, entry);
+    if (delivery->group != 0) {
+        check_groups_received(fleet, device, entry, delivery);
+        return;
+    }
+    if (!delivery->is_replay)
+        receive_live(fleet, device, entry, delivery);
+    if (entry->retain)
+        check_retained_received(fleet, device, entry, delivery);
+}
+
+/* ---- when a period ends ----------------------------------------------------------------------*/
+
+static bool may_have_expired(const struct fleet *fleet, const struct device *device,
+                             const struct entry *entry)
+{
+    uint64_t since_ns = entry->sent_ns;
+    return entry->ttl_ms != 0 &&
+           (device->opened_ns >= since_ns || device->slow_ns >= since_ns ||
+            device->lazy_ns >= since_ns || fleet->incidents.disturbed_ns >= since_ns);
+}
+
+static enum waiver partition_waiver(const struct fleet *fleet, const struct device *device,
+                                    const struct entry *entry)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    uint64_t since_ns = entry->sent_ns;
+    uint32_t nodes = entry->will != 0 ? UINT32_MAX : entry->nodes;
+    bool is_cut_off = incidents_any_apart(incidents, nodes, device->node, since_ns);
+    if (!device->is_durable)
+        return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;
+    if (incidents->beyond_ns >= since_ns)
+        return WAIVER_BEYOND;
+    if (incidents->partition_ns < since_ns)
+        return WAIVER_NONE;
+    /* The publisher's side may have no copy, or a copy that lacks recent changes may prevail. */
+    bool has_stayed = device->opened_ns < since_ns && !is_cut_off;
+    bool is_waived =
+        (!has_stayed && incidents_any_without_copy(incidents, fleet->world, nodes, since_ns)) ||
+        fleet_is_unsettled(fleet, device) || device->forfeited_ns >= since_ns ||
+        device->collided_ns >= since_ns ||
+        (entry->level == 2 && fleet->devices[entry->device].reuses_ids &&
+         fleet->devices[entry->device].opened_ns >= incidents->onset_ns);
+    return is_waived ? WAIVER_PARTITION : WAIVER_NONE;
+}
+
+static enum waiver loss_waiver(const struct fleet *fleet, const struct device *device,
+                               const struct entry *entry)
+{
+    const struct receipt *receipt = &entry->receipts[device->index];
+    if (receipt->level == 0) {
+        uint32_t nodes = entry->nodes | NODE_BIT(device->node);
+        enum waiver trouble = fleet_trouble_since(fleet, nodes, entry->sent_ns);
+        if (trouble != WAIVER_NONE)
+            return trouble;
+        if (device->slow_ns >= entry->sent_ns)
+            return WAIVER_SLOW;
+    }
+    enum waiver waiver = partition_waiver(fleet, device, entry);
+    if (waiver != WAIVER_NONE)
+        return waiver;
+    if (receipt->is_skipped || device->forfeited_ns >= entry->sent_ns)
+        return WAIVER_BARRIER;
+    if (fleet->drop_ns >= entry->sent_ns && entry->may_be_dropped)
+        return WAIVER_INBOX_FULL;
+    if (check_access_may_deny(fleet, device, entry))
+        return WAIVER_REVOKED;
+    return may_have_expired(fleet, device, entry) ? WAIVER_EXPIRED : WAIVER_NONE;
+}
+
+/* Returns whether the debt is decided. That of an absent subscriber waits for its return. */
+static bool settle_receipt(struct fleet *fleet, const struct device *device,
+                           const struct entry *entry)
+{
+    const struct receipt *receipt = &entry->receipts[device->index];
+    bool is_gone = device->slots[receipt->slot].withdrawn_ns >= entry->sent_ns ||
+                   (receipt->level == 0 && device->ended_ns >= entry->sent_ns);
+    if (receipt->count == 0 && is_gone && device->forfeited_ns < entry->sent_ns)
+        return true;
+    if (receipt->count == 0 && device->state != DEVICE_OPEN)
+        return false;
+    enum promise promise = receipt->level == 0  ? PROMISE_UNACKED
+                           : device->is_durable ? PROMISE_DURABLE
+                                                : PROMISE_CONNECTED;
+    fleet_verify(fleet, promise, receipt->count > 0, loss_waiver(fleet, device, entry),
+                 "d%u lacks m%u of d%u at level %u, sent at %.3f s and acknowledged at %.3f s",
+                 device->index, entry->number, entry->device, receipt->level,
+                 (double)entry->sent_ns / 1e9, (double)entry->acked_ns / 1e9);
+    return true;
+}
+
+static bool settle_entry(struct fleet *fleet, struct entry *entry)
+{
+    if (entry->state != ENTRY_ACCEPTED)
+        return entry->state == ENTRY_ABANDONED;
+    bool is_settled = check_groups_settle(fleet, entry);
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        struct receipt *receipt = &entry->receipts[i];
+        if (receipt->is_owed && !settle_receipt(fleet, &fleet->devices[i], entry))
+            is_settled = false;
+        else if (!fleet->is_trial)
+            receipt->is_owed = false;
+    }
+    return is_settled;
+}
+
+void check_deliveries_settle(struct fleet *fleet)
+{
+    struct ledger *ledger = &fleet->ledger;
+    for (uint32_t i = ledger->settled; i < ledger->count && !fleet->lacks; i++) {
+        struct entry *entry = &ledger->entries[i];
+        bool is_settled = settle_entry(fleet, entry);
+        if (is_settled && i == ledger->settled && !fleet->is_trial)
+            ledger->settled++;
+    }
+}

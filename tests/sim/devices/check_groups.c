@@ -1,0 +1,140 @@
+#include "tests/sim/devices/checks.h"
+
+/* A message is owed to each group that had a confirmed member when it was sent. Which member was
+ * chosen is not visible, so the waivers depend on what happened to any of them. An anchor is a
+ * member that has been connected ever since: it can always take over. */
+
+enum { LINGER_MS = 3000, ADOPTION_MS = 12000 };
+
+static bool is_member(const struct device *device, uint32_t slot)
+{
+    return device->slots[slot].state == SLOT_CONFIRMED;
+}
+
+void check_groups_sent(struct fleet *fleet, struct entry *entry, uint32_t node)
+{
+    for (uint32_t slot = SLOT_GROUP; slot < SLOTS && entry->will == 0; slot++) {
+        struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
+        bool has_member = false, is_known = false;
+        for (uint32_t i = 0; i < fleet->count && ledger_matches(0, slot, entry); i++) {
+            const struct slot *membership = &fleet->devices[i].slots[slot];
+            if (!is_member(&fleet->devices[i], slot))
+                continue;
+            has_member = true;
+            is_known |= ((membership->skipped | fleet->incidents.unsynced) & NODE_BIT(node)) == 0;
+            receipt->level = membership->level < entry->level ? membership->level : entry->level;
+        }
+        if (entry->sends == 1)
+            receipt->is_owed = has_member && receipt->level > 0;
+        receipt->is_skipped |= !is_known;
+    }
+}
+
+void check_groups_left(struct fleet *fleet, const struct device *device, bool ends_session)
+{
+    uint64_t now_ns = fleet->world->now_ns;
+    for (uint32_t slot = SLOT_GROUP; slot < SLOTS; slot++) {
+        struct group *group = &fleet->groups[slot - SLOT_GROUP];
+        if (device->slots[slot].state == SLOT_NONE)
+            continue;
+        group->churn_ns = now_ns + LINGER_MS * MS_NS;
+        if (!ends_session)
+            continue;
+        bool is_adopted = fleet->incidents.disturbed_ns == UINT64_MAX;
+        uint64_t ghost_ns =
+            now_ns + (is_adopted ? FLEET_GRACE_MS + ADOPTION_MS : LINGER_MS) * MS_NS;
+        group->left_ns = group->churn_ns;
+        group->ghost_ns = ghost_ns > group->ghost_ns ? ghost_ns : group->ghost_ns;
+    }
+}
+
+void check_groups_received(struct fleet *fleet, const struct device *device, struct entry *entry,
+                           const struct delivery *delivery)
+{
+    struct receipt *receipt = &entry->groups[delivery->group - SLOT_GROUP];
+    const struct group *group = &fleet->groups[delivery->group - SLOT_GROUP];
+    uint64_t since_ns = entry->sent_ns;
+    bool has_cause =
+        delivery->level == 1 && (entry->sends > 1 || group->churn_ns >= since_ns ||
+                                 fleet->incidents.loss_ns >= fleet_before(since_ns, LINGER_MS));
+    enum waiver waiver = fleet_split_since(fleet, since_ns);
+    if (entry->level == 0)
+        waiver = WAIVER_NONE;
+    else if (waiver == WAIVER_NONE && incidents_any_lost(&fleet->incidents, entry->nodes, since_ns))
+        waiver = WAIVER_NODE_LOST; /* the publisher's */
+    else if (waiver == WAIVER_NONE && delivery->level == 1 && entry->path == PATH_SECRET_JOB &&
+             fleet->has_grants)
+        waiver = WAIVER_REVOKED;
+    fleet_verify(fleet, PROMISE_MEMBER, receipt->count == 0 || has_cause, waiver,
+                 "d%u receives m%u for slot %u at level %u, which d%u has received", device->index,
+                 entry->number, delivery->group, delivery->level, receipt->device);
+    receipt->count++;
+    receipt->device = (uint8_t)device->index;
+}
+
+struct roll {
+    bool has_anchor, has_absent, may_deny, has_forfeited;
+};
+
+static struct roll call_roll(const struct fleet *fleet, uint32_t slot, const struct entry *entry)
+{
+    struct roll roll = {0};
+    uint64_t since_ns = entry->sent_ns;
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        const struct device *device = &fleet->devices[i];
+        if (!device->slots[slot].is_wanted)
+            continue;
+        bool may_deny = check_access_may_deny(fleet, device, entry);
+        roll.may_deny |= may_deny;
+        roll.has_forfeited |= device->forfeited_ns >= since_ns;
+        roll.has_absent |= device->state != DEVICE_OPEN && device->slots[slot].state != SLOT_NONE;
+        roll.has_anchor |=
+            is_member(device, slot) && device->state == DEVICE_OPEN && !may_deny &&
+            device->opened_ns < since_ns && device->slots[slot].confirmed_ns < since_ns &&
+            device->slots[slot].skipped == 0 &&
+            !incidents_any_apart(&fleet->incidents, UINT32_MAX, device->node, since_ns);
+    }
+    return roll;
+}
+
+static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const struct entry *entry,
+                               struct roll roll)
+{
+    const struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
+    const struct group *group = &fleet->groups[slot - SLOT_GROUP];
+    uint64_t since_ns = entry->sent_ns;
+    if (fleet_split_since(fleet, since_ns) != WAIVER_NONE)
+        return fleet_split_since(fleet, since_ns);
+    if (receipt->is_skipped || roll.has_forfeited)
+        return WAIVER_BARRIER;
+    if (fleet->drop_ns >= since_ns)
+        return WAIVER_INBOX_FULL;
+    if (entry->ttl_ms != 0)
+        return WAIVER_EXPIRED;
+    if (roll.may_deny && !roll.has_anchor)
+        return WAIVER_REVOKED;
+    bool may_be_gone = (receipt->level == 2 && group->left_ns >= since_ns) ||
+                       (!roll.has_anchor && group->ghost_ns >= since_ns);
+    return may_be_gone ? WAIVER_MEMBER_LEFT : WAIVER_NONE;
+}
+
+bool check_groups_settle(struct fleet *fleet, struct entry *entry)
+{
+    bool is_settled = true;
+    for (uint32_t slot = SLOT_GROUP; slot < SLOTS; slot++) {
+        struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
+        if (!receipt->is_owed)
+            continue;
+        struct roll roll = call_roll(fleet, slot, entry);
+        if (receipt->count == 0 && roll.has_absent && (receipt->level == 2 || !roll.has_anchor)) {
+            is_settled = false; /* it may wait in that member's inbox */
+            continue;
+        }
+        fleet_verify(fleet, PROMISE_GROUP, receipt->count > 0,
+                     loss_waiver(fleet, slot, entry, roll),
+                     "no member of slot %u has m%u at level %u, sent at %.3f s", slot,
+                     entry->number, receipt->level, (double)entry->sent_ns / 1e9);
+        receipt->is_owed = fleet->is_trial;
+    }
+    return is_settled;
+}

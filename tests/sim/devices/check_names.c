@@ -1,0 +1,169 @@
+#include "tests/sim/devices/checks.h"
+
+#include <string.h>
+
+#include "proto/command.h"
+#include "tests/sim/movers.h"
+
+enum {
+    SILENCE_MS = 5300, /* a client notices a silent host this late */
+    EXPIRY_MARGIN_MS = FLEET_HALF_OPEN_MS + 1500,
+    CLOSE_MS = 3000, /* nothing waits for the end of a session to be replicated */
+    ROWS_MAX = 1000,
+};
+
+static enum waiver absence_waiver(const struct fleet *fleet, const struct device *device)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    if (incidents->beyond_ns >= device->opened_ns)
+        return WAIVER_BEYOND;
+    if (incidents_any_without_copy(incidents, fleet->world, NODE_BIT(device->node),
+                                   device->attempt_ns) ||
+        fleet_is_unsettled(fleet, device))
+        return WAIVER_PARTITION;
+    if (((device->session_skipped | incidents->unsynced) & NODE_BIT(device->node)) != 0)
+        return WAIVER_BARRIER;
+    return device->stale_ns >= device->opened_ns ? WAIVER_RETRIED : WAIVER_NONE;
+}
+
+static bool verify_held(struct fleet *fleet, const struct device *device, bool is_resumed)
+{
+    uint64_t expiry_ns = device->expiry_s * SECOND_NS;
+    uint64_t left_ns =
+        fleet_before(device->ended_ns, device->ending >= ENDING_BY_NODE ||
+                                               fleet->incidents.disturbed_ns >= device->ended_ns
+                                           ? SILENCE_MS
+                                           : 100);
+    if (device->attempt_ns > device->ended_ns + expiry_ns + EXPIRY_MARGIN_MS * MS_NS) {
+        fleet_verify(fleet, PROMISE_PRESENT, !is_resumed,
+                     fleet_trouble_since(fleet, UINT32_MAX, device->ended_ns),
+                     "d%u resumes a session that expired %u s after %.3f s", device->index,
+                     device->expiry_s, (double)device->ended_ns / 1e9);
+        return false;
+    }
+    if (fleet->world->now_ns >= left_ns + expiry_ns)
+        return false;
+    fleet_verify(fleet, PROMISE_PRESENT, is_resumed, absence_waiver(fleet, device),
+                 "d%u has lost the session that it left at %.3f s, and gets a new one at n%u",
+                 device->index, (double)device->ended_ns / 1e9, device->node);
+    return !is_resumed;
+}
+
+bool check_names_opened(struct fleet *fleet, const struct device *device, bool is_resumed)
+{
+    if (device->is_fresh) {
+        fleet_verify(fleet, PROMISE_PRESENT, !is_resumed, WAIVER_NONE,
+                     "d%u asks for a fresh session, and resumes one", device->index);
+        return false;
+    }
+    if (device->is_twin || device->name[0] == '\0' || device->belief == BELIEF_UNSURE)
+        return false;
+    if (device->belief == BELIEF_HELD)
+        return verify_held(fleet, device, is_resumed);
+    /* A copy of the discarded session may survive a failure at that moment, but no later one. */
+    uint64_t since_ns = device->discarded_ns;
+    enum waiver waiver = since_ns == 0 ? WAIVER_NONE : fleet_split_since(fleet, since_ns);
+    if (waiver == WAIVER_NONE && device->is_discard_unsure)
+        waiver = WAIVER_NODE_LOST;
+    fleet_verify(fleet, PROMISE_PRESENT, !is_resumed, waiver,
+                 "d%u resumes a session that it discarded at %.3f s", device->index,
+                 (double)since_ns / 1e9);
+    return false;
+}
+
+void check_names_watch(struct fleet *fleet, struct device *device)
+{
+    if (device->discarded_ns != 0 && fleet->world->now_ns < device->discarded_ns + CLOSE_MS * MS_NS)
+        device->is_discard_unsure = fleet->incidents.disturbed_ns >= device->discarded_ns;
+}
+
+void check_names_failed(struct fleet *fleet, const struct device *device, const char *what,
+                        unsigned code)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    uint64_t since_ns = incidents->period_ns;
+    /* The loss of another node must not disturb an open connection. */
+    bool has_cause = fleet_has_node_failed(fleet, device->node, device->life) ||
+                     incidents->impaired != 0 ||
+                     fleet_split_since(fleet, since_ns) != WAIVER_NONE ||
+                     device->stale_ns >= since_ns || device->slow_ns >= device->attempt_ns ||
+                     (device->state != DEVICE_OPEN &&
+                      (incidents->disturbed_ns >= since_ns || incidents->period_ns == 1));
+    fleet_verify(fleet, PROMISE_SERVICE, has_cause, WAIVER_NONE,
+                 "d%u gets %s with code %u from n%u, which nothing explains", device->index, what,
+                 code, device->node);
+}
+
+/* Of two connections under one name, the later one replaces the earlier one, not also itself. */
+void check_names_replaced(struct fleet *fleet, const struct device *device)
+{
+    const struct device *twin = &fleet->devices[device->index ^ 1];
+    bool are_both_gone = twin->state == DEVICE_AWAY && twin->ending == ENDING_REPLACED &&
+                         twin->ended_ns >= device->attempt_ns &&
+                         twin->opened_ns >= twin->attempt_ns && device->state == DEVICE_OPEN;
+    fleet_verify(fleet, PROMISE_UNIQUE, !are_both_gone,
+                 fleet_trouble_since(fleet, UINT32_MAX, device->attempt_ns),
+                 "d%u and d%u have one name, and both connections are closed", device->index,
+                 twin->index);
+}
+
+/* ---- when a period ends ----------------------------------------------------------------------*/
+
+void check_names_ask(struct fleet *fleet)
+{
+    const struct command command = {.verb = COMMAND_LIST_SESSIONS,
+                                    .filter = span_text("all"),
+                                    .keys = span_text("$Principal,$Name"),
+                                    .limit = ROWS_MAX};
+    uint32_t observer = movers_draw_node(fleet->world, UINT32_MAX);
+    memset(fleet->hosts, 0, sizeof fleet->hosts);
+    fleet->unanswered++;
+    if (observer != UINT32_MAX)
+        fleet_ask(fleet, observer, KIND_COMMAND, QUESTION_NAMES << QUESTION_SHIFT | fleet->question,
+                  &command_schema, &command, (struct span){0});
+}
+
+static void count_row(struct fleet *fleet, struct span properties)
+{
+    struct span name = {0}, principal = {0};
+    struct property property;
+    enum error error;
+    while (schema_group_next(&property_schema, &properties, &property, &error))
+        *(span_equal(property.key, span_text("$Name")) ? &name : &principal) = property.value;
+    for (uint32_t i = 0; i < fleet->count; i++)
+        fleet->hosts[i] += span_equal(name, span_text(fleet->devices[i].name)) &&
+                           span_equal(principal, span_text(fleet->devices[i].principal));
+}
+
+void check_names_heard(struct fleet *fleet, const struct message *message)
+{
+    struct span body = message->body;
+    struct result result;
+    struct node_answer part;
+    struct session_row row;
+    enum error error;
+    if (message->kind != KIND_RESULT || (message->correlation & QUESTION_MASK) != fleet->question ||
+        schema_decode(&result_schema, message->fields, &result) != ERROR_OK || !result.is_complete)
+        return;
+    fleet->unanswered--;
+    while (schema_group_next(&node_answer_schema, &body, &part, &error))
+        while (schema_group_next(&session_row_schema, &part.rows, &row, &error))
+            count_row(fleet, row.properties);
+}
+
+void check_names_settle(struct fleet *fleet)
+{
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        const struct device *device = &fleet->devices[i];
+        const struct client_line *lines = &fleet->world->clients->lines[fleet->first_line + 2 * i];
+        if (device->name[0] == '\0')
+            continue;
+        bool is_open = device->state == DEVICE_OPEN;
+        bool has_rival = lines[!device->line].connection != 0 ||
+                         (device->is_twin && fleet->devices[i ^ 1].state == DEVICE_OPEN);
+        fleet_verify(fleet, PROMISE_UNIQUE, !is_open || !has_rival, WAIVER_NONE,
+                     "the name of d%u has two connections", i);
+        fleet_verify(fleet, PROMISE_UNIQUE, is_open ? fleet->hosts[i] == 1 : fleet->hosts[i] <= 1,
+                     WAIVER_NONE, "the name of d%u has %u sessions", i, fleet->hosts[i]);
+    }
+}

@@ -1,0 +1,180 @@
+#include "tests/sim/devices/checks.h"
+
+/* Each path has one publisher, so its last retained message is the value, unless an earlier one was
+ * left unanswered on another connection. Observers fetch the values from every node. They also
+ * subscribe as released clients do, and must see retained messages only, as updates. */
+
+#include <string.h>
+
+#include "proto/topic.h"
+
+enum { ROWS_MAX = DEVICES_MAX * PATHS, RACE_MS = 10000 };
+
+static bool has_raced(const struct fleet *fleet, const struct entry *entry)
+{
+    uint64_t since_ns = fleet_before(entry->sent_ns, RACE_MS);
+    return fleet->devices[entry->device].raced_ns[entry->path] >= since_ns &&
+           fleet->incidents.disturbed_ns >= since_ns;
+}
+
+void check_retained_received(struct fleet *fleet, struct device *device, struct entry *entry,
+                             const struct delivery *delivery)
+{
+    uint32_t *newest = &device->newest[entry->device].retained[entry->path];
+    entry->receipts[device->index].is_replayed |= delivery->is_replay;
+    if (entry->will != 0)
+        return;
+    if (!delivery->is_replay) {
+        *newest = entry->number > *newest ? entry->number : *newest;
+        return;
+    }
+    if (*newest == 0 || delivery->is_redelivery)
+        return;
+    const struct entry *newer = fleet_entry(fleet, *newest);
+    enum waiver waiver = fleet_trouble_since(fleet, UINT32_MAX, newer->sent_ns);
+    if (waiver == WAIVER_NODE_LOST &&
+        !incidents_any_lost(&fleet->incidents, newer->nodes, newer->sent_ns))
+        waiver = WAIVER_NONE; /* only the publisher's node may lose the write */
+    if (waiver == WAIVER_NONE && (newer->state == ENTRY_ABANDONED || has_raced(fleet, newer) ||
+                                  (newer->level == 0 && newer->visit != entry->visit)))
+        waiver = WAIVER_CONCURRENT;
+    fleet_verify(fleet, PROMISE_NEWEST, entry->number >= *newest, waiver,
+                 "d%u is replayed m%u after it has received m%u", device->index, entry->number,
+                 *newest);
+}
+
+/* ---- observers -------------------------------------------------------------------------------*/
+
+void check_retained_ask(struct fleet *fleet)
+{
+    const struct topic_fetch fetch = {.selector = span_text("**"), .limit = ROWS_MAX};
+    const struct subscription subscription = {.selector = span_text("t/+/a")};
+    memset(fleet->stored, 0, sizeof fleet->stored);
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
+        if (!world_is_running(fleet->world, node))
+            continue;
+        fleet->unanswered++;
+        fleet_ask(fleet, node, KIND_FETCH, QUESTION_VALUES << QUESTION_SHIFT | fleet->question,
+                  &topic_fetch_schema, &fetch, (struct span){0});
+        if (node == 0)
+            fleet_ask(fleet, node, KIND_SUBSCRIBE, QUESTION_WATCH << QUESTION_SHIFT,
+                      &subscription_schema, &subscription, (struct span){0});
+    }
+}
+
+static const struct entry *retained_entry(struct fleet *fleet, struct span value)
+{
+    const struct entry *entry = ledger_find(&fleet->ledger, value);
+    fleet_verify(fleet, PROMISE_WANTED, entry != NULL && entry->retain, WAIVER_NONE,
+                 "an observer sees a value that nobody has retained");
+    return entry;
+}
+
+void check_retained_heard(struct fleet *fleet, uint32_t observer, const struct message *message)
+{
+    struct span rows = message->body;
+    struct topic_row row;
+    enum error error;
+    if (message->kind == KIND_UPDATE)
+        (void)retained_entry(fleet, message->body);
+    if (message->kind == KIND_DELIVER)
+        fleet_verify(fleet, PROMISE_WANTED, false, WAIVER_NONE,
+                     "an ordinary subscription receives an emitted message");
+    if (message->kind != KIND_TOPICS || (message->correlation & QUESTION_MASK) != fleet->question)
+        return;
+    fleet->unanswered--;
+    while (schema_group_next(&topic_row_schema, &rows, &row, &error)) {
+        const struct entry *entry = retained_entry(fleet, row.value);
+        if (entry != NULL)
+            fleet->stored[observer][entry->device][entry->path] = entry->number;
+    }
+}
+
+/* ---- when a period ends ----------------------------------------------------------------------*/
+
+static enum waiver storage_waiver(const struct fleet *fleet, const struct entry *latest)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    if (incidents->beyond_ns >= latest->sent_ns)
+        return WAIVER_BEYOND;
+    if (incidents->split_seen_ns >= latest->sent_ns)
+        return WAIVER_PARTITION;
+    if (has_raced(fleet, latest) ||
+        (latest->level == 0 && fleet->devices[latest->device].opened_ns >= incidents->period_ns))
+        return WAIVER_CONCURRENT;
+    return latest->level == 0 ? fleet_trouble_since(fleet, latest->nodes, latest->sent_ns)
+                              : WAIVER_NONE;
+}
+
+static enum waiver replay_waiver(const struct fleet *fleet, const struct device *device,
+                                 const struct slot *slot, const struct entry *value)
+{
+    uint64_t since_ns = fleet->incidents.period_ns;
+    bool is_replayed = value->acked_ns != 0 && value->acked_ns < slot->asked_ns;
+    if (fleet->incidents.beyond_ns >= since_ns)
+        return WAIVER_BEYOND;
+    if (slot->skipped != 0 || fleet->incidents.unsynced != 0)
+        return WAIVER_BARRIER;
+    if (check_access_may_deny(fleet, device, value))
+        return WAIVER_REVOKED;
+    if (fleet->drop_ns >= since_ns)
+        return WAIVER_INBOX_FULL;
+    if (is_replayed)
+        return WAIVER_NONE;
+    if (value->state != ENTRY_ACCEPTED || value->level == 0 || slot->level == 0)
+        return fleet_trouble_since(
+            fleet, value->will != 0 ? UINT32_MAX : value->nodes | NODE_BIT(device->node), since_ns);
+    return WAIVER_NONE;
+}
+
+/* A subscription that was made on this connection has had the value, replayed or live. */
+static void verify_subscriber(struct fleet *fleet, const struct device *device,
+                              const struct entry *value)
+{
+    const struct receipt *receipt = &value->receipts[device->index];
+    uint64_t since_ns = fleet->incidents.period_ns;
+    if (device->state != DEVICE_OPEN || (device->skips_own && value->device == device->index))
+        return;
+    for (uint32_t i = 0; i < SLOT_GROUP; i++) {
+        const struct slot *slot = &device->slots[i];
+        if (slot->state != SLOT_CONFIRMED || slot->visit != device->visit || !slot->wants_replay ||
+            !ledger_matches(device->index, i, value) ||
+            (slot->confirmed_ns < since_ns && value->sent_ns < since_ns))
+            continue;
+        bool has_it = receipt->is_replayed || receipt->count > 0;
+        fleet_verify(fleet, PROMISE_REPLAY, has_it, replay_waiver(fleet, device, slot, value),
+                     "d%u lacks the stored m%u for slot %u, confirmed at %.3f s", device->index,
+                     value->number, i, (double)slot->confirmed_ns / 1e9);
+    }
+}
+
+static void settle_path(struct fleet *fleet, const struct device *publisher, uint32_t path)
+{
+    struct entry *latest = fleet_entry(fleet, publisher->latest[path]);
+    uint32_t value = UINT32_MAX;
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
+        uint32_t stored = fleet->stored[node][publisher->index][path];
+        if (!world_is_running(fleet->world, node))
+            continue;
+        if (value != UINT32_MAX)
+            fleet_verify(fleet, PROMISE_STORED, stored == value, WAIVER_NONE,
+                         "n%u stores m%u, and another node m%u", node, stored, value);
+        value = stored;
+    }
+    bool is_stored = value == (latest->clears ? 0 : latest->number);
+    if (latest->state == ENTRY_ACCEPTED && !latest->is_displaced)
+        fleet_verify(fleet, PROMISE_STORED, is_stored, storage_waiver(fleet, latest),
+                     "m%u is stored instead of m%u%s", value, latest->number,
+                     latest->clears ? ", which clears" : "");
+    latest->is_displaced |= !is_stored && latest->state == ENTRY_ACCEPTED && !fleet->is_trial;
+    for (uint32_t i = 0; i < fleet->count && value != 0 && value != UINT32_MAX; i++)
+        verify_subscriber(fleet, &fleet->devices[i], fleet_entry(fleet, value));
+}
+
+void check_retained_settle(struct fleet *fleet)
+{
+    for (uint32_t i = 0; i < fleet->count; i++)
+        for (uint32_t path = 0; path < PATHS; path++)
+            if (fleet->devices[i].latest[path] != 0)
+                settle_path(fleet, &fleet->devices[i], path);
+}

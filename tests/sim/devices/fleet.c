@@ -1,0 +1,86 @@
+#include "tests/sim/devices/fleet.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+uint32_t fleet_draw(struct fleet *fleet, uint32_t below)
+{
+    return (uint32_t)random_below(&fleet->world->random[STREAM_DEVICES], below);
+}
+
+void fleet_update(struct fleet *fleet)
+{
+    incidents_update(&fleet->incidents, fleet->world);
+    if (fleet->world->inbox_messages == 0)
+        return; /* the default is never reached */
+    uint64_t drops = world_counter(fleet->world, COUNTER_emit_dropped_inbox);
+    if (drops != fleet->drops)
+        fleet->drop_ns = fleet->world->now_ns;
+    fleet->drops = drops;
+}
+
+void fleet_verify(struct fleet *fleet, enum promise promise, bool is_kept, enum waiver waiver,
+                  const char *format, ...)
+{
+    char line[256];
+    va_list arguments;
+    if (faults_can_forge(fleet->incidents.faults))
+        return;
+    if (fleet->is_trial) {
+        fleet->lacks |= !is_kept && waiver == WAIVER_NONE;
+        return;
+    }
+    if (is_kept) {
+        (waiver == WAIVER_NONE ? fleet->promises.checked : fleet->promises.kept)[promise]++;
+        return;
+    }
+    va_start(arguments, format);
+    vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    if (waiver == WAIVER_NONE) {
+        world_fail(fleet->world, promises_name(promise), "%s", line);
+        return;
+    }
+    fleet->promises.excused[promise][waiver]++;
+    world_note(fleet->world, "excused (%s): %s", promises_waiver_name(waiver), line);
+}
+
+enum waiver fleet_split_since(const struct fleet *fleet, uint64_t since_ns)
+{
+    if (fleet->incidents.beyond_ns >= since_ns)
+        return WAIVER_BEYOND;
+    return fleet->incidents.partition_ns >= since_ns ? WAIVER_PARTITION : WAIVER_NONE;
+}
+
+enum waiver fleet_trouble_since(const struct fleet *fleet, uint32_t nodes, uint64_t since_ns)
+{
+    if (fleet->incidents.disturbed_ns < since_ns)
+        return WAIVER_NONE;
+    if (fleet_split_since(fleet, since_ns) != WAIVER_NONE)
+        return fleet_split_since(fleet, since_ns);
+    if (incidents_any_impaired(&fleet->incidents, nodes, since_ns))
+        return WAIVER_IMPAIRED;
+    bool is_lost = nodes == UINT32_MAX || incidents_any_lost(&fleet->incidents, nodes, since_ns);
+    return is_lost ? WAIVER_NODE_LOST : WAIVER_NONE;
+}
+
+bool fleet_is_unsettled(const struct fleet *fleet, const struct device *device)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    return incidents->partition_ns == UINT64_MAX && device->changed_ns >= incidents->onset_ns &&
+           device->attempt_ns >= incidents->onset_ns;
+}
+
+bool fleet_has_node_failed(const struct fleet *fleet, uint32_t node, uint32_t life)
+{
+    const struct world_node *n = &fleet->world->nodes[node];
+    return n->core == NULL || n->life != life || n->was_told_to_stop;
+}
+
+void fleet_ask(struct fleet *fleet, uint32_t observer, enum kind kind, uint32_t number,
+               const struct schema *schema, const void *fields, struct span body)
+{
+    if (fleet->clients->all[observer].state == CLIENT_OPEN)
+        sim_clients_say(fleet->clients, fleet->world, observer, kind,
+                        sim_clients_correlation(MATTER_DEVICES, number), schema, fields, body);
+}

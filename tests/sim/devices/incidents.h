@@ -1,0 +1,66 @@
+/* incidents.h - records what has happened to the cluster, which decides what is promised.
+ *
+ * Time is divided into periods, each of which ends with a healthy cluster. A record holds the last
+ * time at which its condition applied, and UINT64_MAX from its onset until the period ends. So
+ * `record >= t` asks whether it has applied since t. It sees the fault schedule, the nodes' notices
+ * and the metrics `copies_due` and `sessions_unreplicated`.
+ * Memory: the caller's. */
+#ifndef WEFT_TESTS_SIM_DEVICES_INCIDENTS_H
+#define WEFT_TESTS_SIM_DEVICES_INCIDENTS_H
+
+#include "tests/sim/faults.h"
+
+enum { INCIDENTS_NODES_MAX = 16 };
+
+#define NODE_BIT(node) (UINT32_C(1) << (node))
+
+struct incidents {
+    const struct faults *faults;
+    uint64_t period_ns;                        /* its start */
+    uint64_t onset_ns;                         /* of the period's first impairment */
+    uint64_t disturbed_ns;                     /* any of the following */
+    uint64_t impaired_ns[INCIDENTS_NODES_MAX]; /* it was frozen or slow, or its links were */
+    uint64_t lost_ns[INCIDENTS_NODES_MAX];     /* its process ended, or began to stop; exact */
+    uint64_t loss_ns;                          /* the latest of those */
+    uint64_t apart_ns[INCIDENTS_NODES_MAX][INCIDENTS_NODES_MAX]; /* both ran, one was held dead */
+    uint64_t partition_ns;                                       /* any of those */
+    uint64_t split_seen_ns; /* when views last showed a partition; exact */
+    uint64_t beyond_ns;     /* more than one failure before replicas were rebuilt */
+    uint32_t impaired;      /* a bit for each node, in this period */
+    uint32_t unsynced;      /* nodes that joined while others were impaired */
+    bool is_scripted;       /* a round injects the failures, and stays within the promise */
+    bool is_exposed;        /* replicas have not been rebuilt since the last loss */
+    bool has_loss;          /* in this period */
+    uint64_t strikes;
+    uint32_t lives[INCIDENTS_NODES_MAX]; /* of running nodes; 0: down */
+};
+
+void incidents_init(struct incidents *incidents, const struct faults *faults);
+
+/* Brings the records up to date. Call it before reading them. */
+void incidents_update(struct incidents *incidents, struct world *world);
+
+/* Records that a round impairs these nodes. */
+void incidents_impair(struct incidents *incidents, const struct world *world, uint32_t nodes);
+
+void incidents_end_period(struct incidents *incidents, struct world *world);
+
+/* Returns whether nodes agree, at least two are ready, and none has replicas to rebuild. */
+bool incidents_are_repaired(struct world *world);
+
+/* Return whether any of these nodes was impaired, was lost, or was apart from `other`, since
+ * then. */
+bool incidents_any_impaired(const struct incidents *incidents, uint32_t nodes, uint64_t since_ns);
+bool incidents_any_lost(const struct incidents *incidents, uint32_t nodes, uint64_t since_ns);
+bool incidents_any_apart(const struct incidents *incidents, uint32_t nodes, uint32_t other,
+                         uint64_t since_ns);
+
+/* Returns whether one of these nodes has since been apart from enough others to hold a session and
+ * all its replicas. */
+bool incidents_any_without_copy(const struct incidents *incidents, const struct world *world,
+                                uint32_t nodes, uint64_t since_ns);
+
+/* Returns the nodes that a barrier at this node may skip now. */
+uint32_t incidents_skipped_by(const struct incidents *incidents, uint32_t node);
+
+#endif

@@ -1,0 +1,47 @@
+#include "tests/sim/devices/promises.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define NAME_TEXT(name, text) text,
+
+const char *promises_name(enum promise promise)
+{
+    static const char *const names[] = {PROMISE_LIST(NAME_TEXT)};
+    return names[promise];
+}
+
+const char *promises_waiver_name(enum waiver waiver)
+{
+    static const char *const names[] = {WAIVER_LIST(NAME_TEXT)};
+    return names[waiver];
+}
+
+void promises_add(struct promises *sum, const struct promises *promises)
+{
+    for (int promise = 0; promise < PROMISES; promise++) {
+        sum->checked[promise] += promises->checked[promise];
+        sum->kept[promise] += promises->kept[promise];
+        for (int waiver = 0; waiver < WAIVERS; waiver++)
+            sum->excused[promise][waiver] += promises->excused[promise][waiver];
+    }
+}
+
+void promises_report(const struct promises *promises)
+{
+    for (int promise = 0; promise < PROMISES; promise++) {
+        uint64_t excused = 0;
+        for (int waiver = 0; waiver < WAIVERS; waiver++)
+            excused += promises->excused[promise][waiver];
+        if (promises->checked[promise] + promises->kept[promise] + excused == 0)
+            continue;
+        printf("obligations: %-9s checked=%" PRIu64 " waived_but_kept=%" PRIu64 " excused=%" PRIu64,
+               promises_name((enum promise)promise), promises->checked[promise],
+               promises->kept[promise], excused);
+        for (int waiver = 0; waiver < WAIVERS; waiver++)
+            if (promises->excused[promise][waiver] > 0)
+                printf(" (%s: %" PRIu64 ")", promises_waiver_name((enum waiver)waiver),
+                       promises->excused[promise][waiver]);
+        putchar('\n');
+    }
+}

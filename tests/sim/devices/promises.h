@@ -1,0 +1,75 @@
+/* promises.h - counts the obligations of --emit and --mqtt, and how many of them were waived.
+ * A waiver is a condition under which the manual makes no promise. */
+#ifndef WEFT_TESTS_SIM_DEVICES_PROMISES_H
+#define WEFT_TESTS_SIM_DEVICES_PROMISES_H
+
+#include <stdint.h>
+
+/* X(NAME, name of the check) */
+#define PROMISE_LIST(X)                                                                            \
+    X(DURABLE, "durable")     /* an acknowledged message reaches a durable subscription */         \
+    X(CONNECTED, "connected") /* and an ordinary one whose connection lasts */                     \
+    X(UNACKED, "unacked")     /* so does a level 0 delivery, without faults */                     \
+    X(ORDER, "order")         /* a publisher's messages arrive in order */                         \
+    X(ONCE, "once")           /* a repeat has a cause, and never happens at levels 0 and 2 */      \
+    X(WANTED, "wanted")       /* a delivery is intact, unexpired, and has a subscription */        \
+    X(WINDOW, "window")       /* unacknowledged deliveries stay within the window */               \
+    X(GROUP, "group")         /* an acknowledged message reaches a member of each group */         \
+    X(MEMBER, "member")       /* and only one */                                                   \
+    X(STORED, "stored")       /* all nodes store the last retained message */                      \
+    X(REPLAY, "replay")       /* subscribers have received the stored value */                     \
+    X(NEWEST, "newest")       /* no replayed value follows a newer message */                      \
+    X(INTEREST, "interest")   /* a message travels only to nodes with a subscriber */              \
+    X(ACCESS, "access")       /* nothing is delivered after a revocation */                        \
+    X(PRESENT, "present")     /* a session is resumed if and only if it exists */                  \
+    X(UNIQUE, "unique")       /* a name has one connection and one session */                      \
+    X(SERVICE, "service")     /* calls are answered; errors and disconnects have a cause */        \
+    X(WILL, "will")           /* a will that is due is published once, and not early */            \
+    X(NO_WILL, "nowill")      /* no other will is published */                                     \
+    X(ONLINE, "online")       /* a will does not follow messages of the next connection */
+
+/* X(NAME, text) */
+#define WAIVER_LIST(X)                                                                             \
+    X(NONE, "")                                                                                    \
+    X(BEYOND, "several failures")                                                                  \
+    X(PARTITION, "partition")                                                                      \
+    X(BARRIER, "skipped by a barrier")                                                             \
+    X(IMPAIRED, "impaired node or link")                                                           \
+    X(NODE_LOST, "node lost meanwhile")                                                            \
+    X(SLOW, "slow consumer")                                                                       \
+    X(INBOX_FULL, "counted as dropped")                                                            \
+    X(EXPIRED, "expired")                                                                          \
+    X(REVOKED, "permission revoked")                                                               \
+    X(MEMBER_LEFT, "member left")                                                                  \
+    X(RETRIED, "client retried")                                                                   \
+    X(CONCURRENT, "concurrent publishers")
+
+enum promise {
+#define PROMISE_ENUM(name, text) PROMISE_##name,
+    PROMISE_LIST(PROMISE_ENUM)
+#undef PROMISE_ENUM
+        PROMISES
+};
+
+enum waiver {
+#define WAIVER_ENUM(name, text) WAIVER_##name,
+    WAIVER_LIST(WAIVER_ENUM)
+#undef WAIVER_ENUM
+        WAIVERS
+};
+
+struct promises {
+    uint64_t checked[PROMISES];          /* no waiver applied */
+    uint64_t kept[PROMISES];             /* one applied, but was not needed */
+    uint64_t excused[PROMISES][WAIVERS]; /* one was needed */
+};
+
+const char *promises_name(enum promise promise);
+const char *promises_waiver_name(enum waiver waiver);
+
+void promises_add(struct promises *sum, const struct promises *promises);
+
+/* Prints a line for each promise that had obligations. */
+void promises_report(const struct promises *promises);
+
+#endif

@@ -1,0 +1,300 @@
+#include "tests/sim/devices/rounds.h"
+
+#include "tests/sim/devices/habits.h"
+#include "tests/sim/devices/settle.h"
+#include "tests/sim/disk_topics.h"
+#include "tests/sim/movers.h"
+
+enum {
+    ROUNDS = 3,
+    SILENT_MS_MOST = 1200, /* below the time in which others declare a node dead */
+    SAVED_MS = 2500,       /* a power cut loses the last 2 s */
+    RECOVER_MS = 60000,
+    STEP_MS = 20,
+};
+
+static void run(struct fleet *fleet, uint32_t ms)
+{
+    world_run_ms(fleet->world, ms);
+    fleet_update(fleet);
+}
+
+/* Returns while messages and logins are in transit. A hop takes about a millisecond. */
+static void rush(struct fleet *fleet)
+{
+    habits_rush(fleet);
+    run(fleet, fleet_draw(fleet, 12));
+}
+
+static bool are_all_ready(struct world *world)
+{
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        if (world->nodes[node].core != NULL && !world->nodes[node].is_ready)
+            return false;
+    return world_agrees(world);
+}
+
+static void await(struct fleet *fleet, bool (*holds)(struct world *), const char *what)
+{
+    if (!world_run_until(fleet->world, holds, RECOVER_MS) && !world_has_failed(fleet->world))
+        world_fail(fleet->world, promises_name(PROMISE_SERVICE), "in quiet, %s", what);
+    fleet_update(fleet);
+}
+
+static void start_all(struct fleet *fleet)
+{
+    struct world *world = fleet->world;
+    fleet_update(fleet);
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        if (node != world->spare && world->nodes[node].core == NULL)
+            world_start(world, node);
+    await(fleet, are_all_ready, "nodes do not agree, or are not ready");
+}
+
+static uint32_t count_running(const struct world *world)
+{
+    uint32_t count = 0;
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        count += world_is_running(world, node);
+    return count;
+}
+
+static void await_replicas(struct fleet *fleet)
+{
+    if (count_running(fleet->world) > 1)
+        await(fleet, incidents_are_repaired, "replicas are not rebuilt");
+}
+
+static void await_exit(struct fleet *fleet, uint32_t node)
+{
+    struct world *world = fleet->world;
+    for (uint32_t ms = 0; ms < RECOVER_MS && world->nodes[node].core != NULL; ms += STEP_MS)
+        run(fleet, STEP_MS);
+    if (world->nodes[node].core != NULL && !world_has_failed(world))
+        world_fail(world, promises_name(PROMISE_SERVICE), "n%u does not stop", node);
+}
+
+/* ---- losses ----------------------------------------------------------------------------------*/
+
+/* The node returns during the failover, after it, or not before the verdicts. */
+static void go_on_without(struct fleet *fleet, uint32_t detection_ms)
+{
+    run(fleet, fleet_draw(fleet, detection_ms));
+    if (fleet_chance(fleet, 50))
+        start_all(fleet);
+    run(fleet, detection_ms / 2);
+}
+
+static void crash(struct fleet *fleet, uint32_t node)
+{
+    world_crash(fleet->world, node);
+    go_on_without(fleet, 1000);
+}
+
+static void restart(struct fleet *fleet, uint32_t node)
+{
+    world_crash(fleet->world, node);
+    start_all(fleet);
+    run(fleet, 500);
+}
+
+static void vanish(struct fleet *fleet, uint32_t node)
+{
+    world_vanish(fleet->world, node);
+    go_on_without(fleet, 7000);
+}
+
+static void cut_from(struct fleet *fleet, uint32_t node, uint32_t others, bool is_mutual,
+                     void (*change)(struct world *, uint32_t, uint32_t))
+{
+    for (uint32_t other = 0; other < fleet->world->nodes_count; other++) {
+        if (other == node || (others & NODE_BIT(other)) == 0)
+            continue;
+        change(fleet->world, node, other);
+        if (is_mutual)
+            change(fleet->world, other, node);
+    }
+}
+
+/* Its last frames reach only some of the others. */
+static void fade(struct fleet *fleet, uint32_t node)
+{
+    uint32_t others = fleet_draw(fleet, NODE_BIT(fleet->world->nodes_count));
+    incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node));
+    cut_from(fleet, node, others, false, world_cut);
+    rush(fleet);
+    run(fleet, fleet_chance(fleet, 50) ? 0 : fleet_draw(fleet, SILENT_MS_MOST));
+    world_vanish(fleet->world, node);
+    cut_from(fleet, node, others, false, world_mend);
+    go_on_without(fleet, 7000);
+}
+
+/* The second node fails as soon as the metrics allow it. */
+static void crash_twice(struct fleet *fleet, uint32_t node)
+{
+    world_crash(fleet->world, node);
+    if (count_running(fleet->world) < 2 || fleet_chance(fleet, 30))
+        start_all(fleet);
+    await_replicas(fleet);
+    crash(fleet, movers_draw_node(fleet->world, UINT32_MAX));
+}
+
+static void stop(struct fleet *fleet, uint32_t node)
+{
+    (fleet_chance(fleet, 70) ? world_drain : world_stop)(fleet->world, node);
+    await_exit(fleet, node);
+    go_on_without(fleet, 1000);
+}
+
+/* A rolling restart waits only for readiness, as Kubernetes does. */
+static void roll(struct fleet *fleet, uint32_t first)
+{
+    struct world *world = fleet->world;
+    for (uint32_t i = 0; i < world->nodes_count && i < 3 && !world_has_failed(world); i++) {
+        uint32_t node = (first + i) % world->nodes_count;
+        if (!world_is_running(world, node))
+            continue;
+        world_drain(world, node);
+        await_exit(fleet, node);
+        start_all(fleet);
+    }
+}
+
+/* ---- impairments -----------------------------------------------------------------------------*/
+
+static void freeze(struct fleet *fleet, uint32_t node)
+{
+    uint32_t ms = 1 + fleet_draw(fleet, fleet_chance(fleet, 50) ? 2000 : 12000);
+    incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node));
+    world_pause(fleet->world, node, ms, false);
+    run(fleet, ms + 500);
+}
+
+static void reset_links(struct fleet *fleet, uint32_t node)
+{
+    incidents_impair(&fleet->incidents, fleet->world, UINT32_MAX);
+    for (int i = 0; i < 6; i++) {
+        for (uint32_t link = 0; link < fleet->world->nodes[node].links.count / 2; link++)
+            if (fleet_chance(fleet, 60))
+                network_reset(fleet->world, node, link, CHANNEL_FORWARD);
+        run(fleet, fleet_draw(fleet, 400));
+        node = movers_draw_node(fleet->world, UINT32_MAX);
+        rush(fleet);
+    }
+}
+
+static void cut_for(struct fleet *fleet, uint32_t node, uint32_t others, uint32_t ms)
+{
+    cut_from(fleet, node, others, true, world_cut);
+    run(fleet, ms);
+    cut_from(fleet, node, others, true, world_mend);
+    run(fleet, 1000);
+}
+
+static void cut_link(struct fleet *fleet, uint32_t node)
+{
+    uint32_t other = NODE_BIT(movers_draw_node(fleet->world, node));
+    incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node) | other);
+    cut_for(fleet, node, other, fleet_draw(fleet, 8000));
+}
+
+static void isolate(struct fleet *fleet, uint32_t node)
+{
+    incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node));
+    cut_for(fleet, node, UINT32_MAX,
+            3000 + fleet_draw(fleet, fleet_chance(fleet, 70) ? 8000 : 25000));
+}
+
+/* ---- the whole cluster -----------------------------------------------------------------------*/
+
+static void black_out(struct fleet *fleet, uint32_t node)
+{
+    struct world *world = fleet->world;
+    bool is_clean = fleet_chance(fleet, 50);
+    if (world->disk_topics == NULL) {
+        crash(fleet, node);
+        return;
+    }
+    if (!is_clean) {
+        settle_period(fleet, false);
+        run(fleet, SAVED_MS);
+    }
+    for (uint32_t i = 0; i < world->nodes_count; i++)
+        if (world_is_running(world, i))
+            (is_clean ? world_stop : disk_topics_cut)(world, i);
+    for (uint32_t i = 0; i < world->nodes_count; i++)
+        await_exit(fleet, i);
+    run(fleet, fleet_draw(fleet, 1000));
+    world->expect = world->nodes_count - (world->spare != UINT32_MAX);
+    start_all(fleet);
+    world->expect = 0;
+    fleet->incidents.loss_ns = world->now_ns; /* timers paused meanwhile */
+    fleet->is_busy = true;
+    run(fleet, 1000);
+}
+
+static void stay_calm(struct fleet *fleet, uint32_t node)
+{
+    (void)node;
+    for (int i = 0; i < 6; i++) {
+        run(fleet, fleet_draw(fleet, 600));
+        rush(fleet);
+    }
+}
+
+/* ---- rounds ----------------------------------------------------------------------------------*/
+
+static const struct {
+    const char *name;
+    void (*inject)(struct fleet *fleet, uint32_t node);
+} failures[] = {
+    {"calm", stay_calm},  {"crash", crash},        {"crash", crash},       {"restart", restart},
+    {"vanish", vanish},   {"fade", fade},          {"twice", crash_twice}, {"stop", stop},
+    {"roll", roll},       {"freeze", freeze},      {"reset", reset_links}, {"link", cut_link},
+    {"isolate", isolate}, {"blackout", black_out},
+};
+
+static void play_round(struct fleet *fleet)
+{
+    struct world *world = fleet->world;
+    uint32_t choice = fleet_draw(fleet, sizeof failures / sizeof failures[0]);
+    if (count_running(world) < 2)
+        choice = 0;
+    for (uint32_t i = 0; i < fleet->count; i++)
+        fleet->devices[i].is_asleep &= fleet_chance(fleet, 50);
+    fleet->is_busy = true;
+    run(fleet, 300 + fleet_draw(fleet, 1200));
+    await_replicas(fleet);
+    rush(fleet);
+    /* A node with clients is the more likely victim. */
+    uint32_t node = fleet->devices[fleet_draw(fleet, fleet->count)].node;
+    if (!world_is_running(world, node) || fleet_chance(fleet, 30))
+        node = movers_draw_node(world, UINT32_MAX);
+    world_note(world, "round: %s of n%u", failures[choice].name, node);
+    faults_disturb(world, true);
+    if (!world_has_failed(world))
+        failures[choice].inject(fleet, node);
+    await(fleet, world_agrees, "nodes do not agree");
+    settle_period(fleet, false);
+    start_all(fleet);
+    faults_disturb(world, false);
+}
+
+void rounds_play(struct fleet *fleet)
+{
+    struct world *world = fleet->world;
+    faults_disturb(world, true);
+    if (world->spare != UINT32_MAX)
+        world_crash(world, world->spare);
+    start_all(fleet);
+    faults_disturb(world, false);
+    settle_period(fleet, false);
+    fleet->incidents.is_scripted = true;
+    for (int i = 0; i < ROUNDS && !world_has_failed(world); i++)
+        play_round(fleet);
+    if (world->subject == SUBJECT_MQTT) /* a will that should have been dropped shows by then */
+        run(fleet, FLEET_GRACE_MS + 1000);
+    settle_period(fleet, true);
+    await_replicas(fleet);
+    fleet->incidents.is_scripted = false;
+}

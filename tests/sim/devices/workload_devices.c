@@ -1,0 +1,98 @@
+#include "tests/sim/concern.h"
+
+/* With --emit, native devices publish and subscribe without names. With --mqtt, they have names,
+ * durable sessions and wills, and most speak MQTT. Observers ask the nodes what they store. */
+
+#include <stdlib.h>
+
+#include "mesh/base/require.h"
+#include "tests/sim/devices/checks.h"
+#include "tests/sim/devices/device.h"
+#include "tests/sim/devices/front_ends.h"
+#include "tests/sim/devices/habits.h"
+#include "tests/sim/devices/rounds.h"
+#include "tests/sim/disk_topics.h"
+
+enum { FILES_PERCENT = 40 };
+
+static void on_heard(void *state, struct world *world, uint32_t client,
+                     const struct message *message)
+{
+    bool is_answer = sim_clients_matter(message->correlation) == MATTER_DEVICES;
+    uint32_t question = is_answer ? (uint32_t)message->correlation >> QUESTION_SHIFT : 0;
+    (void)world;
+    if (question == QUESTION_GRANT)
+        check_access_heard(state, message);
+    else if (question == QUESTION_NAMES)
+        check_names_heard(state, message);
+    else
+        check_retained_heard(state, client, message);
+}
+
+/* A node may be held dead for only a moment. */
+static void on_notice(void *state, struct world *world, uint32_t node,
+                      const struct mesh_notice *notice)
+{
+    (void)world;
+    (void)node;
+    if (notice->code == NOTICE_MEMBER || notice->code == NOTICE_READY)
+        fleet_update(state);
+}
+
+static void *create(struct world *world, const struct faults *faults, struct sim_clients *clients)
+{
+    if (!world_has_devices(world))
+        return NULL;
+    struct fleet *fleet = calloc(1, sizeof *fleet);
+    require(fleet != NULL && world->nodes_count <= INCIDENTS_NODES_MAX);
+    fleet->world = world;
+    fleet->clients = clients;
+    writer_init(&fleet->writer, fleet->output, FLEET_OUTPUT_BYTES);
+    incidents_init(&fleet->incidents, faults);
+    fleet->first_line = clients_add_guests(world, 2 * DEVICES_MAX,
+                                           (struct clients_owner){.state = fleet,
+                                                                  .on_frame = device_on_frame,
+                                                                  .on_lost = device_on_lost,
+                                                                  .on_due = habits_on_due});
+    habits_draw(fleet);
+    world->front_ends = front_ends_new(world->nodes_count);
+    if (world->subject == SUBJECT_MQTT && fleet_chance(fleet, FILES_PERCENT))
+        world->disk_topics = disk_topics_new(world->nodes_count);
+    sim_clients_watch(clients, (struct sim_clients_watcher){.state = fleet, .on_heard = on_heard});
+    world_watch(world, (struct world_watcher){.state = fleet,
+                                              .on_notice = on_notice,
+                                              .on_forward = check_interest_forwarded});
+    return fleet;
+}
+
+static void destroy(void *state)
+{
+    struct fleet *fleet = state;
+    if (fleet == NULL)
+        return;
+    front_ends_destroy(&fleet->world->front_ends);
+    ledger_clear(&fleet->ledger);
+    free(fleet->wills);
+    free(fleet);
+}
+
+static void probe(void *state, struct world *world)
+{
+    (void)world;
+    rounds_play(state);
+}
+
+static void count(const void *state, struct tally *tally)
+{
+    const struct fleet *fleet = state;
+    if (fleet != NULL)
+        promises_add(&tally->promises, &fleet->promises);
+}
+
+const struct concern workload_devices = {
+    .subjects = SUBJECT_BIT(SUBJECT_EMIT) | SUBJECT_BIT(SUBJECT_MQTT),
+    .create = create,
+    .destroy = destroy,
+    .probe = probe,
+    .count = count,
+};
