@@ -173,6 +173,7 @@ void json_slice_add_text(struct bytebuf *out, struct span text)
         bytebuf_printf(out, c == '"' || c == '\\' ? "\\%c" : "\\u%04x", c);
         from = at + 1;
     }
-    bytebuf_append(out, text.data + from, text.bytes - from);
+    if (text.bytes > 0) /* an empty span may have no data */
+        bytebuf_append(out, text.data + from, text.bytes - from);
     bytebuf_append(out, "\"", 1);
 }

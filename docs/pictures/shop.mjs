@@ -1,5 +1,6 @@
 // shop.mjs - a small mesh with the sessions, topics, rooms and requests of an invented shop, for
 // pictures: three nodes in two zones, and nothing but loopback addresses.
+import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { typed, WeftError } from '../../web/client/weft.js';
@@ -13,6 +14,7 @@ const TIERS = ['standard', 'standard', 'plus', 'standard', 'trial'];
 const TEAS = ['assam', 'ceylon', 'darjeeling', 'earl-grey', 'genmaicha', 'jasmine', 'oolong',
     'rooibos', 'sencha'];
 const CONFIG = {
+    mqtt: { port: 0, on: true },
     auth: {
         chain: ['handler:shop', 'anonymous'], anonymous_roles: ['operator'],
         client_properties: ['city', 'tier', 'app', 'service'],
@@ -103,12 +105,22 @@ async function chat([ada, anna, emil]) {
     }
 }
 
-/** Opens the shop. @returns nodes, customers, and a function that ends the trade */
+/** Leaves an MQTT device offline with jobs in its inbox. Returns its session. */
+async function parkTracker(node, shop) {
+    const [, port] = await node.says(/ mqtt=\S+:(\d+)/);
+    execFileSync('mosquitto_sub', ['-h', '127.0.0.1', '-p', port, '-u', 'kim', '-P', 'a password',
+        '-i', 'bicycle-7', '-c', '-q', '1', '-t', 'couriers/kim/jobs', '-t', 'news/#', '-E']);
+    for (const tea of TEAS) await shop.emit('couriers/kim/jobs', { tea }, { delivery: 1 });
+    return (await shop.control.sessions("$Name is 'bicycle-7'")).rows[0];
+}
+
+/** Opens the shop. @returns nodes, the tracker, and a function that ends the trade */
 export async function openShop(mesh, count = 120) {
     const nodes = await startNodes(mesh), shop = await serve(mesh, nodes);
     await fillTopics(shop);
     const customers = await openDoors(mesh, nodes, count);
     await chat([customers[0], customers[2], customers[9]]);
+    const tracker = await parkTracker(nodes[2], shop);
     let turn = 0;
     const ends = [
         often(50, () => {
@@ -119,8 +131,10 @@ export async function openShop(mesh, count = 120) {
                 turn % 6 === 0 && customer.request('payments', tea),
                 turn % 9 === 0 && customer.request('couriers', tea)]);
         }),
+        often(30, () => shop.emit(`couriers/${pick(NAMES, turn % 7)}/position`,
+            { lat: 47.55 + turn % 90 / 1000, lon: 7.58 }, { headers: { source: 'gps' } })),
         often(4, () => shop.set(`prices/${turn % 2 ? 'eur' : 'chf'}/${pick(TEAS, turn)}`,
             typed('double', Math.round(300 + 250 * Math.abs(Math.sin(turn))) / 100))),
     ];
-    return { nodes, customers, close: () => ends.forEach(end => end()) };
+    return { nodes, tracker, close: () => ends.forEach(end => end()) };
 }
