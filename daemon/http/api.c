@@ -435,7 +435,9 @@ void api_init(struct http_context *http)
 
 void api_clear(struct http_context *http)
 {
-    while (http->calls.first != NULL)
-        free_call(CONTAINER_OF(http->calls.first, struct http_call, in_calls));
+    for (struct list_node *at = http->calls.first, *next; at != NULL; at = next) {
+        next = at->next;
+        free_call(CONTAINER_OF(at, struct http_call, in_calls));
+    }
     idempotency_clear(&http->idempotency);
 }

@@ -82,7 +82,7 @@ void api_sessions_refuse(struct api_request *call, enum error code, const char *
 const char *api_sessions_validate(const struct api_message *message,
                                   char errmsg[PARAMS_ERRMSG_BYTES]);
 
-/* Gives a call with a valid message to the session of its token. A callback follows, perhaps at once. */
+/* Gives a valid call to the session of its token. A callback follows, perhaps at once. */
 void api_sessions_submit(struct api_sessions *sessions, struct api_request *call,
                          const struct api_key *key, struct span token,
                          const union socket_address *address);

@@ -14,13 +14,19 @@ HERE = pathlib.Path(__file__).resolve().parent
 WEFT = HERE.parents[1]  # the sources of weft
 DATA = pathlib.Path(os.environ.get("SHOP_DATA", HERE / "data"))
 PORT = int(os.environ.get("SHOP_PORT", "8000"))
-NODES = {"a": PORT + 10, "b": PORT + 20, "c": PORT + 30}  # each takes four ports in a row
-TEAS = json.loads((HERE / "page/teas.json").read_text())
+NODES = {"a": PORT + 10, "b": PORT + 20, "c": PORT + 30}  # each takes five ports in a row
+SHOPS = json.loads((HERE / "shops.json").read_text())  # the tenants; their paths begin with the key
+# Your shop has a table of users here, with hashes of their passwords.
+PEOPLE = json.loads((HERE / "people.json").read_text())
 
 
 def web_port(node: str) -> int:
     """Returns the port where a node takes pages, and these programs."""
     return NODES[node] + 3
+
+
+def mqtt_port(node: str) -> int:
+    return NODES[node] + 4
 
 
 def running() -> dict[str, int]:
@@ -39,11 +45,11 @@ def running() -> dict[str, int]:
 
 # ---- tokens: who somebody is, signed with a secret that the nodes know too ----
 
-def make_token(name: str, role: str, hours: float = 12) -> str:
+def make_token(name: str, role: str, shop: str | None = None) -> str:
     """Returns a JSON Web Token."""
     now = int(time.time())
     claims = {"sub": name, "roles": [role], "aud": "shop", "iat": now,
-              "exp": now + int(hours * 3600), "token_type": "access"}
+              "exp": now + 12 * 3600, "token_type": "access", **({"shop": shop} if shop else {})}
     text = ".".join(_encode(json.dumps(part).encode())
                     for part in ({"alg": "HS256", "typ": "JWT"}, claims))
     return f"{text}.{_sign(text)}"

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""notice.py - shows a note on all open pages, at once.
+"""notice.py - shows a note on all open pages of a shop, at once.
 
-    examples/shop/notice.py "Free delivery until six"
+    examples/shop/notice.py tea "Free delivery until six"
 
 It needs no client of weft: one POST to any node is enough, in any language. So the shop's other
 software can do this, too."""
@@ -11,11 +11,11 @@ import sys
 import urllib.error
 import urllib.request
 
-from common import NODES, make_token, web_port
+from common import NODES, SHOPS, make_token, web_port
 
-if len(sys.argv) != 2:
-    sys.exit('usage: notice.py "TEXT"')
-body = json.dumps({"path": "notice", "value": sys.argv[1]}).encode()
+if len(sys.argv) != 3 or sys.argv[1] not in SHOPS:
+    sys.exit(f'usage: notice.py {"|".join(SHOPS)} "TEXT"')
+body = json.dumps({"path": f"{sys.argv[1]}/notice", "value": sys.argv[2]}).encode()
 headers = {"Authorization": "Bearer " + make_token("office", "program")}
 for node in NODES:
     try:

@@ -1,7 +1,7 @@
-"""orders.py - sells tea, and notes where each order is.
+"""orders.py - sells the products, and notes where each order is.
 
-An order is a topic: orders/CUSTOMER/NUMBER. So it is on every node, and each page that may see it
-hears at once when it changes. This program runs twice. If one is lost, the other one answers."""
+An order is a topic, SHOP/orders/CUSTOMER/NUMBER, so each page that may read it follows its changes.
+This program runs twice. If one instance is lost, the other one responds."""
 
 from __future__ import annotations
 
@@ -11,30 +11,30 @@ from typing import Any
 
 import weft
 from client import connect
-from common import TEAS
+from common import SHOPS
 
 BEFORE = {"on the way": "ordered", "delivered": "on the way"}
 
 
 class Orders:
-    """Answers requests of customers and couriers. The nodes say who they are."""
+    """Serves one shop. The nodes pass on only its users' requests, and identify the senders."""
 
-    def __init__(self, mesh: weft.Client) -> None:
-        self.mesh = mesh
+    def __init__(self, mesh: weft.Client, shop: str) -> None:
+        self.mesh, self.shop = mesh, shop
         self.prices: dict[str, int] = {}
 
     def note_price(self, update: weft.Update) -> None:
-        self.prices[update.path.removeprefix("prices/")] = update.value
+        self.prices[update.path.split("/")[-1]] = update.value
 
     async def buy(self, request: weft.Request) -> Any:
         """A customer buys at the price on the page, or lower."""
         customer, wish = request.properties["$Principal"], request.value
-        tea, path = wish["tea"], f"orders/{customer}/{wish['number']}"
-        if tea not in TEAS:
-            raise weft.Reject("We do not have this tea.")
-        if self.prices[tea] > wish["price"]:
+        product, path = wish["product"], f"{self.shop}/orders/{customer}/{wish['number']}"
+        if product not in self.prices:
+            raise weft.Reject("We do not have this product.")
+        if self.prices[product] > wish["price"]:
             raise weft.Reject("Somebody was faster: the price has just gone up.")
-        order = {"tea": tea, "price": self.prices[tea], "time": int(time.time() * 1000),
+        order = {"product": product, "price": self.prices[product], "time": int(time.time() * 1000),
                  "state": "ordered", "courier": None}
         try:
             await self.mesh.set(path, order, if_absent=True)
@@ -43,13 +43,16 @@ class Orders:
                 raise
             # The page had no answer, and asked again: it gets the order that it has made.
             return (await self.mesh.fetch(path))[0].value
-        await self.mesh.publish(f"sales/{tea}", order["price"])
+        try:  # for prices.py and the couriers' trackers
+            await self.mesh.emit(f"{self.shop}/sales/{product}", order["price"], delivery=1)
+        except weft.Error as error:  # the order stands all the same
+            print(error, flush=True)
         return order
 
     async def deliver(self, request: weft.Request) -> Any:
         """A courier takes an order, or has delivered it."""
         courier, wish = request.properties["$Principal"], request.value
-        [topic] = await self.mesh.fetch(f"orders/{wish['order']}")
+        [topic] = await self.mesh.fetch(f"{self.shop}/orders/{wish['order']}")
         before = topic.value
         order = {**before, "state": wish["state"], "courier": courier}
         if order == before:
@@ -63,12 +66,11 @@ class Orders:
 
 async def main() -> None:
     async with connect("orders") as mesh:
-        orders = Orders(mesh)
-        await mesh.subscribe("prices/+", orders.note_price)
-        await mesh.handle("shop/buy", orders.buy, properties="$Principal")
-        await mesh.handle("shop/deliver", orders.deliver, properties="$Principal")
-        # What customers ask the support stays for a month, and says who said it.
-        await mesh.keep("support/**", last=500, age=30 * 86400, authors=True)
+        for shop in SHOPS:
+            orders = Orders(mesh, shop)
+            await mesh.subscribe(f"{shop}/prices/+", orders.note_price)
+            await mesh.handle(f"{shop}/buy", orders.buy, properties="$Principal")
+            await mesh.handle(f"{shop}/deliver", orders.deliver, properties="$Principal")
         await mesh.wait_closed()
 
 

@@ -1,7 +1,7 @@
 """prices.py - makes the prices, in cents: they fall until somebody buys.
 
-Each sale lifts the price of that tea. If nobody wants it at its lowest price, it begins again at
-the top. A price is a topic: prices/TEA."""
+Each sale lifts the price of that product. If nobody wants it at its lowest price, it begins again
+at the top. A price is a topic: SHOP/prices/PRODUCT."""
 
 from __future__ import annotations
 
@@ -9,47 +9,39 @@ import asyncio
 
 import weft
 from client import connect
-from common import TEAS
+from common import SHOPS
 
-STEP_S = 0.5  # one tea after the other becomes cheaper
+STEP_S = 0.4  # one product after the other becomes cheaper
 FALL, RISE = 0.994, 1.08
-
-
-class Prices:
-    """Changes the prices on all nodes."""
-
-    def __init__(self, mesh: weft.Client) -> None:
-        self.mesh = mesh
-        self.prices = {tea: about["highest"] for tea, about in TEAS.items()}
-
-    async def go_on(self) -> None:
-        """Reads the prices that there are, as this program may have been started again."""
-        for topic in await self.mesh.fetch("prices/+"):
-            self.prices[topic.path.removeprefix("prices/")] = topic.value
-
-    async def change(self, tea: str, factor: float) -> None:
-        lowest, highest = TEAS[tea]["lowest"], TEAS[tea]["highest"]
-        price = round(self.prices[tea] * factor)
-        self.prices[tea] = highest if price < lowest else min(price, highest)
-        try:
-            # A page on a slow network gets the last price of each tea, not every one.
-            await self.mesh.set(f"prices/{tea}", self.prices[tea], policy=weft.Policy.ALWAYS)
-        except weft.Error as error:  # no node answered in time; the next price comes soon
-            print(error, flush=True)
-
-    async def sold(self, sale: weft.Update) -> None:
-        await self.change(sale.path.removeprefix("sales/"), RISE)
+PRODUCTS = {f"{shop}/prices/{product}": about
+            for shop in SHOPS for product, about in SHOPS[shop]["products"].items()}
 
 
 async def main() -> None:
     async with connect("prices") as mesh:
-        prices = Prices(mesh)
-        await prices.go_on()
-        await mesh.subscribe("sales/+", prices.sold)
+        # After a restart, continue with the prices that the cluster has.
+        prices = {topic.path: topic.value for topic in await mesh.fetch("+/prices/+")}
+
+        async def change(path: str, factor: float) -> None:
+            lowest, highest = PRODUCTS[path]["lowest"], PRODUCTS[path]["highest"]
+            price = round(prices.get(path, highest) * factor)
+            prices[path] = highest if price < lowest else min(price, highest)
+            try:
+                # A page on a slow network gets the last price of each product, not every one.
+                await mesh.set(path, prices[path], policy=weft.Policy.ALWAYS)
+            except weft.Error as error:  # no node answered in time; the next price comes soon
+                print(error, flush=True)
+
+        async def sold(sale: weft.Update) -> None:
+            if sale.value is not None:
+                await change(sale.path.replace("/sales/", "/prices/"), RISE)
+
+        await mesh.subscribe("+/sales/+", sold, emitted=True)
+        await asyncio.gather(*(change(path, 1) for path in PRODUCTS))
         while True:
-            for tea in TEAS:
+            for path in PRODUCTS:
                 await asyncio.sleep(STEP_S)
-                await prices.change(tea, FALL)
+                await change(path, FALL)
 
 
 asyncio.run(main())

@@ -9,12 +9,11 @@ import http.server
 import json
 from urllib.parse import parse_qs
 
-from common import HERE, NODES, PORT, WEFT, make_token, read_token, web_port
+from common import HERE, NODES, PEOPLE, PORT, SHOPS, WEFT, make_token, read_token, web_port
 
-# Your shop has a table of users here, with hashes of their passwords.
-PEOPLE = json.loads((HERE / "people.json").read_text())
 COOKIE = "shop={}; Path=/; HttpOnly; SameSite=Strict; Max-Age={}"
-HOME = {"courier": "/courier.html", "staff": "/staff.html"}
+HOME = {"courier": "/courier.html", "staff": "/staff.html",
+        "operator": f"http://127.0.0.1:{web_port('a')}/"}  # weft's dashboard
 
 
 class Site(http.server.SimpleHTTPRequestHandler):
@@ -36,19 +35,21 @@ class Site(http.server.SimpleHTTPRequestHandler):
         if self.path == "/logout":
             self.go_to("/", COOKIE.format("", 0))
         elif person and person["password"] == password:
-            self.go_to(HOME.get(person["role"], "/"),
-                       COOKIE.format(make_token(name, person["role"]), 12 * 3600))
+            token = make_token(name, person["role"], person.get("shop"))
+            self.go_to(HOME.get(person["role"], "/"), COOKIE.format(token, 12 * 3600))
         else:
             self.go_to("/?wrong")
 
     def answer_me(self) -> None:
-        """Tells a page who its user is, and where the nodes are."""
+        """Returns the page's user, that user's shop, and the addresses of the nodes."""
         cookies = dict(cookie.strip().partition("=")[::2]
                        for cookie in self.headers.get("Cookie", "").split(";"))
         claims = read_token(cookies.get("shop", ""))
         host = self.headers["Host"].partition(":")[0]  # cookies belong to a host
+        shop = claims.get("shop", "tea")
         body = json.dumps({
             "name": claims.get("sub"), "role": claims.get("roles", ["guest"])[0],
+            "shop": {"id": shop, **SHOPS[shop]},
             "nodes": {node: f"http://{host}:{web_port(node)}/" for node in NODES}}).encode()
         self.send_response(200)
         self.send_header("Content-Type", "application/json")

@@ -3,11 +3,12 @@
 
     examples/shop/start.py      then open http://127.0.0.1:8000
 
-It takes ports between 8000 and 8033. For others, set SHOP_PORT=9000 for all commands of the shop.
+It takes ports between 8000 and 8034. For others, set SHOP_PORT=9000 for all commands of the shop.
 What ends is started again after 10 s, as systemd or Kubernetes does it. Ctrl-C ends all."""
 
 from __future__ import annotations
 
+import importlib.util
 import os
 import secrets
 import shutil
@@ -18,11 +19,11 @@ import sys
 import time
 import urllib.request
 
-from common import DATA, HERE, NODES, PORT, WEFT, running, web_port
+from common import DATA, HERE, NODES, PORT, WEFT, mqtt_port, running, web_port
 
 AGAIN_S, READY_S = 10, 60
 PROGRAMS = {"site": "site.py", "orders-1": "orders.py", "orders-2": "orders.py",
-            "prices": "prices.py"}
+            "prices": "prices.py", "club": "club.py", "tracker": "tracker.py"}
 # `pip install` would do the same for Python's client of weft.
 ENVIRONMENT = {**os.environ, "PYTHONPATH": str(WEFT / "python")}
 
@@ -72,7 +73,8 @@ def node_words(name: str) -> list[str]:
     seeds = ",".join(f"127.0.0.1:{port + 1}" for port in NODES.values())
     sites = ",".join(f'"http://{host}:{PORT}"' for host in ("127.0.0.1", "localhost"))
     settings = {"jwt.keys": DATA / "secret", "web.port": web_port(name),
-                "web.origins": f"[{sites}]", "topics.file": DATA / f"{name}.topics"}
+                "web.origins": f"[{sites}]", "mqtt.port": mqtt_port(name),
+                "topics.file": DATA / f"{name}.topics"}
     return [find_weftd(), "-c", str(HERE / "nodes.json"), "--name", name, "--port",
             str(NODES[name]), "--seed", seeds,
             *(word for key, value in settings.items() for word in ("--set", f"{key}={value}"))]
@@ -80,7 +82,7 @@ def node_words(name: str) -> list[str]:
 
 def check_ports() -> None:
     """Ends this program if another one has a port of the shop."""
-    for port in [PORT, *(first + more for first in NODES.values() for more in range(4))]:
+    for port in [PORT, *(first + more for first in NODES.values() for more in range(5))]:
         try:
             socket.create_server(("127.0.0.1", port)).close()
         except OSError as error:
@@ -105,6 +107,8 @@ def main() -> None:
     if running():
         sys.exit(f"the shop is open already: http://127.0.0.1:{PORT}")
     check_ports()
+    if importlib.util.find_spec("paho") is None:
+        print(f"Skipping {PROGRAMS.pop('tracker')}, which needs Paho (python3-paho-mqtt).")
     secret = DATA / "secret"
     DATA.mkdir(mode=0o700, exist_ok=True)
     if not secret.exists():
@@ -118,8 +122,9 @@ def main() -> None:
         jobs += [Job(name, [sys.executable, str(HERE / file)]) for name, file in PROGRAMS.items()]
         wait_for(jobs[len(NODES)], f"http://127.0.0.1:{PORT}/me")
         print(f"The shop is open: http://127.0.0.1:{PORT}\n"
-              "Log in as ada or bob (customers), kim (courier) or olga (staff); the password is "
-              "tea.\nTo kill a node, type in another terminal: examples/shop/kill.py a\n"
+              "Log in as ada (customer), kim (courier), olga (staff) or carl (of the other shop); "
+              "the password is tea.\n"
+              "To kill a node, type in another terminal: examples/shop/kill.py a\n"
               "To close the shop: Ctrl+C", flush=True)
         while True:
             time.sleep(0.1)

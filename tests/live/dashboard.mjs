@@ -5,7 +5,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { after, before, beforeEach } from 'node:test';
 import { openBrowser } from './_browser.mjs';
-import { skip, WebSocket, withMesh } from './_mesh.mjs';
+import { skip, until, WebSocket, withMesh } from './_mesh.mjs';
 
 const CHROMIUM = '/usr/bin/chromium';
 if (!existsSync(CHROMIUM)) skip('chromium is not installed');
@@ -250,6 +250,67 @@ test('shows TTLs, amendments and claims', () => withMesh(async mesh => {
     assert.deepEqual(page.logs, []);
 }));
 
+test('watches and emits messages', () => withMesh(async mesh => {
+    const [a, b] = [await mesh.start('a'), await mesh.start('b')], weft = await mesh.connect(b);
+    const received = [];
+    await weft.subscribe('lamps/**', (value, { headers }) => received.push([value, headers]),
+        { emitted: true });
+    await page.open(a.page);
+    await shows('verdict', 'All 2 nodes alive');
+    await page.key('e');
+    await page.until("!document.getElementById('view-emit').hidden");
+    await page.key('/');
+    await page.type('sensors/**');
+    await page.key('Enter');
+    await shows('watch-note', 'Watching');
+    await weft.set('sensors/value', 'not emitted');
+    await weft.emit(`sensors/${EVIL}`, EVIL, { headers: { unit: EVIL }, retain: true });
+    await shows('emitted-lines', `sensors/${EVIL}${EVIL}retainedunit${EVIL}`);
+    await hasNoImage();
+    for (let i = 0; i < 300; i++) await weft.emit('sensors/1', i);
+    await shows('watch-note', '301 received');
+    assert.equal(await rows('emitted-lines'), 200);
+    await click('watch-stop');
+    await shows('watch-note', 'Stopped');
+    await go('#/emit/a/**/b');
+    await shows('watch-said', 'selector');
+
+    const emit = value => page.run(`document.getElementById('emit-path').value = 'lamps/1';
+        document.getElementById('emit-value').value = '${value}';
+        document.getElementById('emit-headers').value = 'by=a=b';
+        document.querySelector('#emit-form button').click()`);
+    await emit('{on');
+    await shows('emit-said', 'JSON');
+    await emit('{"on": true}');
+    await answer('Emit to lamps/1?', 'yes');
+    await shows('emit-said', 'Emitted');
+    await until(() => received.length > 0, 'the message arrives');
+    assert.deepEqual(received, [[{ on: true }, [['by', 'a=b']]]]);
+    assert.deepEqual(page.logs, []);
+}));
+
+test('shows an offline MQTT session with its inbox', () => withMesh(async mesh => {
+    const a = await mesh.start('a', '--mqtt', '--set', 'mqtt.port=0'), weft = await mesh.connect(a);
+    const [, port] = await a.says(/ mqtt=\S+:(\d+)/);
+    execFileSync('mosquitto_sub', ['-h', '127.0.0.1', '-p', port, '-i', `boiler ${EVIL}`, '-c',
+        '-q', '1', '-t', 'orders/#', '-E']);
+    for (let i = 0; i < 3; i++) await weft.emit('orders/1', i, { delivery: 1 });
+    await page.open(`${a.page}#/sessions?find=boiler+mqtt`);
+    await shows('session-rows', `anonymous offline boiler ${EVIL}`);
+    await shows('session-rows', 'mqtt');
+    await page.until("document.querySelector('#session-rows td:nth-child(7)').textContent === '3'");
+    await page.run("document.querySelector('#session-rows a').click()");
+    await shows('session-state', 'offline');
+    await shows('session-facts', 'Inbox3 messages');
+    await shows('session-facts', 'Expiresin 30 d');
+    await shows('session-topics', 'orders/**');
+    await hasNoImage();
+    await click('session-close');
+    await answer('Close the session of anonymous?', 'yes');
+    await shows('session-state', 'closed');
+    assert.deepEqual(page.logs, []);
+}));
+
 test('shows a damaged topics file and evicted history', () => withMesh(async mesh => {
     const file = join(mesh.folder, 'topics');
     const first = await mesh.start('first', '--set', `topics.file=${file}`);
@@ -331,7 +392,8 @@ test('long names keep their places', () => withMesh(async mesh => {
     await weft.set('a', 1);
     await page.open(node.page);
     await shows('node-rows', name);
-    for (const [width, view] of [[1280, ''], [390, ''], [390, 'sessions'], [390, 'topics']]) {
+    for (const [width, view] of [[1280, ''], [390, ''], [390, 'sessions'], [390, 'topics'],
+        [390, 'emit']]) {
         await page.size(width, 900);
         await go(`#/${view}`);
         await page.until('document.documentElement.scrollWidth <= innerWidth');
@@ -373,4 +435,21 @@ test('asks who you are if the mesh wants to know', () => withMesh(async mesh => 
     }
     await shows('verdict', 'One node, alive');
     assert.equal(await text('who'), 'ada');
+
+    const stored = 'JSON.stringify([{ ...sessionStorage }, { ...localStorage }, document.cookie])';
+    const reload = async how => {
+        await page.run(`window.isOld = true; ${how}`);
+        await page.until('!window.isOld');
+    };
+    for (let i = 0; i < 2; i++) {
+        await reload('location.reload()');
+        await shows('who', 'ada');
+        assert.equal(await page.run(stored), '[{},{},""]', 'nothing is stored while it is open');
+    }
+    await reload("document.getElementById('logout').click()");
+    await page.until("document.getElementById('login').open");
+    await reload(`sessionStorage.setItem('weft.login', JSON.stringify({ until: Date.now() - 1,
+        who: { principal: 'ada', credentials: 'correct horse' } })); location.reload()`);
+    await page.until("document.getElementById('login').open");
+    assert.equal(await page.run(stored), '[{},{},""]', 'an expired login is discarded');
 }));

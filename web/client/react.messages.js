@@ -68,12 +68,13 @@ class MessageList {
         const changes = this.#changes = /** @type {Update[]} */ ([]);
         try {
             const read = await this.#read(this.#before, this.#pageSize + 1);
+            if (changes.some(({ gone }) => gone)) return; // later messages have arrived live
             const page = read.slice(-this.#pageSize).map(messageOf);
             this.#hasOlder = read.length > page.length;
             this.#before = page[0]?.version ?? this.#before;
             this.#merge(page);
             if (this.#isLoaded) this.#capacity += page.length;
-            for (const change of changes) this.#apply(change);
+            for (const change of changes) this.#amend(change);
         } finally {
             this.#changes = undefined;
         }
@@ -90,7 +91,8 @@ class MessageList {
             this.#missed += update.missed;
         } else if (update.amends || update.gone) {
             this.#changes?.push(update);
-            this.#apply(update);
+            if (update.amends) this.#amend(update);
+            else [this.#messages, this.#hasOlder] = [[], false];
         } else if (update.number !== undefined) { // else it is a value
             this.#merge([messageOf(update)]);
         }
@@ -107,11 +109,10 @@ class MessageList {
                 .sort((a, b) => isNewer(a.version, b.version) ? 1 : -1);
     }
 
-    /** Applies an amendment, or the removal of the path. @param {Update} change */
-    #apply({ gone, amends, isErased, value, type, time }) {
+    /** Erases or replaces a message. @param {Update} amendment */
+    #amend({ amends, isErased, value, type, time }) {
         const target = idOf(amends);
-        if (gone) this.#hasOlder = false;
-        this.#messages = gone ? [] : this.#messages.flatMap(message => {
+        this.#messages = this.#messages.flatMap(message => {
             if (message.id !== target) return [message];
             return isErased ? [] : [{ ...message, value, type, amendedAt: time }];
         });

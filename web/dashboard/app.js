@@ -2,6 +2,7 @@
 // again while somebody looks at the page.
 import { here } from './address.js';
 import { get, say } from './dom.js';
+import { Emit } from './emit.js';
 import { showEvents, tell } from './events.js';
 import { Handlers } from './handlers.js';
 import { listenToKeys } from './keys.js';
@@ -39,6 +40,7 @@ const views = {
     session: new Session(client, handlers),
     topics: new Topics(client),
     topic: new Topic(client),
+    emit: new Emit(client),
     rooms: new Rooms(client),
     room: new Room(client),
 };
@@ -124,6 +126,7 @@ async function look() {
         { name: 'Sessions', value: there.reduce((sum, node) => sum + node.sessions, 0) },
         { name: 'Requests/s', value: rates.of('requests_received') ?? 0 },
         { name: 'Updates sent/s', value: rates.of('topic_updates_told') ?? 0 },
+        { name: 'Emitted/s', value: rates.of('emit_accepted') ?? 0 },
         { name: 'Failed requests', value: rates.failed, isShare: true },
         { name: 'Slow consumers', value: count, isWarning: true, more: isMore ? '+' : '' },
     ]);
@@ -140,7 +143,7 @@ function showState({ state, error }) {
     document.body.classList.toggle('lost', state !== 'open');
     say(get('via'), state === 'open' ? `as ${weft.node} sees it` : '');
     if (state === 'open') return;
-    say(get('verdict'), state === 'closed' ? `${error?.message}: reload the page`
+    say(get('verdict'), state === 'closed' ? `${error?.message ?? 'Signed out'}: reload the page`
         : `No connection to ${weft.node}, trying again`);
     get('verdict').className = 'warn';
 }

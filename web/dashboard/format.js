@@ -1,4 +1,5 @@
 // format.js - numbers, times and values for people.
+import { typed } from '../client/weft.js';
 
 const LINE_CHARACTERS = 200;
 
@@ -64,6 +65,19 @@ export function percent(part) {
 /** Quotes a text for a session filter. @param {string} text */
 export function quote(text) {
     return `'${text.replace(/['"\\]/g, '\\$&')}'`;
+}
+
+/** Reads what was typed as a value of that type. @param {string} text
+ *  @param {import('../client/weft.js').Type} type */
+export function parse(text, type) {
+    if (type === 'string') return typed(type, text);
+    if (type === 'int64') return typed(type, BigInt(text.trim()));
+    if (type === 'double') {
+        if (text.trim() === '' || Number.isNaN(Number(text)))
+            throw new Error(`"${text}" is not a number`);
+        return typed(type, Number(text));
+    }
+    return typed('json', JSON.parse(text));
 }
 
 /** A whole value as text. @param {any} value */

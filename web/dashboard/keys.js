@@ -31,7 +31,7 @@ export function listenToKeys() {
             addEventListener('hashchange', () => get('find').focus(), { once: true });
             location.hash = to('sessions');
         },
-        o: go('overview'), s: go('sessions'), t: go('topics'), r: go('rooms'),
+        o: go('overview'), s: go('sessions'), t: go('topics'), e: go('emit'), r: go('rooms'),
         '?': () => get('keys-open').click(),
     };
     areOn.checked = localStorage.getItem(OFF) === null;

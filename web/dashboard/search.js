@@ -2,8 +2,9 @@
 // knows of a session, and the beginning of its id; the filter language works too.
 import { quote } from './format.js';
 
-const FIXED = ['$Principal', '$ServerName', '$ClientIP', '$Roles'];
+const FIXED = ['$Principal', '$Name', '$ServerName', '$ClientIP', '$Roles'];
 const ID = /^[\da-f]{4}[\da-f-]*$/i; // or its beginning; a letter or two are in most ids
+const TRANSPORT = /^(mqtt|http|websocket)$/i; // only whole: most sessions share one
 const KEYS_MAX = 12; // each one costs every node a comparison for each session and word
 const LANGUAGE = /^(\(|(not|has|hasroles)\b|all$|[^\s"'()[\],]+\s+(is|eq|ne|in|matches)\b)/i;
 
@@ -20,6 +21,7 @@ export function toFilter(text, keys) {
         const escaped = word.replace(/[^\p{L}\p{N}_]/gu, '\\$&');
         const parts = [...FIXED, ...keys.slice(0, KEYS_MAX)]
             .map(key => `${key} matches ${quote(`(?is).*${escaped}.*`)}`);
+        if (TRANSPORT.test(word)) parts.push(`$Transport is ${quote(word.toLowerCase())}`);
         if (ID.test(word)) parts.push(`$SessionId matches ${quote(`(?is)${escaped}.*`)}`);
         return `(${parts.join(' or ')})`;
     });

@@ -4,7 +4,7 @@ import { ask, fact } from './ask.js';
 import { el, field, get, say, show } from './dom.js';
 import { tell } from './events.js';
 import { age, bytes, duration, moment, some } from './format.js';
-import { isBehind, nameOf, withProperty } from './sessions.js';
+import { isBehind, isOffline, nameOf, withProperty } from './sessions.js';
 
 const SUBSCRIPTIONS = 200;
 
@@ -34,8 +34,13 @@ function factsOf(session) {
     const start = Number(all.$StartTime), place = [all.$Country, all.$Language].filter(Boolean);
     const waiting = queueMessages === 0 ? 'nothing'
         : `${some(queueMessages, 'message')}, ${bytes(queueBytes)}, for ${duration(lagMs * 1000)}`;
+    const { inboxMessages, inboxBytes, expiry } = session;
+    const inbox = inboxMessages > 0 ? `${some(inboxMessages, 'message')}, ${bytes(inboxBytes)}`
+        : all.$Name === undefined ? '' : 'empty';
+    const lifetime = age(expiry / 1000);
     /** @type {[string, Node | string, string?][]} */
     const facts = [
+        ['Name', all.$Name ?? ''],
         ['Node', el('a', { href: withProperty('$ServerName', node) }, node)],
         ['Client', `${all.$ClientType} over ${all.$Transport}`],
         ['Address', all.$ClientIP ?? ''],
@@ -43,6 +48,9 @@ function factsOf(session) {
         ['Claims', claimsOf(session)],
         ['Open for', `${age((Date.now() - start) / 1000)}, since ${moment(start)}`],
         ['Queued', waiting, isBehind(session) ? 'dd.warn' : 'dd'],
+        ['Inbox', inbox],
+        ['Expires', !expiry ? '' : isOffline(session) ? `in ${lifetime}`
+        : `${lifetime} after it disconnects`],
         ['Updates conflated', conflated === 0 ? '' : String(conflated)],
         ['Place', place.join(', ')],
         ['Id', el('code', session.id)],
@@ -147,7 +155,8 @@ export class Session {
         get('session-body').hidden = false;
         /** @type {HTMLButtonElement} */ (get('session-close')).disabled = false;
         say(get('session-name'), name);
-        say(get('session-state'), isAway ? 'disconnected: waiting for the client' : state);
+        say(get('session-state'), isOffline(session) ? 'offline'
+            : isAway ? 'disconnected: waiting for the client' : state);
         get('session-state').className = 'chip';
         get('session-same').hidden = !properties.$Principal;
         get('session-same').setAttribute('href', withProperty('$Principal', name));
@@ -169,7 +178,9 @@ export class Session {
         const { isYes, reason } = await ask({
             title: `Close the session of ${name}?`,
             what: [el('p', 'Its requests, subscriptions and rooms end. The client may open a new '
-                + 'session at once, if it may log in.')],
+                + 'session at once, if it may log in.'),
+            this.#session?.properties.$Name === undefined ? null
+            : el('p', 'Its inbox is discarded, and its will, if it has one, is emitted.')],
             yes: 'Close it', no: 'Keep it', reason: 'closed by an operator',
         });
         if (!isYes) return;

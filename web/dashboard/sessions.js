@@ -7,7 +7,7 @@ import { age, count, duration, quote, some } from './format.js';
 import { isFilter, toFilter } from './search.js';
 
 const BEHIND_MS = 500, CHIPS = 4, NAMES = 5;
-const PROPERTIES = ['$Principal', '$ClientType', '$Transport', '$StartTime', '*U'];
+const PROPERTIES = ['$Principal', '$Name', '$ClientType', '$Transport', '$StartTime', '*U'];
 
 /**
  * @typedef {import('../client/weft.js').Client} Client
@@ -26,6 +26,11 @@ export function nameOf({ properties }) {
     return properties.$Principal || 'anonymous';
 }
 
+/** Returns whether a durable session has no connection. @param {SessionRow} session */
+export function isOffline({ state, properties }) {
+    return state === 'disconnected' && properties.$Name !== undefined;
+}
+
 /** @param {SessionRow} session */
 function startOf({ properties }) {
     return Number(properties.$StartTime);
@@ -33,18 +38,21 @@ function startOf({ properties }) {
 
 /** @param {SessionRow} session */
 function sessionRow(session) {
-    const { id, node, state, properties, queueMessages, lagMs } = session;
+    const { id, node, state, properties, queueMessages, lagMs, inboxMessages } = session;
     const isSlow = isBehind(session), weight = isSlow ? 'td.n.warn' : 'td.n.soft';
     const own = Object.entries(properties).filter(([key]) => key[0] !== '$');
     return el('tr', { 'data-key': id },
         el('td', el(properties.$Principal ? 'a' : 'a.soft', { href: to('session', id) },
-            nameOf(session)), state === 'disconnected' && el('span.away', ' away')),
+            nameOf(session)),
+        state === 'disconnected' && el('span.away', isOffline(session) ? ' offline' : ' away'),
+        properties.$Name !== undefined && el('span.name', ` ${properties.$Name}`)),
         el('td', node),
         el('td.soft', `${properties.$ClientType} · ${properties.$Transport}`),
         el('td', own.slice(0, CHIPS).map(([key, value]) => el('span.chip', el('i', key), value)),
             own.length > CHIPS && el('span.soft', `and ${own.length - CHIPS} more`)),
         el(weight, queueMessages ? count(queueMessages) : '–'),
         el(weight, isSlow ? duration(lagMs * 1000) : '–'),
+        el(inboxMessages ? 'td.n' : 'td.n.soft', inboxMessages ? count(inboxMessages) : '–'),
         el('td.n.soft', age((Date.now() - startOf(session)) / 1000)));
 }
 

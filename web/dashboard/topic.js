@@ -1,10 +1,9 @@
 // topic.js - one topic: its whole value as it changes, or the messages that were kept of it.
 import { to } from './address.js';
 import { ask, fact } from './ask.js';
-import { typed } from '../client/weft.js';
 import { el, field, get, say, show } from './dom.js';
 import { tell } from './events.js';
-import { age, brief, bytes, expiry, moment, some, whole } from './format.js';
+import { age, brief, bytes, expiry, moment, parse, some, whole } from './format.js';
 
 const MESSAGES = 50, MESSAGES_MAX = 2000;
 
@@ -27,18 +26,6 @@ function describe(value, type = '') {
     if (type === 'double' || type === 'int64') return type;
     const text = typeof value === 'string' ? value : JSON.stringify(value);
     return `${type}, ${bytes(value.byteLength ?? new TextEncoder().encode(text).length)}`;
-}
-
-/** Reads what was typed as a value of that type. @param {string} text @param {Type} type */
-function parse(text, type) {
-    if (type === 'string') return typed(type, text);
-    if (type === 'int64') return typed(type, BigInt(text.trim()));
-    if (type === 'double') {
-        if (text.trim() === '' || Number.isNaN(Number(text)))
-            throw new Error(`"${text}" is not a number`);
-        return typed(type, Number(text));
-    }
-    return typed('json', JSON.parse(text));
 }
 
 /** @param {Update} message */

@@ -1,4 +1,4 @@
-// chat.js - a conversation with the support: who is there, what was said, and what is said now.
+// chat.js - a conversation: who is there, what was said, and what is said now.
 import { clock, fail, make, me, weft } from './common.js';
 
 /** Shows a conversation in an element. Returns a function that leaves it. */
@@ -18,13 +18,22 @@ export function openChat(box, path) {
     });
 
     // First the last 50 messages, then each new one. None is missed, also if the node is lost.
-    weft.subscribe(path, (value, { missed, principal, time }) => {
+    const rows = new Map(); // by version
+    weft.subscribe(path, (value, { version, amends, isErased, gone, missed, principal, time }) => {
+        if (isErased) return rows.get(amends.toJSON())?.remove();
+        if (amends) return rows.get(amends.toJSON())?.lastChild.replaceWith(value);
+        if (gone) return said.replaceChildren();
         if (missed) return said.append(make('li', {}, `${missed} messages are not kept any more`));
         const isOwn = principal === me.name;
-        const author = make('small', {}, `${isOwn ? 'you' : principal}, ${clock(time)}`);
-        said.append(make('li', { className: isOwn ? 'own' : '' }, author, value));
+        const about = make('small', {}, `${isOwn ? 'you' : principal}, ${clock(time)}`);
+        const row = make('li', { className: isOwn ? 'own' : '' }, about, value);
+        if (me.role === 'staff') // the nodes would refuse anybody else
+            about.append(make('button', { onclick: () => weft.erase(path, version).catch(fail) },
+                'Erase'));
+        rows.set(version.toJSON(), row);
+        said.append(row);
         said.scrollTop = said.scrollHeight;
-    }, { last: 50, signal }).catch(fail);
+    }, { last: 50, amendments: true, signal }).catch(fail);
 
     const room = weft.room(path), others = new Set();
     room.enter().catch(fail);
@@ -35,7 +44,7 @@ export function openChat(box, path) {
             if (event === 'left') others.delete(principal);
             else if (principal !== me.name) others.add(principal);
         }
-        here.textContent = others.size > 0 ? `${[...others].join(', ')} is here`
+        here.textContent = others.size > 0 ? `Here now: ${[...others].join(', ')}`
             : 'Nobody else is here now. Your message waits for them.';
         here.classList.toggle('live', others.size > 0);
     }, { settle: '5s', signal }).catch(fail);
@@ -43,5 +52,6 @@ export function openChat(box, path) {
     return () => {
         controller.abort();
         room.leave();
+        box.replaceChildren();
     };
 }

@@ -14,8 +14,11 @@ export const euros = cents =>
     (cents / 100).toLocaleString('en', { style: 'currency', currency: 'EUR' });
 export const clock = ms => new Date(ms).toLocaleTimeString('en-GB', { timeStyle: 'short' });
 
-/** Who is logged in, and where the nodes are. The cookie proves it to both site and nodes. */
-export const me = await (await fetch('/me')).json();
+/** The user, the shop and the nodes. The cookie identifies the user to both site and nodes. */
+export const me = await (await fetch('/me')).json(), { shop } = me;
+export const nameOf = product => shop.products[product]?.name ?? product;
+document.title = shop.name;
+document.documentElement.dataset.shop = shop.id;
 
 /** The top of each page: its name, the node, and who is logged in. */
 const line = make('span', { id: 'connection', role: 'status' }, 'connecting …');
@@ -54,7 +57,7 @@ export async function showAll(selector, show) {
 }
 
 /** A note from the shop for everybody: notice.py sets it. */
-await weft.subscribe('notice', (text = '') => {
+await weft.subscribe(`${shop.id}/notice`, (text = '') => {
     find('#notice').textContent = text;
 });
 

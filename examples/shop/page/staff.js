@@ -1,42 +1,42 @@
-// staff.js - the operator's view: nodes, couriers, all orders, and the customers' questions.
+// staff.js - behind the counter: couriers, all orders, the customers' questions, and the club.
 import { openChat } from './chat.js';
-import { clock, euros, fail, find, make, me, showAll, weft } from './common.js';
+import { clock, euros, fail, find, make, me, nameOf, shop, showAll, weft } from './common.js';
 
-const teas = await (await fetch('teas.json')).json();
 if (me.role !== 'staff') location = '/';
 
-// ---- nodes: which are alive, with their sessions. Each name leads to weft's own dashboard ----
+// ---- couriers: what their trackers publish over MQTT, the retained status first ----
 
-async function showNodes() {
-    const members = await weft.control.members();
-    members.sort((a, b) => a.name.localeCompare(b.name));
-    find('#nodes').replaceChildren(...members.map(({ name, state, sessions }) =>
-        make('li', { className: state }, make('a', { href: me.nodes[name] }, name),
-            state === 'alive' ? ` ${sessions} sessions` : ` ${state}`)));
-}
-await weft.control.onMembers(() => showNodes().catch(fail));
-setInterval(() => showNodes().catch(() => {}), 2000);
+const couriers = {};
+await weft.subscribe(`${shop.id}/couriers/+/+`, (value, { path, missed }) => {
+    const [, , name, field] = path.split('/');
+    if (!missed) couriers[name] = { ...couriers[name], [field]: value };
+    find('#couriers').replaceChildren(...Object.entries(couriers).map(([who, { status, km }]) =>
+        make('li', { className: status === 'online' ? 'online' : '' }, make('b', {}, who),
+            ` ${status}`, km === undefined ? '' : `, ${km} km today`)));
+}, { emitted: true });
 
-// ---- couriers: whose device is on ----
+// ---- the club: club.py changes a member's grant ----
 
-const couriers = new Set();
-await weft.room('couriers').watch(({ event, users }) => {
-    if (event === 'list') couriers.clear();
-    for (const { principal } of users)
-        if (event === 'left') couriers.delete(principal);
-        else couriers.add(principal);
-    find('#couriers').textContent = [...couriers].join(', ') || 'Nobody is on duty.';
-}, { settle: '5s' });
+find('#club h2').textContent = shop.club;
+openChat(find('#club .chat'), `${shop.id}/channels/club/chat`);
+await showAll(`${shop.id}/members/+`, members => {
+    find('#members').replaceChildren(...members.sort().map(([path, isMember]) => {
+        const name = path.split('/')[2];
+        const onclick = () => weft.request(`${shop.id}/club`, { name, isMember: !isMember },
+            { idempotent: true, wait: '10s' }).catch(fail);
+        return make('button', { onclick }, `${isMember ? 'Remove' : 'Invite'} ${name}`);
+    }));
+});
 
 // ---- orders: the newest first ----
 
-await showAll('orders/+/+', orders => {
+await showAll(`${shop.id}/orders/+/+`, orders => {
     orders.sort(([, a], [, b]) => b.time - a.time);
     const sum = orders.reduce((cents, [, { price }]) => cents + price, 0);
     find('#sum').textContent = `${orders.length}, together ${euros(sum)}`;
     find('#orders').replaceChildren(...orders.slice(0, 20).map(([path, order]) => {
-        const { time, tea, price, state, courier } = order;
-        const cells = [clock(time), path.split('/')[1], teas[tea]?.name ?? tea, euros(price),
+        const { time, product, price, state, courier } = order;
+        const cells = [clock(time), path.split('/')[2], nameOf(product), euros(price),
             courier ? `${state}, ${courier}` : state];
         return make('tr', {}, ...cells.map(text => make('td', {}, text)));
     }));
@@ -48,23 +48,26 @@ const questions = new Map();
 let leave = () => {}, opened;
 function open(path) {
     leave();
-    leave = openChat(find('#chat'), path);
+    leave = openChat(find('#support'), path);
     opened = path;
     showQuestions();
 }
 function showQuestions() {
     const newest = [...questions].reverse();
     find('#customers').replaceChildren(...newest.map(([path, { value, principal }]) => {
-        const customer = path.split('/')[1], isOpen = path === opened;
+        const customer = path.split('/')[2], isOpen = path === opened;
         const button = make('button', { ariaPressed: isOpen }, make('b', {}, customer),
             make('span', {}, value));
         button.addEventListener('click', () => open(path));
         return make('li', { className: principal === customer && !isOpen ? 'new' : '' }, button);
     }));
 }
-await weft.subscribe('support/+', (value, update) => {
-    if (update.missed) return;
-    questions.delete(update.path); // the newest comes last, and is shown first
-    questions.set(update.path, update);
+await weft.subscribe(`${shop.id}/support/+`, (value, update) => {
+    const { path, amends, number } = update, last = questions.get(path);
+    if (amends && amends.toJSON() === last?.version.toJSON()) last.value = '(erased)';
+    if (number && !amends) {
+        questions.delete(path); // the newest comes last, and is shown first
+        questions.set(path, update);
+    }
     showQuestions();
-}, { last: 1 });
+}, { last: 10, amendments: true });

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 const HERE = fileURLToPath(new URL('.', import.meta.url)), [repository] = process.argv.slice(2);
 const { createElement, StrictMode, Component } = await import('react');
 const { act, create } = (await import('react-test-renderer')).default;
-const { useRoom, useTopic } = await import('weft-client/react');
+const { useMessages, useRoom, useTopic, WeftProvider } = await import('weft-client/react');
 const { FakeMesh, text, turn } = await import(join(repository, 'tests/web/_fake_node.mjs'));
 const { writeGroups } = await import(join(repository, 'web/client/codec.js'));
 
@@ -159,6 +159,28 @@ const cancelled = mesh.messages.findLast(({ kind }) => kind === 'LISTEN');
 await show(Chats, { names: ['header'] });
 await says('ACCESS_DENIED', { kind: 'DONE', correlation: cancelled.correlation },
     refusal(cancelled));
+
+// What follows a page of history in its frame is processed before that page.
+const Lines = ({ path }) => {
+    const { status, messages } = useMessages(path);
+    return `${status}: ${messages.map(({ value }) => value).join()}`;
+};
+const line = (path, n, value) => ({ path, type: 2, term: 1, instance: 1, n, number: n, value });
+async function loadPage(path, wanted, ...following) {
+    await restart(WeftProvider, { client: weft, children: createElement(Lines, { path }) });
+    await mesh.done('SUBSCRIBE');
+    const { correlation } = await mesh.heard('FETCH');
+    assert.equal(page.toJSON(), 'loading: ');
+    const body = writeGroups([line(path, 1, text('a')), line(path, 2, text('b'))], 'topic_row');
+    await says(wanted, { kind: 'TOPICS', correlation, fields: { code: 0, total: 2 }, body },
+        ...following.map(([kind, fields, value = '']) => ({ kind, fields, body: text(value) })));
+}
+await loadPage('one', 'ready: b,c', ['UPDATE', line('one', 2), 'b'],
+    ['UPDATE', line('one', 3), 'c'],
+    ['UPDATE', { ...line('one', 4), amends_term: 1, amends_instance: 1, amends_n: 1,
+        is_erased: true }]);
+await loadPage('two', 'ready: c', ['UPDATE', line('two', 2), 'b'],
+    ['UNSUBSCRIBED', { path: 'two', reason: 4 }], ['UPDATE', line('two', 4), 'c']);
 
 // Nothing stale stays when a subscription or the session ends.
 await restart(Price, { weft, path: 'oat' });
