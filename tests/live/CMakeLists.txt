@@ -12,7 +12,7 @@ set(heavy allocations attack authentication browser browser_tokens chaos dashboa
 # Those that mix programs of earlier releases with today's (tests/release/).
 set(released released_append released_expiry released_files released_grants released_hooks
   released_http released_library released_logins released_mesh released_restarts released_rooms
-  released_scripts released_tools shared_released)
+  released_ctl_emit released_scripts released_tools shared_released)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live TIMEOUT 300 HEAVY ${heavy})
   foreach(name IN LISTS released)
@@ -28,7 +28,8 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_package javascript_rooms javascript_storage documents monitoring shop
       oidc_login react web_balancer web_proxies
-      web_slow library_examples library_retry libraries_of_others node_losses ${released})
+      web_slow library_deltas library_examples library_retry libraries_of_others node_losses
+      ${released})
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;
   # and those of a program that uses libweft.

@@ -29,8 +29,9 @@ def examples(node):
     found = dict(re.findall(r"^\*\*(\w+)\b.*?^```c\n(.*?)^```", page, re.MULTILINE | re.DOTALL))
     check(list(found) == ["Connect", "Request", "Handle", "Subscribe", "Set", "Control"],
           f"the six examples are there: {list(found)}")
-    found["Messages"] = re.search(r"^## Messages.*?^```c\n(.*?)^```", page,
-                                  re.MULTILINE | re.DOTALL).group(1)
+    for subject in "Messages", "Emitted":
+        found[subject] = re.search(rf"^## {subject}.*?^```c\n(.*?)^```", page,
+                                   re.MULTILINE | re.DOTALL).group(1)
     program = found["Connect"]
     check(program.count('"127.0.0.1:7310"') == program.count(PLACE) == 1, "others can stand in it")
     program = program.replace("127.0.0.1:7310", node.clients)
@@ -74,6 +75,8 @@ def all_run_as_they_stand(mesh):
 
     chats = run(mesh, programs, "Messages")
     wait_until(lambda: chats.out() == ": hello\n", "the message comes, from nobody in particular")
+
+    check(printed(run(mesh, programs, "Emitted")) == "resize 7\n", "the worker gets the job")
 
     trial = mesh.ctl_stream(a, "--prop", "tier=trial", "events")
     out = printed(run(mesh, programs, "Control"))

@@ -15,7 +15,7 @@ TYPED = [["python/weft"], ["examples/shop"], ["examples/http/price.py", "docs/pi
          ["tests/lint/structure.py"],
          ["packaging/references.py"],
          [f"bench/peers/{name}.py"
-          for name in ("deliveries", "http_calls", "returning", "web_threads")]]
+          for name in ("deliveries", "http_calls", "returning", "scaling", "web_threads")]]
 
 
 def main():
