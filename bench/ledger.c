@@ -16,7 +16,8 @@ static bool set_bit(struct ledger_bits *bits, uint64_t number)
             _exit(BENCH_NOT_RUN);
         }
         memset(words + bits->count, 0, (count - bits->count) * sizeof *words);
-        *bits = (struct ledger_bits){words, count};
+        bits->words = words;
+        bits->count = count;
     }
     uint64_t mask = UINT64_C(1) << number % 64;
     bool was_set = (bits->words[word] & mask) != 0;

@@ -222,8 +222,10 @@ static enum bench_transport parse_transport(struct argp_state *state, const char
 static void parse_property(struct argp_state *state, char *text, struct bench_settings *settings)
 {
     char *equals = strchr(text, '=');
-    if (equals == NULL || equals == text)
+    if (equals == NULL || equals == text) {
         argp_error(state, "--prop takes KEY=VALUE, not '%s'", text);
+        return;
+    }
     if (settings->properties_count == BENCH_PROPERTIES)
         argp_error(state, "--prop can be given at most %d times", BENCH_PROPERTIES);
     *equals = '\0';

@@ -7,6 +7,8 @@ Every node has --pairs publishers, which together send --rate messages per secon
 subscribers. Each subscriber is on another node than its publisher, and the pairs use all links
 evenly. weftbench generates and verifies the same load for both systems, which take turns; the
 result is the median of the rounds. One more run has a third node without clients.
+
+Keep `Cores` well below the machine's: servers that wait for a core batch more, and look cheaper.
 """
 
 import argparse
@@ -78,16 +80,17 @@ def measure_spare(options: argparse.Namespace, system: str) -> float:
 
 
 def print_result(result: Any) -> None:
-    print("| Nodes | System | Messages/s | CPU per message, µs (range) | p50, µs | p99, µs |")
-    print("|---|---|---|---|---|---|")
+    print("| Nodes | System | Messages/s | CPU per message, µs | Cores | p50, µs | p99, µs |")
+    print("|---|---|---|---|---|---|---|")
     for row in result["rows"]:
         print(f"| {row['nodes']} | {row['system']} | {row['per_s']:,.0f} | {row['cpu_us']:.2f} "
-              f"({row['cpu_us_min']:.2f} to {row['cpu_us_max']:.2f}) | {row['p50_us']:,.0f} | "
+              f"({row['cpu_us_min']:.2f} to {row['cpu_us_max']:.2f}) | "
+              f"{row['cpu_us'] * row['per_s'] / 1e6:.2f} | {row['p50_us']:,.0f} | "
               f"{row['p99_us']:,.0f} |")
     for system, percent in result["spare_percent"].items():
         first, *_, last = [row for row in result["rows"] if row["system"] == system]
-        print(f"\n{system}: {last['nodes']} nodes need {last['cpu_us'] / first['cpu_us']:.2f} times "
-              f"the CPU per message of {first['nodes']}; a node without clients uses "
+        print(f"\n{system}: {last['nodes']} nodes need {last['cpu_us'] / first['cpu_us']:.2f} "
+              f"times the CPU per message of {first['nodes']}; a node without clients uses "
               f"{percent:.1f}% of a busy node's CPU")
 
 
@@ -105,7 +108,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--bin", default=os.path.join(ROOT, "build", "release", "bin"))
     parser.add_argument("--nodes", default=[2, 5, 10], help="cluster sizes (default 2,5,10)",
                         type=lambda text: [int(word) for word in text.split(",")])
-    parser.add_argument("--rate", type=int, default=5000, help="messages/s per node (default 5000)")
+    parser.add_argument("--rate", type=int, default=2000, help="messages/s per node (default 2000)")
     parser.add_argument("--pairs", type=int, default=36,
                         help="publishers per node (default 36, a multiple of 1, 4 and 9 links)")
     parser.add_argument("--size", type=int, default=128, help="bytes (default 128)")

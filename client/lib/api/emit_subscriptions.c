@@ -331,18 +331,18 @@ static bool matches_pattern(struct span selector, struct span path)
     return !is_hidden && selector_matches(selector, path);
 }
 
-/* Finds the subscription of a tagged message. A session that an MQTT client began has other tags. */
+/* Finds the subscription of a tagged message. Those that an MQTT client made have other tags. */
 static const struct emit_subscription *find_addressed(const struct emit_subscriptions *all,
                                                       const struct emit_audience *audience)
 {
-    const struct emit_subscription *entry = find_tagged(all, audience->tag);
-    for (uint32_t i = 0; entry == NULL && i < all->count; i++) {
+    uint32_t index = path_map_get(&all->tags, span_of(&audience->tag, sizeof audience->tag));
+    for (uint32_t i = 0; index == 0 && i < all->count; i++) {
         const struct subscription *fields = &all->entries[i].fields;
         if ((fields->group.bytes > 0) == audience->is_group &&
             matches_pattern(fields->selector, audience->path))
-            entry = &all->entries[i];
+            index = i + 1;
     }
-    return entry;
+    return index == 0 ? NULL : &all->entries[index - 1];
 }
 
 /* Returns the next subscription of the audience, or NULL. *step starts at 0. */
@@ -350,16 +350,17 @@ static const struct emit_subscription *next_entry(const struct emit_subscription
                                                   const struct emit_audience *audience,
                                                   uint32_t *step)
 {
+    if (audience->is_tagged)
+        return (*step)++ == 0 ? find_addressed(all, audience) : NULL;
     if (*step == 0) {
-        const struct emit_subscription *entry =
-            audience->is_tagged           ? find_addressed(all, audience)
-            : all->count == all->patterns ? NULL
-                                          : find_entry(all, (struct span){0}, audience->path);
+        uint64_t tag = all->count == all->patterns ? 0 : tag_of((struct span){0}, audience->path);
+        uint32_t index = tag == 0 ? 0 : path_map_get(&all->tags, span_of(&tag, sizeof tag));
         *step = 1;
-        if (entry != NULL && (audience->is_tagged || !entry->is_pattern))
-            return entry;
+        if (index != 0 && !all->entries[index - 1].is_pattern &&
+            span_equal(all->entries[index - 1].fields.selector, audience->path))
+            return &all->entries[index - 1];
     }
-    while (!audience->is_tagged && all->patterns > 0 && *step <= all->count) {
+    while (all->patterns > 0 && *step <= all->count) {
         const struct emit_subscription *entry = &all->entries[(*step)++ - 1];
         if (entry->is_pattern && matches_pattern(entry->fields.selector, audience->path))
             return entry;

@@ -240,7 +240,9 @@ void inbox_release(struct weft_client *client)
             emit_subscriptions_has_unclaimed(&client->emit_subscriptions, &audience))
             previous = held;
         else
-            settle_held(client, previous, settled = held);
+            settled = held;
+        if (settled != NULL)
+            settle_held(client, previous, settled);
         if (!is_sent_by_both(&held->fields) || !is_duplicate(client, identity_of(&held->fields)))
             deliver(client, &held->fields, held->body, claims);
         held = held->next;
