@@ -227,7 +227,7 @@ static bool set_decode(struct topic_entry *entry)
 bool topic_entry_stored_parts(struct span rest, size_t value_at, struct topic_parts *parts)
 {
     struct topic_entry entry = {.rest = span_of(rest.data, value_at)};
-    return set_decode(&entry) && entry.parts.bytes > 0 &&
+    return value_at > HAS_AT + 1 && set_decode(&entry) && entry.parts.bytes > 0 &&
            schema_decode(&topic_parts_schema, entry.parts, parts) == ERROR_OK;
 }
 

@@ -46,11 +46,11 @@ struct topic {
     uint16_t value_at; /* in rest */
     uint32_t rest_bytes;
     union {
-        union {
-            uint32_t arrived_s; /* MESSAGE, RULE: local arrival time, on the monotonic clock */
-            bool is_emitted;    /* SET: an EMIT stored the value, and `rest` has its options */
+        uint32_t arrived_s; /* MESSAGE, RULE: local arrival time, on the monotonic clock */
+        struct {
+            struct delta_backoff backoff; /* SET */
+            bool is_emitted; /* SET: an EMIT stored the value, and `rest` has its options */
         };
-        struct delta_backoff backoff; /* SET */
     };
     uint8_t *rest; /* as encoded in the log entry, value last; see topic_append.h */
     union {
