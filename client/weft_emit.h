@@ -122,7 +122,8 @@ WEFT_EXPORT enum weft_error weft_subscribe_emitted(struct weft_client *client, c
                                                    weft_subscribed_fn *subscribed, void *user);
 
 /* Subscribes and waits for the node's reply, up to the client's request_timeout_ms. After an error
- * there is no subscription. Messages may come before it returns. */
+ * there is no subscription; in a durable session, WEFT_TIMEOUT and WEFT_LIMIT_REACHED leave it
+ * unclaimed, so that its queue survives. Messages may come before it returns. */
 WEFT_EXPORT enum weft_error weft_subscribe_emitted_wait(struct weft_client *client,
                                                         const char *selector,
                                                         const struct weft_emitted_options *options,

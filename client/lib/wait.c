@@ -690,9 +690,10 @@ static enum weft_error wait_for_subscription(struct weft_client *client, const c
         if (!wait_run(client, 100))
             return WEFT_SESSION_CLOSED;
     }
-    if (error != WEFT_OK)
-        (void)(emitted == NULL ? weft_unsubscribe(client, selector)
-                               : weft_unsubscribe_emitted(client, selector, emitted->group));
+    if (error != WEFT_OK && emitted == NULL)
+        (void)weft_unsubscribe(client, selector);
+    else if (error != WEFT_OK)
+        emit_subscriptions_abandon(client, selector, emitted->group, error);
     return error;
 }
 

@@ -295,6 +295,20 @@ enum weft_error weft_unsubscribe_emitted(struct weft_client *client, const char 
     return WEFT_OK;
 }
 
+void emit_subscriptions_abandon(struct weft_client *client, const char *selector, const char *group,
+                                enum weft_error error)
+{
+    struct emit_subscription *entry = find_active(client, selector, group);
+    bool may_exist = error == WEFT_TIMEOUT || error == WEFT_LIMIT_REACHED;
+    if (entry == NULL || !may_exist || client->hello.expiry_s == 0) {
+        (void)weft_unsubscribe_emitted(client, selector, group);
+        return;
+    }
+    set_state(&client->emit_subscriptions, entry, 0, false);
+    entry->callback = NULL;
+    entry->slot = 0;
+}
+
 bool emit_subscriptions_is_answered(const struct weft_client *client, const char *selector,
                                     const char *group, enum weft_error *answer)
 {
@@ -389,9 +403,7 @@ bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_au
     bool has_any = false;
     while (!client->is_destroyed && (entry = next_entry(all, audience, &step)) != NULL) {
         has_any = true;
-        bool is_refused = entry->is_answered && entry->answer != WEFT_OK;
-        if (message != NULL && entry->claim > after_claim && entry->claim <= last_claim &&
-            !is_refused)
+        if (message != NULL && entry->claim > after_claim && entry->claim <= last_claim)
             entry->callback(client, message, entry->user);
     }
     return has_any;

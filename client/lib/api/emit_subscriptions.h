@@ -59,6 +59,11 @@ void emit_subscriptions_on_list(struct weft_client *client, struct span groups);
 bool emit_subscriptions_is_answered(const struct weft_client *client, const char *selector,
                                     const char *group, enum weft_error *answer);
 
+/* Gives up a subscription after an error. In a durable session it may have existed before, with
+ * queued messages, so a transient error leaves it unclaimed instead of ending it. */
+void emit_subscriptions_abandon(struct weft_client *client, const char *selector, const char *group,
+                                enum weft_error error);
+
 /* Returns whether an unclaimed subscription is among the audience. */
 bool emit_subscriptions_has_unclaimed(const struct emit_subscriptions *all,
                                       const struct emit_audience *audience);

@@ -313,6 +313,16 @@ Test(inbox, invalid_subscriptions_are_explained)
 
 /* ---- named sessions ---- */
 
+Test(inbox, a_timeout_does_not_end_a_durable_subscription)
+{
+    name_session();
+    scene.client->options.request_timeout_ms = 1; /* the node does not run meanwhile */
+    cr_assert_eq(weft_subscribe_emitted_wait(scene.client, "a", NULL, scene_on_emitted, NULL),
+                 WEFT_TIMEOUT);
+    scene.client->options.request_timeout_ms = 10000;
+    scene_expect(scene.first.emit.log, "HELLO n expiry=60;");
+}
+
 Test(inbox, a_named_session_is_fresh_once_keeps_its_will_and_is_replaced_for_good)
 {
     const struct weft_value value = weft_string("off");
