@@ -9,11 +9,13 @@ A further broker must listen on 127.0.0.1:1883 and accept anonymous clients.
 """
 
 import argparse
+import ctypes
 import os
 import resource
 import shlex
 import socket
 import statistics
+import subprocess
 import sys
 import tempfile
 import time
@@ -22,6 +24,7 @@ import _arena
 from _servers import START_LIMIT_S, Server, run_weftbench
 
 ADDRESS = ("127.0.0.1", 1883)
+CLONE_NEWNET = 0x40000000
 # All shapes deliver the same number of messages per second: NAME -> (words, deliveries per publish)
 SHAPES = {
     "pairs": (["-c", 1000], 1),
@@ -63,6 +66,13 @@ def list_brokers(options: argparse.Namespace, folder: str) -> dict[str, list[str
     return brokers
 
 
+def renew_network() -> None:
+    """Leaves the previous broker's closed connections behind, which could block the port."""
+    if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
+        sys.exit("cannot create a network namespace")
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+
+
 def wait_for_port(server: Server) -> None:
     end = time.monotonic() + START_LIMIT_S
     while time.monotonic() < end and server.process.poll() is None:
@@ -92,6 +102,7 @@ def compare(options: argparse.Namespace, folder: str, shape: str, qos: str) -> N
     for number in range(options.rounds):
         first = number % len(names)
         for name in names[first:] + names[:first]:
+            renew_network()
             server = Server(folder, name, brokers[name])
             runs[name].append(measure(options, server, shape, qos))
             server.stop()
