@@ -154,8 +154,12 @@ static bool send_to_client(struct mqtt_client *client, struct bytebuf *output)
         return true;
     }
     bytebuf_reset(message);
-    bytebuf_append(message, header, ws_frame_encode(header, WS_BINARY, packets.bytes, NULL));
-    bytebuf_append(message, packets.data, packets.bytes);
+    /* Paho C 1.3.12 stalls on a WebSocket message with several packets. */
+    for (struct mqtt_packet packet; mqtt_packet_next(packets, &packet) == MQTT_FRAMING_COMPLETE;) {
+        bytebuf_append(message, header, ws_frame_encode(header, WS_BINARY, packet.bytes, NULL));
+        bytebuf_append(message, packets.data, packet.bytes);
+        packets = span_of(packets.data + packet.bytes, packets.bytes - packet.bytes);
+    }
     if (!message->has_failed && !connection_of(client)->websocket.is_closing)
         stream_write(client->link.stream, span_of(message->data, message->bytes));
     return !message->has_failed;

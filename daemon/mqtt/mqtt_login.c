@@ -36,16 +36,15 @@ static bool encode_will(struct mqtt_session *session, const struct mqtt_publish 
     enum mqtt_reason reason = mqtt_message_to_emit(will, session->settings.detects_types,
                                                    &session->context->scratch, &emit);
     enum mqtt_topic_result result = mqtt_topic_to_path(will->topic, &buffer, &emit.path);
-    if (reason == MQTT_SUCCESS && result == MQTT_TOPIC_OK)
+    /* mosquitto's bridges have a will under $SYS. Like any that is not permitted, it is dropped. */
+    if (reason == MQTT_SUCCESS && result == MQTT_TOPIC_OK && !mqtt_topic_is_system(emit.path))
         schema_group_encode(&emit_schema, &emit, writer);
     if (result == MQTT_TOPIC_INVALID || reason == MQTT_PROTOCOL_ERROR)
         mqtt_output_fail(session, MQTT_PROTOCOL_ERROR,
                          "a topic of the will is empty or contains a wildcard");
-    else if (result != MQTT_TOPIC_OK || reason == MQTT_TOPIC_NAME_INVALID ||
-             mqtt_topic_is_system(emit.path))
+    else if (result != MQTT_TOPIC_OK || reason == MQTT_TOPIC_NAME_INVALID)
         mqtt_output_fail(session, MQTT_TOPIC_NAME_INVALID,
-                         "a topic of the will is under $SYS, or exceeds 1,024 bytes or 255 per "
-                         "level");
+                         "a topic of the will exceeds 1,024 bytes, or 255 per level");
     else if (reason != MQTT_SUCCESS || writer->is_bad || will->payload.bytes > WILL_VALUE_BYTES_MAX)
         mqtt_output_fail(session, MQTT_PACKET_TOO_LARGE,
                          "the will's payload exceeds 32 KiB, or its properties are too large");
@@ -100,6 +99,7 @@ static void send_hello(struct mqtt_session *session, const struct mqtt_connect *
     writer_init(&writer, will, sizeof(will));
     if (connect->has_will && !encode_will(session, &connect->will, &writer))
         return;
+    bool has_will = writer.left < sizeof(will);
     const struct client_hello hello = {
         .version_min = WIRE_VERSION_MIN,
         .version_max = WIRE_VERSION_MIN,
@@ -110,8 +110,9 @@ static void send_hello(struct mqtt_session *session, const struct mqtt_connect *
         .is_fresh = connect->is_clean,
         .expiry_s = session->expiry_s,
         .will = span_of(will, sizeof(will) - writer.left),
-        .will_value = connect->will.payload,
-        .will_delay_s = mqtt_packet_number(&connect->will.properties, MQTT_WILL_DELAY, 0),
+        .will_value = has_will ? connect->will.payload : (struct span){0},
+        .will_delay_s =
+            has_will ? mqtt_packet_number(&connect->will.properties, MQTT_WILL_DELAY, 0) : 0,
         .window = lower(mqtt_packet_number(&connect->properties, MQTT_RECEIVE_MAX, UINT16_MAX),
                         session->settings.inflight_max),
     };

@@ -10,7 +10,7 @@ enum { NUMBER_PROPERTY_BYTES = 5 };
 
 static uint16_t id_of_position(uint64_t position)
 {
-    return (uint16_t)(1 + position % MQTT_PACKET_IDS);
+    return (uint16_t)(1 + (position - 1) % MQTT_PACKET_IDS);
 }
 
 /* Returns the latest delivered position that has this identifier; 0: none. */

@@ -45,6 +45,14 @@ Test(mqtt_login, connack_announces_the_assigned_identifier_and_keepalive)
     cr_assert_eq(peers_session->keepalive_s, 60);
 }
 
+Test(mqtt_login, a_will_under_sys_is_dropped)
+{
+    struct client_hello hello;
+    peers_send("10 \"MQTT\" 84 2c 003c \"id\" \"$SYS/broker/connection/id/state\" \"0\"");
+    (void)peers_take(KIND_HELLO, &client_hello_schema, &hello);
+    cr_assert(hello.will.bytes == 0 && hello.will_value.bytes == 0);
+}
+
 Test(mqtt_login, version_3_1_has_no_session_present)
 {
     struct client_hello hello;
@@ -70,7 +78,6 @@ Test(mqtt_login, an_invalid_connect_is_refused_without_the_core)
         {"10 \"MQTT\" 06 02 003c \"id\"", 1},
         {"10 \"MQIsdp\" 04 02 003c \"id\"", 1},
         {"10 \"MQTT\" 04 00 003c \"\"", 2},
-        {"10 \"MQTT\" 04 06 003c \"id\" \"$SYS/a\" \"\"", 5},
         {"11 \"MQTT\" 05 02 003c 00 \"id\"", MQTT_MALFORMED_PACKET},
         {"10 \"MQTT\" 05 02 003c 03 21 0000 \"id\"", MQTT_PROTOCOL_ERROR},
         {"10 \"MQTT\" 05 06 003c 00 \"id\" 00 \"a/#\" \"\"", MQTT_PROTOCOL_ERROR},

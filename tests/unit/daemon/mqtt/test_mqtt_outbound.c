@@ -20,17 +20,17 @@ static void expect_ack(uint64_t position, uint16_t more, bool is_received)
 Test(mqtt_outbound, identifiers_wrap_and_consecutive_acknowledgments_merge)
 {
     peers_open(PEERS_V311);
-    peers_deliver(queued("a", 65534, 1), "'x'");
-    peers_deliver(queued("a", 65535, 1), "");
+    peers_deliver(queued("a", 65535, 1), "'x'");
     peers_deliver(queued("a", 65536, 1), "");
+    peers_deliver(queued("a", 65537, 1), "");
     peers_expect("32 \"a\" ffff 'x'");
     peers_expect("32 \"a\" 0001");
     peers_expect("32 \"a\" 0002");
     peers_write(peers_bytes("4002 ffff 4002 0001 4002 0002"));
-    expect_ack(65534, 2, false);
+    expect_ack(65535, 2, false);
     peers_write(peers_bytes("4002 0002 4002 ffff"));
-    expect_ack(65536, 0, false);
-    expect_ack(65534, 0, false);
+    expect_ack(65537, 0, false);
+    expect_ack(65535, 0, false);
 }
 
 Test(mqtt_outbound, qos_2_sends_pubrel_only_for_the_stub)
@@ -39,17 +39,17 @@ Test(mqtt_outbound, qos_2_sends_pubrel_only_for_the_stub)
     again.is_redelivery = true;
     peers_open(PEERS_V5);
     peers_deliver(again, "");
-    peers_expect("3c \"a\" 0002 00");
-    peers_send("50 0002");
+    peers_expect("3c \"a\" 0001 00");
+    peers_send("50 0001");
     expect_ack(1, 0, true);
     cr_assert(peers_client_is_idle());
     peers_deliver((struct emit_delivery){.position = 1, .is_stub = true}, "");
-    peers_expect("62 0002");
-    peers_send("70 0002");
+    peers_expect("62 0001");
+    peers_send("70 0001");
     expect_ack(1, 0, false);
     peers_deliver(queued("a", 2, 2), "");
-    peers_expect("34 \"a\" 0003 00");
-    peers_send("50 0003 80");
+    peers_expect("34 \"a\" 0002 00");
+    peers_send("50 0002 80");
     expect_ack(2, 0, false);
     peers_send("50 0009");
     peers_expect("62 0009 92");
@@ -63,7 +63,7 @@ Test(mqtt_outbound, what_the_client_cannot_receive_is_settled)
     peers_deliver(queued("a", 2, 2), "'thirteen byte'");
     expect_ack(2, 0, false);
     peers_deliver(queued("a", 3, 1), "'twelve bytes'");
-    peers_expect("32 \"a\" 0004 00 'twelve bytes'");
+    peers_expect("32 \"a\" 0003 00 'twelve bytes'");
     cr_assert_eq(peers_context.counters[MQTT_COUNT_OVERSIZED], 1);
 }
 
