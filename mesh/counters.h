@@ -163,7 +163,7 @@
     X(emit_arrived, "Emitted messages received from other nodes.")                                 \
     X(emit_delivered, "Emitted messages and replayed values queued for subscribers.")              \
     X(emit_dropped_queue, "Level 0 deliveries dropped because a session's queue was half full.")   \
-    X(emit_dropped_link, "Level 0 messages dropped because the link to a node was congested.")     \
+    X(emit_dropped_link, "Level 0 messages dropped because a link was congested or reset.")     \
     X(emit_dropped_inbox, "Deliveries dropped because an inbox was full.")                         \
     X(emit_expired, "Emitted messages discarded because their TTL ran out.")                       \
     X(emit_denied, "Deliveries omitted because the subscriber lacks read_topic.")                  \

@@ -42,6 +42,7 @@ SCHEMA(emit_exception);
 
 FIELDS(emit_barrier) = {
     FIELD(emit_barrier, 1, head, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(emit_barrier, 2, was_absent, BOOL, OPTIONAL, 0),
 };
 SCHEMA(emit_barrier);
 

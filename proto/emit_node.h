@@ -6,7 +6,8 @@
 #include "proto/emit.h"
 
 /* KIND_EMIT_FORWARD. Body: a whole DELIVER message without its per-receiver fields. With a link_seq
- * and no body, it asks for an EMIT_ACK of everything up to that number. */
+ * and no body, it asks for an EMIT_ACK of everything up to that number. Without a link_seq, the
+ * correlation ascends, and the receiver drops whatever is out of order. */
 struct emit_forward {
     uint64_t link_seq;   /* counts the acknowledged messages of the link; 0: at most once */
     uint64_t link_floor; /* the sender's lowest unacknowledged link_seq */
@@ -46,6 +47,9 @@ struct emit_exception {
  * log_head for the topics logs, if the sender has recently stored retained messages. */
 struct emit_barrier {
     uint64_t head; /* of the sender's directory log */
+    /* In a BARRIER that needs no answer: the sender had declared the receiver dead, and routed
+     * nothing to it meanwhile. */
+    bool was_absent;
 };
 
 /* The value of a registration of kind OWNERSHIP_KIND_SESSION_INTEREST, whose path is the group's

@@ -275,13 +275,27 @@ static void deliver_missed(struct emitter *emitter, const struct retained_value 
     arrival_clear(&arrival);
 }
 
+static void deliver_late(struct emitter *emitter, const struct retained_value *value)
+{
+    const struct selector_node *node = interest_index_match(&emitter->index, value->path);
+    for (; node != NULL; node = node->next) {
+        struct list_node *at = node->local == NULL ? NULL : node->local->listed.first;
+        for (; at != NULL; at = at->next)
+            replay_late_value(emitter, CONTAINER_OF(at, struct emit_subscription, of_selector),
+                              value);
+    }
+}
+
 void arrival_deliver_change(struct emitter *emitter, const struct topic_change *change)
 {
     struct outbox *outbox = emitter->env.context->outbox;
     struct recipient *matches = NULL;
     struct update update = change->update;
-    if (change->missed != NULL) {
-        deliver_missed(emitter, change->missed);
+    if (change->retained != NULL) {
+        if (change->is_missed)
+            deliver_missed(emitter, change->retained);
+        if (emit_now_ns(emitter) < emitter->replays.late_until_ns)
+            deliver_late(emitter, change->retained);
         return;
     }
     emitter->stamp++;

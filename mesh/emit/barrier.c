@@ -30,6 +30,7 @@ static void send_request(struct emitter *emitter, const struct emit_peer *peer)
 static void start_barrier(struct emitter *emitter)
 {
     emitter->barrier.started++;
+    emitter->barrier.is_partial = false;
     emitter->barrier.started_ns = emit_now_ns(emitter);
     emitter->barrier.head = directory_log_version(emitter->env.directory);
     emitter->barrier.write_number = emitter->retained.write_number;
@@ -40,7 +41,9 @@ static void start_barrier(struct emitter *emitter)
             continue;
         send_request(emitter, peer);
         peer->barrier.has_answered = false;
-        if (!peer->barrier.is_silent)
+        if (peer->barrier.is_silent)
+            emitter->barrier.is_partial = true;
+        else
             list_append(&emitter->barrier.awaited, &peer->barrier.awaited);
     }
 }
@@ -71,6 +74,7 @@ static bool advance_barrier(struct emitter *emitter)
         if (waits && !is_overdue)
             return false;
         peer->barrier.is_silent = waits;
+        emitter->barrier.is_partial = emitter->barrier.is_partial || !peer->barrier.has_answered;
         is_complete = is_complete && !waits;
         list_remove(awaited, &peer->barrier.awaited);
     }
@@ -83,6 +87,8 @@ static bool advance_barrier(struct emitter *emitter)
     }
     if (!is_complete && is_overdue)
         count(emitter->env.context, COUNTER_emit_barrier_timeouts);
+    if (emitter->barrier.is_partial || (!is_complete && is_overdue))
+        emitter->barrier.incomplete = emitter->barrier.started;
     return is_complete || is_overdue;
 }
 
@@ -162,6 +168,10 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     struct emit_barrier fields;
     if (schema_decode(&emit_barrier_schema, message->fields, &fields) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
+    if (fields.was_absent) {
+        retained_values_note_absence(emitter->env.topics);
+        return ERROR_OK;
+    }
     directory_log_head(emitter->env.directory, peer->instance, fields.head);
     if (message->kind == KIND_BARRIER_DONE)
         return receive_answer(emitter, peer, message, fields.head);
@@ -176,8 +186,19 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     return ERROR_OK;
 }
 
+void barrier_report_absence(struct emitter *emitter, struct emit_peer *peer)
+{
+    const struct emit_barrier fields = {.was_absent = true};
+    const struct outgoing message = {
+        .kind = KIND_BARRIER, .schema = &emit_barrier_schema, .fields = &fields};
+    struct link *link = peer->barrier.was_absent ? emit_link_of(emitter, peer) : NULL;
+    if (link != NULL && send_queue_send(&link->forward, &message) == ERROR_OK)
+        peer->barrier.was_absent = false;
+}
+
 void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer)
 {
+    emitter->barrier.is_partial = true;
     list_remove(&emitter->barrier.awaited, &peer->barrier.awaited);
     list_remove(&emitter->barrier.lagging, &peer->barrier.lagging);
     list_remove(&emitter->barrier.requesting, &peer->barrier.requesting);

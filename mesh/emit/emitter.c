@@ -301,6 +301,8 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
         return;
     *peer = (struct emit_peer){.instance = node->instance};
     transfers_init_peer(emitter, peer);
+    peer->barrier.was_absent = directory_has_lost_interest(emitter->env.directory, node->instance);
+    barrier_report_absence(emitter, peer);
     emitter->is_congested = true; /* its link may not be up yet */
 }
 
@@ -316,8 +318,10 @@ void emitter_node_gone(struct emitter *emitter, const struct node *node)
 void emitter_link_up(struct emitter *emitter, uint64_t instance)
 {
     struct emit_peer *peer = emit_peer_of(emitter, instance);
-    if (peer != NULL && peer != emitter->peers)
-        transfers_rewind(emitter, peer);
+    if (peer == NULL || peer == emitter->peers)
+        return;
+    barrier_report_absence(emitter, peer);
+    transfers_rewind(emitter, peer);
 }
 
 void emitter_link_lost(struct emitter *emitter)

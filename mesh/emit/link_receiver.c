@@ -78,6 +78,17 @@ static bool admit(struct emitter *emitter, struct emit_peer *peer,
     return false;
 }
 
+/* Refuses a level 0 message of an old connection that later ones have overtaken. */
+static bool admit_once(struct emitter *emitter, struct emit_peer *peer, uint64_t correlation)
+{
+    if (correlation <= peer->in.correlation) {
+        count(emitter->env.context, COUNTER_emit_dropped_link);
+        return false;
+    }
+    peer->in.correlation = correlation;
+    return true;
+}
+
 static void await_commit(struct emitter *emitter, struct emit_peer *peer, uint64_t ticket)
 {
     if (ticket <= emitter->committed && chain_is_empty(&peer->in.commits)) {
@@ -139,7 +150,8 @@ enum error link_receiver_receive(struct emitter *emitter, struct emit_peer *peer
     bool is_probe = message->body.bytes == 0 && forward.link_seq != 0;
     if (!is_probe && !emit_message_parse(message->body, &fields, &arrival.value))
         return ERROR_INVALID_MESSAGE;
-    if (forward.link_seq != 0 && !admit(emitter, peer, &forward, is_probe))
+    if (forward.link_seq == 0 ? !admit_once(emitter, peer, message->correlation)
+                              : !admit(emitter, peer, &forward, is_probe))
         return ERROR_OK;
 
     arrival.level = forward.delivery;

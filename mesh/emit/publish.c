@@ -248,7 +248,9 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
 static enum error publish(struct emitter *emitter, struct session *session,
                           const struct message *message, struct emit *emit, struct strbuf *text)
 {
-    struct recipient *recipient = emit->key == 0 ? NULL : recipient_find(emitter, session);
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient != NULL && recipient->fence != ERROR_OK)
+        return refuse(text, (enum error)recipient->fence, "an earlier message has failed");
     struct window_key *key = recipient == NULL || emit->delivery != EMIT_EXACTLY_ONCE
                                  ? NULL
                                  : window_find_key(emitter, recipient, emit->key);
@@ -266,6 +268,18 @@ static enum error publish(struct emitter *emitter, struct session *session,
     return ERROR_OK;
 }
 
+/* The MQTT front end disconnects after these errors, and its client resends from the failed message
+ * on. Those that were queued behind it must not overtake it. */
+static void fence_session(struct emitter *emitter, struct session *session, enum error code)
+{
+    if (session->transport != MESH_TRANSPORT_MQTT ||
+        (code != ERROR_CLUSTER_ROUTING && code != ERROR_CLUSTER_REPARTITION))
+        return;
+    struct recipient *recipient = recipient_get(emitter, session);
+    if (recipient != NULL)
+        recipient->fence = (uint16_t)code;
+}
+
 enum error publish_from_session(struct emitter *emitter, struct session *session,
                                 const struct message *message)
 {
@@ -278,6 +292,7 @@ enum error publish_from_session(struct emitter *emitter, struct session *session
     if (code == ERROR_OK)
         return ERROR_OK;
     count(emitter->env.context, COUNTER_emit_refused);
+    fence_session(emitter, session, code);
     if (is_awaited(message, &emit) || window_may_report(emitter, recipient_get(emitter, session)))
         sessions_send_error(emitter->env.sessions, session, message->correlation, code,
                             strbuf_span(&text));

@@ -349,6 +349,10 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
     while (inbox->cursor < inbox->next && inbox->in_flight < window &&
            inbox->cursor - inbox->first < EMIT_POSITIONS_SPAN) {
         struct inbox_entry *entry = inbox_at(inbox, inbox->cursor);
+        if (entry != NULL && entry->is_reassigned && entry->group == 0) {
+            recipient_settle(emitter, recipient, inbox->cursor); /* see recipient_reassign */
+            continue;
+        }
         if (entry != NULL && !entry->is_reassigned) {
             enum recipient_wait wait = wait_of(emitter, recipient, entry);
             if (wait != RECIPIENT_READY)
@@ -427,8 +431,12 @@ void recipient_reassign(struct emitter *emitter, struct recipient *recipient, ui
         .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_CONNECTED};
     for (uint64_t at = inbox->first; at < inbox->next; at++) {
         struct inbox_entry *entry = inbox_at(inbox, at);
+        /* A connected client counts what it was sent toward its window until it acknowledges. */
+        bool is_in_flight =
+            at < inbox->cursor && sessions_state(recipient->session) == SESSION_ACTIVE;
         if (entry == NULL || !may_reassign(entry) || (group != 0 && entry->group != group) ||
-            (how == REASSIGN_IF_CONNECTED && !groups_has_member(emitter, entry->group, &query)))
+            (how == REASSIGN_IF_CONNECTED &&
+             (is_in_flight || !groups_has_member(emitter, entry->group, &query))))
             continue;
         struct window_entry *reassigned =
             window_reassign(emitter, entry->message, entry->group, entry->level, query.sender);
@@ -436,6 +444,9 @@ void recipient_reassign(struct emitter *emitter, struct recipient *recipient, ui
             reassigned->owner = emit_ref_of(recipient);
             reassigned->position = at;
             entry->is_reassigned = true;
+        } else if (is_in_flight) { /* it only awaits its ACK, and is never sent again */
+            entry->is_reassigned = true;
+            entry->group = 0;
         } else {
             recipient_settle(emitter, recipient, at);
         }
@@ -447,6 +458,7 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
 {
     recipient->connection++;
     recipient->unanswered = 0;
+    recipient->fence = ERROR_OK;
     forget_losses(emitter, recipient);
     inbox_rewind(&recipient->inbox);
     recipient_wake(emitter, recipient);

@@ -65,6 +65,7 @@ struct emit_subscription {
     uint8_t replay_state;   /* enum replay_state */
     uint8_t level;
     bool wants_replay; /* its option `replay` is not `never` */
+    bool may_be_stale; /* its barrier was incomplete, so its replay may have had old values */
     bool skip_own;
     bool is_addressed; /* by session interest; otherwise by node interest */
     bool is_suspended; /* a group member that may not read its whole selector */
@@ -97,6 +98,7 @@ struct recipient {
     uint32_t connection;    /* counts its connections; replies belong to one */
     uint32_t unanswered;    /* replies that this connection awaits */
     uint32_t emitting;      /* its entries in the window */
+    uint16_t fence;         /* enum error that all further EMITs of this connection get */
     uint64_t next_error_ns; /* when a level 0 failure may be reported again */
 
     /* Used by recipient.c: */
@@ -206,16 +208,18 @@ struct emit_peer {
 
     struct {
         uint64_t received, committed, acknowledged; /* link_seqs */
-        struct chain commits;                       /* of received ones that wait for a ticket */
-        struct chain exceptions;                    /* that the sender may not have yet */
-        struct list_node due;                       /* in emitter->acknowledging */
-        uint64_t gap_ns;                            /* when a gap was last reported */
+        uint64_t correlation;    /* the highest of its level 0 messages, which ascend */
+        struct chain commits;    /* of received ones that wait for a ticket */
+        struct chain exceptions; /* that the sender may not have yet */
+        struct list_node due;    /* in emitter->acknowledging */
+        uint64_t gap_ns;         /* when a gap was last reported */
         bool has_gap;
     } in;
 
     struct {
         struct list_node awaited, lagging, requesting;
         bool has_answered;
+        bool was_absent;         /* it was declared dead, and has not been notified of that */
         bool is_silent;          /* it missed a barrier, and is not awaited until it answers */
         uint64_t directory_head; /* of its log, as needed here */
         uint64_t topics_head;
@@ -249,7 +253,7 @@ struct emitter {
     struct list shrinking;
     struct list sending, acknowledging; /* peers */
     struct emit_peer *selected;
-    uint64_t transfers_made;
+    uint64_t transfers_made, forwards_made;
     bool is_congested;     /* some link may be down or congested; see routing_find_obstacle */
     uint64_t inspected_ns; /* when that was last verified */
     uint64_t inbox_log_ns, link_log_ns; /* when a loss may be logged again */
@@ -282,6 +286,8 @@ struct emitter {
         uint64_t started, passed, wanted; /* numbers of barriers */
         uint64_t head, write_number;      /* of this node when the current one started */
         uint64_t started_ns;
+        bool is_partial;                          /* the current one has skipped a member */
+        uint64_t incomplete;                      /* the last one that did, or timed out */
         struct list awaited, lagging, requesting; /* peers */
     } barrier;
 
@@ -295,9 +301,10 @@ struct emitter {
     } retained;
 
     struct {
-        struct list ready, blocked;
+        struct list ready, blocked, late;
         uint64_t round_ns, blocked_ns;
-        uint32_t budget; /* left in the round */
+        uint64_t late_until_ns; /* until then, some subscription may be stale */
+        uint32_t budget;        /* left in the round */
     } replays;
 };
 

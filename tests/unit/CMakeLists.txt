@@ -71,10 +71,11 @@ endfunction()
 
 weft_unit(proto LINK weft_proto PkgConfig::CJSON)
 weft_unit(common LINK weft_common weft_keys PkgConfig::CZMQ PkgConfig::SODIUM)
-foreach(room "" /auth /base /commands /directory /events /failover /filter /membership /node
+foreach(room "" /auth /base /commands /directory /emit /events /failover /filter /membership /node
     /grants /presence /queue /replication /requests /routing /sessions /shared_config /topics)
   weft_unit(mesh${room} LINK unit_cluster weft_mesh PkgConfig::CJSON)
 endforeach()
+target_sources(unit_mesh_emit PRIVATE mesh/topics/pubsub.c)
 weft_unit(daemon LINK weft_daemon JOBS 8)
 weft_unit(client LINK weft_ctl weft_inside JOBS 8)
 weft_unit(bench LINK weft_bench)
