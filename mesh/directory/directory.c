@@ -364,6 +364,12 @@ static struct host *host_find(const struct directory *directory, uint64_t instan
     return replica == NULL ? NULL : directory_host_of(replica);
 }
 
+bool directory_has_lost_interest(const struct directory *directory, uint64_t instance)
+{
+    const struct host *host = host_find(directory, instance);
+    return host != NULL && host->shard->lost_ns != 0 && host->shard->pseudo > 0;
+}
+
 bool directory_has_log(const struct directory *directory, uint64_t instance, uint64_t version)
 {
     const struct host *host = host_find(directory, instance);

@@ -60,6 +60,10 @@ const struct handler_path *directory_registered_at(const struct directory *direc
 uint32_t directory_registrations(const struct directory *directory); /* of this node, of any kind */
 void directory_set_observer(struct directory *directory, struct registration_observer observer);
 
+/* Returns whether a member had been lost before it joined again, and has registrations under
+ * pseudo-sessions. */
+bool directory_has_lost_interest(const struct directory *directory, uint64_t instance);
+
 /* Returns whether this node has another's log up to that version. */
 bool directory_has_log(const struct directory *directory, uint64_t instance, uint64_t version);
 

@@ -10,6 +10,8 @@ enum {
     ROUND_BUDGET = 2048, /* topics visited in a millisecond, which takes about as long */
     SLICE_BUDGET = 256,
     BLOCKED_MS = 5,
+    LATE_MS =
+        15000, /* a write whose sequencer was lost succeeds at its successor within this time */
 };
 
 struct replay {
@@ -20,6 +22,7 @@ struct replay {
     uint32_t expected;     /* subscriptions that await their reply */
     struct hashmap passed; /* from a path to recipient->subscribes at its last live value */
     bool wants_end;
+    uint64_t late_until_ns; /* its barrier was incomplete: see replay_late_value */
     /* What was queued at level 0 since all earlier ones had left, and queued_total after it. */
     uint32_t queued;
     uint64_t queued_bytes, queued_total;
@@ -63,8 +66,9 @@ void replay_clear(struct emitter *emitter, struct recipient *recipient)
 
 void replay_wake(struct emitter *emitter, struct recipient *recipient)
 {
-    if (recipient->replay != NULL && recipient->replay->list == NULL)
-        move_replay(recipient->replay, &emitter->replays.ready);
+    struct replay *replay = recipient->replay;
+    if (replay != NULL && (replay->list == NULL || replay->list == &emitter->replays.late))
+        move_replay(replay, &emitter->replays.ready);
 }
 
 void replay_cancel(struct emitter *emitter, struct emit_subscription *subscription)
@@ -107,6 +111,10 @@ void replay_start(struct emitter *emitter, struct recipient *recipient,
         subscription->replay_state = REPLAY_DUE;
         replay->expected--;
         list_append(&replay->due, &subscription->of_replay);
+        subscription->may_be_stale = emitter->barrier.incomplete == emitter->barrier.passed;
+        if (subscription->may_be_stale)
+            emitter->replays.late_until_ns = replay->late_until_ns =
+                emit_now_ns(emitter) + LATE_MS * MS_NS;
     }
     replay->wants_end = replay->wants_end || wants_end;
     replay_wake(emitter, recipient);
@@ -229,6 +237,38 @@ static bool send_slice(struct emitter *emitter, struct replay *replay, uint32_t 
     return true;
 }
 
+void replay_late_value(struct emitter *emitter, struct emit_subscription *subscription,
+                       const struct retained_value *value)
+{
+    struct recipient *recipient = subscription->recipient;
+    struct replay *replay = recipient->replay;
+    if (!subscription->may_be_stale || replay == NULL || !recipient_is_listening(recipient) ||
+        subscription->replay_state == REPLAY_AWAITS_REPLY ||
+        !recipient_may_read(emitter, recipient, value->path) ||
+        is_superseded(replay, subscription, value->path))
+        return;
+    /* If the replay has yet to reach the path, it sends this value. */
+    if (subscription->replay_state == REPLAY_DUE &&
+        (replay->due.first != &subscription->of_replay ||
+         !retained_values_has_passed(&replay->cursor, value->path)))
+        return;
+    withdraw_waiting(emitter, recipient, value->path);
+    if (send_value(emitter, replay, subscription, value))
+        return;
+    replay_expect(emitter, subscription); /* there is no space now, so all is replayed again */
+    replay_start(emitter, recipient, subscription, false);
+    subscription->may_be_stale = true;
+}
+
+static void end_replay(struct emitter *emitter, struct recipient *recipient)
+{
+    for (struct list_node *at = recipient->subscriptions.first;
+         recipient->replay->late_until_ns != 0 && at != NULL; at = at->next)
+        CONTAINER_OF(at, struct emit_subscription, of_recipient)->may_be_stale = false;
+    replay_clear(emitter, recipient);
+    following_update(emitter, recipient);
+}
+
 static void serve_replay(struct emitter *emitter, struct replay *replay)
 {
     struct recipient *recipient = replay->recipient;
@@ -253,8 +293,11 @@ static void serve_replay(struct emitter *emitter, struct replay *replay)
     } else {
         if (replay->wants_end)
             send_end(emitter, recipient);
-        replay_clear(emitter, recipient);
-        following_update(emitter, recipient);
+        replay->wants_end = false;
+        if (replay->late_until_ns > emit_now_ns(emitter))
+            move_replay(replay, &emitter->replays.late);
+        else
+            end_replay(emitter, recipient);
     }
 }
 
@@ -271,10 +314,16 @@ void replay_update(struct emitter *emitter)
         while (blocked->first != NULL)
             move_replay(EMIT_ITEM(blocked->first, replay, link), ready);
     }
+    struct replay *late;
+    while ((late = EMIT_ITEM(emitter->replays.late.first, replay, link)) != NULL &&
+           late->late_until_ns <= now_ns)
+        move_replay(late, ready);
     while (ready->first != NULL && emitter->replays.budget > 0)
         serve_replay(emitter, EMIT_ITEM(ready->first, replay, link));
     if (ready->first != NULL)
         emit_wake_at(emitter, EMIT_TIMER_REPLAY, emitter->replays.round_ns);
     else if (blocked->first != NULL)
         emit_wake_at(emitter, EMIT_TIMER_REPLAY, emitter->replays.blocked_ns);
+    if ((late = EMIT_ITEM(emitter->replays.late.first, replay, link)) != NULL)
+        emit_wake_at(emitter, EMIT_TIMER_REPLAY, late->late_until_ns);
 }

@@ -27,6 +27,12 @@ void replay_clear(struct emitter *emitter, struct recipient *recipient);
 void replay_supersede(struct emitter *emitter, struct recipient *recipient, struct span path,
                       bool is_overtaking);
 
+/* Replays a retained value that has just been stored, if the subscription's barrier did not wait
+ * for it and the session has not received its message. */
+struct retained_value;
+void replay_late_value(struct emitter *emitter, struct emit_subscription *subscription,
+                       const struct retained_value *value);
+
 /* Continues the replays of a session that can receive again. */
 void replay_wake(struct emitter *emitter, struct recipient *recipient);
 

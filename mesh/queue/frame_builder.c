@@ -95,14 +95,17 @@ uint32_t frame_builder_measure(const struct send_queue *queue, size_t *bytes)
     return messages;
 }
 
-/* Writes a shared update with marks after its fields, and patches their length in the header. */
+/* Writes a shared update with marks among its fields, and patches their length in the header. */
 static void marked_write(const struct queued *record, struct writer *writer)
 {
     const struct shared_message *shared = record->shared;
     struct writer header = *writer;
-    writer_span(writer, span_of(shared->content, shared->head_bytes));
+    size_t at = MESSAGE_HEADER_BYTES +
+                topic_marks_offset(span_of(shared->content + MESSAGE_HEADER_BYTES,
+                                           shared->head_bytes - MESSAGE_HEADER_BYTES));
+    writer_span(writer, span_of(shared->content, at));
     writer_span(writer, topic_marks_encoded(record->marks));
-    writer_span(writer, queued_body(record));
+    writer_span(writer, span_of(shared->content + at, shared->bytes - at));
     if (writer_claim(&header, MESSAGE_FIELDS_BYTES_AT) != NULL)
         writer_u16(&header, (uint16_t)(record->head_bytes - MESSAGE_HEADER_BYTES));
 }

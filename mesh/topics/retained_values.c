@@ -23,6 +23,11 @@ void retained_values_observe(struct topics *topics, bool is_observed)
     topics->is_observed = is_observed;
 }
 
+void retained_values_note_absence(struct topics *topics)
+{
+    topics->own.returned_ns = topics->context->now_ns;
+}
+
 bool retained_values_is_subscribed(struct topics *topics, const struct session *session,
                                    struct span path)
 {
@@ -78,6 +83,11 @@ void retained_values_pass(struct retained_cursor *cursor, struct span path)
 {
     memcpy(cursor->path, path.data, path.bytes);
     cursor->bytes = (uint16_t)path.bytes;
+}
+
+bool retained_values_has_passed(const struct retained_cursor *cursor, struct span path)
+{
+    return topic_tree_compare(path, span_of(cursor->path, cursor->bytes)) <= 0;
 }
 
 static bool is_current(const struct topics *topics, const struct topic *topic)

@@ -13,6 +13,10 @@ void retained_values_set_observer(struct topics *topics, struct topic_observer o
 /* Turns the observer's `changed` on or off. */
 void retained_values_observe(struct topics *topics, bool is_observed);
 
+/* Reports that a member had declared this node dead. The values that it now catches up on are
+ * passed to the observer as missed. */
+void retained_values_note_absence(struct topics *topics);
+
 /* Returns whether an ordinary subscription of the session receives the path's changes. */
 bool retained_values_is_subscribed(struct topics *topics, const struct session *session,
                                    struct span path);
@@ -45,6 +49,7 @@ enum retained_scan retained_values_next(const struct topics *topics, struct span
                                         struct retained_cursor *cursor, uint32_t *budget,
                                         struct retained_value *value);
 void retained_values_pass(struct retained_cursor *cursor, struct span path);
+bool retained_values_has_passed(const struct retained_cursor *cursor, struct span path);
 
 /* Writes how much this node has of each live writer's log, as groups of log_head. */
 struct span retained_values_heads(const struct topics *topics, uint8_t *buffer, size_t bytes);

@@ -63,13 +63,16 @@ static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, 
     return merged;
 }
 
-/* Returns whether entries that were pulled may date from a time when the two nodes were apart. */
-static bool is_catching_up(const struct topics *topics, const struct log_writer *log_writer)
+/* Returns whether entries may date from a time when this node was apart from their publisher's.
+ * Pushed ones are new, but the members do not all learn of a return at once. */
+static bool is_catching_up(const struct topics *topics, const struct log_writer *log_writer,
+                           bool is_pulled)
 {
-    enum { CATCH_UP_MS = 30000 };
+    enum { PULLED_MS = 30000, PUSHED_MS = 2000 };
     uint64_t own_ns = topics->own.returned_ns;
     uint64_t returned_ns = log_writer->returned_ns > own_ns ? log_writer->returned_ns : own_ns;
-    return returned_ns != 0 && topics->context->now_ns - returned_ns < CATCH_UP_MS * MS_NS;
+    return returned_ns != 0 &&
+           topics->context->now_ns - returned_ns < (is_pulled ? PULLED_MS : PUSHED_MS) * MS_NS;
 }
 
 /* Notifies the modules that wait for `replica.have` to advance. */
@@ -123,7 +126,7 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
         return ERROR_INVALID_MESSAGE;
     }
     topics->is_catching_up =
-        message->correlation != 0 && is_catching_up(topics, log_writers_of(replica));
+        is_catching_up(topics, log_writers_of(replica), message->correlation != 0);
     run_apply(topics, log_writers_of(replica), message->body, &entries, skip);
     topics->is_catching_up = false;
     return ERROR_OK;
@@ -183,7 +186,7 @@ static enum error chunk_merge(struct topics *topics, struct log_writer *log_writ
     struct topic_entry entry;
     enum error error;
     while (topic_entry_next(&body, &entry, &error)) {
-        topics->is_catching_up = is_catching_up(topics, log_writer);
+        topics->is_catching_up = is_catching_up(topics, log_writer, true);
         error = topic_merge_entry(topics, log_writer, &entry);
         topics->is_catching_up = false;
         if (error != ERROR_OK)

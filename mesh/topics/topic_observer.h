@@ -13,13 +13,13 @@ struct retained_value {
     bool is_emitted;
 };
 
-/* A new value that no EMIT has delivered, or a published message. */
+/* A new value or a published message. */
 struct topic_change {
     struct span path;
-    const struct outgoing *message; /* its UPDATE, with the whole value */
-    struct update update;           /* how to queue it; without `message` */
-    /* Instead: a retained value whose message was probably not routed to this node. */
-    const struct retained_value *missed;
+    const struct outgoing *message;        /* its UPDATE, with the whole value */
+    struct update update;                  /* how to queue it; without `message` */
+    const struct retained_value *retained; /* instead: a value that an EMIT has stored */
+    bool is_missed;                        /* that EMIT was probably not routed to this node */
 };
 
 struct topic_observer {

@@ -331,12 +331,13 @@ static void notify_observer(struct topics *topics, const struct topic_message *m
         .message = &whole->outgoing,
         .update = {.key = whole->update.key, .policy = whole->update.policy},
     };
-    struct retained_value missed;
-    if (whole->outgoing.kind != KIND_UPDATE || (whole->value.is_emitted && !topics->is_catching_up))
+    struct retained_value retained;
+    if (whole->outgoing.kind != KIND_UPDATE)
         return;
     if (whole->value.is_emitted) {
-        missed = delivery_retained_value(topics, whole->topic);
-        change.missed = &missed;
+        retained = delivery_retained_value(topics, whole->topic);
+        change.retained = &retained;
+        change.is_missed = topics->is_catching_up;
     } else if (whole->history != NULL || whole->update.policy == TOPIC_POLICY_UNSUBSCRIBE) {
         change.update = (struct update){
             .key = UPDATE_KEY_EMITTED, .policy = TOPIC_POLICY_OFF, .is_retained = true};

@@ -1,0 +1,153 @@
+/* test_groups.c - each message goes to one member of a group, and to another if that one fails. */
+#include "tests/unit/mesh/emit/emitters.h"
+
+static const struct mesh_permission all[] = {{"*", "*"}};
+static const struct mesh_permission narrow[] = {{"*", "read_topic:jobs/open"}};
+static uint32_t publisher, first, second;
+
+#define JOIN(client) SUBSCRIBE(client, "jobs/+", .group = span_text("workers"), .delivery = 2)
+
+static void set_up(void)
+{
+    cluster_begin();
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        cluster_nodes[i].config.inbox_messages = 4;
+    pubsub_open();
+    publisher = emitters_open(0);
+    first = emitters_open_as(1, (struct client_hello){.window = 2, .reconnect_ms = 10000});
+    second = emitters_open(2);
+    JOIN(first);
+}
+
+TestSuite(groups, .init = set_up, .fini = cluster_end);
+
+static void set_permissions(uint32_t client, const struct mesh_permission *permissions)
+{
+    cluster_nodes[cluster_clients[client].node].config.permissions = permissions;
+    cluster_tell(client, MESH_RECONFIGURED);
+    cluster_wait_ms(10);
+}
+
+Test(groups, members_take_turns_beside_other_subscriptions)
+{
+    JOIN(second);
+    SUBSCRIBE(second, "jobs/+", .delivery = 0);
+    EMIT(publisher, "jobs/a", "1", .delivery = 0);
+    EMIT(publisher, "jobs/a", "2", .delivery = 0);
+    EMIT(publisher, "jobs/a", "3", .delivery = 1);
+    EMIT(publisher, "jobs/a", "4", .delivery = 1);
+    cr_assert_eq(pubsub_set(publisher, "jobs/a", "5").code, ERROR_OK);
+    EXPECT(first, "jobs/a=1+group jobs/a=3/1@1+group");
+    EXPECT(second, "jobs/a=1 jobs/a=2 jobs/a=2+group jobs/a=3 jobs/a=4 jobs/a=4/1@1+group "
+                   "jobs/a:=5");
+}
+
+/* Leaves `first` with a sent message of each level, and an unsent one of level 2. */
+static void fill_first(void)
+{
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2);
+    EMIT(publisher, "jobs/a", "3", .delivery = 2);
+    EXPECT(first, "jobs/a=1/1@1+group jobs/a=2/2@2+group");
+    JOIN(second);
+}
+
+static void expect_passed_on(uint64_t left)
+{
+    cluster_wait_ms(10);
+    EXPECT(second, "jobs/a=1/1@1+group jobs/a=3/2@2+group");
+    cr_assert_eq(cluster_count(1, COUNTER_inbox_messages), left);
+}
+
+Test(groups, a_disconnected_member_keeps_only_sent_level_2_messages)
+{
+    fill_first();
+    cluster_disconnect(first);
+    expect_passed_on(1);
+    EMIT(publisher, "jobs/a", "4", .delivery = 1);
+    EMIT(publisher, "jobs/a", "5", .delivery = 1);
+    EXPECT(second, "jobs/a=4/1@3+group jobs/a=5/1@4+group");
+}
+
+Test(groups, so_does_one_that_unsubscribes)
+{
+    fill_first();
+    emitters_request(
+        first, KIND_UNSUBSCRIBE,
+        (struct subscription){.selector = span_text("jobs/+"), .group = span_text("workers")});
+    expect_passed_on(2); /* the level 1 message still counts toward its window */
+    emitters_ack(first, (struct emit_ack){.position = 1});
+    cr_assert_eq(cluster_count(1, COUNTER_inbox_messages), 1);
+}
+
+Test(groups, a_member_that_may_not_read_everything_is_suspended)
+{
+    fill_first();
+    set_permissions(first, narrow);
+    EXPECT(second, "jobs/a=3/2@1+group");
+    EMIT(publisher, "jobs/open", "4", .delivery = 0);
+    EMIT(publisher, "jobs/open", "5", .delivery = 0);
+    EXPECT(second, "jobs/open=4+group jobs/open=5+group");
+    emitters_request(
+        first, KIND_SUBSCRIBE,
+        (struct subscription){.selector = span_text("jobs/+"), .group = span_text("g")});
+    EXPECT(first, "ACCESS_DENIED");
+
+    set_permissions(first, all);
+    EMIT(publisher, "jobs/a", "6", .delivery = 0);
+    EMIT(publisher, "jobs/a", "7", .delivery = 0);
+    EXPECT(first, "jobs/a=7+group");
+}
+
+Test(groups, a_revoked_permission_stops_what_waits_in_the_inbox)
+{
+    SUBSCRIBE(first, "other", .delivery = 1);
+    for (int i = 0; i < 4; i++)
+        EMIT(publisher, "other", "", .delivery = 1);
+    cluster_forget(first);
+    set_permissions(first, narrow);
+    emitters_ack(first, (struct emit_ack){.position = 1, .more = 1});
+    EXPECT(first, "");
+    cr_assert_eq(cluster_count(1, COUNTER_emit_denied), 2);
+}
+
+Test(groups, a_full_member_is_skipped_and_a_full_group_drops)
+{
+    for (int i = 0; i < 5; i++)
+        EMIT(publisher, "jobs/a", "", .delivery = 1);
+    EXPECT(publisher, "ok ok ok ok ok-1");
+    JOIN(second);
+    cluster_wait_ms(200);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2);
+    EXPECT(publisher, "ok ok");
+    EXPECT(second, "jobs/a=1/2@1+group jobs/a=2/2@2+group");
+}
+
+Test(groups, a_message_for_a_member_that_has_just_ended_goes_to_another)
+{
+    JOIN(second);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2);
+    cluster_say(first, KIND_GOODBYE, 0, &client_goodbye_schema,
+                &(struct client_goodbye){.reason = CLOSE_REASON_CLOSED_BY_CLIENT},
+                (struct span){0});
+    cluster_nodes[0].waits_to[1] = 0;
+    cluster_release();
+    cluster_wait_ms(20);
+    EXPECT(second, "jobs/a=1/2@1+group");
+    EXPECT(publisher, "ok");
+}
+
+Test(groups, after_a_node_is_lost_only_level_1_goes_to_another_member)
+{
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2);
+    JOIN(second);
+    cluster_crash(1);
+    cluster_wait_ms(20000);
+    EXPECT(second, "jobs/a=1/1@1+group");
+    EXPECT(publisher, "ok ok");
+    cr_assert_eq(cluster_count(0, COUNTER_emit_unreached), 1);
+}

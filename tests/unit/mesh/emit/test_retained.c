@@ -1,0 +1,214 @@
+/* test_retained.c - retained messages, their replay, and the barrier that orders the two. */
+#include <stdio.h>
+
+#include "tests/unit/mesh/emit/emitters.h"
+
+static uint32_t publisher, reader;
+static char path[32]; /* node 2 sequences it */
+
+static void set_up(void)
+{
+    cluster_begin();
+    cluster_nodes[1].config.session_queue_messages = 16;
+    pubsub_open();
+    publisher = emitters_open(0);
+    reader = emitters_open_as(1, (struct client_hello){.window = 1});
+    (void)snprintf(path, sizeof path, "%s", pubsub_path_of(2, 7, 0));
+}
+
+TestSuite(retained, .init = set_up, .fini = cluster_end);
+
+/* Returns the words with `path` in front of each. */
+static const char *at_path(const char *first, const char *second)
+{
+    static char text[256];
+    (void)snprintf(text, sizeof text, "%s%s%s%s%s", path, first, second == NULL ? "" : " ",
+                   second == NULL ? "" : path, second == NULL ? "" : second);
+    return text;
+}
+
+static void stop_holding(uint32_t from, uint32_t to)
+{
+    cluster_nodes[from].waits_to[to] = 0;
+    cluster_release();
+    cluster_wait_ms(20);
+}
+
+Test(retained, messages_arrive_once_and_in_order_and_others_see_values)
+{
+    uint32_t ordinary = emitters_open(2);
+    char value[64];
+    SUBSCRIBE(reader, "**", .delivery = 0);
+    cr_assert_eq(pubsub_subscribe(ordinary, "**"), ERROR_OK);
+    cluster_forget(ordinary);
+    EMIT(publisher, "x", "1", .retain = true);
+    EMIT(publisher, "y", "2", .delivery = 0);
+    EMIT(publisher, "y", "3", .retain = true, .delivery = 1);
+    EMIT(publisher, "x", "4", .retain = true, .type = VALUE_JSON);
+    EMIT(publisher, "y", "", .retain = true, .clears = true, .delivery = 1);
+    cluster_wait_ms(20);
+    EXPECT(reader, "x=1+retained y=2 y=3+retained x=4+retained y=+retained");
+    EXPECT(ordinary, "x:=1+emitted y:=3+emitted x:=4+emitted gone");
+    EXPECT(publisher, "ok ok");
+    cr_assert_eq(pubsub_fetch(reader, "**", value), 1);
+    cr_assert_str_eq(value, "4");
+}
+
+Test(retained, replay_has_the_level_and_the_headers_also_on_a_node_that_joins_later)
+{
+    cluster_end();
+    cluster_pair();
+    publisher = emitters_open(0);
+    uint8_t headers[32];
+    struct writer writer;
+    writer_init(&writer, headers, sizeof headers);
+    schema_group_encode(&emit_header_schema, &(struct emit_header){.name = span_text("k")},
+                        &writer);
+    EMIT(publisher, "a", "1", .retain = true, .delivery = 1, .ttl_ms = 60000,
+         .headers = {headers, sizeof headers - writer.left});
+    EMIT(publisher, "b", "2", .retain = true, .ttl_ms = 1000);
+    cr_assert_eq(pubsub_set(publisher, "c", "3").code, ERROR_OK);
+    cluster_wait_ms(2000);
+    cluster_start(2);
+    cluster_wait_ms(2000);
+    uint32_t late = emitters_open(2);
+    SUBSCRIBE(late, "+", .delivery = 2, .wants_end = true);
+    EXPECT(late, "c=3+replay a=1/1@1+replay+retained+headers end");
+}
+
+Test(retained, the_option_replay_decides_whether_values_are_sent)
+{
+    EMIT(publisher, "a", "1", .retain = true);
+    SUBSCRIBE(reader, "a", .replay = TOPIC_REPLAY_NEVER, .wants_end = true);
+    SUBSCRIBE(reader, "a", .replay = TOPIC_REPLAY_IF_NEW);
+    EXPECT(reader, "end");
+    SUBSCRIBE(reader, "a", .replay = TOPIC_REPLAY_ALWAYS);
+    SUBSCRIBE(reader, "+", .replay = TOPIC_REPLAY_IF_NEW);
+    EXPECT(reader, "a=1+replay+retained a=1+replay+retained");
+}
+
+Test(retained, a_subscription_waits_for_the_value_of_an_earlier_message)
+{
+    EMIT(publisher, path, "old", .retain = true);
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "new", .retain = true);
+    emitters_request(reader, KIND_SUBSCRIBE, (struct subscription){.selector = span_text(path)});
+    cluster_wait_ms(20);
+    stop_holding(2, 1);
+    EXPECT(reader, "");
+    stop_holding(0, 2);
+    cr_assert_not_null(cluster_find(reader, KIND_DONE, 0));
+    cr_assert_str_eq(emitters_received(reader) + strlen("done "),
+                     at_path("=new+replay+retained", NULL));
+}
+
+Test(retained, a_value_that_the_barrier_gave_up_on_is_replayed_when_it_comes)
+{
+    EMIT(publisher, path, "old", .retain = true);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "new", .retain = true);
+    emitters_request(reader, KIND_SUBSCRIBE, (struct subscription){.selector = span_text(path)});
+    cluster_wait_ms(2000);
+    cr_assert_str_eq(emitters_received(reader) + strlen("done "),
+                     at_path("=old+replay+retained", NULL));
+    stop_holding(0, 2);
+    EMIT(publisher, path, "live", .retain = true);
+    cluster_wait_ms(20000);
+    EXPECT(reader, at_path("=new+replay+retained", "=live+retained"));
+}
+
+Test(retained, an_ordinary_subscription_begins_with_the_value)
+{
+    EMIT(publisher, "a", "1", .retain = true);
+    cr_assert_eq(pubsub_subscribe(reader, "a"), ERROR_OK);
+    cluster_wait_ms(5);
+    struct pubsub_event event;
+    cr_assert(pubsub_event(reader, 0, &event));
+    cr_assert(event.update.is_snapshot && event.update.is_emitted);
+}
+
+Test(retained, no_old_value_follows_a_message_during_a_slow_replay)
+{
+    for (char name[] = "p/a"; name[2] <= 'f'; name[2]++)
+        EMIT(publisher, name, "old", .retain = true);
+    cluster_tell(reader, MESH_CONNECTION_FULL);
+    emitters_request(reader, KIND_SUBSCRIBE, (struct subscription){.selector = span_text("p/+")});
+    cluster_wait_ms(20);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    EMIT(publisher, "p/f", "new", .retain = true);
+    cluster_tell(reader, MESH_CONNECTION_WRITABLE);
+    cluster_wait_ms(20);
+    EXPECT(reader, "done p/a=old+replay+retained p/b=old+replay+retained p/c=old+replay+retained "
+                   "p/d=old+replay+retained p/f=new+retained p/e=old+replay+retained");
+}
+
+Test(retained, nor_does_one_that_waits_in_the_inbox)
+{
+    EMIT(publisher, "p/a", "old", .retain = true, .delivery = 1);
+    EMIT(publisher, "p/b", "old", .retain = true, .delivery = 1);
+    SUBSCRIBE(reader, "p/+", .delivery = 1);
+    EMIT(publisher, "p/b", "new", .retain = true);
+    emitters_ack(reader, (struct emit_ack){.position = 1});
+    EXPECT(reader, "p/a=old/1@1+replay+retained p/b=new+retained");
+}
+
+Test(retained, writes_outlive_their_session_and_their_sequencer)
+{
+    char value[64];
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    for (int i = 0; i < 100; i++)
+        EMIT(publisher, path, i < 99 ? "early" : "last", .retain = true);
+    cluster_disconnect(publisher);
+    cluster_crash(2);
+    cluster_wait_ms(15000);
+    cr_assert_eq(pubsub_fetch(reader, path, value), 1);
+    cr_assert_str_eq(value, "last");
+    cr_assert_eq(cluster_count(0, COUNTER_emit_window_messages), 0);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_retain_failed), 0);
+}
+
+Test(retained, a_path_with_history_is_refused_before_delivery)
+{
+    cr_assert_eq(pubsub_publish(publisher, "chat", "1").code, ERROR_OK);
+    SUBSCRIBE(reader, "chat", .delivery = 0);
+    cluster_forget(publisher);
+    EMIT(publisher, "chat", "2", .retain = true, .delivery = 2, .key = 1);
+    EMIT(publisher, "chat", "3", .delivery = 2, .key = 1); /* the refusal has freed the key */
+    EXPECT(publisher, "TOPIC_EXISTS_MISMATCH ok");
+    EXPECT(reader, "chat=3");
+}
+
+Test(retained, subscribers_converge_after_a_partition)
+{
+    SUBSCRIBE(reader, path, .delivery = 0);
+    cluster_cut_off(1);
+    cluster_wait_ms(15000);
+    EMIT(publisher, path, "apart", .retain = true);
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    EMIT(publisher, path, "together", .retain = true);
+    cluster_wait_ms(100);
+    EXPECT(reader, at_path("=apart+retained", "=together+retained"));
+}
+
+Test(retained, a_silent_member_delays_subscriptions_once)
+{
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    emitters_request(reader, KIND_SUBSCRIBE, (struct subscription){.selector = span_text("a")});
+    emitters_request(reader, KIND_UNSUBSCRIBE, (struct subscription){.selector = span_text("a")});
+    cluster_wait_ms(950);
+    EXPECT(reader, "");
+    cluster_wait_ms(150);
+    EXPECT(reader, "done done");
+    for (char selector[] = "a"; selector[0] <= 'z'; selector[0]++)
+        SUBSCRIBE(reader, selector, .delivery = 0);
+    cr_assert_eq(cluster_count(1, COUNTER_emit_barrier_timeouts), 1);
+
+    stop_holding(1, 2);
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    emitters_request(reader, KIND_SUBSCRIBE, (struct subscription){.selector = span_text("0")});
+    cluster_wait_ms(500);
+    EXPECT(reader, "");
+}
