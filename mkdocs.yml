@@ -18,6 +18,7 @@ nav:
       - Web page: tutorials/web-page.md
       - Service: tutorials/service.md
       - Cluster: tutorials/cluster.md
+      - MQTT: tutorials/mqtt.md
   - Concepts:
       - concepts/overview.md
       - concepts/sessions.md
@@ -35,6 +36,8 @@ nav:
       - guides/python.md
       - guides/c.md
       - guides/http-api.md
+      - guides/mqtt.md
+      - guides/mqtt-migration.md
       - guides/webhooks.md
       - guides/multi-tenancy.md
       - guides/load-testing.md

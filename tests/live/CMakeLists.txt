@@ -27,7 +27,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       weftbench peers quickstart filter_commands workers browser browser_tokens dashboard
       http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_package javascript_rooms javascript_storage documents monitoring shop
-      oidc_login react web_balancer web_proxies
+      mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies
       web_slow library_deltas library_examples library_retry libraries_of_others node_losses
       ${released})
 else()

@@ -134,7 +134,7 @@ async function logIn(name, ...password) {
 async function browse(line) {
     const [, verb, what] = line.trim().match(/^(\w+) ([^]*)$/);
     browser ??= await openBrowser(CHROMIUM, '--ignore-certificate-errors',
-        '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost');
+        '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.?, EXCLUDE localhost');
     if (verb === 'open') await browser.open(what);
     else if (verb === 'logs') await logIn(...what.split(' ').slice(1));
     else await browser.until(`document.body.innerText.includes(${JSON.stringify(what)})`)

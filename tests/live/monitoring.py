@@ -93,6 +93,7 @@ ILL = {
     "WeftTopicsNotSaved": at_a(topics_file_unsaved_seconds="0x70 0+15x10"),
     "WeftTopicsFileSetAside": at_a(topics_file_copies="1x80"),
     "WeftWritesUnreplicated": at_a(writes_unreplicated_total="0+1x80"),
+    "WeftSessionsUnreplicated": at_a(sessions_unreplicated="3x80"),
     "WeftHistoryNearLimit": at_a(history_bytes="81x80"),
     "WeftHistoryEvicted": at_a(history_evicted_total="0x70 1x10"),
     "WeftJwksStale": at_a(jwks_age_seconds="3000+15x80"),
@@ -112,6 +113,8 @@ FURTHER = [
     (at_a(grant_writes_refused_total="0+1x80"), ["WeftGrantWritesFail"]),
     (at_a(sessions_refused_rate_total="0+3x80"), ["WeftClientsRefused"]),
     (at_a(writes_unreplicated_total="0+1x80", members_expected="1x80"), []),  # a single node
+    (at_a(sessions_unreplicated="3x80", members_expected="1x80"), []),
+    (at_a(sessions_unreplicated="0x75 3 0x5"), []),  # replicas are rebuilt after a failover
     (at_a(tokens_deferred_total="0+1x80"), []),  # tokens with unknown key ids
     (at_a(jwks_fetches_failed_total="0+1x80"), []),  # the cached keys suffice
 ]
