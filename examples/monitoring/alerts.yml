@@ -167,6 +167,14 @@ groups:
           summary: "{{ $labels.instance }} acknowledges writes that no other node holds"
           todo: "Restore its peers or the network. Set writes.min_members to refuse such writes instead."
 
+      - alert: WeftSessionsUnreplicated
+        expr: weft_sessions_unreplicated > 0 and weft_members_expected > 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $value }} sessions on {{ $labels.instance }} have no replica"
+          todo: "Their queued messages and wills would be lost with this node. Restore its peers or the network, and check that they run 0.4.0 or later and that copies.number is not 0."
+
       - alert: WeftHistoryNearLimit
         expr: weft_history_bytes / weft_history_limit_bytes > 0.8
         for: 5m

@@ -18,8 +18,9 @@ RUN --mount=type=bind,from=build,source=/weft/build/release/packages,target=/pac
     rm -rf /var/lib/apt/lists/* && \
     install -d -o 7310 -g 7310 -m 700 /var/lib/weft /keys
 USER 7310:7310
-# Clients, nodes (two ports), and HTTP: health checks, metrics, the dashboard.
-EXPOSE 7310 7311 7312 8310
+# Clients, nodes (two ports), HTTP (health checks, metrics, the dashboard), and MQTT without and with
+# TLS if the configuration enables it.
+EXPOSE 7310 7311 7312 8310 1883 8883
 HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["/bin/bash", "-c", "\
     exec 3<>/dev/tcp/127.0.0.1/8310 && \
     printf 'GET /healthz HTTP/1.1\\r\\nHost: localhost\\r\\nConnection: close\\r\\n\\r\\n' >&3 && \

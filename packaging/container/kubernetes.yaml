@@ -45,9 +45,10 @@ data:
       "host": "0.0.0.0",
       "memory": {
         "copies": "128MiB",
-        "grants": "128MiB",
+        "grants": "64MiB",
         "history": "128MiB",
-        "properties": "128MiB",
+        "inboxes": "128MiB",
+        "properties": "64MiB",
         "queues": "256MiB",
         "topics": "256MiB"
       },
@@ -131,7 +132,7 @@ spec:
         app.kubernetes.io/name: weft
         app.kubernetes.io/instance: "weft"
       annotations:
-        checksum/config: "9e74b5416808be724ec90ad0d6d093bc81345386c900b71249d3a1c3cae2bb0d"
+        checksum/config: "88c90260b1486e275271f355b1a8e21e910d687b27040fb005f2dec5fd2c5be4"
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

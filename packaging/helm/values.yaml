@@ -28,10 +28,11 @@ config:
   # These budgets leave about 1 GiB of resources.limits.memory for connections and sessions.
   memory:
     queues: 256MiB
-    properties: 128MiB
+    inboxes: 128MiB
+    properties: 64MiB
     topics: 256MiB
     history: 128MiB
-    grants: 128MiB
+    grants: 64MiB
     copies: 128MiB
 
 # The web port always serves health checks. It accepts WebSocket sessions and HTTP API calls only
@@ -40,6 +41,11 @@ web:
   tlsSecret: "" # a Secret of type kubernetes.io/tls, with which the nodes terminate TLS
   proxies: [] # addresses or networks of the proxies that terminate TLS
   names: [] # host names in URLs, besides those of the Service and the Ingress
+
+# Either value enables MQTT. Further settings, such as client_ca, go into config.mqtt.
+mqtt:
+  tlsSecret: "" # a Secret of type kubernetes.io/tls; opens port 8883
+  proxies: [] # load balancers that send the PROXY header; opens the unencrypted port 1883
 
 service:
   type: ClusterIP

@@ -35,6 +35,7 @@ EVERYTHING = {
     "keys": {"secret": "a", "peers": "b"},
     "config": {"web": {"api": False}, "sessions": {"max": 1000000}},
     "web": {"tlsSecret": "tls", "proxies": ["192.0.2.0/24"], "names": ["other.example.org"]},
+    "mqtt": {"tlsSecret": "devices", "proxies": ["192.0.2.0/24"]},
     "service": {"type": "LoadBalancer", "annotations": LABELS},
     "ingress": {"enabled": True, "className": "nginx", "host": "live.example.org",
                 "tlsSecret": "public", "annotations": LABELS},
@@ -135,6 +136,10 @@ def values_reach_the_objects(mesh):
     config = config_of(objects, "live")
     check((config["expect"], config["writes"]) == (5, {"min_members": 3}), config)
     check(config["web"]["clients"] and not config["web"]["api"], f"`config` overrides: {config}")
+    check(config["mqtt"]["proxies"] == ["192.0.2.0/24"], config)
+    for rendered, name, expected in ((objects, "live", [1883, 8883]), (render(), "weft", [])):
+        ports = [port["port"] for port in rendered["Service", name]["spec"]["ports"]]
+        check(ports == [7310, 8310, *expected], f"MQTT's ports are open only if enabled: {ports}")
     check(config["sessions"] == {"max": 1000000}, config)
     check({"live", "live.default.svc", "live.example.org", "other.example.org"} <=
           set(config["web"]["names"]), config)
@@ -164,6 +169,7 @@ def invalid_values_are_explained(mesh):
              "requires serviceMonitor.tlsConfig"),
             ({"config": {"port": 7000}}, "config must not set port"),
             ({"config": {"web": {"port": 80}}}, "config must not set web.port"),
+            ({"config": {"mqtt": {"tls_port": 443}}}, "config must not set mqtt.tls_port"),
             ({"config": {"drain.limit": "5m"}}, "config must not set drain.limit")):
         done = helm("template", "weft", values=values)
         check(done.returncode != 0 and expected in done.stderr, f"{values}: {done.stderr}")

@@ -9,6 +9,7 @@ import re
 import shlex
 import shutil
 import signal
+import socket
 import subprocess
 
 import yaml
@@ -16,6 +17,7 @@ import yaml
 from _helm import BUILD, CONTAINER, need_helm, render
 from _http import api_key
 from _mesh import SOURCE, check, run_tests, wait_until
+from _mqtt import BAD_LOGIN, Client, connect
 from _runtime import GATEWAY, Runtime, enter_own_network
 from _tls import ECDSA, NAME, Pair
 
@@ -228,13 +230,13 @@ def the_default_chart_refuses_anonymous_clients_and_keeps_data(mesh):
     stop(nodes)
 
 
-def the_web_port_serves_an_ingress_tls_clients_and_prometheus(mesh):
+def tls_serves_an_ingress_clients_prometheus_and_mqtt(mesh):
     folder, pair = pathlib.Path(mesh.folder), Pair(mesh, "live", ECDSA)
     (folder / "tls").mkdir()
     shutil.copy(pair.certificate, folder / "tls/tls.crt")
     shutil.copy(pair.key, folder / "tls/tls.key")
     values = {"replicas": 1, "shutdown": {"delaySeconds": 0},
-              "web": {"tlsSecret": "tls", "proxies": [GATEWAY]},
+              "web": {"tlsSecret": "tls", "proxies": [GATEWAY]}, "mqtt": {"tlsSecret": "tls"},
               "ingress": {"enabled": True, "host": NAME},
               "serviceMonitor": {"enabled": True, "tlsConfig": {"serverName": NAME}},
               "config": {"permissions": {"shop": ["update:prices/**", "modify:prices/**"]}}}
@@ -256,6 +258,14 @@ def the_web_port_serves_an_ingress_tls_clients_and_prometheus(mesh):
     check(fetch(address, endpoint["path"], tls=pair)[0] == 401, "metrics require the token")
     result = fetch(address, endpoint["path"], tls=pair, Authorization=f"Bearer {token}")
     check(result[0] == 200 and "weft_ready" in result[1], f"{result}")
+
+    def dial():
+        return pair.context.wrap_socket(socket.create_connection((address, 8883), 30),
+                                        server_hostname=NAME)
+
+    check(Client(None, sock=dial()).login("anonymous").code == BAD_LOGIN, "MQTT requires a login")
+    connect(None, user="shop", password=key, sock=dial()).publish("prices/tea", b"4.3", retain=True)
+    check(fetch(address, "/", port=1883)[0] == 0, "the unencrypted port is closed")
 
 
 class Compose:
@@ -315,5 +325,5 @@ def compose_refuses_anonymous_clients_and_keeps_data(mesh):
 need_helm()
 enter_own_network()
 run_tests([the_default_chart_refuses_anonymous_clients_and_keeps_data,
-           the_web_port_serves_an_ingress_tls_clients_and_prometheus,
+           tls_serves_an_ingress_clients_prometheus_and_mqtt,
            compose_refuses_anonymous_clients_and_keeps_data])

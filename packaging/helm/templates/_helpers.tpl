@@ -75,11 +75,22 @@ web:
   {{- if .Values.serviceMonitor.enabled }}
   token_file: /keys/secret/tokens
   {{- end }}
+{{- if or .Values.mqtt.tlsSecret .Values.mqtt.proxies }}
+mqtt:
+  host: 0.0.0.0
+  {{- with .Values.mqtt.proxies }}
+  proxies: {{ toJson . }}
+  {{- end }}
+  {{- if .Values.mqtt.tlsSecret }}
+  certificate: /keys/mqtt/tls.crt
+  certificate_key: /keys/mqtt/tls.key
+  {{- end }}
+{{- end }}
 {{- end -}}
 
 {{- define "weft.config" -}}
 {{- $config := mustMergeOverwrite (include "weft.generatedConfig" . | fromYaml) .Values.config -}}
-{{- range list "port" "web.port" "stop.delay" "drain.limit" -}}
+{{- range list "port" "web.port" "mqtt.port" "mqtt.tls_port" "stop.delay" "drain.limit" -}}
 {{- $parts := splitList "." . -}}
 {{- $parent := ternary $.Values.config (get $.Values.config (first $parts) | default dict)
   (eq (len $parts) 1) -}}

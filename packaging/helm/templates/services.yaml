@@ -38,3 +38,9 @@ spec:
   ports:
     - { name: clients, port: 7310 }
     - { name: http, port: 8310 }
+    {{- if .Values.mqtt.proxies }}
+    - { name: mqtt, port: 1883 }
+    {{- end }}
+    {{- if .Values.mqtt.tlsSecret }}
+    - { name: mqtts, port: 8883 }
+    {{- end }}

@@ -103,6 +103,12 @@ spec:
             - { name: gossip, containerPort: 7311 }
             - { name: forward, containerPort: 7312 }
             - { name: http, containerPort: 8310 }
+            {{- if .Values.mqtt.proxies }}
+            - { name: mqtt, containerPort: 1883 }
+            {{- end }}
+            {{- if .Values.mqtt.tlsSecret }}
+            - { name: mqtts, containerPort: 8883 }
+            {{- end }}
           readinessProbe:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 2
@@ -127,6 +133,9 @@ spec:
             {{- if .Values.web.tlsSecret }}
             - { name: tls, mountPath: /keys/tls, readOnly: true }
             {{- end }}
+            {{- if .Values.mqtt.tlsSecret }}
+            - { name: mqtt, mountPath: /keys/mqtt, readOnly: true }
+            {{- end }}
       volumes: # the mode 288 is 0440
         - name: config
           configMap: { name: {{ $name | quote }} }
@@ -136,6 +145,10 @@ spec:
           configMap: { name: {{ include "weft.peers" . | quote }} }
         {{- with .Values.web.tlsSecret }}
         - name: tls
+          secret: { secretName: {{ quote . }}, defaultMode: 288 }
+        {{- end }}
+        {{- with .Values.mqtt.tlsSecret }}
+        - name: mqtt
           secret: { secretName: {{ quote . }}, defaultMode: 288 }
         {{- end }}
   volumeClaimTemplates:

@@ -1,0 +1,74 @@
+// mqtt_javascript.mjs - MQTT.js with its default settings, in Node and in Chromium, beside weft's
+// own JavaScript client. mqttjs/ pins its version.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import test from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { openBrowser } from './_browser.mjs';
+import { skip, until, withMesh } from './_mesh.mjs';
+import { openSite } from './_site.mjs';
+
+const CHROMIUM = '/usr/bin/chromium', FOLDER = join(process.env.WEFT_BIN, '..', 'mqttjs');
+const MQTT = ['--mqtt', '--set', 'mqtt.port=0'];
+if (!existsSync(CHROMIUM)) skip('chromium is not installed');
+
+const pathOf = relative => fileURLToPath(new URL(relative, import.meta.url));
+execFileSync('python3', ['-B', '-c',
+    'import npm, pathlib, sys; sys.exit(npm.install(*map(pathlib.Path, sys.argv[1:])))',
+    pathOf('mqttjs'), FOLDER], { cwd: pathOf('../lint'), stdio: 'inherit' });
+const mqtt = createRequire(join(FOLDER, 'package.json'))('mqtt');
+
+/** Publishes at each QoS, and returns what the client's own subscription receives. It also runs in
+ *  the page. */
+async function exchange(mqtt, url, options) {
+    const client = await mqtt.connectAsync(url, options), received = [];
+    await client.subscribeAsync('js/#', { qos: 2 });
+    for (const qos of [0, 1, 2]) {
+        const next = new Promise(resolve => client.once('message',
+            (topic, payload, packet) => resolve(`${topic} ${payload} ${packet.qos}`)));
+        await client.publishAsync('js/t', JSON.stringify({ qos }), { qos });
+        received.push(await next);
+    }
+    await client.endAsync();
+    return received;
+}
+
+const EXPECTED = [0, 1, 2].map(qos => `js/t {"qos":${qos}} ${qos}`);
+const VERSIONS = [{}, { protocolVersion: 5 }];
+
+test('in Node, over TCP and WebSocket', { timeout: 120000 }, () => withMesh(async mesh => {
+    const node = await mesh.start('a', ...MQTT), [, address] = await node.says(/ mqtt=(\S+)/);
+    for (const url of [`mqtt://${address}`, node.page.replace('http', 'ws')]) {
+        for (const options of VERSIONS)
+            assert.deepEqual(await exchange(mqtt, url, options), EXPECTED, url);
+    }
+}));
+
+test('in Chromium, with a native subscriber', { timeout: 120000 }, () => withMesh(async mesh => {
+    const site = await openSite({ answers: {
+        '/mqtt.js': () => readFileSync(join(FOLDER, 'node_modules/mqtt/dist/mqtt.min.js')) } });
+    const a = await mesh.start('a', ...MQTT, '--set', `web.origins=${site.origin}`);
+    const weft = await mesh.connect(await mesh.start('b')), values = [];
+    await weft.subscribe('js/**', value => values.push(value), { emitted: true });
+    const page = await openBrowser(CHROMIUM), url = `${a.page.replace('http', 'ws')}mqtt`;
+    try {
+        await page.open(`${site.origin}/`);
+        await page.until("document.title === 'site'");
+        await page.run(`document.head.append(
+            Object.assign(document.createElement('script'), { src: '/mqtt.js' }))`);
+        await page.until("typeof mqtt === 'object'");
+        for (const options of VERSIONS) {
+            assert.deepEqual(
+                await page.run(`(${exchange})(mqtt, '${url}', ${JSON.stringify(options)})`),
+                EXPECTED);
+        }
+        await until(() => values.length >= 6, 'the native client receives the messages');
+        assert.deepEqual(values, [0, 1, 2, 0, 1, 2].map(qos => ({ qos })));
+    } finally {
+        await page.close();
+        site.close();
+    }
+}));
