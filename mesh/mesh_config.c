@@ -63,6 +63,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .request_timeout_ms = 10000,
         .emit_window = 65536,
         .emit_timeout_ms = 30000,
+        .emit_link_delay_ms = 2,
         .inbox_messages = 10000,
         .inbox_bytes = 16 * 1024 * 1024,
         .inbox_memory_max = UINT64_C(1024) * 1024 * 1024,

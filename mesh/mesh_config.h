@@ -75,6 +75,7 @@ struct mesh_config {
     uint32_t request_timeout_ms; /* when the caller names none */
     uint32_t emit_window;        /* emitted messages that await acknowledgement */
     uint32_t emit_timeout_ms;    /* then their publisher receives OUTCOME_UNKNOWN */
+    uint32_t emit_link_delay_ms; /* how long level 0 messages may wait for others on a link */
     uint32_t inbox_messages, inbox_bytes; /* per session */
     uint64_t inbox_memory_max;            /* node-wide */
     uint32_t requests_in_flight_max;

@@ -188,6 +188,9 @@ enum config_type {
     X(EMIT_TIMEOUT, "emit.timeout", DURATION, mesh.emit_timeout_ms, 1000, 3600000,                 \
       "How long an emitted message may await other nodes before its publisher receives "           \
       "`OUTCOME_UNKNOWN`.")                                                                        \
+    X(EMIT_LINK_DELAY, "emit.link_delay", DURATION, mesh.emit_link_delay_ms, 0, 50,                \
+      "Longest time that a busy node delays level 0 messages to send them to other nodes "         \
+      "together, which saves CPU. Small clusters wait less. 0 disables the delay.")                \
     X(QUEUES, "memory.queues", SIZE64, mesh.queue_memory_max, 16777216, 1099511627776,             \
       "Memory for all queues of the node. At the limit the largest queues are conflated, and "     \
       "then their sessions are closed.")                                                           \

@@ -294,6 +294,15 @@ bool emitter_is_synced(struct emitter *emitter)
 
 /* -- members and sessions -- */
 
+/* More links mean emptier frames, so the period grows with the cluster, up to emit.link_delay. */
+static void set_pacing(const struct emitter *emitter, uint32_t members)
+{
+    const struct context *context = emitter->env.context;
+    uint64_t period_ns = (members + 1) * MS_NS / 4;
+    uint64_t max_ns = context->config->emit_link_delay_ms * MS_NS;
+    outbox_set_pacing(context->outbox, period_ns < max_ns ? period_ns : max_ns);
+}
+
 void emitter_node_joined(struct emitter *emitter, const struct node *node)
 {
     struct emit_peer *peer = &emitter->peers[node->slot];
@@ -301,6 +310,7 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
         return;
     *peer = (struct emit_peer){.instance = node->instance};
     transfers_init_peer(emitter, peer);
+    set_pacing(emitter, emitter->env.peers->count);
     peer->barrier.was_absent = directory_has_lost_interest(emitter->env.directory, node->instance);
     barrier_report_absence(emitter, peer);
     emitter->is_congested = true; /* its link may not be up yet */
@@ -312,6 +322,7 @@ void emitter_node_gone(struct emitter *emitter, const struct node *node)
     routing_peer_lost(emitter, peer);
     link_receiver_clear(emitter, peer);
     barrier_peer_lost(emitter, peer);
+    set_pacing(emitter, emitter->env.peers->count - 1);
     peer->instance = 0;
 }
 

@@ -70,7 +70,8 @@ static void forward_once(struct emitter *emitter, struct emit_peer *peer, struct
                                      .schema = forward == NULL ? NULL : &emit_forward_schema,
                                      .fields = forward,
                                      .body = span_of(shared->content, shared->bytes),
-                                     .is_copied = true};
+                                     .is_copied = true,
+                                     .is_paced = true};
     if (send_queue_send(&link->forward, &message) == ERROR_OK)
         count(context, COUNTER_emit_forwarded);
     else
