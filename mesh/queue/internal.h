@@ -4,6 +4,7 @@
 
 #include "mesh/queue/action_queue.h"
 #include "mesh/queue/fanout.h"
+#include "mesh/queue/link_pacing.h"
 #include "mesh/queue/outbox.h"
 
 struct outbox {
@@ -22,6 +23,9 @@ struct outbox {
     uint32_t closing;           /* of these, in the list CLOSING */
     uint32_t disconnect_tokens; /* token bucket for paced disconnects */
     uint64_t now_ms;
+    uint64_t now_ns;
+    struct link_pacing pacing;
+    uint32_t pull_paced; /* paced messages in this pull's frames */
     struct shared_pool shared;
     struct weights weights;
     struct queues flagged;     /* see outbox_next_flagged */

@@ -10,7 +10,7 @@
  * A queue that holds only topic updates is in UPDATES instead of READY. One update may go to
  * 100,000 sessions, but a pull yields only a few hundred of their frames and the daemon reads input
  * between pulls, so responses never wait for updates. A queue that ends with QUEUE_DISCONNECT_PACED
- * waits in CLOSING until its connection may be closed.
+ * waits in CLOSING until its connection may be closed, and one with only paced messages in PACED.
  *
  * Each list is a FIFO, so scheduling is fair and deterministic. A queue with several frames sends
  * them round-robin with the others, if possible in one pull, because anything left for a later pull
@@ -88,6 +88,9 @@ static enum schedule_list list_of(const struct send_queue *queue)
         return SCHEDULE_CLOSING;
     if (send_queue_must_wait(queue))
         return send_queue_is_copied(queue) ? SCHEDULE_NONE : SCHEDULE_HELD;
+    if (queue->is_paced && queue->outbox->now_ns < queue->outbox->pacing.until_ns &&
+        queue->messages < LINK_PACING_MESSAGES_MAX && queue->bytes < LINK_PACING_BYTES_MAX)
+        return SCHEDULE_PACED;
     bool has_updates_alone = queue->others == 0 && queue->urgent_messages == 0;
     return has_updates_alone ? SCHEDULE_UPDATES : SCHEDULE_READY;
 }
@@ -235,12 +238,23 @@ bool outbox_has_more(const struct outbox *outbox)
            !action_queue_is_empty(&outbox->actions) || outbox_is_disconnect_due(outbox);
 }
 
-uint64_t outbox_deadline_ns(const struct outbox *outbox)
+static uint64_t other_deadline_ns(const struct outbox *outbox)
 {
     if (outbox->closing > 0 || outbox->flagged.first != NULL)
         return (outbox->now_ms + 1) * MS_NS;
     uint32_t wait_ms = fanout_slow_wait_ms(&outbox->batches.readers, (uint32_t)outbox->now_ms);
     return wait_ms == UINT32_MAX ? UINT64_MAX : (outbox->now_ms + wait_ms) * MS_NS;
+}
+
+uint64_t outbox_deadline_ns(const struct outbox *outbox)
+{
+    uint64_t at_ns = other_deadline_ns(outbox), paced_ns = outbox->pacing.until_ns;
+    return outbox->lists[SCHEDULE_PACED].first != NULL && paced_ns < at_ns ? paced_ns : at_ns;
+}
+
+void outbox_set_pacing(struct outbox *outbox, uint64_t period_ns)
+{
+    outbox->pacing.period_ns = period_ns;
 }
 
 void outbox_set_drop_observer(struct outbox *outbox, outbox_drop_fn *on_dropped, void *self)
@@ -283,6 +297,9 @@ void outbox_set_time(struct outbox *outbox, uint64_t now_ns)
 {
     uint64_t now_ms = now_ns / MS_NS, passed_ms = now_ms - outbox->now_ms;
     outbox->now_ms = now_ms;
+    outbox->now_ns = now_ns;
+    while (outbox->lists[SCHEDULE_PACED].first != NULL && now_ns >= outbox->pacing.until_ns)
+        outbox_schedule(outbox, outbox->lists[SCHEDULE_PACED].first);
     if (passed_ms >= DISCONNECTS_BURST)
         outbox->disconnect_tokens = DISCONNECTS_BURST;
     else if ((outbox->disconnect_tokens += (uint32_t)passed_ms * DISCONNECTS_PER_MS) >

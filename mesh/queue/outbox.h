@@ -42,6 +42,9 @@ struct shared_message;
 typedef void outbox_drop_fn(void *self, uint32_t owner, const struct shared_message *message);
 void outbox_set_drop_observer(struct outbox *outbox, outbox_drop_fn *on_dropped, void *self);
 
+/* Sets how long paced messages may wait for others; 0: not at all. */
+void outbox_set_pacing(struct outbox *outbox, uint64_t period_ns);
+
 /* Pauses or resumes frames that hold only topic updates. */
 void outbox_hold_updates(struct outbox *outbox, bool are_held);
 

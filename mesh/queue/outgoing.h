@@ -19,6 +19,7 @@ struct outgoing {
     bool consumes_credit;       /* waits for the receiver's grant, as do all later messages */
     bool is_urgent;             /* overtakes all others and needs no credit */
     bool is_copied;             /* the body is copied at once, so it need not live on */
+    bool is_paced;              /* with is_copied: it may wait for others, see link_pacing.h */
 };
 
 /* Returns the size up to which a frame of the channel is filled. */

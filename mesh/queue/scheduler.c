@@ -84,6 +84,9 @@ static void pull_end(struct outbox *outbox)
         send_queue_copy_bodies(queue);
         outbox_move(outbox, queue, SCHEDULE_NONE);
     }
+    if (outbox->pull_paced > 0)
+        link_pacing_sent(&outbox->pacing, outbox->now_ns, outbox->pull_paced);
+    outbox->pull_paced = 0;
     outbox->pull++;
     outbox->pull_bytes = 0;
     outbox->pull_updates = 0;
@@ -125,6 +128,7 @@ void scheduler_write(struct outbox *outbox, void *frame)
     queue->envelope.sequence++;
     queue->last_frame_pull = outbox->pull;
     outbox->pull_bytes += outbox->pulled_bytes;
+    outbox->pull_paced += queue->is_paced ? outbox->pulled_messages : 0;
     frame_builder_write(queue, outbox->pulled_messages, frame, outbox->pulled_bytes);
     outbox->pulled = NULL;
     fanout_slow_update(&outbox->batches.readers, queue, true);

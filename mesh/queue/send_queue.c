@@ -275,8 +275,9 @@ void send_queue_pushed(struct send_queue *queue, size_t bytes)
     queue->queued_total++;
     send_queue_grown(queue);
     outbox_charge(queue->outbox, OUTBOX_MESSAGE_WORK);
-    /* Only the first message, or a reply after updates, moves a queue to another list. */
-    if (queue->list == SCHEDULE_NONE || (queue->list == SCHEDULE_UPDATES && queue->others > 0))
+    /* Only the first message, one after paced ones, or a reply after updates moves a queue to another list. */
+    if (queue->list == SCHEDULE_NONE || queue->list == SCHEDULE_PACED ||
+        (queue->list == SCHEDULE_UPDATES && queue->others > 0))
         outbox_schedule(queue->outbox, queue);
 }
 
@@ -362,6 +363,7 @@ enum error send_queue_send(struct send_queue *queue, const struct outgoing *mess
     if (message->is_urgent) {
         urgent_pushed(queue, bytes);
     } else {
+        queue->is_paced = message->is_paced && (queue->messages == 0 || queue->is_paced);
         queue->others++;
         send_queue_pushed(queue, bytes);
     }

@@ -54,6 +54,7 @@ enum schedule_list {
     SCHEDULE_UPDATES, /* only updates of topics wait; served after READY */
     SCHEDULE_LATER,   /* has sent its frame in this pull and has more */
     SCHEDULE_HELD,    /* must wait; its bodies are copied when the pull ends */
+    SCHEDULE_PACED,   /* only paced messages wait, until the outbox's next period */
     SCHEDULE_CLOSING, /* has outlived its owner and awaits a paced disconnect */
     SCHEDULE_LISTS
 };
@@ -112,6 +113,7 @@ struct send_queue {
     uint64_t queued_total;           /* messages ever queued: the number of the newest */
     uint64_t sent_total;             /* the number of the last message that left or was dropped */
     bool is_blocked;                 /* full, down or not up yet: pulls skip the queue */
+    bool is_paced;                   /* all waiting messages are */
     /* Credit: what has left since send_queue_init and consumed some, and how far that may go. */
     uint64_t credit_messages_sent, credit_messages_limit;
     uint64_t credit_bytes_sent, credit_bytes_limit; /* header, fields and body */

@@ -168,6 +168,31 @@ Test(routing, invalid_messages_are_refused_and_level_0_reports_once_a_second)
     cr_assert_eq(cluster_count(0, COUNTER_emit_refused), 13);
 }
 
+/* Emits at that rate for 100 ms, and returns the frames that node 0 has sent to other nodes. */
+static uint64_t frames_at(unsigned per_ms)
+{
+    uint64_t before = cluster_count(0, COUNTER_forward_frames_out);
+    for (unsigned i = 0; i < 100 * per_ms; i++) {
+        EMIT(publisher, "a", "", .delivery = 0);
+        cluster_now_ns += 1000000 / per_ms;
+    }
+    cluster_wait_ms(3);
+    return cluster_count(0, COUNTER_forward_frames_out) - before;
+}
+
+Test(routing, only_a_busy_link_gathers_level_0_messages)
+{
+    SUBSCRIBE(far, "a", .delivery = 0);
+    cluster_clients[far].discards = true;
+    cr_assert_geq(frames_at(1), 100);
+    cr_assert_lt(frames_at(5), 150);
+    cr_assert_eq(cluster_count(1, COUNTER_emit_arrived), 600);
+
+    cluster_wait_ms(10);
+    EMIT(publisher, "a", "", .delivery = 0);
+    cr_assert_eq(cluster_count(1, COUNTER_emit_arrived), 601);
+}
+
 Test(routing, a_congested_link_holds_level_0_for_a_second_and_then_drops)
 {
     static char large[900 * 1024];
