@@ -5,6 +5,8 @@
 
 #include "daemon/base/clock.h"
 
+#define OWN_TAG (UINT64_C(1) << 63) /* the events of streams hold pointers, which never have it */
+
 bool poller_open(struct poller *poller)
 {
     poller->fd = epoll_create1(EPOLL_CLOEXEC);
@@ -21,7 +23,8 @@ void poller_close(struct poller *poller)
 static bool poller_watch(struct poller *poller, int fd, uint32_t events, enum poller_source source,
                          uint32_t number)
 {
-    struct epoll_event event = {.events = events, .data.u64 = (uint64_t)source << 32 | number};
+    struct epoll_event event = {.events = events,
+                                .data.u64 = OWN_TAG | (uint64_t)source << 32 | number};
     return epoll_ctl(poller->fd, EPOLL_CTL_ADD, fd, &event) == 0;
 }
 
@@ -50,14 +53,21 @@ static int round_up_to_ms(uint64_t timeout_ns)
 unsigned poller_wait(struct poller *poller, uint64_t timeout_ns,
                      struct poller_event events[POLLER_EVENTS_MAX])
 {
-    const struct epoll_event *ready = poller->ready;
-    int count =
-        epoll_wait(poller->fd, poller->ready, POLLER_EVENTS_MAX, round_up_to_ms(timeout_ns));
+    struct epoll_event *ready = poller->ready;
+    unsigned own = 0, streams = 0;
+    int count = epoll_wait(poller->fd, ready, POLLER_EVENTS_MAX, round_up_to_ms(timeout_ns));
     for (int i = 0; i < count; i++) {
-        events[i].source = (enum poller_source)(ready[i].data.u64 >> 32);
-        events[i].number = (uint32_t)ready[i].data.u64;
+        uint64_t data = ready[i].data.u64;
+        if ((data & OWN_TAG) == 0)
+            ready[streams++] = ready[i];
+        else
+            events[own++] = (struct poller_event){
+                .source = (enum poller_source)((data & ~OWN_TAG) >> 32), .number = (uint32_t)data};
     }
-    return count > 0 ? (unsigned)count : 0;
+    if (streams > 0)
+        events[own++] = (struct poller_event){.source = POLLER_STREAMS, .number = streams};
+    poller->is_saturated = count == POLLER_EVENTS_MAX;
+    return own;
 }
 
 int poller_socket_events(void *socket)

@@ -22,7 +22,8 @@ enum poller_source {
     POLLER_PORT_PROBE, /* number: slot */
     POLLER_SIGNALS,
     POLLER_PACER,
-    POLLER_GATEWAY, /* number: see gateway.c */
+    POLLER_GATEWAY, /* the I/O threads have sent messages */
+    POLLER_STREAMS, /* number: how many events of the inline loop are in poller.ready */
 };
 
 struct poller_event {
@@ -34,8 +35,11 @@ enum { POLLER_EVENTS_MAX = 256 };
 
 struct poller {
     int fd;
-    /* Output of epoll_wait. On the stack, the compiler would zero all 3 KiB in each iteration. */
+    /* Output of epoll_wait. On the stack, the compiler would zero all 3 KiB in each iteration.
+     * The inline loop registers its sockets with `fd` itself, because nesting its own epoll would
+     * cost a system call per wake-up. poller_wait moves their events to the front. */
     struct epoll_event ready[POLLER_EVENTS_MAX];
+    bool is_saturated; /* further descriptors may be ready than poller_wait has returned */
 };
 
 /* Returns false with errno. */

@@ -182,6 +182,7 @@ static void hear(struct poller_event event)
     case POLLER_MONITOR:
     case POLLER_PACER:
     case POLLER_GATEWAY:
+    case POLLER_STREAMS:
     case POLLER_SIGNALS:
     case POLLER_TOPICS_FILE:
     case POLLER_STATE_FILE:
