@@ -15,8 +15,6 @@ enum {
     GATEWAY_STOP_S = 3,
 };
 
-enum { GATEWAY_EVENT_INBOX, GATEWAY_EVENT_INLINE }; /* the numbers of POLLER_GATEWAY */
-
 #define GATEWAY_CERTIFICATE_POLL_NS                                                                \
     (60 * CLOCK_S_NS) /* how long a renewed certificate waits, and a revoked one */
 #define GATEWAY_LATE_NS (UINT64_C(24) * 3600 * CLOCK_S_NS)
@@ -343,12 +341,14 @@ void gateway_set_tokens(struct gateway *gateway, const struct access_tokens *tok
 
 /* -- frames -- */
 
-void gateway_on_readable(struct gateway *gateway, uint32_t number)
+void gateway_on_readable(struct gateway *gateway)
 {
-    if (number == GATEWAY_EVENT_INLINE)
-        io_thread_poll(gateway->inline_loop);
-    else
-        gateway->clients.is_inbox_awake = true;
+    gateway->clients.is_inbox_awake = gateway->has_input = true;
+}
+
+void gateway_on_streams(struct gateway *gateway, const struct epoll_event *events, unsigned count)
+{
+    io_thread_handle(gateway->inline_loop, events, count);
     gateway->has_input = true;
 }
 
@@ -426,9 +426,6 @@ static bool gateway_start_loops(struct gateway *gateway, struct io_thread_setup 
         if (gateway->inline_loop == NULL)
             return false;
         gateway->clients.inline_inbox = io_thread_outbox(gateway->inline_loop);
-        if (!poller_add(env->poller, io_thread_fd(gateway->inline_loop), POLLER_GATEWAY,
-                        GATEWAY_EVENT_INLINE))
-            return false;
     }
     for (setup.index = setup.threads; setup.index-- > 0;) {
         setup.stats = collect_stats(env->mesh, gateway, clock_now_ns(), &none, false);
@@ -457,6 +454,7 @@ bool gateway_start(struct gateway *gateway, const struct config *config,
     const struct io_thread_setup setup = {
         .threads = gateway->threads,
         .has_inline = gateway_is_inline(config),
+        .inline_epoll_fd = env->poller->fd,
         .members = gateway->members,
         .core_inbox = &gateway->clients.inbox,
         .counters = &gateway->counters,
@@ -468,10 +466,9 @@ bool gateway_start(struct gateway *gateway, const struct config *config,
                   gateway->certificates[CERTIFICATE_MQTT].current.pair},
         .tokens = tokens,
     };
-    bool is_valid =
-        gateway_clients_open(&gateway->clients, gateway->members, gateway->threads,
-                             env->address_limits, env->first_number) &&
-        poller_add(env->poller, gateway->clients.inbox.fd, POLLER_GATEWAY, GATEWAY_EVENT_INBOX);
+    bool is_valid = gateway_clients_open(&gateway->clients, gateway->members, gateway->threads,
+                                         env->address_limits, env->first_number) &&
+                    poller_add(env->poller, gateway->clients.inbox.fd, POLLER_GATEWAY, 0);
     for (unsigned i = 0; is_valid && i < gateway->threads + setup.has_inline; i++)
         is_valid = mailbox_open(&gateway->members[i].box);
     return (is_valid && gateway_start_loops(gateway, setup, env)) ||

@@ -70,7 +70,10 @@ bool gateway_start(struct gateway *gateway, const struct config *config,
 bool gateway_stop(struct gateway *gateway);
 
 /* Handles a POLLER_GATEWAY event. */
-void gateway_on_readable(struct gateway *gateway, uint32_t number);
+void gateway_on_readable(struct gateway *gateway);
+
+/* Handles a POLLER_STREAMS event. */
+void gateway_on_streams(struct gateway *gateway, const struct epoll_event *events, unsigned count);
 
 /* Passes the clients' input to the core. */
 static inline void gateway_receive(struct gateway *gateway, struct core_input *core)

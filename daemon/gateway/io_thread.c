@@ -171,14 +171,9 @@ static void *run_thread(void *argument)
     return NULL;
 }
 
-int io_thread_fd(const struct io_thread *thread)
+void io_thread_handle(struct io_thread *thread, const struct epoll_event *events, unsigned count)
 {
-    return thread->io.loop.fd;
-}
-
-void io_thread_poll(struct io_thread *thread)
-{
-    stream_loop_poll(&thread->io.loop, 0);
+    stream_loop_handle(&thread->io.loop, events, count);
 }
 
 uint64_t io_thread_run(struct io_thread *thread, struct mailbox_item *from_core)
@@ -238,6 +233,7 @@ static bool open_loop(struct io_thread *thread, const struct io_thread_setup *se
     thread->http.stats = setup->stats;
     api_init(&thread->http);
     return stream_loop_init(&io->loop, &connection_stream_handler) &&
+           (!is_inline || stream_loop_share(&io->loop, setup->inline_epoll_fd)) &&
            (setup->index != IO_POOL_FIRST || open_listeners(thread, setup->ports)) &&
            stream_loop_watch(&io->loop, &thread->mail) &&
            (is_inline || (setup->stats != NULL &&

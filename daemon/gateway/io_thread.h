@@ -23,6 +23,7 @@ struct certificate_message {
 struct io_thread_setup {
     unsigned index, threads; /* index == threads: the inline one */
     bool has_inline;
+    int inline_epoll_fd; /* of the core's loop, which waits for the inline one's events too */
     struct io_pool_member *members;
     struct mailbox *core_inbox;
     struct io_counters *counters;
@@ -52,9 +53,8 @@ void io_thread_destroy(struct io_thread **thread);
 
 /* For the inline loop: */
 
-/* Returns a descriptor that is readable when io_thread_poll has work. */
-int io_thread_fd(const struct io_thread *thread);
-void io_thread_poll(struct io_thread *thread);
+/* Handles the events of its descriptors. */
+void io_thread_handle(struct io_thread *thread, const struct epoll_event *events, unsigned count);
 
 /* Handles the core's messages and ends the iteration. Returns when the next iteration is due at the
  * latest: 0 for at once, UINT64_MAX for never. */

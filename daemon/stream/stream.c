@@ -7,6 +7,7 @@
 #include "daemon/stream/stream.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -533,6 +534,18 @@ void stream_loop_poll(struct stream_loop *loop, uint64_t wake_ns)
         count = epoll_wait(loop->fd, events, BATCH_IO_MAX, i == 0 ? timeout_ms(wake_ns) : 0);
         handle_events(loop, events, count);
     }
+}
+
+bool stream_loop_share(struct stream_loop *loop, int epoll_fd)
+{
+    return dup3(epoll_fd, loop->fd, O_CLOEXEC) >= 0;
+}
+
+void stream_loop_handle(struct stream_loop *loop, const struct epoll_event *events, unsigned count)
+{
+    for (unsigned at = 0; at < count; at += BATCH_IO_MAX)
+        handle_events(loop, events + at,
+                      count - at < BATCH_IO_MAX ? (int)(count - at) : BATCH_IO_MAX);
 }
 
 bool stream_loop_watch(struct stream_loop *loop, struct stream_watch *watch)

@@ -7,8 +7,8 @@
  * LINGERING has shut down the sending side and discards input. Closing a socket with unread input
  * would reset the connection, and the peer could lose the last response (RFC 9112, 9.6).
  *
- * Handlers run only from stream_loop_poll, stream_loop_run_deferred and stream_start_tls, so every
- * other function is safe to call from a handler, on any stream of the loop.
+ * Handlers run only from stream_loop_poll, _handle and _run_deferred, and from stream_start_tls, so
+ * every other function is safe to call from a handler, on any stream of the loop.
  *
  * Memory: a stream is embedded in its owner. It has buffers only while input is unconsumed or the
  * socket is full. The loop has about 600 KiB for the reads and writes of all streams. */
@@ -25,6 +25,7 @@
 
 enum stream_state { STREAM_OPEN, STREAM_FLUSHING, STREAM_LINGERING, STREAM_DEAD };
 
+struct epoll_event;
 struct stream_buffer;
 
 struct stream {
@@ -69,7 +70,7 @@ struct stream_watch {
 };
 
 struct stream_loop {
-    int fd; /* epoll; readable when stream_loop_poll has work */
+    int fd; /* epoll */
     const struct stream_handler *handler;
     struct list all, deferred, timed;
     uint64_t sweep_ns; /* when `timed` is checked next */
@@ -88,6 +89,11 @@ void stream_loop_unwatch(struct stream_loop *loop, const struct stream_watch *wa
 
 /* Waits for events until wake_ns (0: not at all; UINT64_MAX: without limit), and handles them. */
 void stream_loop_poll(struct stream_loop *loop, uint64_t wake_ns);
+
+/* Makes a new loop use the caller's epoll instead of its own. The caller then waits, and passes the
+ * events that are not its own to stream_loop_handle. Returns false on failure. */
+bool stream_loop_share(struct stream_loop *loop, int epoll_fd);
+void stream_loop_handle(struct stream_loop *loop, const struct epoll_event *events, unsigned count);
 
 /* Sends what was written since the last flush, with one system call for up to 64 streams. */
 void stream_loop_flush(struct stream_loop *loop);
