@@ -25,6 +25,8 @@ nav:
       - concepts/request-reply.md
       - concepts/topics.md
       - concepts/messages.md
+      - concepts/emit.md
+      - concepts/choosing.md
       - concepts/presence.md
       - concepts/session-control.md
       - concepts/backpressure.md
@@ -84,6 +86,7 @@ nav:
       - internals/membership.md
       - internals/replication.md
       - internals/topics.md
+      - internals/emit.md
       - internals/sessions.md
       - internals/queues.md
       - internals/daemon.md

@@ -1,4 +1,4 @@
-"""The path of a request allocates nothing: counted in the caller's node and in the handler's."""
+"""Requests and emitted messages allocate nothing, on the sender's node or on the receiver's."""
 
 import json
 import os
@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import BIN, check, run_tests  # noqa: E402
+from _mesh import BIN, Mesh, check, run_tests  # noqa: E402
 
 SHAPES = ((64, 64), (1024, 64), (64, 1024), (1024, 1024))  # bytes, outstanding
 WARM, COUNTED = 20000, 40000  # requests: until every queue and table is as large as it gets; then
@@ -66,4 +66,27 @@ def no_request_allocates_on_its_nodes(mesh):
                   f"{COUNTED} more requests cost {more[0] - less[0]} more allocations on {name}")
 
 
-run_tests([no_request_allocates_on_its_nodes])
+def no_emitted_message_allocates_on_its_nodes(mesh: Mesh) -> None:
+    library = mesh.library("_allocations.c")
+    counts = [Count(mesh, library, name) for name in "ab"]
+    a = mesh.start("a", env=counts[0].environment)
+    b = mesh.start("b", seeds=[a], env=counts[1].environment)
+    mesh.wait_agreed(a, b)
+
+    def run(level: int, duration: str) -> tuple[int, int]:
+        """Returns the allocations of both nodes, and the messages."""
+        before = sum(count.read()[0] for count in counts), mesh.counters(a)["emit_accepted"]
+        subprocess.run([os.path.join(BIN, "weftbench"), "emit", "-s", f"{a.clients},{b.clients}",
+                        "-c", "2", "-P", "64", "-d", duration, "--qos", str(level), "--warmup",
+                        "0ms", "--route", "remote"], capture_output=True, timeout=120, check=True)
+        return (sum(count.read()[0] for count in counts) - before[0],
+                mesh.counters(a)["emit_accepted"] - before[1])
+
+    for level in range(3):
+        run(level, "300ms")
+        allocations, messages = run(level, "500ms")
+        print(f"  level {level}: {allocations} allocations for {messages} messages from one node")
+        check(allocations < 300 + messages / 100, f"level {level} does not allocate per message")
+
+
+run_tests([no_request_allocates_on_its_nodes, no_emitted_message_allocates_on_its_nodes])
