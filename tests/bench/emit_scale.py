@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""emit_scale.py - measures many subscriptions to emitted messages, or many nodes, on this machine.
+
+    tests/bench/emit_scale.py subscriptions 1000000
+    tests/bench/emit_scale.py nodes 100
+
+WEFT_BIN names the folder of the programs. 100 nodes need 30,000 connections and 3 GiB."""
+
+import json
+import os
+import subprocess
+import sys
+import time
+from typing import Any
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
+sys.path.insert(0, os.path.join(HERE, "..", "live"))
+from _emit import OK, Session, turn_until  # noqa: E402
+from _mesh import BIN, Mesh, check, resident_bytes, wait_until  # noqa: E402
+
+PER_SESSION, OUTSTANDING = 10000, 2500
+LIMIT_S = 300
+
+
+def cpu_s(nodes: list[Any]) -> float:
+    ticks = 0
+    for node in nodes:
+        with open(f"/proc/{node.pid}/stat") as file:
+            ticks += sum(map(int, file.read().rsplit(")", 1)[1].split()[11:13]))
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
+def report(text: str) -> None:
+    print(f"{text} (load average {os.getloadavg()[0]:.1f})", flush=True)
+
+
+def selector_of(number: int) -> str:
+    return f"devices/{number:08d}/commands"
+
+
+def subscribe_range(session: Session, numbers: range) -> None:
+    for first in numbers[::OUTSTANDING]:
+        for number in range(first, min(first + OUTSTANDING, numbers.stop)):
+            session.listen_later(selector_of(number))
+        count = min(OUTSTANDING, numbers.stop - first)
+        turn_until(lambda: len(session.answers) == count, "all are answered", session)
+        check(all(session.code(number) == OK for number in list(session.answers)), "all succeed")
+
+
+def measure_subscriptions(mesh: Mesh, count: int) -> None:
+    a = mesh.start("a")
+    b = mesh.start("b", seeds=[a])
+    mesh.wait_agreed(a, b)
+    before = [resident_bytes(node.pid) for node in (a, b)]
+    started = time.monotonic()
+    sessions = []
+    for first in range(0, count, PER_SESSION):
+        sessions.append(Session(a))
+        subscribe_range(sessions[-1], range(first, min(first + PER_SESSION, count)))
+    report(f"{count} subscriptions in {time.monotonic() - started:.1f} s")
+    for node, size, role in zip((a, b), before, ("their node", "another node")):
+        report(f"  {role}: {(resident_bytes(node.pid) - size) / count:.0f} bytes and "
+               f"{cpu_s([node]) / count * 1e6:.1f} µs each")
+    started = time.monotonic()
+    c = mesh.start("c", seeds=[a])
+    c.wait_log(r" ready\b", LIMIT_S)
+    report(f"a third node is ready in {time.monotonic() - started:.2f} s, "
+           f"with {cpu_s([c]):.2f} s of CPU time")
+    Session(c).emit(selector_of(count - 1), "reached", level=1)
+    check(sessions[-1].texts(1) == ["reached"], "it routes by the last subscription")
+
+
+def run_load(nodes: list[Any], mode: str, *words: str) -> None:
+    line = [os.path.join(BIN, "weftbench"), mode, "-s", ",".join(node.clients for node in nodes),
+            "-c", str(len(nodes)), "-r", "2000", "-d", "5s", "--route", "remote", "--check",
+            "--json", "-", *words]
+    before, started = cpu_s(nodes), time.monotonic()
+    done = subprocess.run(line, capture_output=True, text=True, check=False)
+    check(done.returncode == 0, f"{mode} passes its checks: {done.stderr}{done.stdout}")
+    cores = (cpu_s(nodes) - before) / (time.monotonic() - started)
+    latency = json.loads(done.stdout)["latency_us"]
+    report(f"  {' '.join([mode, *words])}, 2,000/s: p50 {latency['p50'] / 1000:.1f} ms, "
+           f"p99 {latency['p99'] / 1000:.1f} ms, {cores:.2f} cores")
+
+
+def run_loads(nodes: list[Any]) -> None:
+    run_load(nodes, "req")
+    run_load(nodes, "emit", "--qos", "0")
+    run_load(nodes, "emit", "--qos", "1")
+
+
+def wait_agreed(nodes: list[Any]) -> None:
+    words = ["-t", "30s", "check", "cluster", "--nodes", str(len(nodes))]
+    line = [os.path.join(BIN, "weftctl"), "-s", nodes[0].clients, *words]
+    wait_until(lambda: subprocess.run(line, capture_output=True, check=False).returncode == 0,
+               "all nodes agree", LIMIT_S)
+
+
+def measure_nodes(mesh: Mesh, count: int) -> None:
+    started = time.monotonic()
+    nodes = [mesh.start("n0")]
+    for number in range(1, count):
+        nodes.append(mesh.start(f"n{number}", seeds=nodes[:1]))
+    wait_agreed(nodes)
+    report(f"{count} nodes agree {time.monotonic() - started:.1f} s after the first one's start")
+    before = cpu_s(nodes)
+    time.sleep(5)
+    report(f"  idle: {(cpu_s(nodes) - before) / 5 / count:.2%} of a core and "
+           f"{sum(resident_bytes(node.pid) for node in nodes) / count / 2**20:.0f} MiB per node")
+    run_loads(nodes)
+
+    lost, nodes = nodes[-(count // 10):], nodes[:-(count // 10)]
+    publisher, subscriber = Session(nodes[0]), Session(nodes[-1])
+    for session in [subscriber, *(Session(node) for node in lost)]:
+        session.listen("alarm", level=1)
+    started = time.monotonic()
+    for node in lost:
+        node.process.kill()
+    number = publisher.emit_later("alarm", "fire", level=1)
+    code = publisher.outcome(number)
+    report(f"{len(lost)} nodes killed: a level 1 message for them and a survivor is answered with "
+           f"code {code} after {time.monotonic() - started:.1f} s")
+    check(code != OK or subscriber.texts(1) == ["fire"], "the survivor receives it")
+    wait_agreed(nodes)
+    report(f"  the others agree after {time.monotonic() - started:.1f} s")
+    run_loads(nodes)
+
+
+if __name__ == "__main__":
+    MEASURES = {"subscriptions": measure_subscriptions, "nodes": measure_nodes}
+    if len(sys.argv) != 3 or sys.argv[1] not in MEASURES:
+        sys.exit(__doc__)
+    with Mesh() as cluster:
+        MEASURES[sys.argv[1]](cluster, int(sys.argv[2]))
