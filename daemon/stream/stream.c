@@ -492,6 +492,7 @@ void stream_loop_run_deferred(struct stream_loop *loop)
 static void handle_events(struct stream_loop *loop, const struct epoll_event *events, int count)
 {
     struct stream *readers[BATCH_IO_MAX];
+    unsigned reads = 0;
     for (int i = 0; i < count; i++)
         __builtin_prefetch(events[i].data.ptr, 1);
     for (int i = 0; i < count; i++) {
@@ -508,11 +509,10 @@ static void handle_events(struct stream_loop *loop, const struct epoll_event *ev
             send_output(stream);
         if (!wants_input(stream))
             continue;
-        readers[loop->reads.count] = stream;
-        batch_io_receive(&loop->reads, stream->fd, loop->memory->slots[loop->reads.count],
-                         SLOT_BYTES);
+        batch_io_receive(&loop->reads, stream->fd, loop->memory->slots[reads], SLOT_BYTES);
+        readers[reads++] = stream;
     }
-    unsigned reads = batch_io_run(&loop->reads);
+    (void)batch_io_run(&loop->reads);
     for (unsigned i = 0; i < reads; i++)
         finish_read(readers[i], loop->memory->slots[i], SLOT_BYTES, loop->reads.done[i]);
 }

@@ -229,7 +229,7 @@ Test(gateway_clients, a_connection_is_cut_once_and_gets_nothing_more)
 
 Test(gateway_clients, the_inline_loop_exchanges_frames_without_a_mailbox)
 {
-    struct mailbox_chain outbox = {NULL, NULL};
+    static struct mailbox_chain outbox; /* the suite reads it once more at its end */
     struct link_frame *hello = frame_of("hello");
     clients.inline_inbox = &outbox;
     peers[0].thread = 2;
