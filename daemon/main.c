@@ -48,7 +48,7 @@ struct files {
     struct shared_settings shared;
     struct access_tokens tokens;
     struct jwt_policy *jwt; /* NULL: auth.chain has no step `jwt` */
-    struct topics_file topics;
+    struct topics_file topics, sessions;
 };
 
 static int fail(enum exit_code code, const char *text)
@@ -194,6 +194,7 @@ static int run_loop(struct loop *loop, struct ports *ports, const struct access_
     reload_log_settings(loop);
     report_few_descriptors(loop);
     topics_file_restore(&loop->topics_file, &loop->core, &loop->logger);
+    topics_file_restore(&loop->sessions_file, &loop->core, &loop->logger);
     state_file_restore(&loop->state_file, loop->config, &loop->topics_file, loop->core.mesh,
                        &loop->logger);
     libc_overrides_tune_malloc();
@@ -243,6 +244,7 @@ static int open_all(struct loop *loop, struct ports *ports, const struct access_
         !jwt_verifier_open(&loop->jwt, &loop->poller, &loop->logger) ||
         !shared_reload_open(&loop->shared, loop->config, &loop->poller) ||
         !topics_file_start(&loop->topics_file, &loop->poller) ||
+        !topics_file_start(&loop->sessions_file, &loop->poller) ||
         !state_file_start(&loop->state_file, loop->config, &loop->poller))
         return fail(EXIT_INTERNAL, "no memory or descriptors for threads");
     if (!start_zap(loop, context))
@@ -262,8 +264,10 @@ static int open_all(struct loop *loop, struct ports *ports, const struct access_
 static bool close_files(struct loop *loop)
 {
     if (!topics_file_flush(&loop->topics_file, loop->core.mesh, &loop->logger) ||
+        !topics_file_flush(&loop->sessions_file, loop->core.mesh, &loop->logger) ||
         !state_file_close(&loop->state_file, &loop->topics_file, loop->core.mesh, &loop->logger))
         return false;
+    topics_file_close(&loop->sessions_file);
     topics_file_close(&loop->topics_file);
     return true;
 }
@@ -332,6 +336,7 @@ static int run(const struct options *options, struct config *config, struct port
     loop->users = files->users;
     loop->shared = files->shared;
     loop->topics_file = files->topics;
+    loop->sessions_file = files->sessions;
     loop->jwt.policy = files->jwt;
     loop->poller.fd = -1;
     gateway_init(&loop->gateway);
@@ -351,7 +356,8 @@ static int run(const struct options *options, struct config *config, struct port
     bool is_started = loop->core.mesh != NULL;
     uint32_t clients = loop->guard.connections.open;
     bool has_ended = close_all(loop);
-    if (code == EXIT_STOPPED && (loop->topics_file.is_unsaved || loop->shared.writer.is_unsaved))
+    if (code == EXIT_STOPPED && (loop->topics_file.is_unsaved || loop->sessions_file.is_unsaved ||
+                                 loop->shared.writer.is_unsaved))
         code = EXIT_INTERNAL;
     if (end_context(context, clients)) {
         zap_join(&loop->zap);
@@ -454,7 +460,8 @@ static bool read_files(struct config *config, struct ports *ports, struct files 
            shared_reload_read(&files->shared, config, &files->users, files->keyring, error) &&
            jwt_verifier_read(config, shared_reload_documents(&files->shared), &files->jwt, error) &&
            ports_resolve(ports, config, error) && gateway_check(config, &files->tokens, error) &&
-           topics_file_open(&files->topics, config, is_run, error);
+           topics_file_open(&files->topics, config, is_run, error) &&
+           topics_file_open_sessions(&files->sessions, config, is_run, error);
 }
 
 int main(int argc, char **argv)

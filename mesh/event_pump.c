@@ -4,7 +4,26 @@
 #include "mesh/requests/missing_topics.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
+#include "mesh/sessions/session_named.h"
 #include "mesh/shared_config/shared_push.h"
+
+static void on_named_opened(void *self, struct session *session)
+{
+    const struct mesh *mesh = self;
+    services_session_opened(mesh->services, session);
+}
+
+static bool has_input(void *self, const struct session *session)
+{
+    struct mesh *mesh = self;
+    return backlog_has(&mesh->backlog, CHANNEL_CLIENT, session->connection);
+}
+
+void event_pump_init(struct mesh *mesh)
+{
+    durable_set_hooks(mesh->services->durable,
+                      (struct durable_hooks){mesh, on_named_opened, has_input});
+}
 
 void event_pump_link_lost(struct mesh *mesh, uint64_t instance)
 {
@@ -62,6 +81,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
     case MEMBER_EVENT_HELD_DEAD:
         topics_declared_dead(mesh->topics);
         failover_held_dead(&mesh->services->failover);
+        durable_held_dead(mesh->services->durable);
         break;
     case MEMBER_EVENT_SILENT:
         redial_member(mesh, event->instance);
@@ -101,13 +121,39 @@ static void dispatch_session_change(struct mesh *mesh, struct session *session, 
     services_session_changed(mesh->services, session, changes);
 }
 
+/* A named session may continue offline. All that only a connected client can use ends. */
+static void end_session(struct mesh *mesh, struct session *session)
+{
+    bool continues =
+        session->terms != NULL && durable_session_ended(mesh->services->durable, session);
+    if (continues) {
+        directory_session_detached(mesh->directory, session->id);
+        services_connection_ended(mesh->services, session);
+    } else {
+        if (session->reason == CLOSE_REASON_MOVED ||
+            !session_import_continues_elsewhere(mesh->sessions, session))
+            directory_session_closed(mesh->directory, session->id);
+        emitter_session_ended(mesh->services->emitter, session);
+        services_session_ended(mesh->services, session);
+    }
+    topics_session_ended(mesh->topics, session);
+    shared_push_session_ended(mesh->shared, session);
+    if (continues)
+        session_named_park(mesh->sessions, session);
+    else
+        sessions_free(mesh->sessions, session);
+}
+
 /* Updates the directory first, so that no request is routed to a session that has just ended. */
 static void dispatch_session_event(struct mesh *mesh, const struct session_event *event)
 {
     struct session *session = event->session;
     switch (event->kind) {
     case SESSION_EVENT_OPENING:
-        open_session(mesh, session);
+        if (session->terms != NULL)
+            durable_login(mesh->services->durable, session);
+        else
+            open_session(mesh, session);
         break;
     case SESSION_EVENT_ARRIVED:
         if (failover_open(&mesh->services->failover, session))
@@ -117,14 +163,7 @@ static void dispatch_session_event(struct mesh *mesh, const struct session_event
         dispatch_session_change(mesh, session, event->changes);
         break;
     case SESSION_EVENT_ENDED:
-        if (session->reason == CLOSE_REASON_MOVED ||
-            !session_import_continues_elsewhere(mesh->sessions, session))
-            directory_session_closed(mesh->directory, session->id);
-        emitter_session_ended(mesh->services->emitter, session);
-        services_session_ended(mesh->services, session);
-        topics_session_ended(mesh->topics, session);
-        shared_push_session_ended(mesh->shared, session);
-        sessions_free(mesh->sessions, session);
+        end_session(mesh, session);
         break;
     }
 }
@@ -136,7 +175,7 @@ static void close_lost_sessions(struct mesh *mesh)
     uint64_t winner;
     while (directory_next_lost(mesh->directory, &id, &winner)) {
         struct session *session = sessions_find(mesh->sessions, id);
-        if (session == NULL)
+        if (session == NULL || session->terms != NULL) /* mesh/durable ranks those by name */
             continue;
         auth_session_moved(&mesh->services->auth, session);
         if (!lifecycle_drain_retain(mesh, session))
@@ -148,7 +187,7 @@ static void close_lost_sessions(struct mesh *mesh)
 static bool has_events(const struct mesh *mesh)
 {
     return membership_has_event(mesh->membership) || directory_has_lost(mesh->directory) ||
-           sessions_has_event(mesh->sessions);
+           sessions_has_event(mesh->sessions) || durable_has_work(mesh->services->durable);
 }
 
 void event_pump_dispatch(struct mesh *mesh)
@@ -161,6 +200,8 @@ void event_pump_dispatch(struct mesh *mesh)
         close_lost_sessions(mesh);
         while (sessions_next_event(mesh->sessions, &session))
             dispatch_session_event(mesh, &session);
+        if (durable_has_work(mesh->services->durable))
+            durable_update(mesh->services->durable);
     }
 }
 

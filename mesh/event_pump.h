@@ -4,6 +4,8 @@
 
 #include "mesh/core.h"
 
+void event_pump_init(struct mesh *mesh);
+
 /* Delivers all pending events. Costs a dozen instructions if there are none, as is usual. */
 void event_pump_dispatch(struct mesh *mesh);
 

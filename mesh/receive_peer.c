@@ -60,6 +60,8 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
         return responses_from_node(&mesh->services->requests, node, message);
     if (message->kind >= KIND_EMIT_FORWARD && message->kind <= KIND_BARRIER_DONE)
         return emitter_from_node(mesh->services->emitter, node, message);
+    if (message->kind == KIND_REPLICATE || message->kind == KIND_REPLICATED)
+        return durable_from_node(mesh->services->durable, sender, message);
     if (message->kind == KIND_SPREAD)
         return scatter_spread_from_node(&mesh->services->requests, node, message);
     if (message->kind == KIND_PART)
@@ -163,6 +165,8 @@ static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
     case KIND_EMIT_ACK:
     case KIND_BARRIER:
     case KIND_BARRIER_DONE:
+    case KIND_REPLICATE:
+    case KIND_REPLICATED:
         return dispatch_service_message(mesh, sender, message);
     case KIND_REQUESTS:
     case KIND_RESPONSES:
@@ -240,6 +244,7 @@ static bool needs_member(unsigned kind)
     case KIND_SET:
     case KIND_REMOVE:
     case KIND_EMIT_FORWARD:
+    case KIND_REPLICATE:
         return true;
     default:
         return false;

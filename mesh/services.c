@@ -71,7 +71,9 @@ struct services *services_new(struct context *context, struct sessions *sessions
     failover->replicator = session_replicator_new(context);
     failover->replicas = session_replicas_new(context);
     services->emitter = is_ok ? emitter_new(&services->env) : NULL;
-    if (services->emitter == NULL || requests->local_handlers == NULL ||
+    if (services->emitter != NULL)
+        commands->durable = services->durable = durable_new(&services->env, services->emitter);
+    if (services->durable == NULL || requests->local_handlers == NULL ||
         requests->route_cache == NULL || services->env.filters == NULL || commands->dedup == NULL ||
         requests->table == NULL || auth->logins == NULL || auth->pending == NULL ||
         requests->missing == NULL || services->presence.members == NULL ||
@@ -85,6 +87,7 @@ void services_destroy(struct services **services)
     struct services *self = *services;
     if (self == NULL)
         return;
+    durable_destroy(&self->durable);
     emitter_destroy(&self->emitter);
     inflight_destroy(&self->requests.table);
     memory_free(&self->env.context->memory, MEMORY_TABLES, self->requests.route_cache,
@@ -121,6 +124,7 @@ void services_node_joined(struct services *services, uint64_t instance, struct s
     if (peers_joined(&services->peers, instance, name, zone)) {
         const struct node *node = peers_find(&services->peers, instance);
         emitter_node_joined(services->emitter, node);
+        durable_node_joined(services->durable, instance);
         listeners_notify(&services->events, EVENT_MEMBER_JOINED, node);
     }
     event_subscriptions_node_joined(&services->events, instance);
@@ -141,6 +145,7 @@ void services_node_gone(struct services *services, uint64_t instance, enum event
 {
     struct node *node = peers_find(&services->peers, instance);
     event_subscriptions_node_gone(&services->events, instance);
+    durable_node_gone(services->durable, instance, event_type != EVENT_MEMBER_FAILED);
     if (node == NULL || instance == services->env.context->instance)
         return;
     listeners_notify(&services->events, event_type, node);
@@ -225,6 +230,8 @@ void services_session_changed(struct services *services, struct session *session
     if ((changes & of_record) != 0 && sessions_state(session) != SESSION_CLOSED)
         replicate_change(services, session, changes);
     emitter_session_changed(services->emitter, session, changes);
+    if (session->terms != NULL)
+        durable_session_changed(services->durable, session, changes);
     if ((changes & SESSION_CHANGED_BACK) != 0)
         request_recovery_returned(&services->requests, session);
     if ((changes & SESSION_CHANGED_LOSSY) != 0)
@@ -246,11 +253,12 @@ void services_update(struct services *services)
     session_replicator_update(&services->failover);
 }
 
-void services_session_ended(struct services *services, struct session *session)
+static void end_session(struct services *services, struct session *session, bool is_final)
 {
     listeners_session_ended(&services->events, session);
     room_watchers_session_ended(&services->presence, session);
-    event_sender_session_ended(&services->events, session);
+    if (is_final)
+        event_sender_session_ended(&services->events, session);
     commands_session_ended(&services->commands, session);
     scatter_session_ended(&services->requests, session);
     auth_abandon(&services->auth, session);
@@ -261,6 +269,16 @@ void services_session_ended(struct services *services, struct session *session)
     request_recovery_session(&services->requests, session);
     local_handlers_session_ended(services->requests.local_handlers, session->slot);
     room_members_session_ended(&services->presence, session);
+}
+
+void services_session_ended(struct services *services, struct session *session)
+{
+    end_session(services, session, true);
+}
+
+void services_connection_ended(struct services *services, struct session *session)
+{
+    end_session(services, session, false);
 }
 
 static void recheck_session(struct services *services, struct session *session)
@@ -355,6 +373,7 @@ void services_check(const struct services *services)
     require(!services->commands.deferred.is_open);
     inflight_check(services->requests.table);
     emitter_check(services->emitter);
+    durable_check(services->durable);
     scatter_check(&services->requests);
     scatter_local_check(&services->requests);
     local_handlers_check(services->requests.local_handlers);

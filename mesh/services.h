@@ -7,6 +7,7 @@
 
 #include "mesh/auth/auth.h"
 #include "mesh/commands/commands.h"
+#include "mesh/durable/durable.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/events/events.h"
 #include "mesh/failover/failover.h"
@@ -26,6 +27,7 @@ struct services {
     struct event_service events;
     struct grants grants;
     struct emitter *emitter;
+    struct durable *durable;
 };
 
 struct services *services_new(struct context *context, struct sessions *sessions,
@@ -49,6 +51,9 @@ void services_link_lost(struct services *services, uint64_t instance);
 /* Ends all that a session requested or served. Call it after the directory has removed the session,
  * and before the session is freed. */
 void services_session_ended(struct services *services, struct session *session);
+
+/* Does the same for a named session that continues without its connection. */
+void services_connection_ended(struct services *services, struct session *session);
 
 /* Revokes whatever a session is no longer permitted to have. NULL: all sessions. */
 void services_permissions_changed(struct services *services, struct session *session);

@@ -36,6 +36,7 @@ enum {
     OWNERSHIP_KIND_NODE_INTEREST =
         66, /* path: a selector; kinds from here on have pseudo-sessions */
     OWNERSHIP_KIND_SESSION_INTEREST = 67, /* see struct session_interest in emit_node.h */
+    OWNERSHIP_KIND_NAME = 68,             /* see struct durable_name in durable.h */
 };
 
 enum ownership_entry_type {

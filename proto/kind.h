@@ -80,7 +80,9 @@
     X(82, EMIT_FORWARD, "node to node, forward")                                                   \
     X(83, EMIT_ACK, "node to node, forward")                                                       \
     X(84, BARRIER, "node to node, forward")                                                        \
-    X(85, BARRIER_DONE, "node to node, forward")
+    X(85, BARRIER_DONE, "node to node, forward")                                                   \
+    X(90, REPLICATE, "node to node, forward")                                                      \
+    X(91, REPLICATED, "node to node, forward")
 
 enum kind {
 #define KIND_ENUM(number, name, where) KIND_##name = (number),
@@ -109,6 +111,8 @@ enum kind {
     case KIND_EMIT_ACK:                                                                            \
     case KIND_BARRIER:                                                                             \
     case KIND_BARRIER_DONE:                                                                        \
+    case KIND_REPLICATE:                                                                           \
+    case KIND_REPLICATED:                                                                          \
     case KIND_LOG_COLLECT:                                                                         \
     case KIND_LOG_COLLECTED:                                                                       \
     case KIND_TAKE:                                                                                \

@@ -138,6 +138,8 @@
       "`topics.file` cannot be written or has disappeared. The node keeps serving and writes "     \
       "everything later. At most once per minute.",                                                \
       "check disk space, permissions and that no other program uses the file")                     \
+    X(info, "sessions-read", "file bytes took_ms",                                                 \
+      "The sessions file beside `topics.file` was read at startup.", "")                           \
     X(info, "topics-read", "file bytes took_ms",                                                   \
       "`topics.file` was read at startup.", "")                                                    \
     X(warn, "turned-away", "connections descriptors",                                              \

@@ -18,6 +18,7 @@ enum poller_source {
     POLLER_JWT,
     POLLER_SHARED_WRITER,
     POLLER_TOPICS_FILE,
+    POLLER_SESSIONS_FILE,
     POLLER_STATE_FILE,
     POLLER_PORT_PROBE, /* number: slot */
     POLLER_SIGNALS,

@@ -19,6 +19,7 @@ enum deadline_module {
     DEADLINE_ROUTING,
     DEADLINE_TOPICS,
     DEADLINE_SHARED,
+    DEADLINE_DURABLE,
 };
 
 struct deadline {

@@ -81,6 +81,8 @@ void replay_cancel(struct emitter *emitter, struct emit_subscription *subscripti
     list_remove(&replay->due, &subscription->of_replay);
     replay->expected -= subscription->replay_state == REPLAY_AWAITS_REPLY;
     subscription->replay_state = REPLAY_NONE;
+    emit_note_change(emitter, subscription->recipient,
+                     RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
     replay_wake(emitter, subscription->recipient);
 }
 

@@ -43,6 +43,7 @@ enum context_stream {
     CONTEXT_STREAM_INSTANCE = 1,
     CONTEXT_STREAM_MEMBERSHIP = 2,
     CONTEXT_STREAM_SHARED = 3,
+    CONTEXT_STREAM_DURABLE = 4,
 };
 
 static inline void count(struct context *context, enum counter counter)

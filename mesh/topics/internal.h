@@ -203,6 +203,7 @@ struct persist {
     uint64_t term;         /* the file's highest term at startup */
     uint64_t written_term; /* the file's highest term now */
     bool is_in_progress;   /* a batch of several blocks is being written */
+    bool was_outdated;     /* the file was discarded */
     uint64_t forgotten;    /* the highest term of an expired tombstone */
 };
 

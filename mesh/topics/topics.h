@@ -41,6 +41,7 @@ void topics_configure_retention(struct topics *topics, const struct topic_rule *
 size_t topics_persist_changes(struct topics *topics, uint8_t *block);
 size_t topics_persist_all(const struct topics *topics, uint8_t *block, uint32_t *cursor);
 bool topics_restore(struct topics *topics, struct span block);
+bool topics_restore_was_outdated(const struct topics *topics);
 
 /* Membership events. topics_joined: this node has joined and has every live node's directory. */
 void topics_joined(struct topics *topics);

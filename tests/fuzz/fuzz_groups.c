@@ -45,7 +45,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         &explanation_schema,      &emit_schema,
         &emit_header_schema,      &subscription_schema,
         &emit_target_schema,      &emit_exception_schema,
-        &session_interest_schema,
+        &session_interest_schema, &durable_op_schema,
+        &durable_record_schema,   &durable_name_schema,
     };
     struct reader reader;
     reader_init(&reader, span_of(data, size));

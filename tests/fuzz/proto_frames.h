@@ -10,6 +10,7 @@
 #include "proto/authentication.h"
 #include "proto/command.h"
 #include "proto/directory_entry.h"
+#include "proto/durable.h"
 #include "proto/emit.h"
 #include "proto/emit_node.h"
 #include "proto/envelope.h"
@@ -92,6 +93,8 @@ static inline const struct schema *frame_schema(unsigned kind)
         [KIND_EMIT_ACK] = &emit_link_ack_schema,
         [KIND_BARRIER] = &emit_barrier_schema,
         [KIND_BARRIER_DONE] = &emit_barrier_schema,
+        [KIND_REPLICATE] = &durable_chunk_schema,
+        [KIND_REPLICATED] = &durable_ack_schema,
     };
     return kind < sizeof schemas / sizeof schemas[0] ? schemas[kind] : NULL;
 }
@@ -106,6 +109,8 @@ static inline const struct schema *frame_body_schema(unsigned kind)
         return &log_head_schema;
     if (kind == KIND_EMIT_ACK)
         return &emit_exception_schema;
+    if (kind == KIND_REPLICATE)
+        return &durable_op_schema;
     if (kind == KIND_RECORD || kind == KIND_COPY)
         return &session_record_schema;
     if (kind == KIND_SHARED_DOCUMENT)

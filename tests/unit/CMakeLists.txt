@@ -71,7 +71,8 @@ endfunction()
 
 weft_unit(proto LINK weft_proto PkgConfig::CJSON)
 weft_unit(common LINK weft_common weft_keys PkgConfig::CZMQ PkgConfig::SODIUM)
-foreach(room "" /auth /base /commands /directory /emit /events /failover /filter /membership /node
+foreach(room "" /auth /base /commands /directory /durable
+             /emit /events /failover /filter /membership /node
     /grants /presence /queue /replication /requests /routing /sessions /shared_config /topics)
   weft_unit(mesh${room} LINK unit_cluster weft_mesh PkgConfig::CJSON)
 endforeach()

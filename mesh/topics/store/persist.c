@@ -214,6 +214,7 @@ void persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
         drop_entries(topics, log_writer);
     rewind_dead_logs(topics);
     persist->writer = 0;
+    persist->was_outdated = true;
     outbox_notice(topics->context->outbox, NOTICE_TOPICS_OUTDATED, values, NULL);
 }
 

@@ -3,6 +3,7 @@
 
 #include "proto/authentication.h"
 #include "proto/command.h"
+#include "proto/durable.h"
 #include "proto/emit.h"
 #include "proto/emit_node.h"
 #include "proto/event.h"
@@ -47,7 +48,9 @@ const struct schema *const message_schemas[] = {
     &emit_schema,           &emit_header_schema,      &emit_result_schema,
     &emit_delivery_schema,  &emit_ack_schema,         &emit_forward_schema,
     &emit_target_schema,    &emit_link_ack_schema,    &emit_exception_schema,
-    &emit_barrier_schema,   &session_interest_schema,
+    &emit_barrier_schema,   &session_interest_schema, &durable_chunk_schema,
+    &durable_ack_schema,    &durable_op_schema,       &durable_record_schema,
+    &durable_name_schema,
 };
 const size_t message_schemas_count = sizeof message_schemas / sizeof message_schemas[0];
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proto/durable.h"
 #include "proto/emit_node.h"
 #include "proto/room.h"
 #include "tests/fuzz/proto_frames.h"
@@ -213,6 +214,7 @@ static struct span parts_of(const cJSON *json, const struct schema *schema)
         struct topic_parts of_topic;
         struct room_entry of_room;
         struct session_interest of_interest;
+        struct durable_name of_name;
     } parts;
     if (fields == NULL)
         return (struct span){0};
@@ -227,10 +229,11 @@ static struct directory_entry entry_of(const cJSON *json)
 {
     const cJSON *path = cJSON_GetObjectItemCaseSensitive(json, "path");
     const cJSON *value = cJSON_GetObjectItemCaseSensitive(json, "value");
-    const struct schema *parts_schema =
-        number_or_0(json, "handler_kind") == OWNERSHIP_KIND_SESSION_INTEREST
-            ? &session_interest_schema
-            : &room_entry_schema;
+    uint64_t kind = number_or_0(json, "handler_kind");
+    const struct schema *parts_schema = kind == OWNERSHIP_KIND_SESSION_INTEREST
+                                            ? &session_interest_schema
+                                        : kind == OWNERSHIP_KIND_NAME ? &durable_name_schema
+                                                                      : &room_entry_schema;
     return (struct directory_entry){
         .type = (enum ownership_entry_type)number_of(member(json, "type")),
         .session = id_of(text_of(json, "session")),
@@ -534,7 +537,8 @@ static bool is_field_shown(const struct schema *schema, const char *field)
             is_in_parts(cJSON_GetObjectItemCaseSensitive(vector, "topic_entries"), field))
             return true;
         const cJSON *entries = cJSON_GetObjectItemCaseSensitive(vector, "entries");
-        if ((schema == &room_entry_schema || schema == &session_interest_schema) &&
+        if ((schema == &room_entry_schema || schema == &session_interest_schema ||
+             schema == &durable_name_schema) &&
             entries != NULL && is_in_parts(member(entries, "list"), field))
             return true;
     }

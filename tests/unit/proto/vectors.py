@@ -29,7 +29,8 @@ SORTS = ("property node_address node_answer session_row member_row handler_row s
          "log_line_row shared_document shared_change topic_place "
          "room_user room_row topic_receipt grant_record grant_query "
          "explanation emit emit_header subscription "
-         "emit_target emit_exception session_interest").split()  # as in fuzz_groups.c
+         "emit_target emit_exception session_interest "
+         "durable_op durable_record durable_name").split()  # as in fuzz_groups.c
 CHANNELS = {"client": 1, "gossip": 2, "forward": 3}
 CONVERSATION = [
     ("The client opens an anonymous session", frames.HELLO),
@@ -255,7 +256,7 @@ def groups_json(groups):
 
 
 def parts_schema(schema, entry):
-    return "session_interest" if entry.get("handler_kind") == 67 else schema
+    return {67: "session_interest", 68: "durable_name"}.get(entry.get("handler_kind"), schema)
 
 
 def with_parts(schema, entries):
