@@ -23,6 +23,10 @@
  * seconds for the answer to HELLO. */
 #define HOLD_CLIENTS_NS (1000 * MS_NS)
 
+/* A node that stops waits this long for the replicas of its named sessions. */
+#define FLUSH_NS (1000 * MS_NS)
+#define FLUSH_POLL_NS (5 * MS_NS)
+
 static void log_synced(struct mesh *mesh)
 {
     uint64_t values[4] = {
@@ -75,7 +79,8 @@ void lifecycle_ready_update(struct mesh *mesh)
     uint32_t alive = membership_alive(mesh->membership);
     if (alive < mesh->context.config->expect && !has_waited(mesh)) {
         warn_few_members(mesh, alive);
-    } else if (emitter_is_synced(mesh->services->emitter) && topics_open(mesh->topics)) {
+    } else if (emitter_is_synced(mesh->services->emitter) && topics_open(mesh->topics) &&
+               durable_open(mesh->services->durable, topics_restore_was_outdated(mesh->topics))) {
         mesh->stage = MESH_READY;
         sessions_set_ready(mesh->sessions, true);
         outbox_notice(mesh->context.outbox, NOTICE_READY, NULL, NULL);
@@ -98,8 +103,11 @@ static void close_sessions(struct mesh *mesh, bool has_backlog)
     sessions_set_ready(mesh->sessions, false);
     auth_stop(&mesh->services->auth);
     failover_stop(&mesh->services->failover, true);
+    durable_refuse_logins(mesh->services->durable);
     for (; session != NULL; session = next) {
         next = sessions_next(mesh->sessions, session);
+        if (session->terms != NULL && session->is_connection_lost)
+            continue; /* its replicas adopt it */
         if (!has_backlog || session->is_connection_lost ||
             !backlog_has(&mesh->backlog, CHANNEL_CLIENT, session->connection))
             sessions_close(mesh->sessions, session,
@@ -122,15 +130,23 @@ void lifecycle_stop_begin(struct mesh *mesh)
     lifecycle_drain_end(mesh);
     mesh->stage = MESH_STOPPING;
     close_sessions(mesh, false);
+    durable_stop(mesh->services->durable);
+    mesh->drain.ends_ns = mesh->context.now_ns + FLUSH_NS;
     if (topics_retire(mesh->topics))
         timer_wheel_set(mesh->context.deadlines, &mesh->drain.deadline,
                         mesh->context.now_ns + SET_RETIRE_MS * MS_NS);
     else
-        membership_stop(mesh->membership);
+        lifecycle_stop_due(mesh);
 }
 
 void lifecycle_stop_due(struct mesh *mesh)
 {
+    struct context *context = &mesh->context;
+    if (context->now_ns < mesh->drain.ends_ns && !durable_is_flushed(mesh->services->durable)) {
+        timer_wheel_set(context->deadlines, &mesh->drain.deadline, context->now_ns + FLUSH_POLL_NS);
+        return;
+    }
+    durable_leave(mesh->services->durable);
     membership_stop(mesh->membership);
 }
 
@@ -175,6 +191,9 @@ void lifecycle_stop_update(struct mesh *mesh)
  * then, so this is short: a log entry takes a few milliseconds. */
 #define UNLIST_NS (100 * MS_NS)
 
+/* A named session that keeps emitting is closed after this. Its client repeats what is unanswered. */
+#define NAMED_NS (1000 * MS_NS)
+
 enum {
     /* Minimum sessions per second. The other nodes can accept four times as many. */
     RATE_MIN = 500,
@@ -196,6 +215,7 @@ static void refuse_clients(struct mesh *mesh)
     sessions_set_ready(mesh->sessions, false);
     auth_stop(&mesh->services->auth);
     failover_stop(&mesh->services->failover, false);
+    durable_refuse_logins(mesh->services->durable);
 }
 
 /* Starts moving sessions to other nodes, if there are any. */
@@ -289,7 +309,11 @@ static void advance_session(struct mesh *mesh, struct session *session)
         return;
     if (state == SESSION_MOVE_SENT || state == SESSION_MOVED)
         unlist_handlers(mesh, session);
-    else if (services_in_flight(mesh->services, session) == 0)
+    else if (services_in_flight(mesh->services, session) == 0 ||
+             (session->terms != NULL &&
+              mesh->context.now_ns - session->leaving.since_ns >= NAMED_NS &&
+              services_in_flight(mesh->services, session) ==
+                  emitter_in_flight(mesh->services->emitter, session)))
         close_drained_session(mesh, session);
 }
 
@@ -339,6 +363,7 @@ static bool is_drained(const struct mesh *mesh)
 {
     return sessions_drain_connected(mesh->sessions) == 0 &&
            session_import_count(mesh->sessions) == 0 &&
+           durable_is_flushed(mesh->services->durable) &&
            session_replicator_waiting(&mesh->services->failover) == 0;
 }
 

@@ -22,9 +22,11 @@
 #include "daemon/storage/block_file.h"
 #include "daemon/storage/shared_file.h"
 #include "daemon/storage/state_file.h"
+#include "daemon/storage/topics_file.h"
+#include "proto/durable.h"
 #include "proto/topic_entry.h"
 
-enum record_type { RECORD_SHARED = 1, RECORD_TOPICS = 2, RECORD_END = 3 };
+enum record_type { RECORD_SHARED = 1, RECORD_TOPICS = 2, RECORD_END = 3, RECORD_SESSIONS = 4 };
 
 enum {
     TOPICS_HEAD_BYTES = 16, /* the terms that precede the entries of a block */
@@ -44,15 +46,17 @@ struct output {
 struct pass {
     char *report;
     const char *path; /* of the source */
+    char sessions_path[TEMPORARY_PATH_BYTES];
     int fd;
     enum block_file_kind kind;
     bool is_live; /* a node is writing the source, so a torn tail is a write in progress */
     struct block_reader reader;
-    uint64_t blocks, entries;
+    uint64_t blocks, entries, session_blocks;
     uint64_t taken_ms; /* from END */
     bool has_end, is_count_wrong;
     struct shared_file shared;
     struct output output;
+    struct output sessions; /* of a restore; a backup has them in `output` */
     uint8_t block[BLOCK_FILE_BLOCK_MAX];
 };
 
@@ -128,6 +132,18 @@ static bool visit_topics(void *pass_in, struct span content)
     return true;
 }
 
+static bool visit_sessions(void *pass_in, struct span content)
+{
+    struct pass *pass = pass_in;
+    struct durable_block head;
+    if (content.bytes > MESH_PERSIST_BYTES_MAX || !durable_block_decode(content, &head))
+        return false;
+    pass->session_blocks++;
+    write_record(pass->output.kind == BLOCK_FILE_BACKUP ? &pass->output : &pass->sessions,
+                 RECORD_SESSIONS, content);
+    return true;
+}
+
 static bool visit_shared(struct shared_file *shared, struct span piece)
 {
     if (shared->block == NULL)
@@ -150,6 +166,8 @@ static bool visit_record(void *pass_in, struct span content)
     uint64_t before = pass->blocks++;
     if (type == RECORD_TOPICS)
         return visit_topics(pass, rest);
+    if (type == RECORD_SESSIONS)
+        return visit_sessions(pass, rest);
     if (type == RECORD_SHARED)
         return visit_shared(&pass->shared, rest);
     if (type != RECORD_END || rest.bytes != END_BYTES)
@@ -208,7 +226,12 @@ static bool scan_source(struct pass *pass, bool allows_torn_tail)
     const struct block_damage *damage = &pass->reader.damage;
     char found[BLOCK_FILE_DESCRIPTION_BYTES];
     bool is_backup = pass->kind == BLOCK_FILE_BACKUP;
-    block_file_scan(&pass->reader, is_backup ? visit_record : visit_topics, pass);
+    static block_file_visit_fn *const visitors[] = {
+        [BLOCK_FILE_TOPICS] = visit_topics,
+        [BLOCK_FILE_SESSIONS] = visit_sessions,
+        [BLOCK_FILE_BACKUP] = visit_record,
+    };
+    block_file_scan(&pass->reader, visitors[pass->kind], pass);
     if (damage->bytes > 0 && block_file_describe(damage, found))
         add_report(pass, "%.400s is damaged: %s", pass->path, found);
     else if (damage->torn_bytes > 0 && !allows_torn_tail)
@@ -231,6 +254,8 @@ static void report_contents(struct pass *pass)
     time_t taken_s = (time_t)(pass->taken_ms / 1000);
     add_report(pass, "%" PRIu64 " topic entries, %s shared configuration", pass->entries,
                pass->shared.bytes > 0 ? "with the" : "no");
+    if (pass->session_blocks > 0)
+        add_report(pass, ", with named sessions");
     if (pass->has_end && gmtime_r(&taken_s, &parts) != NULL &&
         strftime(taken, sizeof(taken), "%Y-%m-%dT%H:%M:%SZ", &parts) > 0)
         add_report(pass, ", taken %s", taken);
@@ -246,7 +271,7 @@ static struct pass *new_pass(char report[BACKUP_REPORT_BYTES])
     if (pass == NULL)
         return NULL;
     pass->report = report;
-    pass->fd = pass->output.fd = -1;
+    pass->fd = pass->output.fd = pass->sessions.fd = -1;
     return pass;
 }
 
@@ -256,6 +281,7 @@ static enum backup_result end_pass(struct pass *pass, enum backup_result result)
         close(pass->fd);
     shared_file_clear(&pass->shared);
     free(pass->output.block);
+    free(pass->sessions.block);
     free(pass);
     return result;
 }
@@ -293,6 +319,10 @@ static enum backup_result verify_source(struct pass *pass)
     }
     if (!scan_source(pass, pass->is_live))
         return BACKUP_FAILED;
+    if (pass->kind == BLOCK_FILE_SESSIONS) {
+        add_report(pass, "%.400s is an intact sessions file", pass->path);
+        return BACKUP_OK;
+    }
     add_report(pass, "%.400s is an intact %s: ", pass->path,
                pass->kind == BLOCK_FILE_BACKUP ? "backup" : "topics file");
     report_contents(pass);
@@ -353,6 +383,23 @@ static enum backup_result open_node_files(struct pass *pass, const struct config
     return result;
 }
 
+/* Continues the pass with the sessions file of the topics file. Earlier versions have none. */
+static bool scan_sessions_file(struct pass *pass)
+{
+    char *path = pass->sessions_path;
+    struct stat status;
+    snprintf(path, sizeof(pass->sessions_path), "%s" TOPICS_FILE_SESSIONS_SUFFIX, pass->path);
+    if (stat(path, &status) == 0 ? status.st_size < BLOCK_FILE_HEADER_BYTES : errno == ENOENT)
+        return true;
+    close(pass->fd);
+    if (open_source(pass, path) != BACKUP_OK)
+        return false;
+    if (pass->kind == BLOCK_FILE_SESSIONS)
+        return scan_source(pass, true);
+    add_report(pass, "%.400s is not a sessions file, or its header is destroyed", path);
+    return false;
+}
+
 static enum backup_result write_backup(struct pass *pass, int fd, const char *path)
 {
     struct output *output = &pass->output;
@@ -365,7 +412,7 @@ static enum backup_result write_backup(struct pass *pass, int fd, const char *pa
                      span_of(pass->shared.block + at,
                              left < MESH_PERSIST_PART_BYTES ? left : MESH_PERSIST_PART_BYTES));
     }
-    if (pass->fd >= 0 && !scan_source(pass, true)) {
+    if (pass->fd >= 0 && !(scan_source(pass, true) && scan_sessions_file(pass))) {
         add_report(pass, "; back up another node, or restart this one, which rewrites the file");
         return BACKUP_FAILED;
     }
@@ -506,25 +553,58 @@ static enum backup_result record_unclean_stop(struct pass *pass, const struct co
     return result;
 }
 
-/* Writes all that is readable into the partial files. *is_intact: that is the whole source. */
-static enum backup_result extract_source(struct pass *pass, struct target *topics,
-                                         struct target *shared, bool *is_intact)
+static void close_target(const struct target *target, bool keeps_partial)
 {
-    if (topics->path[0] != '\0') {
-        if (!create_partial(topics))
-            return fail_with_errno(pass, "create", topics->partial);
-        begin_output(&pass->output, topics->fd, BLOCK_FILE_TOPICS);
-    }
+    if (target->fd < 0)
+        return;
+    close(target->fd);
+    if (!keeps_partial)
+        (void)unlink(target->partial);
+}
+
+enum { TARGET_TOPICS, TARGET_SESSIONS, TARGET_SHARED, TARGETS };
+
+static bool begin_target(struct target *target, struct output *output, enum block_file_kind kind)
+{
+    if (target->path[0] == '\0')
+        return true;
+    if (!create_partial(target))
+        return false;
+    begin_output(output, target->fd, kind);
+    return true;
+}
+
+static bool sync_output(const struct output *output)
+{
+    errno = output->reason;
+    return output->fd < 0 || (output->reason == 0 && fsync(output->fd) == 0);
+}
+
+/* Writes all that is readable into the partial files. *is_intact: that is the whole source. */
+static enum backup_result extract_source(struct pass *pass, struct target targets[TARGETS],
+                                         bool *is_intact)
+{
+    struct target *topics = &targets[TARGET_TOPICS], *sessions = &targets[TARGET_SESSIONS];
+    struct target *shared = &targets[TARGET_SHARED];
+    if (!begin_target(topics, &pass->output, BLOCK_FILE_TOPICS))
+        return fail_with_errno(pass, "create", topics->partial);
+    if (!begin_target(sessions, &pass->sessions, BLOCK_FILE_SESSIONS))
+        return fail_with_errno(pass, "create", sessions->partial);
     *is_intact = scan_source(pass, false);
     if (!*is_intact)
         add_report(pass, "; ");
-    if (pass->entries > 0 && topics->fd < 0)
+    if (pass->entries + pass->session_blocks > 0 && topics->fd < 0)
         return refuse(pass, pass->path, "contains topics; set topics.file");
     if (pass->shared.bytes > 0 && shared->path[0] == '\0')
         return refuse(pass, pass->path, "contains a shared configuration; set shared.file");
-    errno = pass->output.reason;
-    if (topics->fd >= 0 && (pass->output.reason != 0 || fsync(topics->fd) != 0))
+    if (!sync_output(&pass->output))
         return fail_with_errno(pass, "write", topics->partial);
+    if (!sync_output(&pass->sessions))
+        return fail_with_errno(pass, "write", sessions->partial);
+    if (pass->session_blocks == 0) {
+        close_target(sessions, false);
+        sessions->fd = -1;
+    }
     if (has_valid_shared(pass) &&
         (!create_partial(shared) ||
          !disk_write(shared->fd, pass->shared.block, pass->shared.bytes) || fsync(shared->fd) != 0))
@@ -540,15 +620,6 @@ static enum backup_result commit_target(struct pass *pass, const struct target *
     return fail_with_errno(pass, "create", target->path);
 }
 
-static void close_target(const struct target *target, bool keeps_partial)
-{
-    if (target->fd < 0)
-        return;
-    close(target->fd);
-    if (!keeps_partial)
-        (void)unlink(target->partial);
-}
-
 /* Names the file in full, because a relative setting depends on the working directory. */
 static void report_target(struct pass *pass, const struct target *target, const char *path)
 {
@@ -558,42 +629,52 @@ static void report_target(struct pass *pass, const struct target *target, const 
     free(full);
 }
 
+static enum backup_result init_targets(struct pass *pass, const struct config *config,
+                                       struct target targets[TARGETS])
+{
+    if (config->topics_file[0] != '\0')
+        snprintf(pass->sessions_path, sizeof(pass->sessions_path), "%s" TOPICS_FILE_SESSIONS_SUFFIX,
+                 config->topics_file);
+    const char *paths[TARGETS] = {config->topics_file, pass->sessions_path, config->shared_file};
+    enum backup_result result = BACKUP_OK;
+    for (int i = 0; i < TARGETS && result == BACKUP_OK; i++)
+        result = init_target(pass, &targets[i], paths[i]);
+    return result;
+}
+
 static enum backup_result restore_source(struct pass *pass, const struct config *config)
 {
-    struct target topics = {.fd = -1}, shared = {.fd = -1};
+    struct target targets[TARGETS] = {{.fd = -1}, {.fd = -1}, {.fd = -1}};
     bool is_intact = false;
-    if (pass->kind == BLOCK_FILE_FOREIGN || pass->reader.bytes == 0)
+    if (pass->kind == BLOCK_FILE_FOREIGN || pass->kind == BLOCK_FILE_SESSIONS ||
+        pass->reader.bytes == 0)
         return refuse(pass, pass->path, "is not a backup or a topics file");
-    enum backup_result result = init_target(pass, &topics, config->topics_file);
+    enum backup_result result = init_targets(pass, config, targets);
     if (result == BACKUP_OK)
-        result = init_target(pass, &shared, config->shared_file);
-    if (result == BACKUP_OK)
-        result = extract_source(pass, &topics, &shared, &is_intact);
+        result = extract_source(pass, targets, &is_intact);
     if (result == BACKUP_OK)
         result = record_unclean_stop(pass, config);
     bool is_salvaged = result == BACKUP_OK && !is_intact;
     if (is_salvaged) {
-        pass->shared.bytes = shared.fd >= 0 ? pass->shared.bytes : 0;
+        pass->shared.bytes = targets[TARGET_SHARED].fd >= 0 ? pass->shared.bytes : 0;
         pass->reader.damage = (struct block_damage){0};
         add_report(pass, "the readable part has ");
         report_contents(pass);
         add_report(pass, ". To accept the loss, rename these files without .partial:");
-        report_target(pass, &topics, topics.partial);
-        report_target(pass, &shared, shared.partial);
+        for (int i = 0; i < TARGETS; i++)
+            report_target(pass, &targets[i], targets[i].partial);
         result = BACKUP_FAILED;
     }
-    if (result == BACKUP_OK)
-        result = commit_target(pass, &shared);
-    if (result == BACKUP_OK)
-        result = commit_target(pass, &topics);
-    close_target(&topics, is_salvaged);
-    close_target(&shared, is_salvaged);
+    for (int i = TARGETS - 1; i >= 0 && result == BACKUP_OK; i--)
+        result = commit_target(pass, &targets[i]);
+    for (int i = 0; i < TARGETS; i++)
+        close_target(&targets[i], is_salvaged);
     if (result == BACKUP_OK) {
         add_report(pass, "restored ");
         report_contents(pass);
         add_report(pass, ", into:");
-        report_target(pass, &topics, topics.path);
-        report_target(pass, &shared, shared.path);
+        for (int i = 0; i < TARGETS; i++)
+            report_target(pass, &targets[i], targets[i].path);
     }
     return result;
 }

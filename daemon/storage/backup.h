@@ -6,6 +6,7 @@
  *     1 SHARED  the next piece of shared.file
  *     2 TOPICS  the content of one block of topics.file
  *     3 END     the number of blocks before it (u64), and when it was taken (u64, Unix ms)
+ *     4 SESSIONS  the content of one block of the sessions file
  *
  * Without END, a backup that was truncated between two blocks would look complete.
  * Memory: two blocks and the shared file, whatever the number of topics. */
@@ -26,12 +27,12 @@ enum { BACKUP_REPORT_BYTES = 3 * DISK_ERRMSG_BYTES };
 
 /* Each of these three writes a summary or the error into `report`. */
 
-/* Copies topics.file and shared.file into a backup, which replaces an earlier one atomically. The
- * path "-" is standard output. Fails if either file is damaged. */
+/* Copies topics.file, its sessions file and shared.file into a backup, which replaces an earlier
+ * one atomically. The path "-" is standard output. Fails if a file is damaged. */
 enum backup_result backup_create(const struct config *config, const char *path,
                                  char report[BACKUP_REPORT_BYTES]);
 
-/* Checks all of a backup, a topics file or a shared file. */
+/* Checks all of a backup, a topics file, a sessions file or a shared file. */
 enum backup_result backup_verify(const char *path, char report[BACKUP_REPORT_BYTES]);
 
 /* Creates topics.file and shared.file from a backup or a topics file, unless they have data. What

@@ -21,7 +21,10 @@ enum {
 };
 
 static const char *const magics[] = {
-    [BLOCK_FILE_TOPICS] = "WEFTTOP1", [BLOCK_FILE_BACKUP] = "WEFTBAK1"};
+    [BLOCK_FILE_TOPICS] = "WEFTTOP1",
+    [BLOCK_FILE_SESSIONS] = "WEFTSES1",
+    [BLOCK_FILE_BACKUP] = "WEFTBAK1",
+};
 
 /* ---- writing ---- */
 
@@ -30,7 +33,7 @@ bool block_file_write_header(int fd, enum block_file_kind kind, uint64_t mark)
     uint8_t header[BLOCK_FILE_HEADER_BYTES];
     struct writer writer;
     writer_init(&writer, header, sizeof(header));
-    writer_span(&writer, span_of(magics[kind == BLOCK_FILE_BACKUP], MAGIC_BYTES));
+    writer_span(&writer, span_of(magics[kind], MAGIC_BYTES));
     writer_u64(&writer, mark);
     return disk_write(fd, header, sizeof(header));
 }

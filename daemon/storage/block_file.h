@@ -1,6 +1,6 @@
-/* block_file.h - the framing of topics files and backups, and a reader that skips damage.
+/* block_file.h - the framing of data files and backups, and a reader that skips damage.
  *
- *     file   "WEFTTOP1" or "WEFTBAK1", mark (u64), then blocks
+ *     file   "WEFTTOP1", "WEFTSES1" or "WEFTBAK1", mark (u64), then blocks
  *     block  mark (u64), bytes (u32), that many bytes of content, sum (u64)
  *
  * The mark is random and constant within a file, so a reader finds the next block after a damaged
@@ -22,6 +22,7 @@ enum {
 
 enum block_file_kind {
     BLOCK_FILE_TOPICS, /* also an empty file, and one that ends within the header */
+    BLOCK_FILE_SESSIONS,
     BLOCK_FILE_BACKUP,
     BLOCK_FILE_LATER, /* another format version */
     BLOCK_FILE_FOREIGN,
@@ -46,7 +47,7 @@ struct block_reader {
 /* Receives the content of an intact block. Returns false if it is malformed, which is damage. */
 typedef bool block_file_visit_fn(void *user, struct span content);
 
-/* Writes the header of a file of kind TOPICS or BACKUP. Returns false with errno. */
+/* Writes the header of a file of kind TOPICS, SESSIONS or BACKUP. Returns false with errno. */
 bool block_file_write_header(int fd, enum block_file_kind kind, uint64_t mark);
 
 /* Frames the content at block + BLOCK_FILE_CONTENT_AT. Returns the block's size. */

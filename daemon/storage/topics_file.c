@@ -33,6 +33,45 @@
 
 enum { TOPICS_FILE_SHUTDOWN_MS = 3000 }; /* a slower disk does not delay shutdown */
 
+/* What differs between the topics file and the sessions file. */
+struct topics_content {
+    enum block_file_kind kind;
+    const char *noun, *suffix, *secrets, *read_event;
+    enum poller_source source;
+    size_t (*persist_changes)(struct mesh *mesh, uint8_t *block);
+    size_t (*persist_all)(struct mesh *mesh, uint8_t *block, uint32_t *cursor);
+    bool (*restore)(struct mesh *mesh, const struct mesh_input *clocks, struct span block);
+};
+
+static size_t persist_all_topics(struct mesh *mesh, uint8_t *block, uint32_t *cursor)
+{
+    return mesh_persist_all(mesh, block, cursor);
+}
+
+static const struct topics_content topics_content = {
+    .kind = BLOCK_FILE_TOPICS,
+    .noun = "topics",
+    .suffix = "",
+    .secrets = "all topic values",
+    .read_event = "topics-read",
+    .source = POLLER_TOPICS_FILE,
+    .persist_changes = mesh_persist_changes,
+    .persist_all = persist_all_topics,
+    .restore = mesh_restore,
+};
+
+static const struct topics_content sessions_content = {
+    .kind = BLOCK_FILE_SESSIONS,
+    .noun = "sessions",
+    .suffix = TOPICS_FILE_SESSIONS_SUFFIX,
+    .secrets = "queued messages",
+    .read_event = "sessions-read",
+    .source = POLLER_SESSIONS_FILE,
+    .persist_changes = mesh_persist_session_changes,
+    .persist_all = mesh_persist_all_sessions,
+    .restore = mesh_restore_sessions,
+};
+
 /* One of the two files. */
 struct topics_copy {
     int fd; /* -1: none */
@@ -40,6 +79,8 @@ struct topics_copy {
 };
 
 struct topics_job {
+    const struct topics_content *content;
+    char name[DISK_PATH_BYTES]; /* as configured; `path` follows its links */
     char path[DISK_PATH_BYTES], fresh_path[DISK_PATH_BYTES + 8];
     struct block_reader reader; /* from opening until the topics are restored */
     uint64_t mark;
@@ -63,9 +104,10 @@ struct topics_job {
 
 /* ---- opening ---- */
 
-static bool validate_owner(const char *path, const struct stat *status, bool is_run,
+static bool validate_owner(const struct topics_job *job, const struct stat *status, bool is_run,
                            char errmsg[DISK_ERRMSG_BYTES])
 {
+    const char *path = job->path;
     if (!S_ISREG(status->st_mode))
         return disk_fail(errmsg, "%.400s is not a regular file", path);
     if (status->st_uid != geteuid() && (is_run || geteuid() != 0))
@@ -75,9 +117,9 @@ static bool validate_owner(const char *path, const struct stat *status, bool is_
                          path, (unsigned)status->st_uid, (unsigned)geteuid());
     if ((status->st_mode & 077) != 0)
         return disk_fail(errmsg,
-                         "%.400s contains all topic values and is accessible by others (mode "
+                         "%.400s contains %s and is accessible by others (mode "
                          "%04o); chmod 600 it",
-                         path, (unsigned)status->st_mode & 0777);
+                         path, job->content->secrets, (unsigned)status->st_mode & 0777);
     return true;
 }
 
@@ -95,13 +137,14 @@ static bool validate_header(struct topics_job *job, char errmsg[DISK_ERRMSG_BYTE
         return disk_fail(errmsg,
                          "%.400s was written by a later version of weftd, or its header is "
                          "damaged; start that version, or move it away, and the node fetches the "
-                         "topics from the other nodes",
-                         job->path);
-    return kind == BLOCK_FILE_TOPICS ||
+                         "%s from the other nodes",
+                         job->path, job->content->noun);
+    bool is_nameless = kind == BLOCK_FILE_TOPICS && job->now.bytes < BLOCK_FILE_HEADER_BYTES;
+    return kind == job->content->kind || is_nameless ||
            disk_fail(errmsg,
-                     "%.400s is not a topics file, or its header is destroyed; give topics.file "
+                     "%.400s is not a %s file, or its header is destroyed; give topics.file "
                      "its own path",
-                     job->path);
+                     job->path, job->content->noun);
 }
 
 /* Locks the file. Returns false with errno; EAGAIN: it has been replaced meanwhile. */
@@ -135,11 +178,11 @@ static bool open_and_lock(struct topics_job *job, bool is_run, char errmsg[DISK_
         close(job->now.fd);
         usleep(50 * 1000);
     }
-    return validate_owner(job->path, &status, is_run, errmsg) && validate_header(job, errmsg);
+    return validate_owner(job, &status, is_run, errmsg) && validate_header(job, errmsg);
 }
 
-bool topics_file_open(struct topics_file *file, struct config *config, bool is_run,
-                      struct config_error *error)
+static bool open_content(struct topics_file *file, const struct topics_content *content,
+                         struct config *config, bool is_run, struct config_error *error)
 {
     char errmsg[DISK_ERRMSG_BYTES];
     *file = (struct topics_file){.wake_ns = UINT64_MAX};
@@ -149,7 +192,9 @@ bool topics_file_open(struct topics_file *file, struct config *config, bool is_r
     if (file->job == NULL)
         return config_fail(error, "topics.file: no memory");
     struct topics_job *job = file->job;
-    file->path = config->topics_file;
+    job->content = content;
+    snprintf(job->name, sizeof(job->name), "%s%s", config->topics_file, content->suffix);
+    file->path = job->name;
     job->now.fd = job->fresh.fd = -1;
     file->purge_ms = config->topics_purge_ms;
     errno = 0;
@@ -159,7 +204,7 @@ bool topics_file_open(struct topics_file *file, struct config *config, bool is_r
             : disk_fail(errmsg, "cannot open %.400s: %s", file->path, strerror(errno));
     snprintf(job->fresh_path, sizeof(job->fresh_path), "%s.new", job->path);
     bool is_missing = !has_folder && errno == ENOENT && !is_run; /* systemd makes it at the start */
-    if (is_missing)
+    if (is_missing && content == &topics_content)
         config_warn(config, "topics.file: %s", errmsg);
     bool is_valid = is_missing || (has_folder && open_and_lock(job, is_run, errmsg));
     if (is_valid && is_run)
@@ -170,6 +215,18 @@ bool topics_file_open(struct topics_file *file, struct config *config, bool is_r
     *file = (struct topics_file){.wake_ns = UINT64_MAX};
     return is_valid ||
            config_fail_key(config, CONFIG_TOPICS_FILE, error, "topics.file: %s", errmsg);
+}
+
+bool topics_file_open(struct topics_file *file, struct config *config, bool is_run,
+                      struct config_error *error)
+{
+    return open_content(file, &topics_content, config, is_run, error);
+}
+
+bool topics_file_open_sessions(struct topics_file *file, struct config *config, bool is_run,
+                               struct config_error *error)
+{
+    return open_content(file, &sessions_content, config, is_run, error);
 }
 
 /* ---- reading ---- */
@@ -220,11 +277,17 @@ static void handle_damage(struct topics_file *file, struct logger *logger)
     log_damage(file, logger, "topics-damaged", damage->bytes, why);
 }
 
-static bool restore_block(void *core_in, struct span content)
+struct restoration {
+    const struct topics_content *content;
+    const struct core_input *core;
+};
+
+static bool restore_block(void *restoration_in, struct span content)
 {
-    const struct core_input *core = core_in;
+    const struct restoration *restoration = restoration_in;
+    const struct core_input *core = restoration->core;
     const struct mesh_input clocks = {.now_ns = core->now_ns, .wall_ms = core->wall_ms};
-    return mesh_restore(core->mesh, &clocks, content);
+    return restoration->content->restore(core->mesh, &clocks, content);
 }
 
 static struct topics_file_end end_of(const struct topics_job *job)
@@ -244,7 +307,7 @@ void topics_file_restore(struct topics_file *file, struct core_input *core, stru
         job->needs_folder_sync = true;
     }
     core_input_read_both_clocks(core);
-    block_file_scan(&job->reader, restore_block, core);
+    block_file_scan(&job->reader, restore_block, &(struct restoration){job->content, core});
     handle_damage(file, logger);
     file->end = end_of(job);
     file->is_complete = job->reader.damage.bytes == 0 && job->reader.damage.torn_bytes == 0;
@@ -255,7 +318,7 @@ void topics_file_restore(struct topics_file *file, struct core_input *core, stru
     file->saved_ns = clock_now_ns();
     file->is_restored = true;
     file->wake_ns = 0;
-    logger_begin(logger, &line, LOGGER_INFO, "topics-read", clock_wall_ms());
+    logger_begin(logger, &line, LOGGER_INFO, job->content->read_event, clock_wall_ms());
     logger_text(&line, "file", file->path);
     logger_number(&line, "bytes", job->now.bytes);
     logger_number(&line, "took_ms", (clock_now_ns() - began_ns) / CLOCK_MS_NS);
@@ -266,7 +329,7 @@ void topics_file_restore(struct topics_file *file, struct core_input *core, stru
 
 static bool topics_copy_begin(const struct topics_job *job, struct topics_copy *copy)
 {
-    if (!block_file_write_header(copy->fd, BLOCK_FILE_TOPICS, job->mark))
+    if (!block_file_write_header(copy->fd, job->content->kind, job->mark))
         return false;
     copy->bytes = BLOCK_FILE_HEADER_BYTES;
     return true;
@@ -400,7 +463,7 @@ bool topics_file_start(struct topics_file *file, struct poller *poller)
                                    .jobs = (uint8_t *)file->job,
                                    .bytes = sizeof(*file->job),
                                    .count = 1};
-    return file->path == NULL || worker_open(&file->worker, poller, POLLER_TOPICS_FILE);
+    return file->path == NULL || worker_open(&file->worker, poller, file->job->content->source);
 }
 
 static void log_unsaved(const struct topics_file *file, struct logger *logger, int reason,
@@ -451,7 +514,9 @@ static void schedule_purge(struct topics_file *file, const struct mesh *mesh, bo
     const uint64_t early_ns = 2 * TOPICS_FILE_ROUND_NS; /* to notice the change, and the deadline */
     uint64_t delay_ns = file->purge_ms * CLOCK_MS_NS;
     uint64_t bytes =
-        mesh_counter(mesh, COUNTER_topic_bytes) + mesh_counter(mesh, COUNTER_history_bytes);
+        file->job->content != &topics_content
+            ? 0
+            : mesh_counter(mesh, COUNTER_topic_bytes) + mesh_counter(mesh, COUNTER_history_bytes);
     if (file->purge_ns == UINT64_MAX && (has_changes || bytes != file->content_bytes))
         file->purge_ns = now_ns + (delay_ns > early_ns ? delay_ns - early_ns : 0);
     file->content_bytes = bytes;
@@ -461,7 +526,7 @@ static void schedule_purge(struct topics_file *file, const struct mesh *mesh, bo
 static bool topics_file_fill_changes(struct topics_file *file, struct mesh *mesh, uint64_t now_ns)
 {
     struct topics_job *job = file->job;
-    size_t bytes = mesh_persist_changes(mesh, job->block + BLOCK_FILE_CONTENT_AT);
+    size_t bytes = job->content->persist_changes(mesh, job->block + BLOCK_FILE_CONTENT_AT);
     bool is_over = bytes < MESH_PERSIST_PART_BYTES;
     if (!file->is_batch_open)
         file->batch_ns = now_ns;
@@ -484,14 +549,13 @@ static bool topics_file_fill_changes(struct topics_file *file, struct mesh *mesh
 }
 
 /* Fills in the next part of a compaction. */
-static void topics_file_fill_part(struct topics_file *file, const struct mesh *mesh,
-                                  uint64_t now_ns)
+static void topics_file_fill_part(struct topics_file *file, struct mesh *mesh, uint64_t now_ns)
 {
     struct topics_job *job = file->job;
     job->is_first = file->cursor == 0;
     job->quarantine = file->quarantine;
-    job->bytes =
-        (uint32_t)mesh_persist_all(mesh, job->block + BLOCK_FILE_CONTENT_AT, &file->cursor);
+    job->bytes = (uint32_t)job->content->persist_all(mesh, job->block + BLOCK_FILE_CONTENT_AT,
+                                                     &file->cursor);
     job->is_part = true;
     job->is_last = job->bytes == 0;
     job->syncs = false;
@@ -594,7 +658,8 @@ void topics_file_on_complete(struct topics_file *file, struct core_input *core,
 
 void topics_file_on_notice(struct topics_file *file, const struct mesh_notice *notice)
 {
-    if (notice->code != NOTICE_TOPICS_OUTDATED || file->path == NULL)
+    if (notice->code != NOTICE_TOPICS_OUTDATED || file->path == NULL ||
+        (file->job->content != &topics_content && file->end.bytes == 0))
         return;
     file->must_rewrite = true;
     file->is_rewriting = false;
@@ -644,7 +709,7 @@ static bool save_changes(struct topics_file *file, struct mesh *mesh)
 }
 
 /* Rewrites the whole file, because appending has not saved all changes. */
-static bool save_all(struct topics_file *file, const struct mesh *mesh)
+static bool save_all(struct topics_file *file, struct mesh *mesh)
 {
     uint64_t end_ns = clock_now_ns() + TOPICS_FILE_SHUTDOWN_MS * CLOCK_MS_NS;
     file->cursor = 0;

@@ -1,6 +1,7 @@
 /* topics_file.h - persistence of topics: an append-only file with background compaction.
  *
- * Each block holds what mesh_persist_changes wrote; block_file.h has the framing.
+ * Each block holds what mesh_persist_changes wrote; block_file.h has the framing. The sessions file
+ * beside it works in the same way, with mesh_persist_session_changes and a thread of its own.
  *
  * Once a second a thread appends what has changed, and syncs. When more than half is outdated, or
  * topics.purge demands it, it also writes everything into FILE.new, which then replaces the file.
@@ -16,6 +17,8 @@
 #include "daemon/base/worker.h"
 #include "daemon/config/config.h"
 #include "daemon/storage/quarantine.h"
+
+#define TOPICS_FILE_SESSIONS_SUFFIX ".sessions"
 
 struct topics_job;
 
@@ -61,6 +64,10 @@ struct topics_file {
  * locks it against other nodes. A configuration check only warns about a missing directory. */
 bool topics_file_open(struct topics_file *file, struct config *config, bool is_run,
                       struct config_error *error);
+
+/* Does the same for the sessions file. */
+bool topics_file_open_sessions(struct topics_file *file, struct config *config, bool is_run,
+                               struct config_error *error);
 
 /* Starts the thread. Call it before any port is open: see worker_open. */
 bool topics_file_start(struct topics_file *file, struct poller *poller);

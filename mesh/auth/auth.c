@@ -207,7 +207,10 @@ static const char *denial_of(const struct auth *auth, const struct claim *claim,
     *denial = DENIAL_OTHER_PRINCIPAL;
     if (claim->renewal.is_one && !span_equal(principal, session_table_principal(claim->session)))
         return "renewal for another principal";
-    *denial = DENIAL_REVOKED; /* the session is about to end, and must not keep its roles */
+    if (!claim->is_opening && claim->session->terms != NULL &&
+        !span_equal(principal, session_table_principal(claim->session)))
+        return "named session"; /* its name is unique only within its principal */
+    *denial = DENIAL_REVOKED;   /* the session is about to end, and must not keep its roles */
     return mesh_config_is_revoked(config, claim->session->credential) ? "revocation" : NULL;
 }
 

@@ -1,6 +1,7 @@
 /* command_query.c - rows are measured first, then written into a block of exactly that size. */
 #include "mesh/commands/command_query.h"
 
+#include "mesh/durable/durable.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/filter/filter.h"
 #include "mesh/queue/fanout.h"
@@ -136,6 +137,7 @@ static bool add_session_row(struct commands *commands, const struct session *ses
     row.lag_ms = send_queue_lag_ms(&session->outbound);
     row.epoch = session->epoch;
     row.copies = session_replicator_count(commands->failover, session);
+    durable_describe(commands->durable, session, &row);
     row.peak_calls = session->rate.peak.calls;
     row.peak_bytes = session->rate.peak.bytes;
     if (!pick_properties(commands, session, keys, rows->is_writing, &row.properties))

@@ -22,6 +22,7 @@ struct commands {
     struct service_env env;
     struct requests *requests;
     struct failover *failover;
+    const struct durable *durable;
     struct records *pending; /* commands that wait for other nodes */
     struct command_dedup *dedup;
     struct records *jobs;

@@ -47,11 +47,25 @@ static bool is_expired(const struct arrival *arrival)
     return true;
 }
 
-static bool is_duplicate(const struct arrival *arrival, struct marks *marks, bool is_continued)
+/* A retry keeps the identity of its first attempt, and either of them may come first. */
+static bool is_first_attempt(const struct arrival *arrival, struct marks *marks)
+{
+    uint64_t origin = arrival->fields->origin, seq = arrival->fields->seq;
+    if (origin == 0 || (origin == arrival->origin && seq == arrival->seq))
+        return !marks_have_retry(marks, origin, seq);
+    if (!marks_lack(marks, origin, seq))
+        return false;
+    marks_add_retry(marks, &arrival->emitter->env.context->memory, origin, seq);
+    return true;
+}
+
+static bool is_duplicate(const struct arrival *arrival, struct marks *marks, bool is_continued,
+                         bool is_for_group)
 {
     struct context *context = arrival->emitter->env.context;
     if (arrival->seq == 0 ||
-        marks_admit(marks, &context->memory, arrival->origin, arrival->seq, is_continued))
+        (marks_admit(marks, &context->memory, arrival->origin, arrival->seq, is_continued) &&
+         (is_for_group || is_first_attempt(arrival, marks))))
         return false;
     count(context, COUNTER_emit_deduplicated);
     return true;
@@ -166,10 +180,12 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL)
         return ERROR_UNHANDLED;
-    if (recipient->is_frozen)
+    if (recipient->is_frozen || recipient->is_refusing) {
+        recipient->has_refused = true;
         return ERROR_MOVED;
+    }
     enum error code = ERROR_OK;
-    if (!is_duplicate(arrival, &recipient->inbox.marks, target->is_continued) &&
+    if (!is_duplicate(arrival, &recipient->inbox.marks, target->is_continued, target->group != 0) &&
         !is_expired(arrival))
         code = deliver_addressed(arrival, recipient, target);
     /* Also of a duplicate, whose first copy may not have committed yet. */
@@ -234,7 +250,7 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
     struct emitter *emitter = arrival->emitter;
     struct recipient *matches = NULL;
     uint32_t dropped = 0;
-    if (is_duplicate(arrival, &emitter->marks, false) || is_expired(arrival))
+    if (is_duplicate(arrival, &emitter->marks, false, false) || is_expired(arrival))
         return 0;
     emitter->stamp++;
     for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {

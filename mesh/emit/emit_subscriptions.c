@@ -309,6 +309,7 @@ static bool subscribe(struct emitter *emitter, struct session *session,
         if (replays)
             replay_expect(emitter, subscription);
         sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);
+        emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
         reply.barrier = barrier_request(emitter);
         reply.subscription = id;
         replies_add(emitter, recipient, reply);
@@ -359,6 +360,7 @@ static bool unsubscribe(struct emitter *emitter, struct session *session,
         recipient_reassign(emitter, recipient, id, REASSIGN_ALL);
     following_update(emitter, recipient);
     sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
     /* It follows the replies to earlier SUBSCRIBEs, but needs no barrier of its own. */
     uint64_t barrier = recipient->unanswered > 0 ? emitter->barrier.wanted : 0;
     replies_add(emitter, recipient, (struct reply){.correlation = correlation, .barrier = barrier});

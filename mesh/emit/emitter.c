@@ -22,6 +22,8 @@ static bool on_registered(void *self, struct handler *handler)
 {
     struct emitter *emitter = self;
     uint8_t kind = handler->path->kind;
+    if (kind == OWNERSHIP_KIND_NAME && emitter->on_name_registered != NULL)
+        emitter->on_name_registered(emitter->owner, handler);
     return (kind != OWNERSHIP_KIND_NODE_INTEREST && kind != OWNERSHIP_KIND_SESSION_INTEREST) ||
            interest_index_add(&emitter->index, handler, &handler->interest);
 }

@@ -55,6 +55,7 @@ struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, ui
     *stored = *entry;
     inbox->next = position + 1;
     inbox->count++;
+    inbox->stubs += entry->message == NULL;
     inbox->replays_waiting += entry->is_replay;
     store->entries++;
     if (entry->message != NULL) {
@@ -62,6 +63,16 @@ struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, ui
         store->bytes += entry->message->bytes;
     }
     return stored;
+}
+
+void inbox_skip_to(struct inbox_store *store, struct inbox *inbox, uint64_t position)
+{
+    require(position >= inbox->next);
+    if (inbox->count == 0)
+        inbox->first = inbox->cursor = position;
+    else if (position - inbox->first > inbox->capacity)
+        grow_ring(store->pool.memory, inbox, position - inbox->first);
+    inbox->next = position;
 }
 
 static void release_message(struct inbox_store *store, struct inbox *inbox,
@@ -73,6 +84,7 @@ static void release_message(struct inbox_store *store, struct inbox *inbox,
     store->bytes -= entry->message->bytes;
     emit_message_release(&store->pool, entry->message);
     entry->message = NULL;
+    inbox->stubs++;
 }
 
 void inbox_settle(struct inbox_store *store, struct inbox *inbox, uint64_t position)
@@ -80,6 +92,7 @@ void inbox_settle(struct inbox_store *store, struct inbox *inbox, uint64_t posit
     struct inbox_entry *entry = inbox_at(inbox, position);
     require(entry != NULL);
     release_message(store, inbox, entry);
+    inbox->stubs--;
     inbox->in_flight -= position < inbox->cursor;
     inbox->replays_waiting -= entry->is_replay && position >= inbox->cursor;
     inbox->stubs_due -= entry->is_stub_due;
@@ -136,6 +149,7 @@ void inbox_check(const struct inbox *inbox)
         if (entry == NULL)
             continue;
         sum.count++;
+        sum.stubs += entry->message == NULL;
         sum.in_flight += at < inbox->cursor;
         sum.stubs_due += entry->is_stub_due;
         sum.replays_waiting += entry->is_replay && at >= inbox->cursor;
@@ -143,5 +157,5 @@ void inbox_check(const struct inbox *inbox)
     }
     require(sum.count == inbox->count && sum.in_flight == inbox->in_flight);
     require(sum.stubs_due == inbox->stubs_due && sum.replays_waiting == inbox->replays_waiting);
-    require(sum.bytes == inbox->bytes);
+    require(sum.bytes == inbox->bytes && sum.stubs == inbox->stubs);
 }

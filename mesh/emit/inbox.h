@@ -34,8 +34,10 @@ struct inbox {
     struct inbox_entry *ring;
     uint32_t capacity;            /* 0 or a power of two */
     uint64_t first, cursor, next; /* positions; the entry at `first` is not settled */
+    uint64_t sent;                /* the highest position that the client may have */
     uint32_t count;               /* entries that are not settled */
     uint32_t in_flight;           /* of these, before the cursor */
+    uint32_t stubs;               /* entries without a message */
     uint32_t stubs_due;           /* entries with is_stub_due */
     uint32_t replays_waiting;     /* entries with is_replay from the cursor on */
     uint64_t bytes;               /* of the messages */
@@ -55,6 +57,9 @@ void inbox_shrink(struct inbox_store *store, struct inbox *inbox);
  * enforces the limits, which include the distance from `first`. Amortized O(1). */
 struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, uint64_t position,
                               const struct inbox_entry *entry);
+
+/* Treats the positions from `next` up to that one as settled. */
+void inbox_skip_to(struct inbox_store *store, struct inbox *inbox, uint64_t position);
 
 /* Returns the entry at any position; NULL if it is settled or out of range. */
 static inline struct inbox_entry *inbox_at(const struct inbox *inbox, uint64_t position)

@@ -7,6 +7,9 @@
  * so this exceeds the nodes that emit to one receiver at the same time. */
 enum { MARKS_MAX = 1024 };
 
+/* A retry is needed until its original can no longer come, which is a matter of seconds. */
+enum { RETRIES_MAX = 4096 };
+
 static uint32_t find_origin(const struct marks *marks, uint64_t origin)
 {
     uint32_t at = 0;
@@ -38,7 +41,11 @@ bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, ui
         at = add_origin(marks, memory, origin);
     struct mark mark = marks->all[at];
     mark.is_new = seq > mark.seq || (is_continued && seq == mark.seq && mark.is_new);
-    mark.seq = seq > mark.seq ? seq : mark.seq;
+    if (seq > mark.seq) {
+        mark.seq = seq;
+        mark.gap_to = mark.gap_to == 0 ? seq : mark.gap_to;
+        mark.changed = ++marks->changes;
+    }
     if (at > 0)
         memmove(marks->all + 1, marks->all, at * sizeof mark);
     marks->all[0] = mark;
@@ -51,8 +58,94 @@ uint64_t marks_get(const struct marks *marks, uint64_t origin)
     return at < marks->count ? marks->all[at].seq : 0;
 }
 
+static struct mark *get_mark(struct marks *marks, struct memory *memory, uint64_t origin)
+{
+    uint32_t at = find_origin(marks, origin);
+    if (at == marks->count)
+        at = add_origin(marks, memory, origin);
+    return &marks->all[at];
+}
+
+void marks_raise(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq)
+{
+    struct mark *mark = get_mark(marks, memory, origin);
+    mark->gap_from = seq > mark->gap_from ? seq : mark->gap_from;
+    if (seq <= mark->seq)
+        return;
+    mark->seq = seq;
+    mark->changed = ++marks->changes;
+}
+
+bool marks_have_retry(const struct marks *marks, uint64_t origin, uint64_t seq)
+{
+    uint32_t at = marks->retry_count == 0 ? marks->count : find_origin(marks, origin);
+    if (at == marks->count || seq > marks->all[at].retried)
+        return false;
+    for (at = marks->retry_count; at-- > 0;) {
+        if (marks->retries[at].seq == seq && marks->retries[at].origin == origin)
+            return true;
+    }
+    return false;
+}
+
+void marks_add_retry(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq)
+{
+    const size_t bytes = sizeof *marks->retries;
+    if (marks_have_retry(marks, origin, seq))
+        return;
+    if (marks->retry_count == RETRIES_MAX) {
+        marks->retry_count = RETRIES_MAX / 2;
+        memcpy(marks->retries, marks->retries + marks->retry_count, marks->retry_count * bytes);
+    } else if (marks->retry_count == marks->retry_capacity) {
+        uint32_t capacity = marks->retry_capacity == 0 ? 2 : 2 * marks->retry_capacity;
+        marks->retries = memory_resize(memory, MEMORY_INBOXES, marks->retries,
+                                       marks->retry_capacity * bytes, capacity * bytes);
+        require_memory(marks->retries);
+        marks->retry_capacity = capacity;
+    }
+    struct mark *mark = get_mark(marks, memory, origin);
+    mark->retried = seq > mark->retried ? seq : mark->retried;
+    marks->retries[marks->retry_count++] = (struct mark_retry){origin, seq, ++marks->changes};
+}
+
+uint32_t marks_retries_since(const struct marks *marks, uint64_t changes)
+{
+    uint32_t at = marks->retry_count;
+    while (at > 0 && marks->retries[at - 1].changed > changes)
+        at--;
+    return at;
+}
+
+bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq)
+{
+    uint32_t at = find_origin(marks, origin);
+    if (at == marks->count)
+        return true;
+    const struct mark *mark = &marks->all[at];
+    return (seq > mark->seq || (seq > mark->gap_from && seq < mark->gap_to)) &&
+           !marks_have_retry(marks, origin, seq);
+}
+
+void marks_open_gaps(struct marks *marks)
+{
+    for (uint32_t at = 0; at < marks->count; at++) {
+        marks->all[at].gap_from = marks->all[at].seq;
+        marks->all[at].gap_to = 0;
+    }
+}
+
+void marks_merge(struct marks *into, struct memory *memory, const struct marks *from)
+{
+    for (uint32_t at = 0; at < from->count; at++)
+        marks_raise(into, memory, from->all[at].origin, from->all[at].seq);
+    for (uint32_t at = 0; at < from->retry_count; at++)
+        marks_add_retry(into, memory, from->retries[at].origin, from->retries[at].seq);
+}
+
 void marks_clear(struct marks *marks, struct memory *memory)
 {
     memory_free(memory, MEMORY_INBOXES, marks->all, marks->capacity * sizeof *marks->all);
+    memory_free(memory, MEMORY_INBOXES, marks->retries,
+                marks->retry_capacity * sizeof *marks->retries);
     *marks = (struct marks){0};
 }

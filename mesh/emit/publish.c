@@ -166,7 +166,7 @@ static struct window_entry *add_entry(struct emitter *emitter, const struct sess
     uint64_t expires_ns = emit_message_expiry_ns(emit_now_ns(emitter), emit->ttl_ms, 0);
     struct emit_message *message =
         emit_message_new(&emitter->store.pool, fields, value, emit->delivery, expires_ns);
-    struct window_entry *entry = window_add(emitter, message, fields->seq);
+    struct window_entry *entry = window_add(emitter, message, emitter->seq);
     emit_message_release(&emitter->store.pool, message);
     entry->sender = session->id;
     entry->may_modify =
@@ -214,26 +214,48 @@ static bool is_awaited(const struct message *message, const struct emit *emit)
     return emit->delivery > 0 || (message->flags & MESSAGE_WANTS_ANSWER) != 0;
 }
 
+/* Records the intent to emit a message. It is routed once the session's replicas have that, so that
+ * a retry through another node has the same identity. */
+static void record_intent(struct emitter *emitter, struct recipient *recipient,
+                          struct window_key *key, struct window_entry *entry)
+{
+    key->entry = entry;
+    key->origin = entry->message->origin;
+    key->seq = entry->message->seq;
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_KEYS);
+    key->version = recipient->version;
+    entry->ticket = recipient->session->is_durable ? recipient->ticket : 0;
+}
+
+/* `key` is set if an earlier attempt has had an unknown outcome. */
 static enum error publish_in_window(struct emitter *emitter, struct session *session,
                                     const struct message *message, const struct emit *emit,
-                                    struct strbuf *text)
+                                    struct window_key *key, struct strbuf *text)
 {
     enum error code = check_capacity(emitter, emit, text);
+    if (code == ERROR_LIMIT_REACHED && key != NULL)
+        return refuse(
+            text, ERROR_OUTCOME_UNKNOWN,
+            "the first attempt may have been delivered, and emit.window is full; try again");
     if (code != ERROR_OK)
         return code;
     struct recipient *recipient = recipient_get(emitter, session);
-    struct window_key *key =
-        recipient == NULL || emit->key == 0 ? NULL : window_add_key(emitter, recipient, emit->key);
+    if (key == NULL && recipient != NULL && emit->key != 0)
+        key = window_add_key(emitter, recipient, emit->key);
     if (recipient == NULL || (emit->key != 0 && key == NULL))
         return refuse(text, ERROR_LIMIT_REACHED,
                       "the session has 65,536 unreleased keys, or the node has no memory for it");
 
-    const struct emit_delivery fields = accept_message(emitter, emit);
+    struct emit_delivery fields = accept_message(emitter, emit);
+    if (key != NULL && key->origin != 0) {
+        fields.origin = key->origin;
+        fields.seq = key->seq;
+    }
     struct window_entry *entry = add_entry(emitter, session, emit, &fields, message->body);
     window_set_owner(entry, recipient, message->correlation, is_awaited(message, emit));
     entry->key = emit->key;
     if (key != NULL)
-        key->entry = entry;
+        record_intent(emitter, recipient, key, entry);
     if (emit->delivery > 0) {
         window_enqueue(emitter, entry);
         return ERROR_OK;
@@ -254,13 +276,15 @@ static enum error publish(struct emitter *emitter, struct session *session,
     struct window_key *key = recipient == NULL || emit->delivery != EMIT_EXACTLY_ONCE
                                  ? NULL
                                  : window_find_key(emitter, recipient, emit->key);
-    if (key != NULL)
+    if (key != NULL && (key->entry != NULL || key->origin == 0))
         return answer_retry(emitter, recipient, key, message->correlation, text);
     enum error code = check_message(emitter, session, emit, message->body, text);
+    if (key != NULL && code != ERROR_OK && code != ERROR_CLUSTER_REPARTITION)
+        window_remove_key(emitter, recipient, key);
     if (code != ERROR_OK)
         return code;
     if (needs_window(emit))
-        return publish_in_window(emitter, session, message, emit, text);
+        return publish_in_window(emitter, session, message, emit, key, text);
     const struct emit_delivery fields = accept_message(emitter, emit);
     send_once(emitter, session, &fields, message->body);
     if (is_awaited(message, emit))

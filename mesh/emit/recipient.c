@@ -2,7 +2,9 @@
  * slow consumer.
  *
  * (R1) An entry is sent only after its ticket has committed, and in the order of positions.
- * (R2) read_topic is checked whenever a message leaves the inbox. */
+ * (R2) read_topic is checked whenever a message leaves the inbox.
+ * (R3) A durable session is sent only entries that are within its window at the replicas too, which
+ *      learn of acknowledgements late. They can thus tell what its client may have. */
 #include "mesh/emit/recipient.h"
 
 #include "mesh/emit/groups.h"
@@ -12,7 +14,6 @@
 #include "proto/hash.h"
 
 enum {
-    WINDOW_DEFAULT = 1024,
     CONGESTED_MS = 10, /* a client reads half a default queue in about this time */
     SHRINK_MS = 5000,  /* bursts that are closer together reuse their ring */
     LOSSES_MAX = 256,  /* paths per session; losses on further ones count for the last of them */
@@ -178,6 +179,7 @@ static bool report_losses(struct emitter *emitter, struct recipient *recipient)
 void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint64_t position)
 {
     inbox_settle(&emitter->store, &recipient->inbox, position);
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX | RECIPIENT_CHANGED_LAZILY);
     if (recipient->inbox.count > 0 || list_has(&emitter->shrinking, &recipient->shrinking))
         return;
     list_append(&emitter->shrinking, &recipient->shrinking);
@@ -256,10 +258,19 @@ void recipient_note_full(struct emitter *emitter, const struct recipient *recipi
     outbox_notice(context->outbox, NOTICE_INBOX_FULL, values, texts);
 }
 
+static uint32_t window_of(const struct recipient *recipient)
+{
+    return recipient->session->window == 0 ? RECIPIENT_WINDOW_DEFAULT : recipient->session->window;
+}
+
 void recipient_append(struct emitter *emitter, struct recipient *recipient,
                       const struct inbox_entry *entry)
 {
     struct inbox *inbox = &recipient->inbox;
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
+    if (inbox->count == 0 ||
+        (recipient->admitted == inbox->next && inbox->count < window_of(recipient)))
+        recipient->admitted = inbox->next + 1;
     inbox_put(&emitter->store, inbox, inbox->next, entry)->ticket = recipient->ticket;
     outbox_charge(emitter->env.context->outbox, OUTBOX_MESSAGE_WORK);
     if (recipient->wait == RECIPIENT_IDLE)
@@ -285,6 +296,8 @@ static void send_entry(struct emitter *emitter, struct recipient *recipient, uin
     recipient_send(emitter, recipient, emit_message_fields(message), &own,
                    emit_message_value(message));
     entry->was_sent = true;
+    if (position > recipient->inbox.sent)
+        recipient->inbox.sent = position;
 }
 
 /* Returns what an entry that is due has to wait for; RECIPIENT_READY: nothing. */
@@ -342,10 +355,25 @@ static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
     return true;
 }
 
+/* Makes the entries that have entered the window wait for the acknowledgements before them (R3). */
+static void admit_entries(struct emitter *emitter, struct recipient *recipient)
+{
+    const struct inbox *inbox = &recipient->inbox;
+    uint32_t left = window_of(recipient) - inbox->in_flight;
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
+    for (recipient->admitted = inbox->cursor; left > 0 && recipient->admitted < inbox->next;) {
+        struct inbox_entry *entry = inbox_at(inbox, recipient->admitted++);
+        if (entry == NULL)
+            continue;
+        entry->ticket = recipient->ticket;
+        left--;
+    }
+}
+
 static enum recipient_wait send_waiting(struct emitter *emitter, struct recipient *recipient)
 {
     struct inbox *inbox = &recipient->inbox;
-    uint32_t window = recipient->session->window == 0 ? WINDOW_DEFAULT : recipient->session->window;
+    uint32_t window = window_of(recipient);
     while (inbox->cursor < inbox->next && inbox->in_flight < window &&
            inbox->cursor - inbox->first < EMIT_POSITIONS_SPAN) {
         struct inbox_entry *entry = inbox_at(inbox, inbox->cursor);
@@ -354,6 +382,8 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
             continue;
         }
         if (entry != NULL && !entry->is_reassigned) {
+            if (inbox->cursor >= recipient->admitted && recipient->session->is_durable)
+                admit_entries(emitter, recipient);
             enum recipient_wait wait = wait_of(emitter, recipient, entry);
             if (wait != RECIPIENT_READY)
                 return wait;
@@ -412,6 +442,7 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
             recipient_settle(emitter, recipient, at);
         } else if (entry->level == EMIT_EXACTLY_ONCE) {
             inbox_make_stub(&emitter->store, inbox, at);
+            emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
             entry->ticket = recipient->ticket;
         }
     }
@@ -440,7 +471,8 @@ void recipient_reassign(struct emitter *emitter, struct recipient *recipient, ui
             continue;
         struct window_entry *reassigned =
             window_reassign(emitter, entry->message, entry->group, entry->level, query.sender);
-        if (how == REASSIGN_IF_CONNECTED) {
+        if (how != REASSIGN_ALL) {
+            recipient->reassigning++;
             reassigned->owner = emit_ref_of(recipient);
             reassigned->position = at;
             entry->is_reassigned = true;
@@ -459,6 +491,7 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     recipient->connection++;
     recipient->unanswered = 0;
     recipient->fence = ERROR_OK;
+    recipient->admitted = 0; /* its window may differ */
     forget_losses(emitter, recipient);
     inbox_rewind(&recipient->inbox);
     recipient_wake(emitter, recipient);

@@ -68,6 +68,7 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
 enum reassignment {
     REASSIGN_IF_CONNECTED, /* entries stay unless the group has a connected member that takes them */
     REASSIGN_ALL,          /* the session leaves the group, or ends */
+    REASSIGN_ALL_HELD,     /* likewise, but entries stay until another member has taken them */
 };
 
 /* Passes the level 1 and unsent level 2 entries of a group (0: of all) to its other members.

@@ -193,6 +193,8 @@ static void deliver_locally(struct emitter *emitter, struct transfer *transfer)
 {
     struct emit_message *message = transfer->message;
     struct emit_delivery fields = {.path = emit_message_path(message),
+                                   .origin = message->origin,
+                                   .seq = message->seq,
                                    .is_retained = message->is_retained};
     struct arrival arrival = {.emitter = emitter,
                               .fields = &fields,

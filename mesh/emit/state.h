@@ -82,6 +82,16 @@ enum recipient_wait {
     RECIPIENT_WAITS
 };
 
+/* What has changed in a recipient with is_tracked. */
+enum recipient_change {
+    RECIPIENT_CHANGED_INBOX = 1,
+    RECIPIENT_CHANGED_RECORD = 2, /* its subscriptions, or its session */
+    RECIPIENT_CHANGED_KEYS = 4,
+    RECIPIENT_CHANGED_LAZILY = 8, /* with any of these: nothing waits for it to commit */
+};
+
+enum { RECIPIENT_WINDOW_DEFAULT = 1024 };
+
 /* All state of one local session. */
 struct recipient {
     struct session *session;
@@ -90,8 +100,14 @@ struct recipient {
     uint32_t subscriptions_bytes;
     uint32_t subscribes; /* counts its SUBSCRIBEs */
     struct inbox inbox;
-    uint64_t ticket; /* of its newest operation that must commit; see struct emitter */
-    bool is_frozen;  /* it is moving: addressed messages are refused, and nothing is sent */
+    uint64_t ticket;      /* of its newest operation that must commit; see struct emitter */
+    bool is_frozen;       /* it is moving: addressed messages are refused, and nothing is sent */
+    bool is_refusing;     /* addressed messages are refused */
+    bool has_refused;     /* one was, for either reason */
+    bool is_tracked;      /* its changes are reported to emitter->on_changed */
+    uint64_t version;     /* set there; it counts them */
+    uint64_t admitted;    /* its replicas count the entries below this position as in flight */
+    uint32_t reassigning; /* entries that stay until another member has acknowledged them */
 
     /* As a publisher: */
     struct list keys;
@@ -247,6 +263,10 @@ struct emitter {
 
     /* Reports the outcome of publish_internal. It must not call into mesh/emit. */
     void (*on_finished)(void *owner, uint64_t token, enum error code);
+    /* Reports bits of enum recipient_change, and may raise the recipient's ticket. */
+    void (*on_changed)(void *owner, struct recipient *recipient, unsigned change);
+    /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */
+    void (*on_name_registered)(void *owner, const struct handler *handler);
     void *owner;
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
@@ -311,6 +331,13 @@ struct emitter {
 static inline uint64_t emit_now_ns(const struct emitter *emitter)
 {
     return emitter->env.context->now_ns;
+}
+
+static inline void emit_note_change(struct emitter *emitter, struct recipient *recipient,
+                                    unsigned change)
+{
+    if (recipient->is_tracked)
+        emitter->on_changed(emitter->owner, recipient, change);
 }
 
 /* Makes a timer expire at that time or earlier. */

@@ -120,9 +120,11 @@ void window_remove_key(struct emitter *emitter, struct recipient *recipient, str
     hashmap_remove(&emitter->window.by_key, emit_key_of(recipient, key->key));
     slots_remove(&emitter->window.keys, key->number);
     emit_message_pool_release(&emitter->store.pool, key);
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_KEYS);
 }
 
-/* Records the outcome for retries. A refusal frees the key. */
+/* Records the outcome for retries. A refusal frees the key. After an unknown outcome, the retry is
+ * routed again as the same message. */
 static void settle_key(struct emitter *emitter, struct recipient *recipient,
                        const struct window_entry *entry)
 {
@@ -131,8 +133,12 @@ static void settle_key(struct emitter *emitter, struct recipient *recipient,
         return;
     key->entry = NULL;
     key->dropped = entry->dropped;
-    if (entry->code != ERROR_OK)
+    if (entry->code == ERROR_OK) {
+        key->origin = 0;
+        emit_note_change(emitter, recipient, RECIPIENT_CHANGED_KEYS | RECIPIENT_CHANGED_LAZILY);
+    } else if (entry->code != ERROR_OUTCOME_UNKNOWN) {
         window_remove_key(emitter, recipient, key);
+    }
 }
 
 /* -- replies -- */
@@ -181,8 +187,10 @@ static void finish_reassignment(struct emitter *emitter, struct recipient *recip
 {
     struct inbox *inbox = &recipient->inbox;
     const struct inbox_entry *reassigned = inbox_at(inbox, entry->position);
+    recipient->reassigning--;
     if (reassigned == NULL)
         return;
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
     if (entry->dropped > 0) {
         struct inbox_entry returned = *reassigned;
         returned.is_reassigned = false;
@@ -224,6 +232,23 @@ void window_release(struct emitter *emitter, struct window_entry *entry)
         }
         free_entry(emitter, entry);
         entry = parent;
+    }
+}
+
+void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient, uint64_t version)
+{
+    struct list_node *next;
+    for (struct list_node *at = emitter->window.unrouted.first; at != NULL; at = next) {
+        struct window_entry *entry = CONTAINER_OF(at, struct window_entry, queued);
+        const struct window_key *key = entry->key == 0 || entry->owner.number != recipient->number
+                                           ? NULL
+                                           : window_find_key(emitter, recipient, entry->key);
+        next = at->next;
+        if (key == NULL || key->version <= version)
+            continue;
+        list_remove(&emitter->window.unrouted, at);
+        entry->code = ERROR_CLUSTER_ROUTING;
+        window_release(emitter, entry);
     }
 }
 

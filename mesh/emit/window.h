@@ -15,7 +15,9 @@ enum { WINDOW_KEYS_OF_SESSION_MAX = 65536 }; /* one for each packet identifier o
 struct window_key {
     struct list_node of_recipient;
     uint64_t key;
-    struct window_entry *entry; /* the newest EMIT with the key; NULL: it has succeeded */
+    struct window_entry *entry; /* the newest EMIT with the key; NULL: it has ended */
+    uint64_t origin, seq;       /* of its message; origin 0: it has succeeded */
+    uint64_t version;           /* of the recipient when it was added */
     uint32_t dropped;
     uint32_t number;
 };
@@ -60,6 +62,9 @@ struct window_key *window_add_key(struct emitter *emitter, struct recipient *rec
                                   uint64_t key);
 void window_remove_key(struct emitter *emitter, struct recipient *recipient,
                        struct window_key *key);
+
+/* Refuses the recipient's unrouted messages whose keys were added after that version. */
+void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient, uint64_t version);
 
 /* Answers the entries that have reached emit.timeout with OUTCOME_UNKNOWN. They stay. */
 void window_due(struct emitter *emitter);

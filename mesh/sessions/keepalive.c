@@ -1,6 +1,7 @@
 /* keepalive.c - heartbeat scheduling, acknowledgments and credit of client connections. */
 #include "mesh/sessions/keepalive.h"
 
+#include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/kind.h"
 
@@ -101,6 +102,8 @@ static enum error receive_goodbye(struct sessions *sessions, struct session *ses
 {
     struct client_goodbye goodbye;
     enum error error = schema_decode(&client_goodbye_schema, message->fields, &goodbye);
+    if (error == ERROR_OK && session->terms != NULL)
+        session_named_goodbye(sessions, session, &goodbye);
     if (error == ERROR_OK)
         sessions_close(sessions, session, CLOSE_REASON_CLOSED_BY_CLIENT, (struct span){0});
     return error;

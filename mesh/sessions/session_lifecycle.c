@@ -9,33 +9,42 @@
 /* Credit until the client's first GRANT: enough for a small program that never sends one. */
 enum { FIRST_CREDIT_MESSAGES = 1024, FIRST_CREDIT_BYTES = 1024 * 1024 };
 
-void session_lifecycle_open(struct sessions *sessions, struct session *session)
+void session_lifecycle_start(struct sessions *sessions, struct session *session)
 {
-    session->phase = SESSION_PHASE_OPEN;
     session_table_update_permissions(sessions, session);
-    session_table_link(sessions, session);
     keepalive_touch(sessions, session); /* waiting for WELCOME does not count as idle time */
     keepalive_heartbeat(sessions, session);
     send_queue_grant(&session->outbound, FIRST_CREDIT_MESSAGES, FIRST_CREDIT_BYTES);
 }
 
-void session_lifecycle_welcome(struct sessions *sessions, struct session *session)
+void session_lifecycle_open(struct sessions *sessions, struct session *session)
 {
-    require(session->phase == SESSION_PHASE_OPENING);
-    struct context *context = sessions->context;
+    session->phase = SESSION_PHASE_OPEN;
+    session_lifecycle_start(sessions, session);
+    session_table_link(sessions, session);
+}
+
+void session_lifecycle_send_welcome(struct sessions *sessions, struct session *session,
+                                    bool is_resumed)
+{
     uint8_t token[TOKEN_BYTES];
     session_resume_grant(sessions, session, session->reconnect_ms, token);
-    struct client_welcome welcome = {.token = span_of(token, sizeof token)};
+    struct client_welcome welcome = {.token = span_of(token, sizeof token),
+                                     .is_resumed = is_resumed};
     static const uint8_t none[PROPERTIES_DROPPED_BYTES];
     if (memcmp(session->dropped, none, sizeof none) != 0)
         welcome.dropped = span_of(session->dropped, sizeof session->dropped);
+    sessions_send_welcome(sessions, session, &welcome);
+}
+
+void session_lifecycle_welcome(struct sessions *sessions, struct session *session)
+{
+    require(session->phase == SESSION_PHASE_OPENING);
     sessions->opening--;
     session_lifecycle_open(sessions, session);
-    count(context, COUNTER_sessions_opened);
-    struct span principal = {0};
-    properties_find(&session->properties, span_text("$Principal"), &principal);
-    sessions_log(sessions, NOTICE_SESSION_OPENED, session, principal);
-    sessions_send_welcome(sessions, session, &welcome);
+    count(sessions->context, COUNTER_sessions_opened);
+    sessions_log(sessions, NOTICE_SESSION_OPENED, session, session_table_principal(session));
+    session_lifecycle_send_welcome(sessions, session, false);
 }
 
 void session_lifecycle_client_lost(struct sessions *sessions, struct session *session)

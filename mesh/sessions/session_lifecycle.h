@@ -2,6 +2,7 @@
 #ifndef WEFT_MESH_SESSIONS_SESSION_LIFECYCLE_H
 #define WEFT_MESH_SESSIONS_SESSION_LIFECYCLE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct deadline;
@@ -10,6 +11,12 @@ struct sessions;
 
 /* Opens a session that has its id and properties: lookups find it, and its client has credit. */
 void session_lifecycle_open(struct sessions *sessions, struct session *session);
+
+/* For a new connection of an open session: sets its permissions, heartbeat and first credit, and
+ * queues WELCOME. */
+void session_lifecycle_start(struct sessions *sessions, struct session *session);
+void session_lifecycle_send_welcome(struct sessions *sessions, struct session *session,
+                                    bool is_resumed);
 
 /* Completes SESSION_EVENT_OPENING: opens the session and sends WELCOME. */
 void session_lifecycle_welcome(struct sessions *sessions, struct session *session);

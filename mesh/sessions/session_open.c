@@ -8,6 +8,7 @@
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_import.h"
+#include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_resume.h"
 #include "mesh/sessions/session_table.h"
 
@@ -52,12 +53,24 @@ static void check_mesh(const struct sessions *sessions, const struct client_hell
     strbuf_add_span(&refusal->text, cluster);
 }
 
+static void check_name(const struct client_hello *hello, struct refusal *refusal)
+{
+    if (hello->name.bytes == 0 && (hello->expiry_s > 0 || hello->will.bytes > 0))
+        set_refusal(refusal, ERROR_INVALID_ARGUMENT,
+                    "only a named session can have an expiry or a will; set a name");
+    else if (hello->name.bytes > 0 && !session_id_is_none(hello->session))
+        set_refusal(refusal, ERROR_INVALID_ARGUMENT,
+                    "a named session is resumed by its name; omit the session and its token");
+}
+
 static void check_hello(const struct sessions *sessions, const struct client_hello *hello,
                         struct refusal *refusal)
 {
     check_version(hello, refusal);
     if (refusal->code == ERROR_OK)
         check_mesh(sessions, hello, refusal);
+    if (refusal->code == ERROR_OK)
+        check_name(hello, refusal);
     if (refusal->code == ERROR_OK && !sessions->is_ready)
         /* older clients know only NOT_READY */
         set_refusal(refusal,
@@ -98,6 +111,8 @@ static enum error set_fixed_properties(struct sessions *sessions, struct session
     properties_set_put(&set, "$ClientIP", span_is_text(address) ? address : (struct span){0});
     properties_set_put(&set, "$StartTime", strbuf_span(&start));
     properties_set_put(&set, "$Environment", hello->environment);
+    if (hello->name.bytes > 0)
+        properties_set_put(&set, "$Name", hello->name);
     return properties_store(&session->properties, &context->memory, &set);
 }
 
@@ -171,6 +186,9 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
     opening->session = session;
     opening->offered = message->body;
     enum error error = set_fixed_properties(sessions, session, hello, address);
+    if (error == ERROR_OK && hello->name.bytes > 0 &&
+        !session_named_set_terms(sessions, session, hello))
+        error = ERROR_LIMIT_REACHED;
     if (error != ERROR_OK)
         sessions_reject(sessions, session, error,
                         span_text("no memory for the session's properties (memory.properties)"));

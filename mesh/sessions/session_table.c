@@ -3,6 +3,7 @@
 
 #include "mesh/sessions/claims.h"
 #include "mesh/sessions/rate_limits.h"
+#include "mesh/sessions/session_named.h"
 
 static struct hashmap_key connection_key(uint32_t connection)
 {
@@ -14,44 +15,83 @@ static struct hashmap_key id_key(struct session_id id)
     return (struct hashmap_key){.high = id.instance, .low = id.serial};
 }
 
-struct session *session_table_allocate(struct sessions *sessions, uint32_t connection)
+void session_table_init_queue(struct sessions *sessions, struct session *session)
 {
-    uint32_t slot = sessions->first_free;
-    if (slot == SESSION_NONE && sessions->used == sessions->capacity)
-        return NULL;
-    if (slot == SESSION_NONE)
-        slot = sessions->used;
-    session_table_forget(sessions, connection);
-    if (!hashmap_put(&sessions->by_connection, connection_key(connection), slot))
-        return NULL;
+    struct context *context = sessions->context;
+    struct envelope envelope = {.version = WIRE_VERSION_MAX, .channel = CHANNEL_CLIENT};
+    send_queue_init(&session->outbound, context->outbox, MESH_REPLY, session->connection, &envelope,
+                    context->config->session_queue_messages, context->config->session_queue_bytes);
+    outbox_allow_eviction(context->outbox, &session->outbound, session->slot);
+    (void)conflation_switch(&session->outbound, true);
+}
+
+/* Returns the slot that is allocated next, or SESSION_NONE if the table is full. */
+static uint32_t next_slot(const struct sessions *sessions)
+{
+    if (sessions->first_free != SESSION_NONE)
+        return sessions->first_free;
+    return sessions->used < sessions->capacity ? sessions->used : SESSION_NONE;
+}
+
+static struct session *take_slot(struct sessions *sessions, uint32_t slot, uint32_t connection)
+{
     struct session *session = &sessions->slots[slot];
     if (slot == sessions->used)
         sessions->used++;
     else
         sessions->first_free = session->next;
-    struct context *context = sessions->context;
     *session = (struct session){
         .slot = slot,
         .connection = connection,
         .phase = SESSION_PHASE_OPENING,
-        .last_seen_ns = context->now_ns,
+        .last_seen_ns = sessions->context->now_ns,
         .transport = sessions->transport,
         .next = SESSION_NONE,
         .previous = SESSION_NONE,
         .next_event = SESSION_NONE,
         .deadline = {.module = DEADLINE_SESSIONS, .slot = slot},
     };
-    struct envelope envelope = {.version = WIRE_VERSION_MAX, .channel = CHANNEL_CLIENT};
-    send_queue_init(&session->outbound, context->outbox, MESH_REPLY, connection, &envelope,
-                    context->config->session_queue_messages, context->config->session_queue_bytes);
-    outbox_allow_eviction(context->outbox, &session->outbound, slot);
-    (void)conflation_switch(&session->outbound, true);
+    session_table_init_queue(sessions, session);
     sessions->opening++;
     return session;
 }
 
-static void mark_closing(struct sessions *sessions, uint32_t connection)
+struct session *session_table_allocate(struct sessions *sessions, uint32_t connection)
 {
+    uint32_t slot = next_slot(sessions);
+    if (slot == SESSION_NONE)
+        return NULL;
+    session_table_forget(sessions, connection);
+    if (!hashmap_put(&sessions->by_connection, connection_key(connection), slot))
+        return NULL;
+    return take_slot(sessions, slot, connection);
+}
+
+struct session *session_table_allocate_offline(struct sessions *sessions)
+{
+    uint32_t slot = next_slot(sessions);
+    if (slot == SESSION_NONE)
+        return NULL;
+    struct session *session = take_slot(sessions, slot, 0);
+    session->is_connection_lost = true;
+    session->transport = MESH_TRANSPORT_ZMQ;
+    return session;
+}
+
+void session_table_move_connection(struct sessions *sessions, struct session *from,
+                                   struct session *to)
+{
+    require(!from->is_connection_lost && to->is_connection_lost);
+    *hashmap_slot(&sessions->by_connection, connection_key(from->connection)) = to->slot;
+    to->connection = from->connection;
+    to->is_connection_lost = false;
+    from->is_connection_lost = true;
+    sessions->disconnected--;
+}
+
+void session_table_mark_closing(struct sessions *sessions, uint32_t connection)
+{
+    hashmap_remove(&sessions->by_connection, connection_key(connection));
     if (sessions->connections_closing < TABLE_CLOSING_MAX + sessions->capacity &&
         hashmap_put(&sessions->by_connection, connection_key(connection), TABLE_CLOSING))
         sessions->connections_closing++;
@@ -76,12 +116,17 @@ void session_table_release(struct sessions *sessions, struct session *session, b
     properties_clear(&session->properties, &sessions->context->memory);
     permissions_set_clear(&session->permissions);
     session_table_free_renewal(sessions, &session->renewal);
+    if (session->terms != NULL)
+        memory_free(&sessions->context->memory, MEMORY_PROPERTIES, session->terms,
+                    sizeof *session->terms + session->terms->will.bytes +
+                        session->terms->will_value.bytes);
+    session->terms = NULL;
     if (!session->is_connection_lost)
         hashmap_remove(&sessions->by_connection, connection_key(connection));
     if (!session_id_is_none(session->id))
         hashmap_remove(&sessions->by_id, id_key(session->id));
     if (is_closing)
-        mark_closing(sessions, connection);
+        session_table_mark_closing(sessions, connection);
     sessions->opening -= session->phase == SESSION_PHASE_OPENING;
     sessions->arriving -= session->phase == SESSION_PHASE_ARRIVING;
     session->phase = SESSION_PHASE_FREE;
@@ -120,7 +165,7 @@ void session_table_close_connection(struct sessions *sessions, uint32_t connecti
         .connection = connection,
     };
     outbox_action(sessions->context->outbox, &order);
-    mark_closing(sessions, connection);
+    session_table_mark_closing(sessions, connection);
 }
 
 bool session_table_is_closing(const struct sessions *sessions, uint32_t connection)

@@ -69,6 +69,19 @@ struct sessions {
 /* Allocates an unlinked OPENING slot for the connection. Returns NULL if the table is full. */
 struct session *session_table_allocate(struct sessions *sessions, uint32_t connection);
 
+/* Does the same for a session without a connection. */
+struct session *session_table_allocate_offline(struct sessions *sessions);
+
+/* Prepares the session's cleared outbound queue. */
+void session_table_init_queue(struct sessions *sessions, struct session *session);
+
+/* Moves the connection of an OPENING session to a disconnected, open one. */
+void session_table_move_connection(struct sessions *sessions, struct session *from,
+                                   struct session *to);
+
+/* Takes a connection from its session, and tolerates its late frames. */
+void session_table_mark_closing(struct sessions *sessions, uint32_t connection);
+
 /* Frees a renewal and cancels its timer; accepts NULL. */
 void session_table_free_renewal(struct sessions *sessions, struct renewal **renewal);
 
@@ -94,6 +107,9 @@ void sessions_log(struct sessions *sessions, enum mesh_notice_code code,
 /* Queues WELCOME, after filling in the fields that do not depend on the caller. */
 void sessions_send_welcome(struct sessions *sessions, struct session *session,
                            struct client_welcome *welcome);
+
+/* Sends GOODBYE after everything that is queued, and leaves the queue cleared. */
+void sessions_send_goodbye(struct session *session);
 
 /* Returns a new reference to the values of the principal's grant record. O(record). */
 struct value_set *session_table_read_grants(const struct sessions *sessions, struct span principal);

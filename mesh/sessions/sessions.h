@@ -72,6 +72,7 @@ enum session_timer {
 };
 
 struct renewal;
+struct session_terms;
 
 /* The separately limited quantities of a session. */
 enum rate_count {
@@ -136,10 +137,11 @@ struct session {
     uint32_t next, previous; /* slots, in the list of open or of free sessions */
     uint32_t next_of_principal, previous_of_principal; /* used by session_table.c */
     uint32_t next_event;
-    uint64_t credential;     /* fingerprint of its credential (mesh_config.revoked); 0: none */
-    struct renewal *renewal; /* NULL: its login does not expire */
-    uint32_t login;          /* used by mesh/auth: number of its authentication + 1; 0: none */
-    uint16_t window;         /* unacknowledged deliveries allowed, as in HELLO */
+    uint64_t credential;         /* fingerprint of its credential (mesh_config.revoked); 0: none */
+    struct renewal *renewal;     /* NULL: its login does not expire */
+    struct session_terms *terms; /* NULL: it has no name; see session_named.h */
+    uint32_t login;              /* used by mesh/auth: number of its authentication + 1; 0: none */
+    uint16_t window;             /* unacknowledged deliveries allowed, as in HELLO */
     uint32_t emitted_subscriptions; /* set by mesh/emit */
     uint32_t operations;            /* used by mesh/topics: its pending SETs and REMOVEs */
     uint32_t removals;              /* of those, the REMOVEs of many topics */

@@ -60,6 +60,21 @@ static size_t encode_topics(uint8_t *block, unsigned topics)
     return MESH_PERSIST_BYTES_MAX - writer.left;
 }
 
+size_t mesh_persist_session_changes(struct mesh *mesh, uint8_t *block)
+{
+    return mesh_persist_changes(mesh, block);
+}
+
+size_t mesh_persist_all_sessions(struct mesh *mesh, uint8_t *block, uint32_t *cursor)
+{
+    return mesh_persist_all(mesh, block, cursor);
+}
+
+bool mesh_restore_sessions(struct mesh *mesh, const struct mesh_input *clocks, struct span block)
+{
+    return mesh_restore(mesh, clocks, block);
+}
+
 bool mesh_restore(struct mesh *mesh, const struct mesh_input *clocks, struct span block)
 {
     struct span rest = span_of(block.data + 16, block.bytes - 16);

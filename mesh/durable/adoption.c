@@ -1,0 +1,306 @@
+/* adoption.c - adopting is always safe: if another node has the session too, handover.c merges the
+ * two. The checks here only avoid that work, and the return of sessions that have ended. */
+#include "mesh/durable/adoption.h"
+
+#include "mesh/durable/handover.h"
+#include "mesh/durable/hosting.h"
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/replicator.h"
+#include "mesh/durable/state_codec.h"
+#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/recipient.h"
+#include "mesh/sessions/session_named.h"
+
+enum {
+    RANK_MS = 2000,   /* the lower rank has adopted 100,000 sessions by then */
+    RANKS_MAX = 3,    /* publishers wait for 10 s */
+    LINGER_MS = 5000, /* an orphan outlasts its adoption elsewhere, in case that node fails too */
+    /* Until publishers' nodes have repeated what they sent to a member of a group. Only its marks
+     * tell which of that it had received, so it must not end earlier. */
+    MEMBER_MS = 1500,
+    REVIEW_MS = 100,
+    ADOPTED_AT_ONCE = 256, /* about two milliseconds of work */
+};
+
+/* ---- hosting a replica ---- */
+
+static struct session *restore_session(struct durable *durable, const struct durable_record *record)
+{
+    struct sessions *sessions = durable->env.sessions;
+    const struct client_hello terms = {.expiry_s = record->expiry_s,
+                                       .will = record->will,
+                                       .will_value = record->will_value,
+                                       .will_delay_s = record->will_delay_s};
+    struct session *session =
+        session_named_restore(sessions, record->session, record->properties, &terms);
+    if (session == NULL)
+        return NULL;
+    session->epoch = record->epoch;
+    session->window = record->window;
+    struct recipient *recipient = recipient_get(durable->emitter, session);
+    if (recipient != NULL && handover_claim(durable, session))
+        return session;
+    if (recipient != NULL)
+        recipient_free(durable->emitter, recipient);
+    session_named_discard(sessions, session);
+    return NULL;
+}
+
+/* Returns whether the session was a member of a group. */
+static bool restore_subscriptions(struct durable *durable, struct session *session,
+                                  struct span groups)
+{
+    struct subscription subscription;
+    enum error error;
+    bool is_member = false;
+    while (schema_group_next(&subscription_schema, &groups, &subscription, &error)) {
+        is_member = is_member || subscription.group.bytes > 0;
+        if (session->is_durable &&
+            emit_subscriptions_restore(durable->emitter, session, &subscription) != ERROR_OK)
+            count(durable->env.context, COUNTER_emit_subscriptions_refused);
+    }
+    return is_member;
+}
+
+/* Marks what the client may have received. The replica of a connected session lags, but an entry
+ * is sent only after the replica has it within the window. */
+static void mark_sent(struct inbox *inbox, const struct durable_record *record)
+{
+    uint32_t left = !record->is_connected ? 0
+                    : record->window == 0 ? RECIPIENT_WINDOW_DEFAULT
+                                          : record->window;
+    for (uint64_t at = inbox->first; at < inbox->next && (left > 0 || at <= inbox->sent); at++) {
+        struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL)
+            continue;
+        entry->was_sent = true;
+        left -= left > 0;
+        inbox->sent = at > inbox->sent ? at : inbox->sent;
+    }
+}
+
+static void start_timers(struct durable *durable, struct hosted_part *host,
+                         const struct durable_record *record, bool is_handover)
+{
+    const struct mesh_config *config = durable->env.context->config;
+    uint64_t now_ns = durable_now_ns(durable);
+    uint64_t expires_ms =
+        record->is_connected ? (uint64_t)record->expiry_s * 1000 : record->expires_in_ms;
+    uint64_t will_ms =
+        record->is_connected ? (uint64_t)record->will_delay_s * 1000 : record->will_in_ms;
+    host->expires_ns = now_ns + expires_ms * MS_NS;
+    host->will_ns = now_ns + will_ms * MS_NS;
+    if (!is_handover || record->grace_ms > 0)
+        host->grace_ns = now_ns + (is_handover ? record->grace_ms : config->will_grace_ms) * MS_NS;
+}
+
+/* Hosts a replica as an offline session. Returns false, and keeps the replica, at a limit. */
+static bool adopt(struct durable *durable, struct named *named, bool is_handover)
+{
+    struct durable_record record = state_codec_record(durable, named);
+    struct session *session = restore_session(durable, &record);
+    if (session == NULL)
+        return false;
+    struct recipient *recipient = recipient_find(durable->emitter, session);
+    const struct durable_peer *source = named->replica.source;
+    state_codec_restore_intents(durable, recipient, named->replica.intents);
+    bool is_member = restore_subscriptions(durable, session, record.subscriptions);
+    if (!named_promote(durable, named, session)) { /* the record's spans are invalid after it */
+        sessions_close(durable->env.sessions, session, CLOSE_REASON_MOVED, (struct span){0});
+        return false;
+    }
+    struct hosted_part *host = &named->host;
+    host->name = (struct durable_name){.number = record.number + is_handover,
+                                       .base_epoch = record.epoch,
+                                       .base_version = named->version,
+                                       .is_durable = session->is_durable,
+                                       .is_fresh = record.is_fresh};
+    host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
+    host->is_stored = true;
+    start_timers(durable, host, &record, is_handover);
+    mark_sent(&recipient->inbox, &record);
+    marks_open_gaps(&recipient->inbox.marks);
+    (void)name_index_register(durable, named); /* without memory, logins open another session */
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
+    named_update_gauge(durable, named);
+    replicator_place_later(durable, named);
+    durable->hooks.opened(durable->hooks.owner, session);
+    if (!session->is_durable) {
+        hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
+        host->expires_ns += is_member ? MEMBER_MS * MS_NS : 0;
+    } else if (!is_handover) {
+        recipient_reassign(durable->emitter, recipient, 0, REASSIGN_IF_CONNECTED);
+    }
+    named_wake(durable, named);
+    named_wake_login(durable, &named->key);
+    return true;
+}
+
+/* Appends the entries that the hosted session has never had, and frees the replica. */
+static void merge(struct durable *durable, struct named *into, struct named *replica)
+{
+    struct emitter *emitter = durable->emitter;
+    struct recipient *recipient = named_recipient(durable, into);
+    const struct inbox *from = &replica->replica.inbox;
+    for (uint64_t at = from->first; at < from->next; at++) {
+        const struct inbox_entry *entry = inbox_at(from, at);
+        const struct emit_message *message = entry == NULL ? NULL : entry->message;
+        if (message == NULL || entry->is_replay)
+            continue;
+        /* The marks don't cover a message that has come from another member of its group. */
+        if (!marks_lack(&recipient->inbox.marks, message->origin, message->seq) &&
+            (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE))
+            continue;
+        if (!recipient_has_space(emitter, recipient, message->bytes))
+            recipient_note_full(emitter, recipient);
+        else
+            recipient_append(emitter, recipient,
+                             &(struct inbox_entry){.message = entry->message,
+                                                   .tag = entry->tag,
+                                                   .group = entry->group,
+                                                   .level = entry->level});
+    }
+    marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
+    into->host.adopted_from = 0;
+    count(durable->env.context, COUNTER_sessions_merged);
+    named_destroy(durable, replica);
+}
+
+void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind)
+{
+    struct named *hosted = named_find_key(durable, &named->key);
+    const struct settlement settlement = {.release = {.instance = named->replica.source->instance,
+                                                      .handle = named->replica.source_handle,
+                                                      .version = named->version}};
+    bool is_able = durable->stage < DURABLE_STOPPING && !durable->sync.lacks_members;
+    if (is_able && kind == DURABLE_MERGE && hosted != NULL && hosted->host.transfer.instance == 0 &&
+        !hosted->host.is_over) {
+        merge(durable, hosted, named);
+    } else if (is_able && kind == DURABLE_HANDOVER && hosted == NULL &&
+               adopt(durable, named, true)) {
+        hosted = named;
+        count(durable->env.context, COUNTER_sessions_taken);
+    } else {
+        named_destroy(durable, named); /* its source continues it after a while */
+        return;
+    }
+    named_store(durable, hosted);
+    named_changed(durable, hosted, RECIPIENT_CHANGED_INBOX);
+    named_recipient(durable, hosted)->is_refusing = true;
+    hosted->host.settling++;
+    hosted->host.arriving++;
+    handover_settle(durable, hosted, settlement);
+}
+
+/* ---- orphans ---- */
+
+void adoption_mark_orphans(struct durable *durable, const struct durable_peer *peer)
+{
+    struct named *named;
+    for (uint32_t slot = 0;
+         peer->in.replicas > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
+        if (named->session == NULL && named->replica.source == peer)
+            named_set_orphan(durable, named, !peer->is_member, 0);
+    }
+    durable->orphans_ns = 0;
+    durable->has_work = true;
+}
+
+static bool is_member(const struct durable *durable, uint64_t instance)
+{
+    return peers_find(durable->env.peers, instance) != NULL;
+}
+
+/* Returns whether a node that shared the session with the file's writer is still running, and has
+ * therefore continued or ended it. */
+static bool has_survivor(const struct durable *durable, const struct durable_record *record)
+{
+    struct reader reader;
+    for (reader_init(&reader, record->nodes); reader.left > 0;) {
+        if (is_member(durable, reader_u64(&reader)))
+            return true;
+    }
+    return false;
+}
+
+static bool supersedes(const struct name_entry *host, const struct named *named,
+                       const struct durable_record *record)
+{
+    return host->instance != 0 && session_id_equal(host->session, named->id) &&
+           (host->name.base_epoch != record->epoch ? host->name.base_epoch > record->epoch
+                                                   : host->name.base_version >= named->version);
+}
+
+enum orphan_verdict { ORPHAN_WAITS, ORPHAN_IS_DUE, ORPHAN_IS_USELESS };
+
+static enum orphan_verdict review(struct durable *durable, struct named *named)
+{
+    struct replica_part *replica = &named->replica;
+    const struct durable_record record = state_codec_record(durable, named);
+    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+    uint64_t since_ns = replica->source == NULL ? durable->restored_ns : replica->source->lost_ns;
+    uint64_t waited_ms = (durable_now_ns(durable) - since_ns) / MS_NS;
+    if (replica->source == NULL && has_survivor(durable, &record))
+        return ORPHAN_IS_USELESS;
+    if (supersedes(&holders.live, named, &record)) {
+        named_set_orphan(durable, named, true, holders.live.instance);
+        return waited_ms < LINGER_MS ? ORPHAN_WAITS : ORPHAN_IS_USELESS;
+    }
+    if (replica->seen_at != 0 && is_member(durable, replica->seen_at))
+        return ORPHAN_IS_USELESS; /* it has ended there */
+    if (replica->is_stale && holders.number == 0)
+        return ORPHAN_IS_USELESS; /* its source had ended it */
+    uint32_t rank = (uint32_t)replica->rank + replica->is_stale;
+    named_set_orphan(durable, named, true, 0);
+    return waited_ms < (uint64_t)(rank < RANKS_MAX ? rank : RANKS_MAX) * RANK_MS ? ORPHAN_WAITS
+                                                                                 : ORPHAN_IS_DUE;
+}
+
+/* Returns whether the orphan was adopted, merged or dropped. */
+static bool adopt_orphan(struct durable *durable, struct named *named)
+{
+    struct named *hosted = named_find_key(durable, &named->key);
+    struct durable_peer *source = named->replica.source;
+    if (hosted == NULL) {
+        if (!adopt(durable, named, false))
+            return false;
+        count(durable->env.context, COUNTER_sessions_adopted);
+    } else if (hosted->host.transfer.instance != 0 || hosted->host.is_over) {
+        return false;
+    } else if (session_id_equal(hosted->id, named->id) || !hosted->host.name.is_fresh) {
+        merge(durable, hosted, named);
+    } else {
+        named_destroy(durable, named);
+    }
+    if (source != NULL) /* if it returns, it must not continue a stream that lacks this session */
+        source->in.is_broken = true;
+    return true;
+}
+
+void adoption_update(struct durable *durable)
+{
+    struct list_node *next;
+    uint32_t left = ADOPTED_AT_ONCE;
+    uint64_t now_ns = durable_now_ns(durable);
+    bool is_able = durable->restored_ns != 0 && durable->sync.phase != SYNC_PROBING &&
+                   !durable->sync.lacks_members && durable->stage < DURABLE_STOPPING;
+    if (is_able && now_ns >= durable->orphans_ns) {
+        for (struct list_node *at = durable->orphans.first; at != NULL && left > 0; at = next) {
+            struct named *named = CONTAINER_OF(at, struct named, replica.in_orphans);
+            enum orphan_verdict verdict = review(durable, named);
+            next = at->next;
+            if (verdict == ORPHAN_IS_DUE)
+                left -= adopt_orphan(durable, named);
+            if (verdict != ORPHAN_IS_USELESS)
+                continue;
+            if (named->replica.source != NULL)
+                named->replica.source->in.is_broken = true;
+            named_destroy(durable, named);
+        }
+        durable->orphans_ns = now_ns + (left == 0 ? 1 : REVIEW_MS * MS_NS);
+    }
+    if (durable->orphans.count > 0)
+        durable_arm(durable, &durable->tick,
+                    is_able ? durable->orphans_ns : now_ns + REVIEW_MS * MS_NS);
+}

@@ -1,0 +1,18 @@
+/* adoption.h - turns replicas into hosted sessions: those that were sent here for that purpose, and
+ * orphans, whose node is lost. Each further replica of an orphan waits 2 s longer, and drops it if
+ * a live node has continued from a state that is at least as new. */
+#ifndef WEFT_MESH_DURABLE_ADOPTION_H
+#define WEFT_MESH_DURABLE_ADOPTION_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Hosts or merges a replica that its source has transferred, or drops it. */
+void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind);
+
+/* Makes a peer's replicas orphans, or ordinary replicas again. O(sessions). */
+void adoption_mark_orphans(struct durable *durable, const struct durable_peer *peer);
+
+/* Adopts or drops the orphans that are due, within a budget. */
+void adoption_update(struct durable *durable);
+
+#endif

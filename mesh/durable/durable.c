@@ -1,0 +1,539 @@
+/* durable.c - lifecycle of the module, and dispatch of its inputs. */
+#include "mesh/durable/durable.h"
+
+#include "mesh/durable/adoption.h"
+#include "mesh/durable/handover.h"
+#include "mesh/durable/hosting.h"
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/named_login.h"
+#include "mesh/durable/peer_stream.h"
+#include "mesh/durable/peer_sync.h"
+#include "mesh/durable/replica_store.h"
+#include "mesh/durable/replicator.h"
+#include "mesh/durable/session_file.h"
+#include "mesh/durable/will.h"
+#include "mesh/emit/barrier.h"
+#include "mesh/emit/emitter.h"
+#include "mesh/emit/recipient.h"
+#include "mesh/sessions/session_named.h"
+#include "mesh/topics/topics.h"
+
+enum {
+    STALL_MS = 3 * DURABLE_TICK_MS, /* without input; no member declares a node dead sooner */
+    BROKEN_MS = 100,                /* before a member whose stream broke gets replicas again .. */
+    FULL_MS = 10000,                /* .. or one that had no memory for them */
+    LOST_PEER_MS = 60000,           /* logins and transfers consult a lost member for this long */
+    OUSTED_PEER_MS = 24 * 3600 * 1000, /* one that may return and must learn what it has missed */
+};
+
+/* ---- callbacks of mesh/emit ---- */
+
+static bool has_acknowledged_group(const struct recipient *recipient)
+{
+    for (struct list_node *at = recipient->subscriptions.last; at != NULL; at = at->previous) {
+        const struct emit_subscription *member =
+            CONTAINER_OF(at, struct emit_subscription, of_recipient);
+        if (member->group_bytes > 0 && member->level > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Of a session that is not durable, only the messages of its groups outlive it. */
+static void on_changed(void *self, struct recipient *recipient, unsigned change)
+{
+    struct durable *durable = self;
+    struct named *named = durable->by_slot[recipient->session->slot];
+    if (!recipient->session->is_durable) {
+        if ((change & RECIPIENT_CHANGED_RECORD) != 0 && !named->host.is_member &&
+            has_acknowledged_group(recipient)) {
+            named->host.is_member = true;
+            named_store(durable, named);
+        }
+        if (!named->host.is_member || (change & RECIPIENT_CHANGED_KEYS) != 0)
+            return;
+    }
+    named_changed(durable, named, change);
+}
+
+static void on_finished(void *self, uint64_t token, enum error code)
+{
+    struct named *named = named_find_handle(self, token);
+    (void)code; /* whatever the outcome, the will is not repeated */
+    if (named != NULL)
+        will_finished(self, named);
+}
+
+static void on_name_registered(void *self, const struct handler *handler)
+{
+    struct durable *durable = self;
+    struct name_key key;
+    if (handler->shard->writer == durable->env.context->instance ||
+        !name_index_parse(handler_index_path(handler->path), &key))
+        return;
+    struct named *named = named_find_key(durable, &key);
+    if (named != NULL)
+        named_wake(durable, named);
+    named_wake_login(durable, &key);
+}
+
+/* ---- lifecycle ---- */
+
+static size_t by_slot_bytes(const struct durable *durable)
+{
+    return sessions_capacity(durable->env.sessions) * sizeof(struct named *);
+}
+
+struct durable *durable_new(const struct service_env *env, struct emitter *emitter)
+{
+    struct memory *memory = &env->context->memory;
+    struct durable *durable = memory_new(memory, MEMORY_TABLES, sizeof *durable);
+    struct random random;
+    if (durable == NULL)
+        return NULL;
+    random_init(&random, env->context->config->random_seed, CONTEXT_STREAM_DURABLE);
+    uint64_t salt = random_u64(&random);
+    durable->env = *env;
+    durable->emitter = emitter;
+    durable->handles = random_u64(&random) >> 2;
+    durable->ticket = 1;
+    durable->tick = (struct deadline){.module = DEADLINE_DURABLE, .purpose = DURABLE_TIMER_TICK};
+    slots_init(&durable->named, memory);
+    slots_init(&durable->logins, memory);
+    slots_init(&durable->peers, memory);
+    hashmap_init_trusted(&durable->by_handle, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->by_key, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->logins_by_key, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->peers_by_instance, memory, MEMORY_TABLES, salt);
+    for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
+        op_stream_writer_init(&durable->file.writers[channel], memory, salt);
+        op_stream_reader_init(&durable->file.readers[channel], &emitter->store, salt);
+    }
+    emitter->owner = durable;
+    emitter->on_changed = on_changed;
+    emitter->on_finished = on_finished;
+    emitter->on_name_registered = on_name_registered;
+    durable->by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));
+    if (durable->by_slot == NULL)
+        durable_destroy(&durable);
+    return durable;
+}
+
+void durable_destroy(struct durable **durable)
+{
+    struct durable *self = *durable;
+    void *item;
+    if (self == NULL)
+        return;
+    struct context *context = self->env.context;
+    self->emitter->on_name_registered = NULL;
+    for (uint32_t slot = 0; (item = slots_next(&self->logins, &slot)) != NULL;)
+        named_login_destroy(self, item);
+    for (uint32_t slot = 0; (item = slots_next(&self->named, &slot)) != NULL;)
+        named_destroy(self, item);
+    for (uint32_t slot = 0; (item = slots_next(&self->peers, &slot)) != NULL;)
+        peer_stream_destroy(self, item);
+    durable_pull_ended(self);
+    for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
+        op_stream_writer_clear(&self->file.writers[channel]);
+        op_stream_reader_clear(&self->file.readers[channel]);
+    }
+    chain_clear(&self->emitter->chains, &self->committing);
+    chain_clear(&self->emitter->chains, &self->passing);
+    slots_clear(&self->named);
+    slots_clear(&self->logins);
+    slots_clear(&self->peers);
+    hashmap_clear(&self->by_handle);
+    hashmap_clear(&self->by_key);
+    hashmap_clear(&self->logins_by_key);
+    hashmap_clear(&self->peers_by_instance);
+    timer_wheel_cancel(context->deadlines, &self->tick);
+    memory_free(&context->memory, MEMORY_TABLES, self->by_slot, by_slot_bytes(self));
+    memory_free(&context->memory, MEMORY_TABLES, self, sizeof *self);
+    *durable = NULL;
+}
+
+void durable_set_hooks(struct durable *durable, struct durable_hooks hooks)
+{
+    durable->hooks = hooks;
+}
+
+/* ---- sessions ---- */
+
+void durable_login(struct durable *durable, struct session *session)
+{
+    named_login_begin(durable, session);
+}
+
+bool durable_session_ended(struct durable *durable, struct session *session)
+{
+    struct named *named = durable->by_slot[session->slot];
+    durable->has_work = true;
+    return named != NULL && hosting_disconnected(durable, named);
+}
+
+void durable_session_changed(struct durable *durable, struct session *session, unsigned changes)
+{
+    struct named *named = durable->by_slot[session->slot];
+    if (named == NULL)
+        return;
+    durable->has_work = true; /* mesh/emit may have something to send */
+    if ((changes & (SESSION_CHANGED_PROPERTIES | SESSION_CHANGED_ROLES)) != 0)
+        named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+}
+
+bool durable_holds_input(const struct durable *durable)
+{
+    return durable->sync.phase == SYNC_PROBING && durable->sync.may_be_dead;
+}
+
+void durable_describe(const struct durable *durable, const struct session *session,
+                      struct session_row *row)
+{
+    const struct recipient *recipient = recipient_find(durable->emitter, session);
+    const struct named *named = durable->by_slot[session->slot];
+    if (recipient != NULL) {
+        row->inbox_messages = recipient->inbox.count;
+        row->inbox_bytes = recipient->inbox.bytes;
+    }
+    if (named == NULL)
+        return;
+    const struct hosted_part *host = &named->host;
+    uint64_t now_ns = durable_now_ns(durable), second_ns = 1000 * MS_NS;
+    row->copies = host->holder_count;
+    if (host->is_connected)
+        row->expiry_s = session->terms->expiry_s;
+    else if (!host->is_ending && host->expires_ns > now_ns)
+        row->expiry_s = (uint32_t)((host->expires_ns - now_ns + second_ns - 1) / second_ns);
+}
+
+/* ---- members ---- */
+
+/* Learns which members support named sessions, and forgets those that were lost long ago. */
+static void review_peers(struct durable *durable)
+{
+    struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        uint64_t kept_ms = peer->is_gone || !peer->had_replicas ? LOST_PEER_MS : OUSTED_PEER_MS;
+        if (!peer->is_member) {
+            if (peer->in.replicas == 0 && durable_now_ns(durable) - peer->lost_ns > kept_ms * MS_NS)
+                peer_stream_destroy(durable, peer);
+        } else if (!peer->is_current) {
+            peer->is_current = topics_peer_is_current(durable->env.topics, peer->instance);
+            durable->has_new_peers = durable->has_new_peers || peer->is_current;
+            if (peer->is_current)
+                peer_stream_activate(durable, peer);
+        } else if (durable->sync.phase != SYNC_PROBING &&
+                   peer_stream_has_timed_out(durable, peer)) {
+            replicator_drop_peer(durable, peer, 0);
+        }
+    }
+}
+
+static enum error receive_acknowledgment(struct durable *durable, struct durable_peer *peer,
+                                         const struct message *message)
+{
+    struct durable_ack ack;
+    if (schema_decode(&durable_ack_schema, message->fields, &ack) != ERROR_OK)
+        return ERROR_INVALID_MESSAGE;
+    if (!peer_stream_acknowledged(durable, peer, &ack)) {
+        /* Unless it is full, it has adopted this node's sessions. */
+        if (!ack.is_full)
+            peer_sync_begin(durable, true);
+        replicator_drop_peer(durable, peer, ack.is_full ? FULL_MS : BROKEN_MS);
+    } else {
+        peer_sync_answered(durable, peer, &ack);
+    }
+    return ERROR_OK;
+}
+
+enum error durable_from_node(struct durable *durable, uint64_t instance,
+                             const struct message *message)
+{
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    if (peer == NULL || !peer->is_member)
+        return ERROR_OK;
+    durable->has_new_peers = durable->has_new_peers || !peer->is_current;
+    durable->has_work = peer->is_current = true;
+    session_file_restored(durable);
+    return message->kind == KIND_REPLICATE ? replica_store_receive(durable, peer, message)
+                                           : receive_acknowledgment(durable, peer, message);
+}
+
+void durable_node_joined(struct durable *durable, uint64_t instance)
+{
+    struct durable_peer *peer =
+        instance == durable->env.context->instance ? NULL : peer_stream_get(durable, instance);
+    if (peer == NULL || peer->is_member)
+        return;
+    peer->is_member = true;
+    durable->is_tick_due = durable->has_work = true;
+    if (peer->lost_ns == 0)
+        return;
+    peer_sync_probe(durable, peer);
+    adoption_mark_orphans(durable, peer);
+    named_wake_all(durable); /* its names count again */
+}
+
+void durable_node_gone(struct durable *durable, uint64_t instance, bool is_permanent)
+{
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    if (peer == NULL)
+        return;
+    peer->is_gone = peer->is_gone || is_permanent;
+    if (peer->is_gone)
+        chain_clear(&durable->emitter->chains, &peer->out.ousts);
+    if (!peer->is_member)
+        return;
+    peer->is_member = false;
+    peer->lost_ns = durable_now_ns(durable);
+    peer->had_replicas = peer->had_replicas || peer->in.replicas > 0;
+    /* If it returns, it starts another stream, so that the messages of this one can be freed. */
+    peer->in.is_broken = peer->in.is_broken || peer->in.ops.defined.count > 0;
+    op_stream_reader_clear(&peer->in.ops);
+    replicator_drop_peer(durable, peer, 0);
+    adoption_mark_orphans(durable, peer);
+}
+
+void durable_link_up(struct durable *durable, uint64_t instance)
+{
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    if (peer == NULL)
+        return;
+    peer->in.must_acknowledge = peer->in.stream != 0;
+    peer->out.ping_ns = 0;
+    peer_stream_rewind(durable, peer);
+}
+
+void durable_held_dead(struct durable *durable)
+{
+    if (durable->stage != DURABLE_STARTING)
+        peer_sync_begin(durable, true);
+}
+
+void durable_observe_time(struct durable *durable)
+{
+    uint64_t now_ns = durable_now_ns(durable);
+    /* The tick is set while there are sessions, so a running node has input more often. */
+    if (now_ns - durable->sync.seen_ns >= STALL_MS * MS_NS && durable->named.count > 0)
+        durable_held_dead(durable);
+    durable->sync.seen_ns = now_ns;
+}
+
+/* ---- progress ---- */
+
+static bool lacks_members(const struct durable *durable)
+{
+    return durable->env.context->config->min_members > 1 &&
+           !topics_has_min_members(durable->env.topics);
+}
+
+static bool has_passed_settlement(const struct durable *durable)
+{
+    const struct settlement *settlement = chain_front(&durable->passing);
+    return settlement != NULL && barrier_has_passed(durable->emitter, settlement->barrier);
+}
+
+bool durable_has_work(const struct durable *durable)
+{
+    return durable->has_work ||
+           (!chain_is_empty(&durable->passing) && has_passed_settlement(durable)) ||
+           durable->sync.lacks_members != lacks_members(durable);
+}
+
+static void commit(struct durable *durable)
+{
+    struct emitter *emitter = durable->emitter;
+    const struct settlement *settlement;
+    if (!named_commit_is_blocked(durable))
+        emitter_committed(emitter, peer_stream_committed(durable));
+    while ((settlement = chain_front(&durable->committing)) != NULL &&
+           settlement->ticket <= emitter->committed) {
+        struct named *named = named_find_handle(durable, settlement->handle);
+        if (settlement->barrier != 0)
+            named_await(durable, &durable->passing, settlement);
+        else if (named != NULL)
+            replicator_confirm(durable, named);
+        chain_pop(&emitter->chains, &durable->committing);
+    }
+    emitter_update(emitter);
+    while (has_passed_settlement(durable)) {
+        handover_settled(durable, chain_front(&durable->passing));
+        chain_pop(&emitter->chains, &durable->passing);
+    }
+}
+
+static void update_node(struct durable *durable)
+{
+    if (durable->sync.lacks_members != lacks_members(durable)) {
+        durable->sync.lacks_members = !durable->sync.lacks_members;
+        if (!durable->sync.lacks_members && durable->stage != DURABLE_STARTING)
+            peer_sync_begin(durable, false);
+    }
+    if (durable->is_tick_due || durable->awake_logins.count > 0)
+        review_peers(durable);
+    durable->is_tick_due = false;
+    if (durable->has_new_peers)
+        replicator_choose_targets(durable);
+    if (durable->orphans.count > 0)
+        adoption_update(durable);
+    if (durable->sync.phase != SYNC_DONE)
+        peer_sync_update(durable);
+}
+
+/* Does one kind of work and returns, so that the caller handles session events in between. A
+ * conflict is thus resolved before anything of that session commits. */
+void durable_update(struct durable *durable)
+{
+    struct named *named;
+    struct named_login *login;
+    durable->has_work = false;
+    update_node(durable);
+    if (durable->awake.count > 0) {
+        while ((named = EMIT_ITEM(durable->awake.first, named, host.in_awake)) != NULL) {
+            list_remove(&durable->awake, &named->host.in_awake);
+            hosting_advance(durable, named);
+        }
+        durable->has_work = true;
+    } else if (durable->awake_logins.count > 0) {
+        while ((login = EMIT_ITEM(durable->awake_logins.first, named_login, in_awake)) != NULL) {
+            list_remove(&durable->awake_logins, &login->in_awake);
+            named_login_advance(durable, login);
+        }
+        durable->has_work = true;
+    } else {
+        commit(durable);
+    }
+}
+
+void durable_flush(struct durable *durable)
+{
+    if (!durable->has_output)
+        return;
+    bool has_waiters = durable->urgent.count + durable->placing.count > 0;
+    replicator_flush(durable);
+    peer_stream_flush(durable);
+    durable->has_output = false;
+    /* No acknowledgment will come for a ticket that needed no holder. */
+    if (has_waiters && peer_stream_committed(durable) > durable->emitter->committed &&
+        !named_commit_is_blocked(durable))
+        durable_tick_in(durable, 0);
+}
+
+void durable_pull_ended(struct durable *durable)
+{
+    while (durable->spent != NULL) {
+        struct op_chunk *chunk = durable->spent;
+        durable->spent = chunk->next;
+        op_stream_free_chunk(&durable->env.context->memory, chunk);
+    }
+}
+
+void durable_due(struct durable *durable, const struct deadline *due)
+{
+    if (due->purpose == DURABLE_TIMER_SESSION) {
+        named_wake(durable, slots_get(&durable->named, due->slot));
+    } else if (due->purpose == DURABLE_TIMER_LOGIN) {
+        const struct named_login *login = slots_get(&durable->logins, due->slot);
+        named_wake_login(durable, &login->key);
+    } else {
+        durable->is_tick_due = durable->has_work = durable->has_output = true;
+        if (durable->named.count > 0)
+            durable_tick_in(durable, DURABLE_TICK_MS);
+    }
+}
+
+/* ---- start and stop ---- */
+
+bool durable_open(struct durable *durable, bool is_file_outdated)
+{
+    if (durable->stage == DURABLE_STARTING) {
+        struct named *named;
+        session_file_restored(durable);
+        for (uint32_t slot = 0;
+             is_file_outdated && (named = slots_next(&durable->named, &slot)) != NULL;) {
+            if (named->session == NULL && named->replica.source == NULL)
+                named_destroy(durable, named);
+        }
+        durable->stage = DURABLE_SERVING;
+        durable->restored_ns = durable_now_ns(durable);
+        review_peers(durable);
+        peer_sync_begin(durable, false);
+        durable_tick_in(durable, DURABLE_TICK_MS);
+    }
+    /* An answer may have come, or the directory may have caught up. */
+    for (int step = SYNC_PROBING;
+         step <= SYNC_SETTLING && durable->sync.phase == (enum sync_phase)step; step++)
+        peer_sync_update(durable);
+    return durable->sync.phase == SYNC_DONE;
+}
+
+static void enter_stage(struct durable *durable, enum durable_stage stage)
+{
+    const struct named_login *login;
+    if (durable->stage >= stage)
+        return;
+    durable->stage = stage;
+    for (uint32_t slot = 0; (login = slots_next(&durable->logins, &slot)) != NULL;)
+        named_wake_login(durable, &login->key);
+}
+
+void durable_refuse_logins(struct durable *durable)
+{
+    enter_stage(durable, DURABLE_LEAVING);
+}
+
+void durable_stop(struct durable *durable)
+{
+    enter_stage(durable, DURABLE_STOPPING);
+    durable->stop_ticket = durable->ticket;
+    durable->has_output = true;
+}
+
+void durable_leave(struct durable *durable)
+{
+    enter_stage(durable, DURABLE_LEFT);
+}
+
+bool durable_is_flushed(const struct durable *durable)
+{
+    const struct named *named;
+    if (durable->placing.count > 0 || !chain_is_empty(&durable->committing) ||
+        (durable->by_key.count > 0 && peer_stream_committed(durable) < durable->stop_ticket))
+        return false;
+    /* Replicas would repeat what is still on its way to other nodes. */
+    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+        if (named->session != NULL && (named->host.is_will_out || named->host.settling > 0 ||
+                                       named_recipient(durable, named)->reassigning > 0))
+            return false;
+    }
+    return true;
+}
+
+void durable_check(const struct durable *durable)
+{
+    const struct named *named;
+    uint32_t hosted = 0, unreplicated = 0, offline = 0, unhosted = 0;
+    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+        if (named->session == NULL) {
+            inbox_check(&named->replica.inbox);
+            unhosted += list_has(&durable->orphans, &named->replica.in_orphans) &&
+                        named->replica.seen_at == 0;
+            continue;
+        }
+        const struct hosted_part *host = &named->host;
+        require(named->session->phase == SESSION_PHASE_OPEN);
+        require(durable->by_slot[named->session->slot] == named);
+        require(host->is_connected == !named->session->is_connection_lost);
+        require(named_recipient(durable, named)->is_frozen == (host->transfer.instance != 0));
+        for (uint32_t i = 0; i < host->holder_count; i++)
+            require(host->holders[i].peer->is_member && !host->holders[i].peer->out.has_failed);
+        hosted++;
+        offline += !host->is_connected;
+        unreplicated += host->is_unreplicated;
+    }
+    require(hosted == durable->by_key.count && durable->named.count == durable->by_handle.count);
+    require(unreplicated == durable->unreplicated && unhosted == durable->unhosted);
+    require(offline == durable->env.context->counters[COUNTER_sessions_offline]);
+}

@@ -1,0 +1,308 @@
+/* durable_state.h - the data that the files of mesh/durable share. durable.c owns it.
+ *
+ *     HELLO -> named_login -> hosting <- adoption <- replica_store <- REPLICATE, or the file
+ *                               |  \-> will
+ *                               \-> replicator -> state_codec -> REPLICATE, or the file
+ *
+ * One mechanism moves a session: its state is written to a stream (op_stream.h), and a node that
+ * has read it adopts it. That serves failover, handover, restarts and the healing of partitions. If
+ * two nodes end up with one name, the directory ranks them (name_index.h), and the lower one sends
+ * its inbox to the higher one in the same way.
+ *
+ * Lower files do not call higher ones. They wake a session, and durable_update advances it. */
+#ifndef WEFT_MESH_DURABLE_DURABLE_STATE_H
+#define WEFT_MESH_DURABLE_DURABLE_STATE_H
+
+#include "mesh/durable/durable.h"
+#include "mesh/durable/op_stream.h"
+#include "mesh/emit/state.h"
+#include "proto/session_record.h"
+
+enum {
+    TARGETS_OF_BUCKET_MAX = 3, /* the upper limit of copies.number */
+    HOLDERS_MAX = DURABLE_NODES_MAX - 1,
+    DURABLE_TICK_MS = 500, /* at most between two ticks, while there are sessions */
+};
+
+/* Values of deadline.purpose in DEADLINE_DURABLE. */
+enum durable_timer { DURABLE_TIMER_TICK, DURABLE_TIMER_SESSION, DURABLE_TIMER_LOGIN };
+
+struct name_key {
+    uint8_t bytes[DURABLE_KEY_BYTES];
+};
+
+/* How much of a session a stream has carried, by the counters of its parts. Zeroed: nothing. */
+struct state_cursor {
+    uint64_t record, keys, marks;
+    uint64_t position; /* the next inbox entry */
+};
+
+/* A member that stores a replica of a hosted session. */
+struct holder {
+    struct durable_peer *peer;
+    uint64_t ticket; /* of its first, whole state; 0: not written yet */
+};
+
+/* The part of a session that this node hosts. */
+struct hosted_part {
+    struct durable_name name; /* as in the directory */
+    enum close_reason reason; /* with is_ending */
+    bool is_connected;
+    bool is_stored;    /* it is replicated and persisted */
+    bool is_ending;    /* it stays only for its will, and for messages of its groups */
+    bool is_over;      /* nothing remains to be done, so the next close is final */
+    bool is_will_out;  /* the will is in the window */
+    bool has_will_key; /* the directory has `will_key` */
+    bool must_place;   /* it needs replicas before anything commits */
+    bool is_unreplicated;
+    bool is_member;     /* it is not durable, and has had a group at level 1 or 2 */
+    bool holds_welcome; /* its queue is blocked until its login has settled */
+    bool has_ousted;    /* `adopted_from` will be informed */
+    struct name_key will_key;
+    uint32_t settling;     /* logins and transfers that await a commit and a barrier */
+    uint32_t arriving;     /* the transfers among them */
+    uint64_t adopted_from; /* the node that was considered dead, until a client or a merge comes */
+    uint64_t expires_ns;   /* without a connection; with is_ending, when it may close */
+    uint64_t will_ns, grace_ns;
+    uint64_t contested_ns; /* since when another node has had its name; 0: none has */
+    struct {
+        uint64_t instance; /* at which a client waits for it; 0: none */
+        uint64_t since_ns, until_ns;
+        bool is_fresh;
+        bool may_resume; /* this node's client may continue it now */
+    } taker;
+    struct {
+        uint64_t instance; /* that was sent the session, which is frozen here; 0: none */
+        uint64_t sent_ns, version, stream;
+        enum durable_transfer kind;
+    } transfer;
+    struct state_cursor replicated; /* what its holders have been sent */
+    uint32_t holder_count;
+    struct holder holders[HOLDERS_MAX]; /* by rank; former ones come last */
+    struct list *dirty;                 /* durable->urgent or ->lazy; NULL: neither */
+    struct list_node in_dirty, in_placing, in_awake;
+};
+
+/* The part of a session that another node hosts, or that was read from the file. */
+struct replica_part {
+    struct durable_peer *source; /* NULL: the file */
+    uint64_t source_handle;
+    struct inbox inbox;
+    struct span record, intents; /* as received; owned */
+    uint64_t record_ms;          /* when the record was written, by durable_run_ms */
+    uint64_t seen_at;            /* a live node that has hosted it since its source was lost */
+    uint8_t rank;
+    bool is_stale; /* its source has restarted the stream, and may have changed it since */
+    struct list_node in_orphans;
+};
+
+struct named {
+    uint32_t slot;
+    uint64_t handle; /* identifies it in this node's streams */
+    struct session_id id;
+    struct name_key key;
+    uint64_t version;                  /* counts its changes, across nodes */
+    uint64_t record_count, keys_count; /* count the changes of these parts here, from 1 */
+    struct state_cursor saved;         /* in the file */
+    bool is_in_file;
+    struct list_node in_unsaved;
+    struct deadline timer;
+    struct session *session; /* NULL: it is a replica */
+    union {
+        struct hosted_part host;
+        struct replica_part replica;
+    };
+};
+
+/* A session of a peer for which this node has acted; see DURABLE_OUSTED. */
+struct oust {
+    struct name_key key;
+    uint64_t number, version;
+};
+
+/* A member, or a former one. */
+struct durable_peer {
+    uint64_t instance;
+    uint32_t slot;
+    bool is_member;
+    bool is_current;   /* it is known to support these streams */
+    bool had_replicas; /* here, when it was lost */
+    bool is_gone;      /* it never returns */
+    uint64_t lost_ns;  /* when it ceased to be a member */
+    struct list_node in_active;
+
+    struct {
+        struct op_writer ops;    /* until they are acknowledged */
+        struct op_chunk *unsent; /* the next to send */
+        uint64_t stream;
+        uint64_t acknowledged, sent; /* indexes of chunks */
+        uint64_t progress_ns;        /* of the last acknowledgment, or the first chunk after it */
+        uint64_t ping_ns, rewind_ns; /* when these may happen again */
+        uint64_t pause_ns;
+        bool has_failed; /* it gets no replicas until it answers after pause_ns */
+        bool needs_sweep;
+        struct chain ousts; /* until they are acknowledged */
+        bool has_new_ousts;
+    } out;
+
+    struct {
+        struct op_reader ops;
+        uint64_t stream, index, probe;
+        uint32_t replicas;
+        bool must_acknowledge, has_gap, is_broken, is_full;
+    } in;
+
+    struct {
+        uint64_t probe, answered; /* see peer_sync.h */
+        uint64_t head;
+        bool is_busy, is_awaited;
+    } sync;
+};
+
+/* An authenticated HELLO that waits for its name. */
+struct named_login {
+    uint32_t slot;
+    struct session *session; /* it has ended if the slot's id or phase has changed */
+    struct session_id id;
+    struct name_key key;
+    uint64_t began_ns;
+    uint64_t taken_from, taken_number, take_ns; /* the last TAKE */
+    uint64_t gone_number;                       /* names up to this number have ended */
+    struct deadline timer;
+    struct list_node in_awake;
+};
+
+/* What happens after a ticket has committed, and then after a barrier has passed. */
+struct settlement {
+    uint64_t ticket, barrier; /* barrier 0: it only confirms replicas */
+    uint64_t handle;
+    uint64_t number; /* of the login whose WELCOME it releases; 0: none */
+    struct {
+        uint64_t instance, handle, version; /* of the transfer that it answers; 0: none */
+    } release;
+};
+
+enum sync_phase { SYNC_DONE, SYNC_PROBING, SYNC_SETTLING };
+
+enum durable_stage {
+    DURABLE_STARTING,
+    DURABLE_SERVING,
+    DURABLE_LEAVING,
+    DURABLE_STOPPING,
+    DURABLE_LEFT
+};
+
+struct durable {
+    struct service_env env;
+    struct emitter *emitter;
+    struct durable_hooks hooks;
+    enum durable_stage stage;
+    bool has_work;   /* for durable_update */
+    bool has_output; /* for durable_flush */
+    bool is_tick_due;
+    struct deadline tick;
+    uint64_t handles; /* the last one given; they begin at a random number */
+    uint64_t run_base_ms, run_since_ns;
+
+    struct slots named;
+    struct hashmap by_handle; /* by source and handle; hosted ones have this node as the source */
+    struct hashmap by_key;    /* hosted ones */
+    struct named **by_slot;   /* hosted ones, by their session's slot */
+    struct list awake;
+    uint32_t unreplicated;
+
+    struct slots logins;
+    struct hashmap logins_by_key;
+    struct list awake_logins;
+
+    struct slots peers;
+    struct hashmap peers_by_instance;
+    struct list active; /* peers with something to send, or to wait for */
+    bool has_new_peers, needs_sweep;
+    struct {
+        uint32_t count;
+        struct durable_peer *peers[TARGETS_OF_BUCKET_MAX];
+    } targets[RECORD_BUCKETS];
+
+    uint64_t ticket;     /* covers the changes since the last flush */
+    struct list urgent;  /* sessions with changes that something waits for */
+    struct list lazy;    /* with others, which are written by lazy_ns */
+    struct list placing; /* whose holders differ from their targets */
+    uint64_t lazy_ns;
+    struct chain committing; /* settlements */
+    struct chain passing;
+    struct op_chunk *spent; /* a link may refer to them until the pull ends */
+    uint64_t stop_ticket;
+
+    struct list orphans;  /* replicas whose source is lost */
+    uint32_t unhosted;    /* of these, those that no live node is known to host */
+    uint64_t orphans_ns;  /* when they are reviewed next */
+    uint64_t restored_ns; /* since when those from the file may be adopted; 0: not yet */
+
+    struct {
+        enum sync_phase phase;
+        uint64_t probe;
+        uint64_t began_ns;
+        uint64_t seen_ns; /* of the last input */
+        bool may_be_dead;
+        bool lacks_members; /* of writes.min_members */
+    } sync;
+
+    struct {
+        struct list unsaved;
+        struct op_writer writers[DURABLE_CHANNELS];
+        struct op_reader readers[DURABLE_CHANNELS];
+        bool is_restoring;
+        bool is_continuing;  /* the last block of changes was full */
+        uint32_t round_left; /* sessions */
+        uint64_t written_ns; /* of the last block */
+        uint64_t dumping;    /* handle of the session whose dump spans blocks; 0: none */
+        uint32_t dumping_slot;
+        bool is_dump_outdated;
+    } file;
+};
+
+static inline uint64_t durable_now_ns(const struct durable *durable)
+{
+    return durable->env.context->now_ns;
+}
+
+/* Returns a clock that continues across restarts with the file, and stands still in between. */
+static inline uint64_t durable_run_ms(const struct durable *durable)
+{
+    return durable->run_base_ms + (durable_now_ns(durable) - durable->run_since_ns) / MS_NS;
+}
+
+/* Makes a timer expire at that time or earlier. */
+static inline void durable_arm(struct durable *durable, struct deadline *timer, uint64_t at_ns)
+{
+    if (!timer_wheel_is_set(timer) || timer->at_ns > at_ns)
+        timer_wheel_set(durable->env.context->deadlines, timer, at_ns);
+}
+
+static inline void durable_tick_in(struct durable *durable, uint64_t ms)
+{
+    durable_arm(durable, &durable->tick, durable_now_ns(durable) + ms * MS_NS);
+}
+
+/* Returns when to look again at something that has been awaited since then: soon at first. */
+static inline uint64_t durable_poll_ns(const struct durable *durable, uint64_t since_ns)
+{
+    uint64_t now_ns = durable_now_ns(durable), wait_ns = (now_ns - since_ns) / 4 + MS_NS;
+    return now_ns + (wait_ns < 100 * MS_NS ? wait_ns : 100 * MS_NS);
+}
+
+static inline struct durable_peer *durable_peer_of(const struct durable *durable, uint64_t instance)
+{
+    uint32_t slot = hashmap_get(&durable->peers_by_instance, (struct hashmap_key){.low = instance});
+    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->peers, slot);
+}
+
+static inline bool durable_is_reachable(const struct durable *durable,
+                                        const struct durable_peer *peer)
+{
+    const struct link *link = links_of_instance(durable->env.context->links, peer->instance);
+    return peer->is_member && link != NULL && link->forward_up;
+}
+
+#endif

@@ -1,0 +1,218 @@
+/* handover.c - while two nodes have one session, neither accepts messages for it. They would
+ * arrive out of order, because the merge appends the loser's inbox to the winner's.
+ *
+ * (H1) Within one epoch, a session never accepts a message after it has refused one. */
+#include "mesh/durable/handover.h"
+
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/peer_stream.h"
+#include "mesh/durable/peer_sync.h"
+#include "mesh/durable/replicator.h"
+#include "mesh/durable/will.h"
+#include "mesh/emit/barrier.h"
+
+enum {
+    TRANSFER_MS = 6000, /* publishers' nodes keep refused messages for 10 s */
+    ADOPTION_MS = 2000, /* a lost receiver's replica may have a newer state, and goes first */
+    MERGE_MS = 1000,    /* for RELEASE, after the winner's name has disappeared */
+};
+
+void handover_replace(struct durable *durable, struct named *named)
+{
+    count(durable->env.context, COUNTER_sessions_replaced);
+    sessions_close(durable->env.sessions, named->session, CLOSE_REASON_REPLACED,
+                   span_text("another client has connected with this session name"));
+}
+
+void handover_close(struct durable *durable, struct named *named, enum close_reason reason)
+{
+    named->host.is_over = true;
+    named->host.reason = reason;
+    sessions_close(durable->env.sessions, named->session, reason, (struct span){0});
+}
+
+bool handover_claim(struct durable *durable, struct session *session)
+{
+    struct directory *directory = durable->env.directory;
+    uint32_t highest = directory_locate(directory, session->id).epoch_highest;
+    highest = highest > session->epoch ? highest : session->epoch;
+    if (highest >= UINT32_MAX - 1 ||
+        directory_session_claimed(directory, session->id, highest + 1) != ERROR_OK)
+        return false;
+    session->epoch = highest + 1;
+    directory_session_changed(directory, session->id, sessions_state(session));
+    return true;
+}
+
+/* ---- the sender ---- */
+
+void handover_send(struct durable *durable, struct named *named, uint64_t instance,
+                   enum durable_transfer kind)
+{
+    struct hosted_part *host = &named->host;
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    host->taker.instance = 0;
+    if (peer == NULL || !peer->is_member)
+        return;
+    named_recipient(durable, named)->is_frozen = true;
+    host->transfer.instance = instance;
+    host->transfer.kind = kind;
+    host->transfer.sent_ns = durable_now_ns(durable);
+    host->transfer.version = named->version;
+    host->transfer.stream = peer->out.stream;
+    replicator_transfer(durable, named, peer, kind);
+    durable_arm(durable, &named->timer, host->transfer.sent_ns + 100 * MS_NS);
+}
+
+void handover_released(struct durable *durable, uint64_t instance, const struct durable_op *op)
+{
+    struct named *named = named_find_handle(durable, op->handle);
+    if (named == NULL || named->host.transfer.instance != instance ||
+        named->host.transfer.version != op->version)
+        return;
+    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+    bool is_replaced = named->host.transfer.kind == DURABLE_MERGE && !holders.has_same_session;
+    handover_close(durable, named, is_replaced ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);
+}
+
+/* Returns whether RELEASE may still come. */
+static bool awaits_release(const struct durable *durable, const struct named *named,
+                           const struct name_entry *winner)
+{
+    const struct hosted_part *host = &named->host;
+    const struct durable_peer *peer = durable_peer_of(durable, host->transfer.instance);
+    uint64_t now_ns = durable_now_ns(durable), waited_ns = now_ns - host->transfer.sent_ns;
+    if (peer == NULL || waited_ns >= TRANSFER_MS * MS_NS)
+        return false;
+    if (winner != NULL) /* a transfer in an abandoned stream is sent again */
+        return winner->instance == peer->instance &&
+               (peer->out.stream == host->transfer.stream || peer->out.has_failed);
+    if (!peer->is_member)
+        return now_ns - peer->lost_ns < ADOPTION_MS * MS_NS;
+    return host->transfer.kind == DURABLE_HANDOVER || waited_ns < MERGE_MS * MS_NS;
+}
+
+static void thaw(struct durable *durable, struct named *named)
+{
+    struct recipient *recipient = named_recipient(durable, named);
+    if (named->host.transfer.instance == 0)
+        return;
+    named->host.transfer.instance = 0;
+    recipient->is_frozen = false;
+    recipient->is_refusing = recipient->has_refused = true;
+    replicator_place_later(durable, named);
+}
+
+/* ---- conflicts ---- */
+
+static enum handover_verdict lose(struct durable *durable, struct named *named,
+                                  const struct name_entry *winner)
+{
+    struct hosted_part *host = &named->host;
+    bool is_same = session_id_equal(winner->session, named->id);
+    will_drop(durable, named); /* it would come after the winner's "online" */
+    if (winner->name.number > host->name.number)
+        will_oust_former_host(durable, named);
+    if (host->is_connected) {
+        handover_replace(durable, named);
+        return HANDOVER_WAITS;
+    }
+    if (host->is_ending || (!is_same && winner->name.is_fresh)) {
+        thaw(durable, named);
+        return is_same ? HANDOVER_MOVED : HANDOVER_REPLACED;
+    }
+    handover_send(durable, named, winner->instance, DURABLE_MERGE);
+    return HANDOVER_WAITS;
+}
+
+/* Returns whether the node from which the session was adopted is back, and has ended it. */
+static bool has_ended_there(struct durable *durable, struct named *named,
+                            const struct name_holders *holders)
+{
+    const struct durable_peer *peer = durable_peer_of(durable, named->host.adopted_from);
+    if (peer == NULL || !peer->is_member || holders->live.instance != 0 ||
+        holders->number > named->host.name.number)
+        return false;
+    if (peer_sync_is_current(durable, peer) && directory_is_synced(durable->env.directory))
+        return true;
+    durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
+    return false;
+}
+
+/* Lets the session accept messages again, in the highest epoch (H1). */
+static void stop_refusing(struct durable *durable, struct named *named)
+{
+    struct recipient *recipient = named_recipient(durable, named);
+    if (recipient->has_refused || directory_locate(durable->env.directory, named->id).instance !=
+                                      durable->env.context->instance) {
+        if (!handover_claim(durable, named->session)) {
+            durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
+            return;
+        }
+        named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+    }
+    recipient->is_refusing = recipient->has_refused = false;
+}
+
+enum handover_verdict handover_review(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    struct recipient *recipient = named_recipient(durable, named);
+    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+    const struct name_entry own = {durable->env.context->instance, named->id, host->name};
+    const struct name_entry *winner =
+        name_index_outranks(&holders.live, &own) ? &holders.live : NULL;
+    uint64_t now_ns = durable_now_ns(durable);
+    if (holders.live.instance == 0 && !holders.has_pending && host->transfer.instance == 0)
+        host->contested_ns = 0;
+    else if (host->contested_ns == 0)
+        host->contested_ns = now_ns;
+    if (host->contested_ns != 0)
+        durable_arm(durable, &named->timer, durable_poll_ns(durable, host->contested_ns));
+    if (host->transfer.instance != 0 && awaits_release(durable, named, winner))
+        return HANDOVER_WAITS;
+    if (winner != NULL) {
+        recipient->is_refusing = recipient->is_refusing || holders.has_same_session;
+        return lose(durable, named, winner);
+    }
+    thaw(durable, named);
+    if (host->arriving > 0 ||
+        (holders.has_same_session && now_ns - host->contested_ns < TRANSFER_MS * MS_NS))
+        recipient->is_refusing = true;
+    else if (recipient->is_refusing || holders.has_same_session)
+        stop_refusing(durable, named);
+    return has_ended_there(durable, named, &holders) ? HANDOVER_MOVED : HANDOVER_STAYS;
+}
+
+/* ---- settlements ---- */
+
+void handover_settle(struct durable *durable, struct named *named, struct settlement settlement)
+{
+    settlement.handle = named->handle;
+    settlement.ticket = named_recipient(durable, named)->ticket;
+    settlement.barrier = barrier_request(durable->emitter);
+    bool is_committed = settlement.ticket <= durable->emitter->committed;
+    named_await(durable, is_committed ? &durable->passing : &durable->committing, &settlement);
+    durable->has_work = true;
+}
+
+void handover_settled(struct durable *durable, const struct settlement *settlement)
+{
+    struct named *named = named_find_handle(durable, settlement->handle);
+    if (settlement->release.instance != 0)
+        peer_stream_send(durable, settlement->release.instance,
+                         &(struct durable_op){.type = DURABLE_RELEASE,
+                                              .handle = settlement->release.handle,
+                                              .version = settlement->release.version});
+    if (named == NULL)
+        return;
+    struct hosted_part *host = &named->host;
+    host->settling--;
+    host->arriving -= settlement->release.instance != 0;
+    if (host->holds_welcome && settlement->number == host->name.number) {
+        host->holds_welcome = false;
+        send_queue_unblock(&named->session->outbound);
+    }
+    named_wake(durable, named);
+}

@@ -1,0 +1,245 @@
+/* hosting.c - hosting_advance derives the next step from the session's state, so waking a session
+ * needlessly is harmless. */
+#include "mesh/durable/hosting.h"
+
+#include "mesh/durable/handover.h"
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/peer_stream.h"
+#include "mesh/durable/replicator.h"
+#include "mesh/durable/will.h"
+#include "mesh/emit/barrier.h"
+#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/following.h"
+#include "mesh/emit/recipient.h"
+#include "mesh/emit/window.h"
+#include "mesh/sessions/session_named.h"
+#include "mesh/sessions/session_table.h"
+
+enum {
+    REQUEST_MS = 1000, /* a waiting login repeats its request several times within it */
+    INPUT_MS = 1000,   /* a takeover waits for what the old connection has sent .. */
+    EMITS_MS = 2000,   /* .. for the answers to its messages .. */
+    WILL_MS = 5000,    /* .. and for that to its will */
+    ENDING_MS = 30000, /* other members of its groups may take this long to acknowledge */
+};
+
+void hosting_connected(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    struct session *session = named->session;
+    durable->env.context->counters[COUNTER_sessions_offline]--;
+    host->is_connected = true;
+    host->is_will_out = false;
+    host->adopted_from = host->expires_ns = host->will_ns = host->grace_ns = 0;
+    host->taker.instance = 0;
+    name_index_update_will(durable, named);
+    if (host->is_stored || session->is_durable || session->terms->has_will)
+        named_store(durable, named);
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+    send_queue_block(&session->outbound);
+    host->settling++;
+    host->holds_welcome = true;
+    handover_settle(durable, named, (struct settlement){.number = host->name.number});
+}
+
+/* Returns whether a durable session continues after its connection has ended for this reason. */
+static bool outlives(const struct durable *durable, const struct session *session)
+{
+    const struct mesh_config *config = durable->env.context->config;
+    if (session->reason == CLOSE_REASON_CLOSED_BY_CLIENT)
+        return session->terms->detaches;
+    return session->reason != CLOSE_REASON_CLOSED_BY_CONTROLLER &&
+           !mesh_config_lists(config->banned, config->banned_count,
+                              session_table_principal(session));
+}
+
+void hosting_end(struct durable *durable, struct named *named, enum close_reason reason)
+{
+    struct hosted_part *host = &named->host;
+    struct recipient *recipient = named_recipient(durable, named);
+    if (host->is_ending)
+        return;
+    host->is_ending = true;
+    host->reason = reason;
+    host->expires_ns = durable_now_ns(durable);
+    named->session->terms->expiry_s = 0;
+    emit_subscriptions_remove_all(durable->emitter, recipient, false);
+    recipient_reassign(durable->emitter, recipient, 0, REASSIGN_ALL_HELD);
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+}
+
+static bool has_finished(const struct durable *durable, const struct named *named)
+{
+    uint64_t now_ns = durable_now_ns(durable), since_ns = named->host.expires_ns;
+    return !named->session->terms->has_will && now_ns >= since_ns &&
+           (named_recipient(durable, named)->reassigning == 0 ||
+            now_ns >= since_ns + ENDING_MS * MS_NS);
+}
+
+static void end_connection(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    struct session *session = named->session;
+    uint64_t now_ns = durable_now_ns(durable);
+    durable->env.context->counters[COUNTER_sessions_offline]++;
+    host->is_connected = false;
+    host->expires_ns = now_ns + (uint64_t)session->terms->expiry_s * 1000 * MS_NS;
+    host->will_ns = now_ns + (uint64_t)session->terms->will_delay_s * 1000 * MS_NS;
+    if (session->reason == CLOSE_REASON_NODE_STOPPING)
+        host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
+    if (host->holds_welcome) /* GOODBYE must not come first */
+        send_queue_unblock(&session->outbound);
+    host->holds_welcome = false;
+    name_index_update_will(durable, named);
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+}
+
+static void destroy(struct durable *durable, struct named *named)
+{
+    const struct hosted_part *host = &named->host;
+    named->session->reason = host->reason;
+    replicator_forget(durable, named);
+    if (host->taker.instance != 0 && host->reason != CLOSE_REASON_MOVED)
+        peer_stream_send(durable, host->taker.instance,
+                         &(struct durable_op){.type = DURABLE_GONE,
+                                              .bytes = name_key_span(&named->key),
+                                              .number = host->name.number});
+    named_wake_login(durable, &named->key);
+    named_destroy(durable, named);
+}
+
+bool hosting_disconnected(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    struct session *session = named->session;
+    struct recipient *recipient = named_recipient(durable, named);
+    const struct mesh_config *config = durable->env.context->config;
+    if (!host->is_over) {
+        if (mesh_config_lists(config->banned, config->banned_count,
+                              session_table_principal(session)))
+            will_drop(durable, named);
+        fanout_session_ended(&session->outbound);
+        following_stop(durable->emitter, recipient);
+        if (host->is_connected)
+            end_connection(durable, named);
+        if (session->terms->expiry_s == 0 || !outlives(durable, session))
+            hosting_end(durable, named, session->reason);
+    }
+    if (host->is_over || (host->is_ending && has_finished(durable, named))) {
+        destroy(durable, named);
+        return false;
+    }
+    recipient_restart(durable->emitter, recipient);
+    named_wake(durable, named);
+    return true;
+}
+
+void hosting_request(struct durable *durable, struct named *named, uint64_t instance, bool is_fresh)
+{
+    struct hosted_part *host = &named->host;
+    uint64_t now_ns = durable_now_ns(durable);
+    if (host->taker.instance == 0 || now_ns >= host->taker.until_ns)
+        host->taker.since_ns = now_ns;
+    host->taker.instance = instance;
+    host->taker.is_fresh = is_fresh;
+    host->taker.may_resume = false;
+    host->taker.until_ns = now_ns + REQUEST_MS * MS_NS;
+    will_oust_former_host(durable, named);
+    named_wake(durable, named);
+}
+
+void hosting_ousted(struct durable *durable, struct named *named, uint64_t version)
+{
+    if (named->session->phase != SESSION_PHASE_OPEN)
+        return;
+    /* The other node lacked these keys, so it has routed the client's retries as new messages. */
+    window_cancel_unrouted(durable->emitter, named_recipient(durable, named), version);
+    will_drop(durable, named);
+    named_wake(durable, named);
+    if (named->host.is_connected)
+        sessions_close(durable->env.sessions, named->session, CLOSE_REASON_CONNECTION_LOST,
+                       span_text("other nodes considered this one lost; connect again"));
+}
+
+/* Returns whether the taker has waited that long. Otherwise looks again soon. */
+static bool has_waited(struct durable *durable, struct named *named, uint64_t ms)
+{
+    uint64_t since_ns = named->host.taker.since_ns;
+    if (durable_now_ns(durable) - since_ns >= ms * MS_NS)
+        return true;
+    durable_arm(durable, &named->timer, durable_poll_ns(durable, since_ns));
+    return false;
+}
+
+static void advance_connected(struct durable *durable, struct named *named)
+{
+    if (named->host.taker.instance == 0 || named->host.holds_welcome ||
+        (durable->hooks.has_input(durable->hooks.owner, named->session) &&
+         !has_waited(durable, named, INPUT_MS)))
+        return;
+    handover_replace(durable, named);
+}
+
+static void advance_ending(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    if (has_finished(durable, named) ||
+        (host->taker.instance != 0 && has_waited(durable, named, WILL_MS)))
+        handover_close(durable, named, host->reason);
+    else if (!named->session->terms->has_will)
+        durable_arm(durable, &named->timer,
+                    host->expires_ns > durable_now_ns(durable)
+                        ? host->expires_ns
+                        : durable_poll_ns(durable, host->expires_ns));
+}
+
+static void advance_offline(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    const struct recipient *recipient = named_recipient(durable, named);
+    durable_arm(durable, &named->timer, host->expires_ns);
+    if (host->taker.instance == 0 || (host->is_will_out && !has_waited(durable, named, WILL_MS)))
+        return;
+    if (host->taker.instance == durable->env.context->instance) {
+        host->taker.may_resume = true;
+        named_wake_login(durable, &named->key);
+    } else if (host->settling == 0 && (recipient->emitting + recipient->reassigning == 0 ||
+                                       has_waited(durable, named, EMITS_MS))) {
+        if (host->is_will_out)
+            will_finished(durable, named); /* it stays in the window, and must not be repeated */
+        handover_send(durable, named, host->taker.instance, DURABLE_HANDOVER);
+    }
+}
+
+void hosting_advance(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    uint64_t now_ns = durable_now_ns(durable);
+    if (named->session->phase != SESSION_PHASE_OPEN || durable->sync.phase == SYNC_PROBING ||
+        durable->stage == DURABLE_LEFT)
+        return;
+    if (now_ns >= host->taker.until_ns)
+        host->taker.instance = 0;
+    enum handover_verdict verdict = handover_review(durable, named);
+    if (verdict == HANDOVER_WAITS)
+        return;
+    if (verdict != HANDOVER_STAYS) {
+        will_drop(durable, named);
+        hosting_end(durable, named,
+                    verdict == HANDOVER_REPLACED ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);
+    }
+    if (host->is_connected) {
+        advance_connected(durable, named);
+        return;
+    }
+    if (host->taker.instance != 0 && host->taker.is_fresh)
+        hosting_end(durable, named, CLOSE_REASON_REPLACED);
+    else if (now_ns >= host->expires_ns)
+        hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
+    will_update(durable, named);
+    if (host->is_ending)
+        advance_ending(durable, named);
+    else
+        advance_offline(durable, named);
+}

@@ -1,0 +1,33 @@
+/* hosting.h - the life of a named session on its node.
+ *
+ *     connected --connection ends--> offline --expiry, or a fresh login--> ending --> closed
+ *         ^------a client resumes-----/  \--another node wants it--> frozen --released--^
+ *
+ * An ending session has no subscriptions. It keeps its name until its will, and the messages that
+ * it passes to other members of its groups, have been acknowledged. */
+#ifndef WEFT_MESH_DURABLE_HOSTING_H
+#define WEFT_MESH_DURABLE_HOSTING_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Records a login whose WELCOME is queued, and holds that until the replicas and the directories
+ * have it. */
+void hosting_connected(struct durable *durable, struct named *named);
+
+/* Implements durable_session_ended. */
+bool hosting_disconnected(struct durable *durable, struct named *named);
+
+/* Starts the end of an offline session. */
+void hosting_end(struct durable *durable, struct named *named, enum close_reason reason);
+
+/* Records that a client waits for the session at that node. The request lapses unless repeated. */
+void hosting_request(struct durable *durable, struct named *named, uint64_t instance,
+                     bool is_fresh);
+
+/* Handles DURABLE_OUSTED. */
+void hosting_ousted(struct durable *durable, struct named *named, uint64_t version);
+
+/* Does whatever is due for a session that was woken. */
+void hosting_advance(struct durable *durable, struct named *named);
+
+#endif

@@ -1,0 +1,143 @@
+/* name_index.c - a path is one letter, for a name or a will, and a BLAKE2b-128 digest. */
+#include "mesh/durable/name_index.h"
+
+#include "mesh/base/blake2b.h"
+#include "mesh/sessions/session_named.h"
+#include "mesh/sessions/session_table.h"
+
+enum { LETTER_NAME = 'n', LETTER_WILL = 'w', VALUE_BYTES_MAX = 64 };
+
+/* A principal is text, so the zero byte ends it. A will begins with its length. */
+static struct name_key digest(uint8_t letter, const struct session *session, struct span first,
+                              struct span second)
+{
+    struct blake2b hash;
+    struct name_key key;
+    struct writer writer;
+    uint64_t words[2];
+    blake2b_init(&hash);
+    blake2b_update(&hash, session_table_principal(session));
+    blake2b_update(&hash, span_of("", 1));
+    blake2b_update(&hash, first);
+    blake2b_update(&hash, second);
+    blake2b_final(&hash, words);
+    writer_init(&writer, key.bytes, sizeof key.bytes);
+    writer_u8(&writer, letter);
+    writer_u64(&writer, words[0]);
+    writer_u64(&writer, words[1]);
+    return key;
+}
+
+struct name_key name_index_key(const struct session *session)
+{
+    return digest(LETTER_NAME, session, session_named_name(session), (struct span){0});
+}
+
+static struct name_key will_key(const struct session *session)
+{
+    return digest(LETTER_WILL, session, session->terms->will, session->terms->will_value);
+}
+
+bool name_index_parse(struct span path, struct name_key *key)
+{
+    if (path.bytes != sizeof key->bytes || path.data[0] != LETTER_NAME)
+        return false;
+    memcpy(key->bytes, path.data, path.bytes);
+    return true;
+}
+
+struct hashmap_key name_index_hash(const struct name_key *key)
+{
+    struct reader reader;
+    reader_init(&reader, span_of(key->bytes + 1, sizeof key->bytes - 1));
+    uint64_t high = reader_u64(&reader);
+    return (struct hashmap_key){.high = high, .low = reader_u64(&reader)};
+}
+
+bool name_index_outranks(const struct name_entry *a, const struct name_entry *b)
+{
+    if (a->instance == 0 || b->instance == 0)
+        return a->instance != 0;
+    if (a->name.number != b->name.number)
+        return a->name.number > b->name.number;
+    if (a->name.is_served != b->name.is_served)
+        return a->name.is_served;
+    if (a->name.base_epoch != b->name.base_epoch)
+        return a->name.base_epoch > b->name.base_epoch;
+    if (a->name.base_version != b->name.base_version)
+        return a->name.base_version > b->name.base_version;
+    return a->instance > b->instance;
+}
+
+static const struct handler_path *find_path(const struct durable *durable,
+                                            const struct name_key *key)
+{
+    return directory_registered_at(durable->env.directory, OWNERSHIP_KIND_NAME, name_key_span(key));
+}
+
+struct name_holders name_index_find(const struct durable *durable, const struct name_key *key,
+                                    struct session_id session)
+{
+    const struct handler_path *path = find_path(durable, key);
+    struct name_holders holders = {.number = 0};
+    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
+        const struct handler *handler = path->at[i];
+        struct name_entry entry = {.instance = handler->shard->writer, .session = handler->session};
+        if (entry.instance == durable->env.context->instance ||
+            schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) !=
+                ERROR_OK)
+            continue;
+        if (handler->shard->visibility == SHARD_STAGED) {
+            holders.has_pending = true;
+            continue;
+        }
+        bool is_live = handler->shard->visibility == SHARD_LIVE;
+        struct name_entry *best = is_live ? &holders.live : &holders.lost;
+        if (name_index_outranks(&entry, best))
+            *best = entry;
+        holders.number = entry.name.number > holders.number ? entry.name.number : holders.number;
+        holders.has_same_session |= is_live && session_id_equal(entry.session, session);
+    }
+    return holders;
+}
+
+static struct directory_entry entry_of(const struct named *named, const struct name_key *key)
+{
+    return (struct directory_entry){
+        .session = named->id, .handler_kind = OWNERSHIP_KIND_NAME, .path = name_key_span(key)};
+}
+
+bool name_index_register(struct durable *durable, const struct named *named)
+{
+    uint8_t value[VALUE_BYTES_MAX];
+    struct writer writer;
+    writer_init(&writer, value, sizeof value);
+    schema_encode(&durable_name_schema, &named->host.name, &writer);
+    struct directory_entry entry = entry_of(named, &named->key);
+    entry.value = span_of(value, sizeof value - writer.left);
+    return directory_put(durable->env.directory, &entry) == ERROR_OK;
+}
+
+void name_index_update_will(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    const struct directory_entry entry = entry_of(named, &host->will_key);
+    if (host->has_will_key)
+        directory_delete(durable->env.directory, &entry);
+    host->has_will_key = false;
+    if (!host->is_connected || !named->session->terms->has_will)
+        return;
+    host->will_key = will_key(named->session);
+    host->has_will_key = directory_put(durable->env.directory, &entry) == ERROR_OK;
+}
+
+bool name_index_has_will(const struct durable *durable, const struct named *named)
+{
+    const struct name_key key = will_key(named->session);
+    const struct handler_path *path = find_path(durable, &key);
+    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
+        if (path->at[i]->shard->visibility == SHARD_LIVE)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,50 @@
+/* name_index.h - names and wills in the directory. Their paths are digests that include the
+ * principal, so one user can neither take nor block the name of another. */
+#ifndef WEFT_MESH_DURABLE_NAME_INDEX_H
+#define WEFT_MESH_DURABLE_NAME_INDEX_H
+
+#include "mesh/durable/durable_state.h"
+
+struct name_entry {
+    uint64_t instance; /* 0: there is none */
+    struct session_id session;
+    struct durable_name name;
+};
+
+/* What other nodes have registered under a name. */
+struct name_holders {
+    struct name_entry live, lost; /* the highest on a live node, and on a lost one */
+    uint64_t number;              /* the highest of all */
+    bool has_pending;             /* one is in a directory snapshot that is still in transfer */
+    bool has_same_session;        /* a live node has the session that was asked about */
+};
+
+struct name_key name_index_key(const struct session *session);
+
+static inline struct span name_key_span(const struct name_key *key)
+{
+    return span_of(key->bytes, sizeof key->bytes);
+}
+
+/* Converts a directory path. Returns false if it is not a name. */
+bool name_index_parse(struct span path, struct name_key *key);
+
+struct hashmap_key name_index_hash(const struct name_key *key);
+
+/* O(nodes that have the name). */
+struct name_holders name_index_find(const struct durable *durable, const struct name_key *key,
+                                    struct session_id session);
+
+/* Returns whether the first entry keeps the name against the second. */
+bool name_index_outranks(const struct name_entry *a, const struct name_entry *b);
+
+/* Adds or updates the name of a hosted session. It ends with the session. False: no memory. */
+bool name_index_register(struct durable *durable, const struct named *named);
+
+/* Registers the will while the session is connected, and otherwise withdraws it. */
+void name_index_update_will(struct durable *durable, struct named *named);
+
+/* Returns whether a connected session of the same principal has an identical will. */
+bool name_index_has_will(const struct durable *durable, const struct named *named);
+
+#endif

@@ -1,0 +1,301 @@
+/* named.c - a session is tracked by counters, and encoded only when a stream needs it. So a change
+ * costs O(1), and one that is undone before the next write is never written. */
+#include "mesh/durable/named.h"
+
+#include "mesh/durable/name_index.h"
+
+enum { LAZY_MS = 50 }; /* after a crash, deliveries acknowledged within this time are repeated */
+
+static struct hashmap_key handle_key(uint64_t source, uint64_t handle)
+{
+    return (struct hashmap_key){.high = source, .low = handle};
+}
+
+static struct hashmap_key own_key(const struct durable *durable, uint64_t handle)
+{
+    return handle_key(durable->env.context->instance, handle);
+}
+
+static struct hashmap_key replica_key(const struct durable_peer *source, uint64_t handle)
+{
+    return handle_key(source == NULL ? 0 : source->instance, handle);
+}
+
+static bool reserve_indexes(struct durable *durable)
+{
+    return hashmap_reserve(&durable->by_handle, durable->by_handle.count + 1) &&
+           hashmap_reserve(&durable->by_key, durable->by_key.count + 1);
+}
+
+static struct named *allocate(struct durable *durable)
+{
+    struct memory *memory = &durable->env.context->memory;
+    struct named *named =
+        reserve_indexes(durable) ? memory_new(memory, MEMORY_TABLES, sizeof *named) : NULL;
+    if (named == NULL || !slots_add(&durable->named, named, &named->slot)) {
+        memory_free(memory, MEMORY_TABLES, named, sizeof *named);
+        return NULL;
+    }
+    named->handle = ++durable->handles;
+    named->record_count = named->keys_count = 1;
+    named->timer = (struct deadline){
+        .module = DEADLINE_DURABLE, .purpose = DURABLE_TIMER_SESSION, .slot = named->slot};
+    return named;
+}
+
+struct named *named_new_replica(struct durable *durable, struct durable_peer *source,
+                                uint64_t source_handle)
+{
+    struct named *named = allocate(durable);
+    if (named == NULL)
+        return NULL;
+    named->replica = (struct replica_part){.source = source, .source_handle = source_handle};
+    inbox_init(&named->replica.inbox, 1);
+    require(hashmap_put(&durable->by_handle, replica_key(source, source_handle), named->slot));
+    if (source != NULL)
+        source->in.replicas++;
+    else
+        named->handle = source_handle; /* later blocks of the file continue it */
+    return named;
+}
+
+static void index_hosted(struct durable *durable, struct named *named, struct session *session)
+{
+    named->session = session;
+    named->id = session->id;
+    named->host = (struct hosted_part){.is_connected = false};
+    require(hashmap_put(&durable->by_handle, own_key(durable, named->handle), named->slot));
+    require(hashmap_put(&durable->by_key, name_index_hash(&named->key), named->slot));
+    durable->by_slot[session->slot] = named;
+    durable->env.context->counters[COUNTER_sessions_offline]++;
+    named_recipient(durable, named)->is_tracked = true;
+    durable_tick_in(durable, 0);
+}
+
+struct named *named_new_hosted(struct durable *durable, struct session *session,
+                               const struct name_key *key)
+{
+    struct named *named = allocate(durable);
+    if (named == NULL)
+        return NULL;
+    named->key = *key;
+    index_hosted(durable, named, session);
+    return named;
+}
+
+void named_keep(struct durable *durable, struct span *kept, struct span bytes)
+{
+    struct memory *memory = &durable->env.context->memory;
+    memory_free(memory, MEMORY_INBOXES, (void *)(uintptr_t)kept->data, kept->bytes);
+    *kept = (struct span){0};
+    if (bytes.bytes == 0)
+        return;
+    uint8_t *copy = memory_new(memory, MEMORY_INBOXES, bytes.bytes);
+    require_memory(copy);
+    *kept = span_of(memcpy(copy, bytes.data, bytes.bytes), bytes.bytes);
+}
+
+/* Frees the replica's part, except its inbox. */
+static void clear_replica(struct durable *durable, struct named *named)
+{
+    struct replica_part *replica = &named->replica;
+    named_set_orphan(durable, named, false, 0);
+    named_keep(durable, &replica->record, (struct span){0});
+    named_keep(durable, &replica->intents, (struct span){0});
+    hashmap_remove(&durable->by_handle, replica_key(replica->source, replica->source_handle));
+    if (replica->source != NULL)
+        replica->source->in.replicas--;
+}
+
+bool named_promote(struct durable *durable, struct named *named, struct session *session)
+{
+    if (!reserve_indexes(durable))
+        return false;
+    struct inbox *inbox = &durable->emitter->recipients[session->slot]->inbox;
+    inbox_clear(&durable->emitter->store, inbox);
+    *inbox = named->replica.inbox;
+    clear_replica(durable, named);
+    index_hosted(durable, named, session);
+    return true;
+}
+
+static void set_dirty(struct named *named, struct list *list)
+{
+    struct hosted_part *host = &named->host;
+    if (host->dirty != NULL)
+        list_remove(host->dirty, &host->in_dirty);
+    if (list != NULL)
+        list_append(list, &host->in_dirty);
+    host->dirty = list;
+}
+
+static void clear_hosted(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    host->is_stored = false;
+    named_update_gauge(durable, named);
+    durable->env.context->counters[COUNTER_sessions_offline] -= !host->is_connected;
+    set_dirty(named, NULL);
+    list_remove(&durable->placing, &host->in_placing);
+    list_remove(&durable->awake, &host->in_awake);
+    hashmap_remove(&durable->by_handle, own_key(durable, named->handle));
+    hashmap_remove(&durable->by_key, name_index_hash(&named->key));
+    durable->by_slot[named->session->slot] = NULL;
+    named_recipient(durable, named)->is_tracked = false;
+}
+
+void named_destroy(struct durable *durable, struct named *named)
+{
+    struct context *context = durable->env.context;
+    if (named->session != NULL) {
+        clear_hosted(durable, named);
+    } else {
+        inbox_clear(&durable->emitter->store, &named->replica.inbox);
+        clear_replica(durable, named);
+    }
+    if (named->is_in_file)
+        op_stream_write(&durable->file.writers[DURABLE_CHANGES],
+                        &(struct durable_op){.type = DURABLE_DROP, .handle = named->handle});
+    list_remove(&durable->file.unsaved, &named->in_unsaved);
+    timer_wheel_cancel(context->deadlines, &named->timer);
+    slots_remove(&durable->named, named->slot);
+    memory_free(&context->memory, MEMORY_TABLES, named, sizeof *named);
+}
+
+static struct named *find(const struct durable *durable, const struct hashmap *map,
+                          struct hashmap_key key)
+{
+    uint32_t slot = hashmap_get(map, key);
+    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->named, slot);
+}
+
+struct named *named_find_replica(const struct durable *durable, const struct durable_peer *source,
+                                 uint64_t source_handle)
+{
+    return find(durable, &durable->by_handle, replica_key(source, source_handle));
+}
+
+struct named *named_find_handle(const struct durable *durable, uint64_t handle)
+{
+    return find(durable, &durable->by_handle, own_key(durable, handle));
+}
+
+struct named *named_find_key(const struct durable *durable, const struct name_key *key)
+{
+    return find(durable, &durable->by_key, name_index_hash(key));
+}
+
+/* ---- changes ---- */
+
+void named_mark_unsaved(struct durable *durable, struct named *named)
+{
+    if (durable->env.context->config->persists_topics && !durable->file.is_restoring &&
+        !list_has(&durable->file.unsaved, &named->in_unsaved))
+        list_append(&durable->file.unsaved, &named->in_unsaved);
+}
+
+void named_changed(struct durable *durable, struct named *named, unsigned change)
+{
+    struct hosted_part *host = &named->host;
+    struct recipient *recipient = named_recipient(durable, named);
+    recipient->version = ++named->version;
+    named->record_count += (change & RECIPIENT_CHANGED_RECORD) != 0;
+    named->keys_count += (change & RECIPIENT_CHANGED_KEYS) != 0;
+    if (!host->is_stored)
+        return;
+    named_mark_unsaved(durable, named);
+    if (host->holder_count == 0 && !host->must_place && !named_commit_is_blocked(durable))
+        return;
+    if ((change & RECIPIENT_CHANGED_LAZILY) == 0) {
+        if (host->dirty != &durable->urgent)
+            set_dirty(named, &durable->urgent);
+        recipient->ticket = durable->ticket;
+        durable->has_output = true;
+    } else if (host->dirty == NULL) {
+        if (durable->lazy.count == 0) {
+            durable->lazy_ns = durable_now_ns(durable) + LAZY_MS * MS_NS;
+            durable_tick_in(durable, LAZY_MS);
+        }
+        set_dirty(named, &durable->lazy);
+    }
+}
+
+void named_store(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    host->is_stored = true;
+    host->must_place = host->holder_count == 0 && durable->targets[named_bucket(named)].count > 0;
+    named_update_gauge(durable, named);
+}
+
+/* ---- the gauge ---- */
+
+/* An adoption that is still due counts too, so that 0 means that another node may fail. */
+static void publish_gauge(struct durable *durable)
+{
+    durable->env.context->counters[COUNTER_sessions_unreplicated] =
+        (uint64_t)durable->unreplicated + durable->unhosted;
+}
+
+void named_set_orphan(struct durable *durable, struct named *named, bool is_orphan,
+                      uint64_t seen_at)
+{
+    struct replica_part *replica = &named->replica;
+    bool was_orphan = list_has(&durable->orphans, &replica->in_orphans);
+    durable->unhosted -= was_orphan && replica->seen_at == 0;
+    if (is_orphan && !was_orphan)
+        list_append(&durable->orphans, &replica->in_orphans);
+    else if (!is_orphan)
+        list_remove(&durable->orphans, &replica->in_orphans);
+    replica->seen_at = seen_at;
+    durable->unhosted += is_orphan && seen_at == 0;
+    publish_gauge(durable);
+}
+
+void named_update_gauge(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    durable->unreplicated -= host->is_unreplicated;
+    host->is_unreplicated = host->is_stored;
+    for (uint32_t i = 0; i < host->holder_count; i++) {
+        if (host->holders[i].ticket != 0 && host->holders[i].ticket <= durable->emitter->committed)
+            host->is_unreplicated = false;
+    }
+    durable->unreplicated += host->is_unreplicated;
+    publish_gauge(durable);
+}
+
+/* ---- waking ---- */
+
+void named_wake(struct durable *durable, struct named *named)
+{
+    if (!list_has(&durable->awake, &named->host.in_awake))
+        list_append(&durable->awake, &named->host.in_awake);
+    durable->has_work = true;
+}
+
+void named_wake_all(struct durable *durable)
+{
+    struct named *named;
+    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+        if (named->session != NULL)
+            named_wake(durable, named);
+    }
+}
+
+void named_wake_login(struct durable *durable, const struct name_key *key)
+{
+    uint32_t slot = hashmap_get(&durable->logins_by_key, name_index_hash(key));
+    struct named_login *login = slot == HASHMAP_NONE ? NULL : slots_get(&durable->logins, slot);
+    if (login == NULL || list_has(&durable->awake_logins, &login->in_awake))
+        return;
+    list_append(&durable->awake_logins, &login->in_awake);
+    durable->has_work = true;
+}
+
+void named_await(struct durable *durable, struct chain *chain, const struct settlement *settlement)
+{
+    struct settlement *stored = chain_push(&durable->emitter->chains, chain, sizeof *stored);
+    require_memory(stored);
+    *stored = *settlement;
+}

@@ -1,0 +1,76 @@
+/* named.h - the table of named sessions and replicas, and the record of their changes. */
+#ifndef WEFT_MESH_DURABLE_NAMED_H
+#define WEFT_MESH_DURABLE_NAMED_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Adds an empty replica of a source's session; source NULL: the file's. NULL without memory. */
+struct named *named_new_replica(struct durable *durable, struct durable_peer *source,
+                                uint64_t source_handle);
+
+/* Adds a session that this node hosts. Returns NULL without memory. */
+struct named *named_new_hosted(struct durable *durable, struct session *session,
+                               const struct name_key *key);
+
+/* Turns a replica into the hosted session, which takes its inbox. Returns false, and changes
+ * nothing, without memory. */
+bool named_promote(struct durable *durable, struct named *named, struct session *session);
+
+/* Frees either kind, and drops it from the file. A hosted session has no holders any more. */
+void named_destroy(struct durable *durable, struct named *named);
+
+/* Replaces a span that a replica owns by a copy of these bytes. */
+void named_keep(struct durable *durable, struct span *kept, struct span bytes);
+
+struct named *named_find_replica(const struct durable *durable, const struct durable_peer *source,
+                                 uint64_t source_handle);
+struct named *named_find_handle(const struct durable *durable, uint64_t handle); /* hosted */
+struct named *named_find_key(const struct durable *durable, const struct name_key *key);
+
+static inline struct recipient *named_recipient(const struct durable *durable,
+                                                const struct named *named)
+{
+    return durable->emitter->recipients[named->session->slot];
+}
+
+static inline struct inbox *named_inbox(const struct durable *durable, struct named *named)
+{
+    return named->session == NULL ? &named->replica.inbox : &named_recipient(durable, named)->inbox;
+}
+
+static inline uint32_t named_bucket(const struct named *named)
+{
+    return (uint32_t)(named->id.serial % RECORD_BUCKETS);
+}
+
+/* Returns whether nothing may commit, because other nodes may have adopted this one's sessions. */
+static inline bool named_commit_is_blocked(const struct durable *durable)
+{
+    return durable->sync.phase == SYNC_PROBING || durable->sync.lacks_members ||
+           durable->stage == DURABLE_LEFT;
+}
+
+/* Records a change of a hosted session. Unless it is lazy, the recipient's ticket covers it. */
+void named_changed(struct durable *durable, struct named *named, unsigned change);
+
+/* Starts replicating and persisting a hosted session. */
+void named_store(struct durable *durable, struct named *named);
+
+void named_mark_unsaved(struct durable *durable, struct named *named);
+
+/* Adds a replica to the orphans or removes it, and records the node that was seen to host it. */
+void named_set_orphan(struct durable *durable, struct named *named, bool is_orphan,
+                      uint64_t seen_at);
+
+/* Updates sessions_unreplicated after a change of a hosted session's holders. */
+void named_update_gauge(struct durable *durable, struct named *named);
+
+/* Make the next durable_update advance a hosted session, all of them, or the login of a name. */
+void named_wake(struct durable *durable, struct named *named);
+void named_wake_all(struct durable *durable);
+void named_wake_login(struct durable *durable, const struct name_key *key);
+
+/* Queues a settlement; see durable_state.h. */
+void named_await(struct durable *durable, struct chain *chain, const struct settlement *settlement);
+
+#endif

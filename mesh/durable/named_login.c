@@ -1,0 +1,311 @@
+/* named_login.c - a waiting login polls, and is woken early by what it waits for. It has no claim
+ * on its OPENING session, which a lost connection frees at any time. */
+#include "mesh/durable/named_login.h"
+
+#include "mesh/durable/hosting.h"
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/peer_stream.h"
+#include "mesh/durable/will.h"
+#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/recipient.h"
+#include "mesh/node/peer_clock.h"
+#include "mesh/sessions/session_lifecycle.h"
+#include "mesh/sessions/session_named.h"
+
+enum {
+    LOGIN_MS = 10000,    /* a failure is detected, and its sessions are adopted, well within it */
+    ADOPTION_MS = 10000, /* after a node's loss */
+    SILENT_MS = 1000,    /* a client that does not resume waits for a silent node .. */
+    ENDING_MS = 6000,    /* .. and for one that is emitting the will */
+    TAKE_MS = 250,       /* between repeats */
+    TAKE_VALID_MS = 750, /* below SILENT_MS: a late TAKE would emit the will after "online" */
+    SUBSCRIPTIONS_BYTES = 256 * 1024, /* per message; the smallest queue holds all of them */
+};
+
+void named_login_destroy(struct durable *durable, struct named_login *login)
+{
+    struct context *context = durable->env.context;
+    timer_wheel_cancel(context->deadlines, &login->timer);
+    list_remove(&durable->awake_logins, &login->in_awake);
+    hashmap_remove(&durable->logins_by_key, name_index_hash(&login->key));
+    slots_remove(&durable->logins, login->slot);
+    memory_free(&context->memory, MEMORY_TABLES, login, sizeof *login);
+}
+
+static bool is_waiting(const struct named_login *login)
+{
+    return login->session->phase == SESSION_PHASE_OPENING &&
+           session_id_equal(login->session->id, login->id);
+}
+
+static void refuse(struct durable *durable, struct named_login *login, enum error code,
+                   const char *text)
+{
+    if (is_waiting(login))
+        sessions_reject(durable->env.sessions, login->session, code, span_text(text));
+    named_login_destroy(durable, login);
+}
+
+static struct named_login *find_login(const struct durable *durable, const struct name_key *key)
+{
+    uint32_t slot = hashmap_get(&durable->logins_by_key, name_index_hash(key));
+    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->logins, slot);
+}
+
+static struct named_login *add_login(struct durable *durable, const struct name_key *key)
+{
+    struct memory *memory = &durable->env.context->memory;
+    struct hashmap *by_key = &durable->logins_by_key;
+    struct named_login *login = hashmap_reserve(by_key, by_key->count + 1)
+                                    ? memory_new(memory, MEMORY_TABLES, sizeof *login)
+                                    : NULL;
+    if (login == NULL || !slots_add(&durable->logins, login, &login->slot)) {
+        memory_free(memory, MEMORY_TABLES, login, sizeof *login);
+        return NULL;
+    }
+    require(hashmap_put(by_key, name_index_hash(key), login->slot));
+    login->key = *key;
+    login->timer = (struct deadline){
+        .module = DEADLINE_DURABLE, .purpose = DURABLE_TIMER_LOGIN, .slot = login->slot};
+    return login;
+}
+
+static const char no_memory[] =
+    "this node has no memory for another named session; try another one";
+
+void named_login_begin(struct durable *durable, struct session *session)
+{
+    const struct name_key key = name_index_key(session);
+    enum error code;
+    const char *errmsg = will_validate(session, &code);
+    if (errmsg != NULL) {
+        struct strbuf text;
+        strbuf_start(&text, "the will is invalid: ");
+        strbuf_add(&text, errmsg);
+        /* Clients retry after LIMIT_REACHED. */
+        sessions_reject(durable->env.sessions, session,
+                        code == ERROR_LIMIT_REACHED ? ERROR_INVALID_ARGUMENT : code,
+                        strbuf_span(&text));
+        return;
+    }
+    struct named_login *login = find_login(durable, &key);
+    if (login != NULL)
+        refuse(durable, login, ERROR_NOT_READY,
+               "a later connection is waiting for the same session name");
+    login = add_login(durable, &key);
+    if (login == NULL) {
+        sessions_reject(durable->env.sessions, session, ERROR_LIMIT_REACHED, span_text(no_memory));
+        return;
+    }
+    login->session = session;
+    login->id = session->id;
+    login->began_ns = durable_now_ns(durable);
+    named_wake_login(durable, &key);
+}
+
+/* ---- completing ---- */
+
+/* Numbers follow the wall clock, so the later login wins even if it knew nothing of the earlier. */
+static uint64_t next_number(const struct durable *durable, uint64_t highest)
+{
+    uint64_t wall_ms = durable->env.context->wall_ms;
+    return highest >= wall_ms ? highest + 1 : wall_ms;
+}
+
+static void open_new(struct durable *durable, struct named_login *login, uint64_t highest)
+{
+    struct session *session = login->session;
+    struct directory *directory = durable->env.directory;
+    struct recipient *recipient = recipient_get(durable->emitter, session);
+    struct named *named =
+        recipient == NULL ? NULL : named_new_hosted(durable, session, &login->key);
+    bool is_listed = named != NULL && directory_session_opened(directory, session->id) == ERROR_OK;
+    if (is_listed)
+        named->host.name = (struct durable_name){
+            .number =
+                next_number(durable, highest > login->gone_number ? highest : login->gone_number),
+            .is_served = true,
+            .is_durable = session->is_durable,
+            .is_fresh = session->terms->is_fresh};
+    if (is_listed && name_index_register(durable, named)) {
+        named_login_destroy(durable, login);
+        session_lifecycle_welcome(durable->env.sessions, session);
+        durable->hooks.opened(durable->hooks.owner, session);
+        hosting_connected(durable, named);
+        return;
+    }
+    if (is_listed)
+        directory_session_closed(directory, session->id);
+    if (named != NULL)
+        named_destroy(durable, named);
+    if (recipient != NULL)
+        recipient_free(durable->emitter, recipient);
+    refuse(durable, login, ERROR_LIMIT_REACHED, no_memory);
+}
+
+static void send_subscriptions(struct durable *durable, struct session *session)
+{
+    struct memory *memory = &durable->env.context->memory;
+    size_t bytes = emit_subscriptions_measure(durable->emitter, session);
+    if (bytes == 0)
+        return;
+    uint8_t *groups = memory_new(memory, MEMORY_INBOXES, bytes);
+    struct writer writer;
+    struct subscription subscription;
+    enum error error;
+    require_memory(groups);
+    writer_init(&writer, groups, bytes);
+    emit_subscriptions_encode(durable->emitter, session, &writer);
+    for (struct span rest = span_of(groups, bytes); rest.bytes > 0;) {
+        struct span part = rest;
+        while (part.bytes - rest.bytes < SUBSCRIPTIONS_BYTES &&
+               schema_group_next(&subscription_schema, &rest, &subscription, &error))
+            continue;
+        const struct outgoing message = {.kind = KIND_SUBSCRIPTIONS,
+                                         .body = span_of(part.data, part.bytes - rest.bytes),
+                                         .is_copied = true};
+        sessions_send(durable->env.sessions, session, &message);
+    }
+    memory_free(memory, MEMORY_INBOXES, groups, bytes);
+}
+
+static void resume(struct durable *durable, struct named_login *login, struct named *named)
+{
+    struct durable_name *name = &named->host.name;
+    uint64_t highest = name_index_find(durable, &named->key, named->id).number;
+    if (!session_named_resume(durable->env.sessions, named->session, login->session)) {
+        refuse(durable, login, ERROR_LIMIT_REACHED, no_memory);
+        return;
+    }
+    named_login_destroy(durable, login);
+    name->number = next_number(durable, highest > name->number ? highest : name->number);
+    name->is_served = true;
+    name->is_durable = named->session->terms->expiry_s > 0;
+    (void)name_index_register(durable, named); /* without memory, the old number stays */
+    send_subscriptions(durable, named->session);
+    hosting_connected(durable, named);
+}
+
+/* ---- waiting ---- */
+
+static bool may_resume(const struct durable *durable, const struct named_login *login,
+                       const struct named *named)
+{
+    const struct hosted_part *host = &named->host;
+    return !login->session->terms->is_fresh && host->taker.may_resume &&
+           host->taker.instance == durable->env.context->instance && !host->is_ending &&
+           !host->is_connected && host->transfer.instance == 0 &&
+           named->session->phase == SESSION_PHASE_OPEN;
+}
+
+/* Requests the session from its node. Returns false if the login goes ahead without it. */
+static bool request_from(struct durable *durable, struct named_login *login,
+                         const struct name_entry *entry)
+{
+    struct context *context = durable->env.context;
+    const struct durable_peer *peer = durable_peer_of(durable, entry->instance);
+    bool is_fresh = login->session->terms->is_fresh;
+    uint64_t now_ns = context->now_ns;
+    bool is_responsive =
+        peer != NULL && durable_is_reachable(durable, peer) && !peer->out.has_failed &&
+        (peer->out.ops.first == NULL || now_ns - peer->out.progress_ns < SILENT_MS * MS_NS);
+    if ((is_fresh || !entry->name.is_durable) &&
+        (!is_responsive || now_ns - login->began_ns >= ENDING_MS * MS_NS))
+        return false;
+    if (!is_responsive ||
+        (login->taken_from == entry->instance && login->taken_number == entry->name.number &&
+         now_ns - login->take_ns < TAKE_MS * MS_NS))
+        return true;
+    login->taken_from = entry->instance;
+    login->taken_number = entry->name.number;
+    login->take_ns = now_ns;
+    const struct durable_op take = {
+        .type = DURABLE_TAKE,
+        .bytes = name_key_span(&login->key),
+        .number = entry->name.number,
+        .is_fresh = is_fresh,
+        .until_ms = peer_clock_until_ms(context, links_of_instance(context->links, entry->instance),
+                                        now_ns + TAKE_VALID_MS * MS_NS),
+    };
+    peer_stream_send(durable, entry->instance, &take);
+    return true;
+}
+
+static bool awaits_adoption(const struct durable *durable, const struct named_login *login,
+                            const struct name_entry *lost)
+{
+    const struct durable_peer *peer = durable_peer_of(durable, lost->instance);
+    if (peer == NULL || !lost->name.is_durable || lost->name.number <= login->gone_number ||
+        login->session->terms->is_fresh || durable->env.context->config->copies_number == 0)
+        return false;
+    return durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS;
+}
+
+/* Returns whether the login has ended. */
+static bool try_login(struct durable *durable, struct named_login *login)
+{
+    struct named *named = named_find_key(durable, &login->key);
+    if (named != NULL && may_resume(durable, login, named)) {
+        resume(durable, login, named);
+        return true;
+    }
+    if (named != NULL) {
+        hosting_request(durable, named, durable->env.context->instance,
+                        login->session->terms->is_fresh);
+        return false;
+    }
+    const struct name_holders holders = name_index_find(durable, &login->key, login->id);
+    bool is_held = holders.live.instance != 0 && holders.live.name.number > login->gone_number;
+    if (is_held ? request_from(durable, login, &holders.live)
+                : awaits_adoption(durable, login, &holders.lost))
+        return false;
+    open_new(durable, login, holders.number);
+    return true;
+}
+
+void named_login_advance(struct durable *durable, struct named_login *login)
+{
+    if (!is_waiting(login)) {
+        named_login_destroy(durable, login);
+    } else if (durable->stage >= DURABLE_LEAVING) {
+        refuse(durable, login, ERROR_NOT_READY,
+               "this node is leaving the cluster; try another one");
+    } else if (durable->sync.lacks_members) {
+        refuse(durable, login, ERROR_CLUSTER_REPARTITION,
+               "this node sees fewer members than writes.min_members; try another node");
+    } else if (durable->sync.phase == SYNC_DONE && try_login(durable, login)) {
+        return;
+    } else if (durable_now_ns(durable) - login->began_ns >= LOGIN_MS * MS_NS) {
+        count(durable->env.context, COUNTER_takeovers_refused);
+        refuse(durable, login, ERROR_CLUSTER_ROUTING,
+               "the node that hosts the session can't be reached from here; try another node");
+    } else {
+        durable_arm(durable, &login->timer, durable_poll_ns(durable, login->began_ns));
+    }
+}
+
+/* ---- messages ---- */
+
+void named_login_take(struct durable *durable, uint64_t instance, const struct durable_op *op)
+{
+    struct name_key key;
+    if (!name_index_parse(op->bytes, &key) ||
+        peer_clock_left_ms(durable->env.context, TAKE_VALID_MS, op->until_ms) == 0)
+        return;
+    /* Otherwise the sender's directory is behind, and it asks again when that has changed. */
+    struct named *named = named_find_key(durable, &key);
+    if (named != NULL && named->host.name.number == op->number)
+        hosting_request(durable, named, instance, op->is_fresh);
+}
+
+void named_login_gone(struct durable *durable, const struct durable_op *op)
+{
+    struct name_key key;
+    struct named_login *login =
+        name_index_parse(op->bytes, &key) ? find_login(durable, &key) : NULL;
+    if (login == NULL || op->number < login->gone_number || op->number > INT64_MAX)
+        return;
+    login->gone_number = op->number;
+    named_wake_login(durable, &key);
+}

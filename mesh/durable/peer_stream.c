@@ -1,0 +1,298 @@
+/* peer_stream.c - a silent receiver is pinged rather than sent everything again; it reports a gap
+ * if it lacks something. */
+#include "mesh/durable/peer_stream.h"
+
+#include "mesh/durable/name_index.h"
+
+enum {
+    TIMEOUT_MS = 2000, /* as long as the failure detector takes for a silent node */
+    PING_MS = 100,
+    LINK_BYTES_MAX =
+        6 * 1024 * 1024, /* above the limits of mesh/emit, whose traffic waits for this */
+    /* While replicas are being placed, a reader keeps messages for the inboxes that share them. */
+    DEFINED_BYTES_MAX = 32 * 1024 * 1024,
+};
+
+struct durable_peer *peer_stream_get(struct durable *durable, uint64_t instance)
+{
+    struct memory *memory = &durable->env.context->memory;
+    struct hashmap *by_instance = &durable->peers_by_instance;
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    if (peer != NULL || !hashmap_reserve(by_instance, by_instance->count + 1))
+        return peer;
+    peer = memory_new(memory, MEMORY_TABLES, sizeof *peer);
+    if (peer == NULL || !slots_add(&durable->peers, peer, &peer->slot)) {
+        memory_free(memory, MEMORY_TABLES, peer, sizeof *peer);
+        return NULL;
+    }
+    require(hashmap_put(by_instance, (struct hashmap_key){.low = instance}, peer->slot));
+    peer->instance = instance;
+    peer->out.stream = ++durable->handles;
+    op_stream_writer_init(&peer->out.ops, memory, by_instance->salt);
+    op_stream_reader_init(&peer->in.ops, &durable->emitter->store, by_instance->salt);
+    return peer;
+}
+
+static void retire_chunk(struct durable *durable, struct durable_peer *peer)
+{
+    struct op_chunk *chunk = op_stream_pop(&peer->out.ops);
+    if (peer->out.unsent == chunk)
+        peer->out.unsent = chunk->next;
+    chunk->next = durable->spent;
+    durable->spent = chunk;
+}
+
+static void drop_chunks(struct durable *durable, struct durable_peer *peer)
+{
+    while (peer->out.ops.first != NULL)
+        retire_chunk(durable, peer);
+    op_stream_writer_clear(&peer->out.ops);
+    peer->out.acknowledged = peer->out.sent = 0;
+}
+
+void peer_stream_destroy(struct durable *durable, struct durable_peer *peer)
+{
+    drop_chunks(durable, peer);
+    op_stream_reader_clear(&peer->in.ops);
+    chain_clear(&durable->emitter->chains, &peer->out.ousts);
+    list_remove(&durable->active, &peer->in_active);
+    hashmap_remove(&durable->peers_by_instance, (struct hashmap_key){.low = peer->instance});
+    slots_remove(&durable->peers, peer->slot);
+    memory_free(&durable->env.context->memory, MEMORY_TABLES, peer, sizeof *peer);
+}
+
+void peer_stream_activate(struct durable *durable, struct durable_peer *peer)
+{
+    if (!list_has(&durable->active, &peer->in_active))
+        list_append(&durable->active, &peer->in_active);
+    durable->has_output = true;
+}
+
+struct op_writer *peer_stream_writer(struct durable *durable, struct durable_peer *peer,
+                                     bool gates_commit)
+{
+    if (peer->out.ops.first == NULL) {
+        peer->out.progress_ns = durable_now_ns(durable);
+        if (!peer->out.has_failed)
+            peer->out.ping_ns = peer->out.progress_ns + PING_MS * MS_NS;
+    }
+    peer->out.ops.ticket = gates_commit && !peer->out.has_failed ? durable->ticket : 0;
+    peer_stream_activate(durable, peer);
+    return &peer->out.ops;
+}
+
+void peer_stream_send(struct durable *durable, uint64_t instance, const struct durable_op *op)
+{
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    if (peer != NULL && peer->is_member)
+        op_stream_write(peer_stream_writer(durable, peer, false), op);
+}
+
+void peer_stream_oust(struct durable *durable, uint64_t instance, const struct oust *oust)
+{
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    if (peer == NULL || peer->is_gone)
+        return;
+    struct oust *stored = chain_push(&durable->emitter->chains, &peer->out.ousts, sizeof *stored);
+    require_memory(stored);
+    *stored = *oust;
+    peer->out.has_new_ousts = true;
+    peer_stream_activate(durable, peer);
+}
+
+void peer_stream_rewind(struct durable *durable, struct durable_peer *peer)
+{
+    peer->out.unsent = peer->out.ops.first;
+    peer->out.sent = peer->out.acknowledged;
+    peer_stream_activate(durable, peer);
+}
+
+bool peer_stream_acknowledged(struct durable *durable, struct durable_peer *peer,
+                              const struct durable_ack *ack)
+{
+    uint64_t now_ns = durable_now_ns(durable);
+    if (ack->stream != peer->out.stream)
+        return true;
+    for (; peer->out.acknowledged < ack->index; peer->out.acknowledged++) {
+        if (peer->out.ops.first == NULL)
+            return false;
+        retire_chunk(durable, peer);
+        peer->out.progress_ns = now_ns;
+        peer->out.ping_ns = now_ns + PING_MS * MS_NS;
+    }
+    if (peer->out.sent < peer->out.acknowledged)
+        peer->out.sent = peer->out.acknowledged;
+    if (ack->is_broken)
+        return false;
+    if (ack->has_gap && now_ns >= peer->out.rewind_ns) {
+        peer->out.rewind_ns = now_ns + PING_MS * MS_NS;
+        peer_stream_rewind(durable, peer);
+    }
+    if (peer->out.ops.first == NULL && !peer->out.has_new_ousts &&
+        !chain_is_empty(&peer->out.ousts)) {
+        chain_clear(&durable->emitter->chains, &peer->out.ousts);
+        peer->in.must_acknowledge = peer->in.stream != 0; /* its probe is answered now */
+    }
+    if (peer->out.has_failed && now_ns >= peer->out.pause_ns) {
+        peer->out.has_failed = false;
+        durable->has_new_peers = true;
+    }
+    peer_stream_activate(durable, peer);
+    return true;
+}
+
+void peer_stream_abandon(struct durable *durable, struct durable_peer *peer, uint64_t pause_ms)
+{
+    drop_chunks(durable, peer);
+    peer->out.stream = ++durable->handles;
+    peer->out.has_failed = peer->out.needs_sweep = true;
+    peer->out.has_new_ousts = !chain_is_empty(&peer->out.ousts);
+    peer->out.pause_ns = durable_now_ns(durable) + pause_ms * MS_NS;
+    durable->has_new_peers = durable->has_work = true;
+    peer_stream_activate(durable, peer);
+}
+
+bool peer_stream_has_timed_out(const struct durable *durable, const struct durable_peer *peer)
+{
+    return peer->out.ops.first != NULL &&
+           durable_now_ns(durable) - peer->out.progress_ns >= TIMEOUT_MS * MS_NS;
+}
+
+/* ---- sending ---- */
+
+static bool send_chunk(struct link *link, const struct durable_peer *peer, struct span body)
+{
+    const struct durable_chunk fields = {
+        .stream = peer->out.stream,
+        .index = peer->out.sent,
+        .probe =
+            peer->sync.answered < peer->sync.probe || peer->sync.is_awaited ? peer->sync.probe : 0};
+    const struct outgoing message = {
+        .kind = KIND_REPLICATE, .schema = &durable_chunk_schema, .fields = &fields, .body = body};
+    return link->forward.bytes < LINK_BYTES_MAX &&
+           send_queue_send(&link->forward, &message) == ERROR_OK;
+}
+
+static void write_ousts(struct durable *durable, struct durable_peer *peer)
+{
+    struct chain_cursor cursor = {0};
+    const struct oust *oust;
+    peer->out.has_new_ousts = false;
+    while ((oust = chain_next(&peer->out.ousts, &cursor)) != NULL)
+        op_stream_write(peer_stream_writer(durable, peer, false),
+                        &(struct durable_op){.type = DURABLE_OUSTED,
+                                             .bytes = name_key_span(&oust->key),
+                                             .number = oust->number,
+                                             .version = oust->version});
+}
+
+/* Completes this iteration's chunks, and finds the first that was not sent. */
+static void seal_chunks(struct durable *durable, struct durable_peer *peer)
+{
+    struct op_writer *ops = &peer->out.ops;
+    if (peer->out.has_new_ousts)
+        write_ousts(durable, peer);
+    if (ops->defined.count > 0 &&
+        (durable->placing.count == 0 || ops->defined_bytes > DEFINED_BYTES_MAX))
+        op_stream_forget(peer_stream_writer(durable, peer, false));
+    ops->is_sealed = true;
+    if (peer->out.unsent != NULL)
+        return;
+    peer->out.unsent = ops->first;
+    for (uint64_t index = peer->out.acknowledged; index < peer->out.sent; index++)
+        peer->out.unsent = peer->out.unsent->next;
+}
+
+/* Returns whether replicas here may become orphans soon, or are orphans that nobody hosts. */
+static bool is_busy(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        const struct node *node = peers_find(durable->env.peers, peer->instance);
+        if (peer->in.replicas > 0 && node != NULL &&
+            (node->is_suspected || !durable_is_reachable(durable, peer)))
+            return true;
+    }
+    return durable->unhosted > 0;
+}
+
+static void send_acknowledgment(struct durable *durable, struct durable_peer *peer,
+                                struct link *link)
+{
+    /* A node that was considered dead must first learn what was done in its absence. */
+    bool answers = peer->in.probe != 0 && chain_is_empty(&peer->out.ousts);
+    const struct durable_ack ack = {
+        .stream = peer->in.stream,
+        .index = peer->in.index,
+        .probe = answers ? peer->in.probe : 0,
+        .head = answers ? directory_log_version(durable->env.directory) : 0,
+        .has_gap = peer->in.has_gap,
+        .is_broken = peer->in.is_broken,
+        .is_full = peer->in.is_full,
+        .is_busy = answers && is_busy(durable),
+    };
+    const struct outgoing message = {
+        .kind = KIND_REPLICATED, .schema = &durable_ack_schema, .fields = &ack};
+    (void)send_queue_send(&link->forward, &message); /* otherwise a ping asks for it again */
+    peer->in.must_acknowledge = peer->in.has_gap = false;
+}
+
+static bool awaits_answer(const struct durable_peer *peer)
+{
+    return peer->out.ops.first != NULL || peer->out.has_failed || peer->sync.is_awaited ||
+           peer->sync.answered < peer->sync.probe;
+}
+
+static void flush_peer(struct durable *durable, struct durable_peer *peer)
+{
+    struct link *link = links_of_instance(durable->env.context->links, peer->instance);
+    uint64_t now_ns = durable_now_ns(durable);
+    seal_chunks(durable, peer);
+    if (link == NULL || !link->forward_up)
+        return;
+    if (peer->in.must_acknowledge)
+        send_acknowledgment(durable, peer, link);
+    const struct op_chunk *chunk;
+    while ((chunk = peer->out.unsent) != NULL &&
+           send_chunk(link, peer, span_of(chunk->data, chunk->bytes))) {
+        peer->out.unsent = chunk->next;
+        peer->out.sent++;
+    }
+    if (awaits_answer(peer) && now_ns >= peer->out.ping_ns) {
+        peer->out.ping_ns = now_ns + PING_MS * MS_NS;
+        if (!link->forward.is_blocked)
+            (void)send_chunk(link, peer, (struct span){0});
+    }
+    if (peer->out.unsent != NULL && !link->forward.is_blocked)
+        durable_tick_in(durable, 1);
+}
+
+void peer_stream_flush(struct durable *durable)
+{
+    struct list_node *next;
+    for (struct list_node *at = durable->active.first; at != NULL; at = next) {
+        struct durable_peer *peer = CONTAINER_OF(at, struct durable_peer, in_active);
+        next = at->next;
+        /* Members of earlier releases get none of these messages. */
+        if (peer->is_member && peer->is_current)
+            flush_peer(durable, peer);
+        if (!peer->is_member || !peer->is_current || !awaits_answer(peer))
+            list_remove(&durable->active, at);
+    }
+    if (durable->active.count > 0)
+        durable_tick_in(durable, PING_MS);
+}
+
+uint64_t peer_stream_committed(const struct durable *durable)
+{
+    uint64_t open = durable->ticket;
+    for (struct list_node *at = durable->active.first; at != NULL; at = at->next) {
+        const struct op_chunk *chunk =
+            CONTAINER_OF(at, struct durable_peer, in_active)->out.ops.first;
+        while (chunk != NULL && chunk->ticket == 0)
+            chunk = chunk->next;
+        if (chunk != NULL && chunk->ticket < open)
+            open = chunk->ticket;
+    }
+    return open - 1;
+}

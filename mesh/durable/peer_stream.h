@@ -1,0 +1,50 @@
+/* peer_stream.h - a reliable, ordered stream of operations to each member: go-back-N over its link.
+ *
+ *     REPLICATE (stream, index, operations)  ->
+ *                                            <-  REPLICATED (stream, next index)
+ *
+ * A stream that makes no progress for 2 s is abandoned, and the next one begins with nothing. */
+#ifndef WEFT_MESH_DURABLE_PEER_STREAM_H
+#define WEFT_MESH_DURABLE_PEER_STREAM_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Returns the record of an instance, which it creates if necessary; NULL without memory. */
+struct durable_peer *peer_stream_get(struct durable *durable, uint64_t instance);
+
+/* Frees a peer that has no replicas here and is the holder of none. */
+void peer_stream_destroy(struct durable *durable, struct durable_peer *peer);
+
+/* Returns the writer for a member's next operations, which the next flush sends. With gates_commit,
+ * the current ticket commits only after their acknowledgment. */
+struct op_writer *peer_stream_writer(struct durable *durable, struct durable_peer *peer,
+                                     bool gates_commit);
+
+/* Writes one operation that nothing waits for. Does nothing unless the instance is a member. */
+void peer_stream_send(struct durable *durable, uint64_t instance, const struct durable_op *op);
+
+/* Queues DURABLE_OUSTED, which is kept until the peer is a member and acknowledges it. */
+void peer_stream_oust(struct durable *durable, uint64_t instance, const struct oust *oust);
+
+/* Makes the next flush attend to the peer. */
+void peer_stream_activate(struct durable *durable, struct durable_peer *peer);
+
+/* Handles REPLICATED. Returns false if the stream must be abandoned. */
+bool peer_stream_acknowledged(struct durable *durable, struct durable_peer *peer,
+                              const struct durable_ack *ack);
+
+/* Drops everything unacknowledged, and begins a new stream after a pause. */
+void peer_stream_abandon(struct durable *durable, struct durable_peer *peer, uint64_t pause_ms);
+
+/* Sends everything unacknowledged again. */
+void peer_stream_rewind(struct durable *durable, struct durable_peer *peer);
+
+bool peer_stream_has_timed_out(const struct durable *durable, const struct durable_peer *peer);
+
+/* Sends the chunks, pings and acknowledgments that are due. */
+void peer_stream_flush(struct durable *durable);
+
+/* Returns the highest ticket that no member has yet to acknowledge. O(active peers). */
+uint64_t peer_stream_committed(const struct durable *durable);
+
+#endif

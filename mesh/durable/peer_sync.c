@@ -1,0 +1,110 @@
+/* peer_sync.c - probes and their answers travel in REPLICATE and REPLICATED. */
+#include "mesh/durable/peer_sync.h"
+
+#include "mesh/durable/named.h"
+#include "mesh/durable/peer_stream.h"
+
+enum {
+    ANSWER_MS = 1000, /* as in a barrier */
+    REJOIN_MS = 5000, /* a node that was declared dead must dial the others first, as in topics */
+    SETTLING_MS = 10000, /* as long as publishers wait for an adoption */
+    POLL_MS = 20,
+};
+
+void peer_sync_probe(struct durable *durable, struct durable_peer *peer)
+{
+    peer->sync.probe = ++durable->sync.probe;
+    peer->out.ping_ns = 0;
+    peer_stream_activate(durable, peer);
+}
+
+void peer_sync_begin(struct durable *durable, bool may_be_dead)
+{
+    struct durable_peer *peer;
+    durable->sync.may_be_dead =
+        may_be_dead || (durable->sync.phase == SYNC_PROBING && durable->sync.may_be_dead);
+    durable->sync.phase = SYNC_PROBING;
+    durable->sync.began_ns = durable_now_ns(durable);
+    durable->has_work = true;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (!peer->is_member || !peer->is_current)
+            continue;
+        peer->sync.is_awaited = true;
+        peer->out.progress_ns = durable->sync.began_ns; /* it is not to blame for a stall here */
+        peer_sync_probe(durable, peer);
+    }
+}
+
+void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
+                        const struct durable_ack *ack)
+{
+    if (ack->probe == 0 || ack->probe != peer->sync.probe)
+        return;
+    bool is_first = peer->sync.answered != ack->probe;
+    if (!is_first && !peer->sync.is_busy)
+        return;
+    peer->sync.answered = ack->probe;
+    peer->sync.head = ack->head;
+    peer->sync.is_busy = ack->is_busy;
+    directory_log_head(durable->env.directory, peer->instance, ack->head);
+}
+
+bool peer_sync_is_current(const struct durable *durable, const struct durable_peer *peer)
+{
+    return peer->is_member && peer->sync.answered == peer->sync.probe &&
+           directory_has_log(durable->env.directory, peer->instance, peer->sync.head);
+}
+
+/* Returns whether the phase still waits for the peer. Once it is overdue, silent ones are given
+ * up. */
+static bool waits_for(const struct durable *durable, struct durable_peer *peer, bool is_overdue)
+{
+    bool is_probing = durable->sync.phase == SYNC_PROBING;
+    bool is_absent = is_probing && durable->sync.may_be_dead ? peer->is_gone
+                                                             : !durable_is_reachable(durable, peer);
+    if (!peer->sync.is_awaited)
+        return false;
+    bool is_current = peer_sync_is_current(durable, peer);
+    if (is_absent || (is_current ? !peer->sync.is_busy : is_overdue))
+        peer->sync.is_awaited = false;
+    return peer->sync.is_awaited && (!is_current || !is_probing);
+}
+
+static bool waits_for_any(struct durable *durable, bool is_overdue)
+{
+    struct durable_peer *peer;
+    bool waits = false;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+        waits = waits_for(durable, peer, is_overdue) || waits;
+    return waits;
+}
+
+static void finish(struct durable *durable)
+{
+    struct durable_peer *peer;
+    struct named_login *login;
+    durable->sync.phase = SYNC_DONE;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+        peer->sync.is_awaited = false;
+    for (uint32_t slot = 0; (login = slots_next(&durable->logins, &slot)) != NULL;)
+        named_wake_login(durable, &login->key);
+}
+
+void peer_sync_update(struct durable *durable)
+{
+    uint64_t waited_ms = (durable_now_ns(durable) - durable->sync.began_ns) / MS_NS;
+    if (durable->sync.phase == SYNC_PROBING) {
+        if (!waits_for_any(durable,
+                           waited_ms >= (durable->sync.may_be_dead ? REJOIN_MS : ANSWER_MS))) {
+            durable->sync.phase = SYNC_SETTLING;
+            durable->orphans_ns = 0;
+            durable->has_work = true;
+            named_wake_all(durable);
+        }
+    } else if (durable->sync.lacks_members || waited_ms >= SETTLING_MS ||
+               (!waits_for_any(durable, false) && durable->unhosted == 0)) {
+        finish(durable);
+        return;
+    }
+    durable_tick_in(durable, POLL_MS);
+}

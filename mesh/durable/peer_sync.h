@@ -1,0 +1,29 @@
+/* peer_sync.h - makes sure that this node knows what other members have done with named sessions,
+ * after it has started, stalled, been declared dead or lacked writes.min_members.
+ *
+ *     PROBING   until every member has answered a new probe, and its directory log is here. This
+ *               node's sessions may have been adopted, so it commits, adopts and emits nothing.
+ *     SETTLING  until no member is about to adopt sessions. Only logins wait.
+ *
+ * Both phases are bounded, because the last node must keep serving. */
+#ifndef WEFT_MESH_DURABLE_PEER_SYNC_H
+#define WEFT_MESH_DURABLE_PEER_SYNC_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Starts over with PROBING. With may_be_dead, it waits even for members that seem lost. */
+void peer_sync_begin(struct durable *durable, bool may_be_dead);
+
+/* Probes one member, without any effect on the phase. */
+void peer_sync_probe(struct durable *durable, struct durable_peer *peer);
+
+void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
+                        const struct durable_ack *ack);
+
+/* Returns whether the directory has what the member had when it answered the last probe. */
+bool peer_sync_is_current(const struct durable *durable, const struct durable_peer *peer);
+
+/* Advances the phase. O(members). */
+void peer_sync_update(struct durable *durable);
+
+#endif

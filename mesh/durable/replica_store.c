@@ -1,0 +1,131 @@
+/* replica_store.c - a stream that cannot be applied completely is broken. Its sender then starts
+ * another one, with whole sessions. */
+#include "mesh/durable/replica_store.h"
+
+#include "mesh/durable/adoption.h"
+#include "mesh/durable/handover.h"
+#include "mesh/durable/hosting.h"
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/named_login.h"
+#include "mesh/durable/peer_stream.h"
+#include "mesh/durable/state_codec.h"
+
+/* Marks all replicas of the peer as stale, or drops those that still are. O(sessions). */
+static void visit_stale(struct durable *durable, const struct durable_peer *peer, bool drops)
+{
+    struct named *named;
+    for (uint32_t slot = 0;
+         peer->in.replicas > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
+        if (named->session != NULL || named->replica.source != peer)
+            continue;
+        if (!drops)
+            named->replica.is_stale = true;
+        else if (named->replica.is_stale)
+            named_destroy(durable, named);
+    }
+}
+
+static void apply_state(struct durable *durable, struct durable_peer *peer,
+                        const struct durable_op *op)
+{
+    struct named *named = named_find_replica(durable, peer, op->handle);
+    if (!state_codec_is_valid(op) ||
+        (!op->is_whole && (named == NULL || named->replica.is_stale))) {
+        peer->in.is_broken = true;
+        return;
+    }
+    if (named == NULL)
+        named = named_new_replica(durable, peer, op->handle);
+    if (named == NULL || state_codec_apply(durable, named, &peer->in.ops, op) > 0) {
+        count(durable->env.context, COUNTER_copies_refused);
+        peer->in.is_broken = peer->in.is_full = true;
+        if (named != NULL)
+            named_destroy(durable, named);
+        return;
+    }
+    named->replica.is_stale = false;
+    if (op->transfer != DURABLE_STAYS)
+        adoption_accept(durable, named, (enum durable_transfer)op->transfer);
+}
+
+static void apply_oust(struct durable *durable, const struct durable_op *op)
+{
+    struct name_key key;
+    struct named *named = name_index_parse(op->bytes, &key) ? named_find_key(durable, &key) : NULL;
+    if (named != NULL && named->host.name.number == op->number)
+        hosting_ousted(durable, named, op->version);
+}
+
+static void apply_op(struct durable *durable, struct durable_peer *peer,
+                     const struct durable_op *op)
+{
+    struct named *named;
+    switch (op->type) {
+    case DURABLE_STATE:
+        apply_state(durable, peer, op);
+        break;
+    case DURABLE_DROP:
+        if ((named = named_find_replica(durable, peer, op->handle)) != NULL)
+            named_destroy(durable, named);
+        break;
+    case DURABLE_SWEEP:
+        visit_stale(durable, peer, true);
+        break;
+    case DURABLE_TAKE:
+        named_login_take(durable, peer->instance, op);
+        break;
+    case DURABLE_GONE:
+        named_login_gone(durable, op);
+        break;
+    case DURABLE_RELEASE:
+        handover_released(durable, peer->instance, op);
+        break;
+    case DURABLE_OUSTED:
+        apply_oust(durable, op);
+        break;
+    default: /* of a later version */
+        break;
+    }
+}
+
+static void begin_stream(struct durable *durable, struct durable_peer *peer, uint64_t stream)
+{
+    peer->in.stream = stream;
+    peer->in.index = 0;
+    peer->in.is_broken = peer->in.is_full = false;
+    op_stream_reader_clear(&peer->in.ops);
+    visit_stale(durable, peer, false);
+}
+
+enum error replica_store_receive(struct durable *durable, struct durable_peer *peer,
+                                 const struct message *message)
+{
+    struct durable_chunk chunk;
+    struct durable_op op;
+    struct span ops = message->body;
+    if (schema_decode(&durable_chunk_schema, message->fields, &chunk) != ERROR_OK ||
+        !durable_ops_are_valid(ops))
+        return ERROR_INVALID_MESSAGE;
+    if (chunk.stream < peer->in.stream)
+        return ERROR_OK;
+    if (chunk.stream > peer->in.stream)
+        begin_stream(durable, peer, chunk.stream);
+    peer->in.probe = chunk.probe;
+    peer->in.must_acknowledge = true;
+    peer->in.has_gap = peer->in.has_gap || chunk.index > peer->in.index;
+    peer_stream_activate(durable, peer);
+    if (chunk.index != peer->in.index || ops.bytes == 0)
+        return ERROR_OK;
+    while (!peer->in.is_broken &&
+           op_stream_read(&peer->in.ops, &ops, durable_now_ns(durable), 0, &op)) {
+        apply_op(durable, peer, &op);
+        outbox_charge(durable->env.context->outbox, OUTBOX_MESSAGE_WORK);
+    }
+    if (peer->in.is_broken)
+        op_stream_reader_clear(&peer->in.ops);
+    else
+        peer->in.index++;
+    durable_tick_in(durable, DURABLE_TICK_MS);
+    return ERROR_OK;
+}

@@ -1,0 +1,35 @@
+/* replicator.h - keeps the replicas of the hosted sessions current. The changes of one loop
+ * iteration share a ticket, which commits when every holder has acknowledged them.
+ *
+ * Holders are chosen by rendezvous hashing of the session's bucket. A former one stays until its
+ * successors have the session. One that fails is dropped, and until it is replaced the session's
+ * changes commit without a replica. */
+#ifndef WEFT_MESH_DURABLE_REPLICATOR_H
+#define WEFT_MESH_DURABLE_REPLICATOR_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Chooses the targets after peers have changed, and queues the sessions for placement.
+ * O(sessions). */
+void replicator_choose_targets(struct durable *durable);
+
+/* Queues a session for placement, which is paced. */
+void replicator_place_later(struct durable *durable, struct named *named);
+
+/* Abandons the stream to a peer, which then holds no session. O(sessions). */
+void replicator_drop_peer(struct durable *durable, struct durable_peer *peer, uint64_t pause_ms);
+
+/* Releases the former holders of a session once the present ones have it. */
+void replicator_confirm(struct durable *durable, struct named *named);
+
+/* Makes all holders drop a session. */
+void replicator_forget(struct durable *durable, struct named *named);
+
+/* Sends a session to a member that will host or merge it. That one ceases to be a holder. */
+void replicator_transfer(struct durable *durable, struct named *named, struct durable_peer *peer,
+                         enum durable_transfer kind);
+
+/* Writes the changes to the streams, and begins the next ticket. */
+void replicator_flush(struct durable *durable);
+
+#endif

@@ -1,0 +1,190 @@
+/* session_file.c - a reader tolerates missing blocks, and changes of sessions that it does not know,
+ * because a replacing file begins in the middle of the stream of changes. */
+#include "mesh/durable/session_file.h"
+
+#include "mesh/durable/named.h"
+#include "mesh/durable/state_codec.h"
+
+/* An idle node records that it is running, because expiry timers stand still while it is not. */
+#define CLOCK_NS (60000 * MS_NS)
+
+_Static_assert(DURABLE_BLOCK_HEAD_BYTES + MESH_PERSIST_PART_BYTES + DURABLE_OP_BYTES_MAX <=
+                   MESH_PERSIST_BYTES_MAX,
+               "a block has space for one more chunk");
+
+static bool is_stored(const struct named *named)
+{
+    return named->session == NULL || named->host.is_stored;
+}
+
+/* The host of a session goes first after a restart, and then its replicas in their order. */
+static uint8_t rank_of(const struct named *named)
+{
+    if (named->session != NULL)
+        return 0;
+    const struct replica_part *replica = &named->replica;
+    unsigned rank = (unsigned)replica->rank + replica->is_stale + (replica->source != NULL);
+    return rank < UINT8_MAX ? (uint8_t)rank : UINT8_MAX;
+}
+
+static void write_session(struct durable *durable, struct named *named,
+                          enum durable_channel channel, const struct state_cursor *since)
+{
+    state_codec_write(durable, named, &durable->file.writers[channel], since, rank_of(named),
+                      DURABLE_STAYS);
+    named->is_in_file = true;
+}
+
+/* Moves chunks into the block until it is full. */
+static size_t fill_block(struct durable *durable, enum durable_channel channel, uint8_t *block)
+{
+    struct op_writer *ops = &durable->file.writers[channel];
+    const struct durable_block head = {.channel = (uint8_t)channel,
+                                       .run_ms = durable_run_ms(durable),
+                                       .wall_ms = durable->env.context->wall_ms};
+    struct writer writer;
+    writer_init(&writer, block, MESH_PERSIST_BYTES_MAX);
+    durable_block_encode_head(&head, &writer);
+    while (ops->first != NULL && MESH_PERSIST_BYTES_MAX - writer.left <
+                                     MESH_PERSIST_PART_BYTES + DURABLE_BLOCK_HEAD_BYTES) {
+        struct op_chunk *chunk = op_stream_pop(ops);
+        writer_span(&writer, span_of(chunk->data, chunk->bytes));
+        op_stream_free_chunk(ops->memory, chunk);
+    }
+    require(!writer.is_bad);
+    return MESH_PERSIST_BYTES_MAX - writer.left;
+}
+
+static bool is_clock_due(const struct durable *durable)
+{
+    uint64_t idle_ns = durable_now_ns(durable) - durable->file.written_ns;
+    return durable->named.count > 0 && durable->file.written_ns != 0 &&
+           (idle_ns >= CLOCK_NS || (idle_ns > 0 && durable->stage == DURABLE_LEFT));
+}
+
+size_t session_file_changes(struct durable *durable, uint8_t *block)
+{
+    struct op_writer *ops = &durable->file.writers[DURABLE_CHANGES];
+    struct list *unsaved = &durable->file.unsaved;
+    session_file_restored(durable);
+    if (!durable->file.is_continuing || (durable->file.round_left == 0 && ops->first == NULL))
+        durable->file.round_left = unsaved->count;
+    for (; durable->file.round_left > 0 && ops->bytes < MESH_PERSIST_PART_BYTES;
+         durable->file.round_left--) {
+        struct named *named = EMIT_ITEM(unsaved->first, named, in_unsaved);
+        if (named == NULL)
+            continue;
+        list_remove(unsaved, &named->in_unsaved);
+        write_session(durable, named, DURABLE_CHANGES, &named->saved);
+        named->saved = state_codec_cursor(durable, named);
+        if (named->handle == durable->file.dumping)
+            durable->file.is_dump_outdated = true;
+    }
+    if (durable->file.round_left == 0)
+        op_stream_forget(ops);
+    durable->file.is_continuing = false;
+    if (ops->first == NULL && !is_clock_due(durable))
+        return 0;
+    size_t bytes = fill_block(durable, DURABLE_CHANGES, block);
+    durable->file.is_continuing = bytes >= MESH_PERSIST_PART_BYTES;
+    durable->file.written_ns = durable_now_ns(durable);
+    return bytes;
+}
+
+/* A session whose dump spans blocks replaces, when it ends, the changes that came in between. They
+ * are therefore written again. */
+static void finish_dump(struct durable *durable)
+{
+    struct named *named = slots_get(&durable->named, durable->file.dumping_slot);
+    if (named == NULL || named->handle != durable->file.dumping) {
+        op_stream_write(
+            &durable->file.writers[DURABLE_DUMP],
+            &(struct durable_op){.type = DURABLE_DROP, .handle = durable->file.dumping});
+    } else if (durable->file.is_dump_outdated) {
+        named->saved = (struct state_cursor){0};
+        named_mark_unsaved(durable, named);
+    }
+    durable->file.dumping = 0;
+}
+
+size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *cursor)
+{
+    struct op_writer *ops = &durable->file.writers[DURABLE_DUMP];
+    struct named *named = NULL, *last = NULL;
+    session_file_restored(durable);
+    if (*cursor == 0) {
+        op_stream_writer_clear(ops);
+        op_stream_forget(&durable->file.writers[DURABLE_CHANGES]); /* the new file lacks them */
+        durable->file.dumping = 0;
+    }
+    if (durable->file.dumping != 0 && ops->first == NULL)
+        finish_dump(durable);
+    while (durable->file.dumping == 0 && ops->bytes < MESH_PERSIST_PART_BYTES &&
+           (named = slots_next(&durable->named, cursor)) != NULL) {
+        if (!is_stored(named))
+            continue;
+        write_session(durable, named, DURABLE_DUMP, &(struct state_cursor){0});
+        last = named;
+    }
+    if (ops->first == NULL)
+        op_stream_forget(ops);
+    if (ops->first == NULL)
+        return 0;
+    size_t bytes = fill_block(durable, DURABLE_DUMP, block);
+    if (ops->first != NULL && last != NULL) {
+        durable->file.dumping = last->handle;
+        durable->file.dumping_slot = last->slot;
+        durable->file.is_dump_outdated = false;
+    }
+    return bytes;
+}
+
+/* ---- restoring ---- */
+
+static void restore_op(struct durable *durable, const struct op_reader *reader,
+                       const struct durable_op *op)
+{
+    struct named *named = named_find_replica(durable, NULL, op->handle);
+    if (op->type == DURABLE_DROP && named != NULL)
+        named_destroy(durable, named);
+    if (op->type != DURABLE_STATE || !state_codec_is_valid(op))
+        return;
+    if (named == NULL && op->is_whole)
+        named = named_new_replica(durable, NULL, op->handle);
+    if (named != NULL)
+        durable->env.context->counters[COUNTER_emit_dropped_inbox] +=
+            state_codec_apply(durable, named, reader, op);
+}
+
+bool session_file_restore(struct durable *durable, struct span block)
+{
+    const struct context *context = durable->env.context;
+    struct durable_block head;
+    struct durable_op op;
+    if (!durable_block_decode(block, &head) || head.run_ms > INT64_MAX)
+        return false;
+    durable->file.is_restoring = true;
+    durable->run_base_ms = head.run_ms > durable->run_base_ms ? head.run_ms : durable->run_base_ms;
+    durable->run_since_ns = context->now_ns;
+    struct op_reader *reader = &durable->file.readers[head.channel];
+    uint64_t delay_ms = context->wall_ms > head.wall_ms ? context->wall_ms - head.wall_ms : 0;
+    while (op_stream_read(reader, &head.ops, context->now_ns, delay_ms, &op))
+        restore_op(durable, reader, &op);
+    return true;
+}
+
+void session_file_restored(struct durable *durable)
+{
+    struct named *named;
+    if (!durable->file.is_restoring)
+        return;
+    durable->file.is_restoring = false;
+    durable->file.written_ns = durable_now_ns(durable);
+    for (int channel = 0; channel < DURABLE_CHANNELS; channel++)
+        op_stream_reader_clear(&durable->file.readers[channel]);
+    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+        named->is_in_file = true;
+        named->saved = state_codec_cursor(durable, named);
+        named_set_orphan(durable, named, true, 0);
+    }
+}

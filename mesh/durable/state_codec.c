@@ -1,0 +1,423 @@
+/* state_codec.c - each part of STATE is packed into one buffer, which is measured first. */
+#include "mesh/durable/state_codec.h"
+
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/window.h"
+#include "mesh/sessions/session_named.h"
+
+enum {
+    SMALL_BYTES = 2048, /* most changes fit, and then need no allocation */
+    SPAN_MAX = 1 << 21, /* above the highest sessions.inbox_messages plus EMIT_POSITIONS_SPAN */
+    RING_KEPT = 8,      /* entries; an empty replica frees a larger ring */
+};
+
+#define POSITION_MAX (UINT64_C(1) << 62)
+
+struct state_cursor state_codec_cursor(const struct durable *durable, struct named *named)
+{
+    const struct inbox *inbox = named_inbox(durable, named);
+    return (struct state_cursor){.record = named->record_count,
+                                 .keys = named->keys_count,
+                                 .marks = inbox->marks.changes,
+                                 .position = inbox->next};
+}
+
+/* ---- writing ---- */
+
+static uint64_t left_ms(const struct durable *durable, uint64_t at_ns)
+{
+    uint64_t now_ns = durable_now_ns(durable);
+    uint64_t ms = at_ns > now_ns ? (at_ns - now_ns + MS_NS - 1) / MS_NS : 0;
+    return ms < UINT32_MAX ? ms : UINT32_MAX;
+}
+
+/* Returns what was written since the writer had `left` bytes at `from`. */
+static struct span written(const struct writer *writer, const struct writer *before)
+{
+    require(!writer->is_bad);
+    return span_of(before->next, before->left - writer->left);
+}
+
+static struct durable_record describe(const struct durable *durable, const struct named *named)
+{
+    const struct hosted_part *host = &named->host;
+    const struct session_terms *terms = named->session->terms;
+    return (struct durable_record){
+        .session = named->id,
+        .epoch = named->session->epoch,
+        .key = name_key_span(&named->key),
+        .number = host->name.number,
+        .is_fresh = host->name.is_fresh,
+        .is_connected = host->is_connected,
+        .expiry_s = terms->expiry_s,
+        .will_delay_s = terms->will_delay_s,
+        .window = named->session->window,
+        .will = terms->has_will ? terms->will : (struct span){0},
+        .will_value = terms->has_will ? terms->will_value : (struct span){0},
+        .expires_in_ms = left_ms(durable, host->expires_ns),
+        .will_in_ms = left_ms(durable, host->will_ns),
+        .grace_ms = left_ms(durable, host->grace_ns),
+    };
+}
+
+static const struct property_keys all_keys = {.has_all_fixed = true, .has_all_user = true};
+
+/* Returns an upper bound of what write_record needs: the nested parts are written twice. */
+static size_t measure_record(const struct durable *durable, const struct named *named)
+{
+    const struct session *session = named->session;
+    size_t nested = properties_measure(&session->properties, &all_keys) +
+                    emit_subscriptions_measure(durable->emitter, session) +
+                    DURABLE_NODES_MAX * sizeof(uint64_t);
+    return 2 * nested + session->terms->will.bytes + session->terms->will_value.bytes + 256;
+}
+
+static struct span write_record(const struct durable *durable, const struct named *named,
+                                struct writer *writer)
+{
+    struct durable_record record = describe(durable, named);
+    struct writer before = *writer;
+    properties_encode(&named->session->properties, &all_keys, writer);
+    record.properties = written(writer, &before);
+    before = *writer;
+    emit_subscriptions_encode(durable->emitter, named->session, writer);
+    record.subscriptions = written(writer, &before);
+    before = *writer;
+    writer_u64(writer, durable->env.context->instance);
+    for (uint32_t i = 0; i < named->host.holder_count; i++)
+        writer_u64(writer, named->host.holders[i].peer->instance);
+    record.nodes = written(writer, &before);
+    before = *writer;
+    schema_group_encode(&durable_record_schema, &record, writer);
+    return written(writer, &before);
+}
+
+static struct span write_intents(const struct recipient *recipient, struct writer *writer)
+{
+    const struct writer before = *writer;
+    for (struct list_node *at = recipient->keys.first; at != NULL; at = at->next) {
+        const struct window_key *key = CONTAINER_OF(at, struct window_key, of_recipient);
+        writer_u64(writer, key->key);
+        writer_u64(writer, key->origin);
+        writer_u64(writer, key->seq);
+    }
+    return written(writer, &before);
+}
+
+static void write_marks(const struct marks *marks, uint64_t since, struct writer *writer,
+                        struct durable_op *op)
+{
+    struct writer before = *writer;
+    for (uint32_t i = 0; i < marks->count; i++) {
+        if (marks->all[i].changed > since) {
+            writer_u64(writer, marks->all[i].origin);
+            writer_u64(writer, marks->all[i].seq);
+        }
+    }
+    op->marks = written(writer, &before);
+    before = *writer;
+    for (uint32_t i = marks_retries_since(marks, since); i < marks->retry_count; i++) {
+        writer_u64(writer, marks->retries[i].origin);
+        writer_u64(writer, marks->retries[i].seq);
+    }
+    op->retries = written(writer, &before);
+}
+
+static struct span write_entries(struct durable *durable, const struct inbox *inbox, uint64_t from,
+                                 struct op_writer *stream, struct writer *writer)
+{
+    const struct writer before = *writer;
+    for (uint64_t position = from; position < inbox->next; position++) {
+        const struct inbox_entry *entry = inbox_at(inbox, position);
+        struct session_id id = {0};
+        if (entry == NULL)
+            continue;
+        if (entry->message != NULL) {
+            id.instance = entry->message->origin;
+            id.serial = id.instance != 0 ? entry->message->seq : ++durable->handles;
+            op_stream_define(stream, id, entry->message, durable_now_ns(durable));
+        }
+        writer_u64(writer, position);
+        writer_u64(writer, id.instance);
+        writer_u64(writer, id.serial);
+        writer_u64(writer, entry->tag);
+        writer_u64(writer, entry->group);
+        writer_u8(writer, entry->level);
+        writer_u8(writer, entry->is_replay);
+    }
+    return written(writer, &before);
+}
+
+/* Writes the runs of entries and of stubs; writer NULL: only counts them. The scan ends with the
+ * last hole or stub, so the entries that wait behind the window cost nothing. */
+static size_t write_ranges(const struct inbox *inbox, struct writer *writer)
+{
+    uint32_t left = inbox->count, stubs = inbox->stubs;
+    size_t ranges = 0;
+    for (uint64_t at = inbox->first; left > 0; ranges++) {
+        while (inbox_at(inbox, at) == NULL)
+            at++;
+        bool are_stubs = inbox_at(inbox, at)->message == NULL;
+        uint32_t count = stubs == 0 && inbox->next - at == left ? left : 1;
+        const struct inbox_entry *next;
+        while ((next = inbox_at(inbox, at + count)) != NULL && (next->message == NULL) == are_stubs)
+            count++;
+        if (writer != NULL) {
+            writer_u64(writer, at);
+            writer_u32(writer, count);
+            writer_u8(writer, are_stubs);
+        }
+        at += count;
+        left -= count;
+        stubs -= are_stubs ? count : 0;
+    }
+    return ranges;
+}
+
+static void write_parts(struct durable *durable, struct named *named,
+                        const struct state_cursor *since, struct writer *writer,
+                        struct durable_op *op)
+{
+    const struct inbox *inbox = named_inbox(durable, named);
+    bool is_hosted = named->session != NULL;
+    if (since->record != named->record_count) {
+        op->record = is_hosted ? write_record(durable, named, writer) : named->replica.record;
+        op->age_ms = is_hosted ? 0 : durable_run_ms(durable) - named->replica.record_ms;
+    }
+    if (op->has_intents)
+        op->intents = is_hosted ? write_intents(named_recipient(durable, named), writer)
+                                : named->replica.intents;
+    write_marks(&inbox->marks, since->marks, writer, op);
+    const struct writer before = *writer;
+    (void)write_ranges(inbox, writer);
+    op->ranges = written(writer, &before);
+}
+
+void state_codec_write(struct durable *durable, struct named *named, struct op_writer *writer,
+                       const struct state_cursor *since, uint8_t rank,
+                       enum durable_transfer transfer)
+{
+    const struct inbox *inbox = named_inbox(durable, named);
+    struct durable_op op = {.type = DURABLE_STATE,
+                            .handle = named->handle,
+                            .version = named->version,
+                            .is_whole = since->record == 0,
+                            .transfer = (uint8_t)transfer,
+                            .rank = rank,
+                            .last = inbox->next - 1,
+                            .sent = inbox->sent,
+                            .has_intents = since->keys != named->keys_count};
+    uint64_t from = since->position > inbox->first ? since->position : inbox->first;
+    size_t marks = inbox->marks.count + inbox->marks.retry_count -
+                   marks_retries_since(&inbox->marks, since->marks);
+    size_t bytes = (inbox->next - from) * DURABLE_ENTRY_BYTES + marks * DURABLE_MARK_BYTES +
+                   write_ranges(inbox, NULL) * DURABLE_RANGE_BYTES;
+    if (named->session != NULL && since->record != named->record_count)
+        bytes += measure_record(durable, named);
+    if (named->session != NULL && op.has_intents)
+        bytes += (size_t)named_recipient(durable, named)->keys.count * DURABLE_INTENT_BYTES;
+
+    struct memory *memory = &durable->env.context->memory;
+    uint8_t small[SMALL_BYTES] MEMORY_UNINITIALIZED;
+    uint8_t *buffer = bytes <= sizeof small ? small : memory_new(memory, MEMORY_INBOXES, bytes);
+    struct writer parts;
+    require_memory(buffer);
+    writer_init(&parts, buffer, bytes);
+    write_parts(durable, named, since, &parts, &op);
+    op.entries = write_entries(durable, inbox, from, writer, &parts);
+    op_stream_write(writer, &op);
+    if (buffer != small)
+        memory_free(memory, MEMORY_INBOXES, buffer, bytes);
+}
+
+/* ---- reading ---- */
+
+static bool decode_record(struct span group, struct durable_record *record, struct name_key *key)
+{
+    enum error error;
+    return schema_group_next(&durable_record_schema, &group, record, &error) && group.bytes == 0 &&
+           name_index_parse(record->key, key) && !session_id_is_none(record->session) &&
+           record->epoch < UINT32_MAX && record->number < POSITION_MAX &&
+           record->nodes.bytes % sizeof(uint64_t) == 0;
+}
+
+static bool are_ranges_valid(const struct durable_op *op)
+{
+    struct reader reader;
+    uint64_t end = 1;
+    reader_init(&reader, op->ranges);
+    while (reader.left > 0 && !reader.is_bad) {
+        uint64_t first = reader_u64(&reader), count = reader_u32(&reader);
+        (void)reader_u8(&reader);
+        if (first < end || first > op->last || count > op->last - first + 1)
+            return false;
+        end = first + count;
+    }
+    return !reader.is_bad;
+}
+
+bool state_codec_is_valid(const struct durable_op *op)
+{
+    struct durable_record record;
+    struct name_key key;
+    return op->last < POSITION_MAX && op->age_ms < POSITION_MAX && op->version < POSITION_MAX &&
+           op->entries.bytes % DURABLE_ENTRY_BYTES == 0 &&
+           op->marks.bytes % DURABLE_MARK_BYTES == 0 &&
+           op->retries.bytes % DURABLE_MARK_BYTES == 0 &&
+           op->intents.bytes % DURABLE_INTENT_BYTES == 0 && are_ranges_valid(op) &&
+           (op->record.bytes == 0 ? !op->is_whole : decode_record(op->record, &record, &key));
+}
+
+/* Settles the entries from *at up to `end`, or reduces them to stubs. */
+static void reduce(struct inbox_store *store, struct inbox *inbox, uint64_t at, uint64_t end,
+                   bool leaves_stubs)
+{
+    for (at = at > inbox->first ? at : inbox->first; at < end && at < inbox->next; at++) {
+        if (inbox_at(inbox, at) == NULL)
+            continue;
+        if (leaves_stubs)
+            inbox_make_stub(store, inbox, at);
+        else
+            inbox_settle(store, inbox, at);
+    }
+}
+
+static void apply_ranges(struct inbox_store *store, struct inbox *inbox,
+                         const struct durable_op *op)
+{
+    struct reader reader;
+    uint64_t end = 0;
+    reader_init(&reader, op->ranges);
+    while (reader.left > 0) {
+        uint64_t first = reader_u64(&reader);
+        reduce(store, inbox, end, first, false);
+        end = first + reader_u32(&reader);
+        if (reader_u8(&reader) != 0)
+            reduce(store, inbox, first, end, true);
+    }
+    reduce(store, inbox, end, op->last + 1, false);
+}
+
+/* A replica may exceed memory.inboxes further than its host, so that a full host is replicated. */
+static bool has_space(const struct durable *durable, const struct inbox *inbox, uint64_t position)
+{
+    const struct context *context = durable->env.context;
+    uint64_t limit = context->config->inbox_memory_max;
+    uint64_t used = context->memory.used[MEMORY_INBOXES] - durable->emitter->store.pool.spare_bytes;
+    return used < limit + limit / 2 + durable->emitter->window.bytes &&
+           (inbox->count == 0 || position - inbox->first < SPAN_MAX);
+}
+
+static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
+                              const struct op_reader *stream, const struct durable_op *op)
+{
+    struct reader reader;
+    uint32_t omitted = 0;
+    reader_init(&reader, op->entries);
+    while (reader.left > 0) {
+        uint64_t position = reader_u64(&reader);
+        struct session_id id = {.instance = reader_u64(&reader)};
+        id.serial = reader_u64(&reader);
+        struct inbox_entry entry = {.message = op_stream_message(stream, id)};
+        entry.tag = reader_u64(&reader);
+        entry.group = reader_u64(&reader);
+        entry.level = reader_u8(&reader);
+        entry.is_replay = reader_u8(&reader) != 0;
+        entry.was_sent = entry.message == NULL;
+        if (position < inbox->next)
+            continue;
+        if (position > op->last || entry.level == 0 || entry.level >= EMIT_LEVELS ||
+            (entry.message == NULL && !session_id_is_none(id)) ||
+            !has_space(durable, inbox, position))
+            omitted++;
+        else
+            (void)inbox_put(&durable->emitter->store, inbox, position, &entry);
+    }
+    /* Its next host must not reuse the positions that were settled before they were written. */
+    if (inbox->next <= op->last && (inbox->count == 0 || op->last - inbox->first < SPAN_MAX))
+        inbox_skip_to(&durable->emitter->store, inbox, op->last + 1);
+    return omitted;
+}
+
+static void apply_marks(struct memory *memory, struct marks *marks, const struct durable_op *op)
+{
+    struct reader reader;
+    for (reader_init(&reader, op->marks); reader.left > 0;) {
+        uint64_t origin = reader_u64(&reader);
+        marks_raise(marks, memory, origin, reader_u64(&reader));
+    }
+    for (reader_init(&reader, op->retries); reader.left > 0;) {
+        uint64_t origin = reader_u64(&reader);
+        marks_add_retry(marks, memory, origin, reader_u64(&reader));
+    }
+}
+
+uint32_t state_codec_apply(struct durable *durable, struct named *named,
+                           const struct op_reader *reader, const struct durable_op *op)
+{
+    struct replica_part *replica = &named->replica;
+    struct inbox_store *store = &durable->emitter->store;
+    struct durable_record record;
+    if (op->is_whole) {
+        inbox_clear(store, &replica->inbox);
+        inbox_init(&replica->inbox, 1);
+        named->saved = (struct state_cursor){0};
+    }
+    if (op->record.bytes > 0) {
+        require(decode_record(op->record, &record, &named->key));
+        named->id = record.session;
+        named->record_count++;
+        named_keep(durable, &replica->record, op->record);
+        replica->record_ms = durable_run_ms(durable) - op->age_ms;
+        replica->rank = op->rank;
+    }
+    if (op->has_intents || op->is_whole) {
+        named->keys_count++;
+        named_keep(durable, &replica->intents, op->intents);
+    }
+    named->version = op->version;
+    replica->inbox.sent = op->sent;
+    apply_ranges(store, &replica->inbox, op);
+    uint32_t omitted = apply_entries(durable, &replica->inbox, reader, op);
+    apply_marks(store->pool.memory, &replica->inbox.marks, op);
+    if (replica->inbox.capacity > RING_KEPT)
+        inbox_shrink(store, &replica->inbox);
+    named_mark_unsaved(durable, named);
+    return omitted;
+}
+
+static uint64_t reduced(uint64_t left_ms, uint64_t age_ms)
+{
+    return left_ms > age_ms ? left_ms - age_ms : 0;
+}
+
+struct durable_record state_codec_record(const struct durable *durable, const struct named *named)
+{
+    struct durable_record record;
+    struct name_key key;
+    uint64_t age_ms = durable_run_ms(durable) - named->replica.record_ms;
+    require(decode_record(named->replica.record, &record, &key));
+    record.expires_in_ms = reduced(record.expires_in_ms, age_ms);
+    record.will_in_ms = reduced(record.will_in_ms, age_ms);
+    record.grace_ms = reduced(record.grace_ms, age_ms);
+    return record;
+}
+
+void state_codec_restore_intents(struct durable *durable, struct recipient *recipient,
+                                 struct span intents)
+{
+    struct reader reader;
+    for (reader_init(&reader, intents); reader.left > 0;) {
+        uint64_t key = reader_u64(&reader), origin = reader_u64(&reader), seq = reader_u64(&reader);
+        struct window_key *added =
+            key == 0 || window_find_key(durable->emitter, recipient, key) != NULL
+                ? NULL
+                : window_add_key(durable->emitter, recipient, key);
+        if (added == NULL)
+            continue;
+        added->origin = origin;
+        added->seq = seq;
+    }
+}

@@ -1,0 +1,33 @@
+/* state_codec.h - writes a session, or what has changed since a cursor, as one STATE operation, and
+ * applies that to a replica. Settled entries are not listed: STATE describes those that remain, so
+ * applying it twice, or to a newer state, does no harm. */
+#ifndef WEFT_MESH_DURABLE_STATE_CODEC_H
+#define WEFT_MESH_DURABLE_STATE_CODEC_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Returns the cursor of a stream that has all of the session. */
+struct state_cursor state_codec_cursor(const struct durable *durable, struct named *named);
+
+/* Writes the changes since the cursor, preceded by their messages. O(changes + entries in flight).
+ *   rank  the reader's among the nodes that may adopt the session */
+void state_codec_write(struct durable *durable, struct named *named, struct op_writer *writer,
+                       const struct state_cursor *since, uint8_t rank,
+                       enum durable_transfer transfer);
+
+/* Returns whether a STATE operation is well-formed. */
+bool state_codec_is_valid(const struct durable_op *op);
+
+/* Applies a valid STATE to a replica. Returns how many entries were left out, because their message
+ * is not defined or memory.inboxes is exceeded by half. */
+uint32_t state_codec_apply(struct durable *durable, struct named *named,
+                           const struct op_reader *reader, const struct durable_op *op);
+
+/* Decodes a replica's record, with the times that are left now. */
+struct durable_record state_codec_record(const struct durable *durable, const struct named *named);
+
+/* Gives a session the keys of its replica. */
+void state_codec_restore_intents(struct durable *durable, struct recipient *recipient,
+                                 struct span intents);
+
+#endif

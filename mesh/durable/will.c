@@ -1,0 +1,100 @@
+/* will.c - permissions are checked when the will is emitted, not when it is registered. */
+#include "mesh/durable/will.h"
+
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/peer_stream.h"
+#include "mesh/emit/publish.h"
+#include "mesh/emit/recipient.h"
+#include "mesh/sessions/session_named.h"
+
+enum { POSTPONED_MS = 250 };
+
+static bool decode(const struct session *session, struct emit *emit)
+{
+    struct span rest = session->terms->will;
+    enum error error;
+    return schema_group_next(&emit_schema, &rest, emit, &error) && rest.bytes == 0;
+}
+
+const char *will_validate(const struct session *session, enum error *code)
+{
+    struct emit emit;
+    if (!session->terms->has_will)
+        return NULL;
+    *code = ERROR_INVALID_MESSAGE;
+    if (!decode(session, &emit))
+        return "a will is one group with the fields of EMIT";
+    return publish_validate(&emit, session->terms->will_value, code);
+}
+
+static void clear_will(struct durable *durable, struct named *named)
+{
+    named->session->terms->has_will = false;
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+}
+
+void will_drop(struct durable *durable, struct named *named)
+{
+    if (named->session->terms->has_will && !named->host.is_will_out)
+        clear_will(durable, named);
+}
+
+void will_finished(struct durable *durable, struct named *named)
+{
+    if (!named->host.is_will_out)
+        return;
+    named->host.is_will_out = false;
+    clear_will(durable, named);
+    named_wake(durable, named);
+}
+
+void will_oust_former_host(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    if (host->adopted_from == 0 || host->has_ousted)
+        return;
+    host->has_ousted = true;
+    peer_stream_oust(durable, host->adopted_from,
+                     &(struct oust){.key = named->key,
+                                    .number = host->name.number,
+                                    .version = host->name.base_version});
+}
+
+static void emit_will(struct durable *durable, struct named *named)
+{
+    struct context *context = durable->env.context;
+    struct emit emit;
+    /* A device that picks a new name at each start is back if its will is. */
+    if (named->host.grace_ns != 0 && name_index_has_will(durable, named)) {
+        clear_will(durable, named);
+    } else if (decode(named->session, &emit) &&
+               publish_internal(durable->emitter, named->session, &emit,
+                                named->session->terms->will_value, named->handle) == ERROR_OK) {
+        named->host.is_will_out = true;
+        count(context, COUNTER_wills_emitted);
+        will_oust_former_host(durable, named);
+    } else {
+        count(context, COUNTER_wills_denied);
+        clear_will(durable, named);
+    }
+}
+
+void will_update(struct durable *durable, struct named *named)
+{
+    const struct hosted_part *host = &named->host;
+    uint64_t now_ns = durable_now_ns(durable);
+    if (!named->session->terms->has_will || host->is_will_out)
+        return;
+    uint64_t due_ns =
+        host->is_ending || host->will_ns < host->grace_ns ? host->grace_ns : host->will_ns;
+    if (now_ns < host->grace_ns && host->is_ending && host->taker.instance != 0)
+        clear_will(durable, named); /* the client is back in time, with a new session */
+    else if (now_ns < due_ns)
+        durable_arm(durable, &named->timer, due_ns);
+    else if (durable->sync.lacks_members ||
+             recipient_is_paused(durable->emitter, named_recipient(durable, named)))
+        durable_arm(durable, &named->timer, now_ns + POSTPONED_MS * MS_NS);
+    else
+        emit_will(durable, named);
+}

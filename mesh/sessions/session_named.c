@@ -1,0 +1,189 @@
+/* session_named.c - moves a named session between connections. */
+#include "mesh/sessions/session_named.h"
+
+#include "mesh/sessions/reauth.h"
+#include "mesh/sessions/session_import.h"
+#include "mesh/sessions/session_lifecycle.h"
+#include "mesh/sessions/session_table.h"
+
+static uint32_t grant_expiry(const struct sessions *sessions, uint32_t requested_s)
+{
+    uint32_t limit_s = sessions->context->config->session_expiry_max_ms / 1000;
+    return requested_s < limit_s ? requested_s : limit_s;
+}
+
+bool session_named_set_terms(struct sessions *sessions, struct session *session,
+                             const struct client_hello *hello)
+{
+    size_t bytes = hello->will.bytes + hello->will_value.bytes;
+    struct session_terms *terms =
+        memory_new(&sessions->context->memory, MEMORY_PROPERTIES, sizeof *terms + bytes);
+    if (terms == NULL)
+        return false;
+    struct writer writer;
+    writer_init(&writer, terms->bytes, bytes);
+    writer_span(&writer, hello->will);
+    writer_span(&writer, hello->will_value);
+    terms->expiry_s = grant_expiry(sessions, hello->expiry_s);
+    terms->will_delay_s = hello->will_delay_s;
+    terms->is_fresh = hello->is_fresh;
+    terms->has_will = hello->will.bytes > 0;
+    terms->will = span_of(terms->bytes, hello->will.bytes);
+    terms->will_value = span_of(terms->bytes + hello->will.bytes, hello->will_value.bytes);
+    session->terms = terms;
+    session->is_durable = terms->expiry_s > 0;
+    session->reconnect_ms = 0; /* it is resumed by name, never by token */
+    return true;
+}
+
+void session_named_goodbye(const struct sessions *sessions, struct session *session,
+                           const struct client_goodbye *goodbye)
+{
+    struct session_terms *terms = session->terms;
+    terms->detaches = goodbye->detach;
+    terms->has_will = terms->has_will && goodbye->fire_will;
+    if (goodbye->detach && goodbye->expiry_s > 0 && terms->expiry_s > 0)
+        terms->expiry_s = grant_expiry(sessions, goodbye->expiry_s);
+}
+
+struct span session_named_name(const struct session *session)
+{
+    struct span name = {0};
+    (void)properties_find(&session->properties, subject_key_text(KEY_NAME), &name);
+    return name;
+}
+
+/* Opens a session that has no connection. */
+static void open_offline(struct sessions *sessions, struct session *session)
+{
+    session->phase = SESSION_PHASE_OPEN;
+    session->is_connection_lost = true;
+    sessions->disconnected++;
+    session_table_link(sessions, session);
+    send_queue_block(&session->outbound);
+}
+
+void session_named_park(struct sessions *sessions, struct session *session)
+{
+    require(session->phase == SESSION_PHASE_ENDED && session->terms != NULL);
+    if (!session->is_connection_lost) {
+        sessions_send_goodbye(session);
+        session_table_mark_closing(sessions, session->connection);
+    }
+    send_queue_clear(&session->outbound);
+    session_table_init_queue(sessions, session);
+    session_table_free_renewal(sessions, &session->renewal);
+    session->credential = 0;
+    session->goodbye = (struct span){0};
+    session->leaving.state = SESSION_STAYS;
+    open_offline(sessions, session);
+    sessions_changed(sessions, session, SESSION_CHANGED_STATE);
+}
+
+/* Gives the login's properties the session's identity. */
+static bool keep_identity(struct sessions *sessions, const struct session *session,
+                          struct session *login)
+{
+    static const enum key kept[] = {KEY_SESSION_ID, KEY_START_TIME};
+    struct property_set changes = {.count = 0};
+    for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
+        struct property property = {.key = subject_key_text(kept[i])};
+        if (properties_find(&session->properties, property.key, &property.value))
+            (void)properties_set_add(&changes, &property);
+    }
+    return properties_change(&login->properties, &sessions->context->memory, &changes) == ERROR_OK;
+}
+
+/* Exchanges what belongs to a login, so that releasing it frees the session's old parts. */
+static void take_login(struct sessions *sessions, struct session *session, struct session *login)
+{
+    const struct properties properties = session->properties;
+    struct session_terms *terms = session->terms;
+    session->properties = login->properties;
+    session->terms = login->terms;
+    login->properties = properties;
+    login->terms = terms;
+    if (login->renewal != NULL)
+        timer_wheel_cancel(sessions->context->deadlines, &login->renewal->deadline);
+    reauth_begin(sessions, session, login->renewal);
+    login->renewal = NULL;
+    session->transport = login->transport;
+    session->window = login->window;
+    session->credential = login->credential;
+    session->owner = login->owner;
+    session->hello_correlation = login->hello_correlation;
+    session->supports_packs = login->supports_packs;
+    session->supports_pieces = login->supports_pieces;
+    session->supports_deltas = login->supports_deltas;
+    session->can_move = login->can_move;
+    session->has_cookie = login->has_cookie;
+    session->returns_at_once = login->returns_at_once;
+    session->received_seq = session->acknowledged_seq = session->unacknowledged_bytes = 0;
+    session->invalid_ns[0] = session->invalid_ns[1] = 0;
+    session->has_missed = false;
+    memcpy(session->dropped, login->dropped, sizeof session->dropped);
+}
+
+bool session_named_resume(struct sessions *sessions, struct session *session, struct session *login)
+{
+    require(session->phase == SESSION_PHASE_OPEN && session->is_connection_lost);
+    require(login->phase == SESSION_PHASE_OPENING && login->terms != NULL);
+    if (!keep_identity(sessions, session, login))
+        return false;
+    uint32_t connection = login->connection;
+    take_login(sessions, session, login);
+    session_table_move_connection(sessions, login, session);
+    session_table_release(sessions, login, false);
+    (void)send_queue_rewind(&session->outbound, 0, connection);
+    send_queue_unblock(&session->outbound);
+    count(sessions->context, COUNTER_sessions_resumed);
+    session_lifecycle_start(sessions, session);
+    session_lifecycle_send_welcome(sessions, session, true);
+    sessions_changed(sessions, session,
+                     SESSION_CHANGED_STATE | SESSION_CHANGED_BACK | SESSION_CHANGED_PROPERTIES |
+                         SESSION_CHANGED_ROLES);
+    return true;
+}
+
+static bool restore_properties(struct sessions *sessions, struct session *session,
+                               struct span groups)
+{
+    const struct session_record record = {.properties = groups};
+    struct property_set set;
+    if (session_import_read(&record, false, &set) != ERROR_OK)
+        return false;
+    for (size_t i = 0; i < set.count; i++) {
+        if (subject_key_of(set.items[i].key) == KEY_SERVER_NAME)
+            set.items[i].value = span_text(sessions->context->config->name);
+    }
+    return properties_store(&session->properties, &sessions->context->memory, &set) == ERROR_OK;
+}
+
+struct session *session_named_restore(struct sessions *sessions, struct session_id id,
+                                      struct span properties, const struct client_hello *terms)
+{
+    const struct hashmap_key key = {.high = id.instance, .low = id.serial};
+    if (session_id_is_none(id) || hashmap_get(&sessions->by_id, key) != HASHMAP_NONE)
+        return NULL;
+    struct session *session = session_table_allocate_offline(sessions);
+    if (session == NULL)
+        return NULL;
+    if (!restore_properties(sessions, session, properties) ||
+        !session_named_set_terms(sessions, session, terms) ||
+        !hashmap_put(&sessions->by_id, key, session->slot)) {
+        session_table_release(sessions, session, false);
+        return NULL;
+    }
+    session->id = id;
+    sessions->opening--;
+    session_table_update_permissions(sessions, session);
+    open_offline(sessions, session);
+    return session;
+}
+
+void session_named_discard(struct sessions *sessions, struct session *session)
+{
+    require(session->is_connection_lost && !session->is_announced);
+    session_table_unlink(sessions, session);
+    session_table_release(sessions, session, false);
+}

@@ -1,0 +1,54 @@
+/* session_named.h - the transitions of a named session, whose slot and id outlive a connection.
+ * mesh/durable decides when they happen.
+ *
+ *     OPEN -sessions_close-> ENDED -sessions_free-> FREE
+ *      ^                       \-park-> OPEN, offline <-restore- a record from another node
+ *      +---------------resume---------------/
+ *
+ * Other modules treat the end of a connection as the end of the session, so a resumed session has
+ * no handlers, listeners, rooms or pending calls.
+ * Memory: one block of MEMORY_PROPERTIES per session, for its terms and its will. */
+#ifndef WEFT_MESH_SESSIONS_SESSION_NAMED_H
+#define WEFT_MESH_SESSIONS_SESSION_NAMED_H
+
+#include "mesh/sessions/sessions.h"
+
+/* What the last HELLO of a named session requested, and its GOODBYE. */
+struct session_terms {
+    uint32_t expiry_s; /* as granted */
+    uint32_t will_delay_s;
+    bool is_fresh;
+    bool has_will;                /* until it is emitted or discarded */
+    bool detaches;                /* GOODBYE ends only the connection */
+    struct span will, will_value; /* in `bytes` */
+    uint8_t bytes[];
+};
+
+/* Copies the terms of a HELLO with a name. Returns false without memory. */
+bool session_named_set_terms(struct sessions *sessions, struct session *session,
+                             const struct client_hello *hello);
+
+/* Applies the options of a client's GOODBYE. */
+void session_named_goodbye(const struct sessions *sessions, struct session *session,
+                           const struct client_goodbye *goodbye);
+
+/* Returns the session's name; empty: none. */
+struct span session_named_name(const struct session *session);
+
+/* Completes SESSION_EVENT_ENDED instead of sessions_free: ends the connection with GOODBYE, and
+ * leaves the session open and offline. It keeps the roles and claims of its last login. */
+void session_named_park(struct sessions *sessions, struct session *session);
+
+/* Gives an offline session the connection, properties and terms of an OPENING one, frees that, and
+ * queues WELCOME. Returns false, and changes nothing, without memory. */
+bool session_named_resume(struct sessions *sessions, struct session *session,
+                          struct session *login);
+
+/* Opens an offline session with these properties (groups of struct property) and terms. Returns
+ * NULL if the id is in use, the properties are invalid, or the table or memory is full. The caller
+ * registers it in the directory, or calls session_named_discard at once. */
+struct session *session_named_restore(struct sessions *sessions, struct session_id id,
+                                      struct span properties, const struct client_hello *terms);
+void session_named_discard(struct sessions *sessions, struct session *session);
+
+#endif

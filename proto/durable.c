@@ -1,0 +1,112 @@
+/* durable.c - field tables of the replication of named sessions. */
+#include "proto/durable.h"
+
+#include "proto/client.h"
+#include "proto/compiled.h"
+#include "proto/envelope.h"
+
+FIELDS(durable_chunk) = {
+    FIELD(durable_chunk, 1, stream, UINT, REQUIRED, UINT64_MAX),
+    FIELD(durable_chunk, 2, index, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_chunk, 3, probe, UINT, OPTIONAL, UINT64_MAX),
+};
+SCHEMA(durable_chunk);
+
+FIELDS(durable_ack) = {
+    FIELD(durable_ack, 1, stream, UINT, REQUIRED, UINT64_MAX),
+    FIELD(durable_ack, 2, index, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_ack, 3, probe, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_ack, 4, head, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_ack, 5, has_gap, BOOL, OPTIONAL, 0),
+    FIELD(durable_ack, 6, is_broken, BOOL, OPTIONAL, 0),
+    FIELD(durable_ack, 7, is_full, BOOL, OPTIONAL, 0),
+    FIELD(durable_ack, 8, is_busy, BOOL, OPTIONAL, 0),
+};
+SCHEMA(durable_ack);
+
+FIELDS(durable_op) = {
+    FIELD(durable_op, 1, type, UINT, REQUIRED, UINT8_MAX),
+    FIELD(durable_op, 2, handle, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 3, bytes, BYTES, OPTIONAL, DURABLE_OP_BYTES_MAX),
+    FIELD(durable_op, 4, id, ID, OPTIONAL, 0),
+    FIELD(durable_op, 5, age_ms, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 6, version, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 7, is_whole, BOOL, OPTIONAL, 0),
+    FIELD(durable_op, 8, transfer, UINT, OPTIONAL, DURABLE_MERGE),
+    FIELD(durable_op, 9, rank, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(durable_op, 10, record, GROUPS, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 11, entries, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 12, ranges, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 13, last, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 14, sent, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 15, marks, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 16, retries, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 17, has_intents, BOOL, OPTIONAL, 0),
+    FIELD(durable_op, 18, intents, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 19, number, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 20, is_fresh, BOOL, OPTIONAL, 0),
+    FIELD(durable_op, 21, until_ms, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 22, offset, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 23, total, UINT, OPTIONAL, UINT32_MAX),
+};
+SCHEMA_COMPILED(durable_op);
+
+FIELDS(durable_record) = {
+    FIELD(durable_record, 1, session, ID, REQUIRED, 0),
+    FIELD(durable_record, 2, epoch, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 3, key, BYTES, REQUIRED, DURABLE_KEY_BYTES),
+    FIELD(durable_record, 4, number, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_record, 5, is_fresh, BOOL, OPTIONAL, 0),
+    FIELD(durable_record, 6, is_connected, BOOL, OPTIONAL, 0),
+    FIELD(durable_record, 7, expiry_s, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 8, will_delay_s, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 9, window, UINT, OPTIONAL, UINT16_MAX),
+    FIELD(durable_record, 10, will, GROUPS, OPTIONAL, WILL_FIELDS_BYTES_MAX),
+    FIELD(durable_record, 11, will_value, BYTES, OPTIONAL, WILL_VALUE_BYTES_MAX),
+    FIELD(durable_record, 12, expires_in_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 13, will_in_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 14, grace_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 15, properties, GROUPS, OPTIONAL, CLIENT_MESSAGE_BYTES_MAX),
+    FIELD(durable_record, 16, subscriptions, GROUPS, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 17, nodes, BYTES, OPTIONAL, DURABLE_NODES_MAX * sizeof(uint64_t)),
+};
+SCHEMA(durable_record);
+
+FIELDS(durable_name) = {
+    FIELD(durable_name, 1, number, UINT, REQUIRED, UINT64_MAX),
+    FIELD(durable_name, 2, is_served, BOOL, OPTIONAL, 0),
+    FIELD(durable_name, 3, base_epoch, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_name, 4, base_version, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_name, 5, is_durable, BOOL, OPTIONAL, 0),
+    FIELD(durable_name, 6, is_fresh, BOOL, OPTIONAL, 0),
+};
+SCHEMA(durable_name);
+
+bool durable_ops_are_valid(struct span ops)
+{
+    struct durable_op op;
+    enum error error;
+    while (schema_group_next(&durable_op_schema, &ops, &op, &error))
+        continue;
+    return error == ERROR_OK;
+}
+
+bool durable_block_decode(struct span content, struct durable_block *block)
+{
+    struct reader reader;
+    if (content.bytes < DURABLE_BLOCK_HEAD_BYTES)
+        return false;
+    reader_init(&reader, content);
+    block->channel = reader_u8(&reader);
+    block->run_ms = reader_u64(&reader);
+    block->wall_ms = reader_u64(&reader);
+    block->ops = span_of(content.data + DURABLE_BLOCK_HEAD_BYTES, reader.left);
+    return block->channel < DURABLE_CHANNELS && durable_ops_are_valid(block->ops);
+}
+
+void durable_block_encode_head(const struct durable_block *block, struct writer *writer)
+{
+    writer_u8(writer, block->channel);
+    writer_u64(writer, block->run_ms);
+    writer_u64(writer, block->wall_ms);
+}

@@ -1,0 +1,138 @@
+/* durable.h - the stream of operations that carries named sessions to replicas, to their next node
+ * and to the sessions file.
+ * Memory: spans point into the frame or at the caller's bytes. */
+#ifndef WEFT_PROTO_DURABLE_H
+#define WEFT_PROTO_DURABLE_H
+
+#include "proto/emit.h"
+
+enum {
+    DURABLE_KEY_BYTES = 17, /* a directory path of OWNERSHIP_KIND_NAME: a letter and a digest */
+    DURABLE_NODES_MAX = 8,  /* that share a session: its host, and present and former replicas */
+    DURABLE_OP_BYTES_MAX = 1100 * 1024, /* fits the largest message; more is sent in pieces */
+    DURABLE_BLOCK_HEAD_BYTES = 17,
+    /* Sizes of the packed rows in struct durable_op. */
+    DURABLE_ENTRY_BYTES = 42,
+    DURABLE_RANGE_BYTES = 13,
+    DURABLE_MARK_BYTES = 16,
+    DURABLE_INTENT_BYTES = 24,
+};
+
+/* KIND_REPLICATE. Body: groups of durable_op; empty: it only requests REPLICATED. */
+struct durable_chunk {
+    uint64_t stream; /* a higher one starts over, and makes the sender's replicas stale */
+    uint64_t index;  /* counts the stream's chunks with a body, from 0 */
+    uint64_t probe;  /* returned in REPLICATED */
+};
+
+/* KIND_REPLICATED: a cumulative acknowledgment. */
+struct durable_ack {
+    uint64_t stream;
+    uint64_t index; /* of the next chunk that the sender of this message expects */
+    uint64_t probe; /* the highest received */
+    uint64_t head;  /* of its directory log */
+    bool has_gap;   /* a later chunk arrived, so the missing ones must be resent */
+    bool is_broken; /* it cannot continue this stream */
+    bool is_full;   /* with is_broken: for lack of memory */
+    bool is_busy;   /* it may be about to adopt sessions */
+};
+
+enum durable_op_type {
+    DURABLE_MESSAGE = 1, /* defines the message `id` for the entries that follow */
+    DURABLE_FORGET = 2,  /* no later entry refers to the messages defined so far */
+    DURABLE_STATE = 3,   /* the session `handle`, or its changes */
+    DURABLE_DROP = 4,    /* the receiver drops its replica of the session `handle` */
+    DURABLE_SWEEP = 5,   /* the receiver drops the sender's stale replicas */
+    DURABLE_PIECE = 6,   /* `bytes` are the part at `offset` of an operation of `total` bytes */
+    DURABLE_TAKE = 7, /* a client wants the name `bytes`, which has this `number`, at the sender */
+    DURABLE_GONE = 8, /* answers TAKE: the session with that name and number has ended */
+    DURABLE_RELEASE = 9, /* answers a transfer: the session `handle` is safe at the sender */
+    DURABLE_OUSTED = 10, /* the sender adopted that name, number and version while the receiver
+                            was considered dead, and has emitted the will or served the client */
+};
+
+/* Why a STATE transfers the session to its receiver. */
+enum durable_transfer { DURABLE_STAYS, DURABLE_HANDOVER, DURABLE_MERGE };
+
+/* A group: one operation. Packed rows are little-endian. */
+struct durable_op {
+    uint8_t type;         /* enum durable_op_type; unknown ones are skipped */
+    uint64_t handle;      /* chosen by the writer of the stream */
+    struct span bytes;    /* MESSAGE: a DELIVER message without per-receiver fields */
+    struct session_id id; /* MESSAGE: its origin and seq, or for a replayed value 0 and a number */
+    uint64_t age_ms;      /* of the message or the record */
+    /* STATE: */
+    uint64_t version;   /* counts the session's changes */
+    bool is_whole;      /* it replaces what the receiver has */
+    uint8_t transfer;   /* enum durable_transfer */
+    uint8_t rank;       /* with a record: the receiver's among the nodes that may adopt it */
+    struct span record; /* one group of durable_record; empty: unchanged */
+    /* new ones: position u64, message id (0: a stub), tag u64, group u64, level u8, is_replay u8 */
+    struct span entries;
+    struct span ranges;  /* all that remain: first position u64, count u32, are stubs u8 */
+    uint64_t last, sent; /* the highest position, and the highest that was sent to the client */
+    struct span marks;   /* changed ones: origin u64, seq u64 */
+    struct span retries; /* likewise: messages that arrived as a retry from another node */
+    bool has_intents;    /* `intents` replace the previous ones */
+    struct span intents; /* key u64, origin u64, seq u64; origin 0: answered */
+    /* TAKE, GONE and OUSTED: */
+    uint64_t number;
+    bool is_fresh;
+    uint64_t until_ms; /* the deadline for starting it, on the receiver's clock */
+    /* PIECE: */
+    uint32_t offset, total;
+};
+
+/* A group: what a named session consists of, besides its inbox. */
+struct durable_record {
+    struct session_id session;
+    uint32_t epoch;
+    struct span key; /* the directory path of its name */
+    uint64_t number; /* as in struct durable_name */
+    bool is_fresh;
+    bool is_connected;
+    uint32_t expiry_s, will_delay_s; /* as in HELLO */
+    uint16_t window;
+    struct span will, will_value;
+    uint64_t expires_in_ms, will_in_ms, grace_ms; /* without a connection: the times left */
+    struct span properties;                       /* groups of struct property */
+    struct span subscriptions;                    /* groups of struct subscription */
+    struct span nodes;                            /* u64 instances: its host and its replicas */
+};
+
+/* The value of a name in the directory. Of two sessions with one name, the one that is higher in
+ * these fields keeps it, then the one on the higher instance. */
+struct durable_name {
+    uint64_t number;       /* rises with each login; at least the Unix time in ms */
+    bool is_served;        /* that login took place on this node */
+    uint32_t base_epoch;   /* of the replica from which this node adopted the session .. */
+    uint64_t base_version; /* .. and its version */
+    bool is_durable;
+    bool is_fresh; /* the session was opened to discard an older one */
+};
+
+/* A block of the sessions file: channel u8, run_ms u64, wall_ms u64, then groups of durable_op. */
+enum durable_channel { DURABLE_CHANGES, DURABLE_DUMP, DURABLE_CHANNELS };
+struct durable_block {
+    uint8_t channel;  /* each is a stream of its own */
+    uint64_t run_ms;  /* how long nodes have run with this file */
+    uint64_t wall_ms; /* Unix time */
+    struct span ops;
+};
+
+extern const struct schema durable_chunk_schema;
+extern const struct schema durable_ack_schema;
+extern const struct schema durable_op_schema;
+extern const struct schema durable_record_schema;
+extern const struct schema durable_name_schema;
+
+/* Returns whether the bytes are well-formed groups of durable_op. */
+bool durable_ops_are_valid(struct span ops);
+
+/* Decodes a block. Returns false if it is malformed. */
+bool durable_block_decode(struct span content, struct durable_block *block);
+
+/* Writes the DURABLE_BLOCK_HEAD_BYTES that precede the operations. */
+void durable_block_encode_head(const struct durable_block *block, struct writer *writer);
+
+#endif
