@@ -1,5 +1,6 @@
-"""The JavaScript and Python clients at a node before 0.4.0: TTLs, amendments and grants fail with
-VERSION_MISMATCH, change nothing, and leave the session usable."""
+"""The JavaScript and Python clients at a node before 0.4.0: TTLs, amendments, grants, emitted
+messages and named sessions fail with VERSION_MISMATCH, change nothing, and leave the session
+usable."""
 
 import asyncio
 import os
@@ -23,7 +24,9 @@ for (const retry of [false, true]) {
     for (const call of [() => weft.set('a', 'x', { ttl: 1 }), () => weft.erase('chat', version),
         () => weft.append('a', 'x', { ttl: 1 }), () => weft.replace('chat', version, 'y'),
         () => weft.control.setGrants([{ principal: 'ada', revision: 1, grants: {} }]),
-        () => weft.control.grants()])
+        () => weft.control.grants(), () => weft.emit('a', 'x'),
+        () => weft.subscribe('a', () => {}, { emitted: true }),
+        () => connect(process.argv[1], { WebSocket, name: 'n' })])
         await assert.rejects(call, { code: 'VERSION_MISMATCH', mayHaveRun: false });
     await weft.subscribe('chat', () => {}, { amendments: true });
     assert.equal((await weft.fetch('a')).total, 0);
@@ -38,7 +41,9 @@ async def try_python(address, retry):
         version = await client.publish("chat", "x")
         for call in (client.set("a", "x", ttl=1), client.append("a", "x", ttl=1),
                      client.erase("chat", version), client.replace("chat", version, "y"),
-                     client.set_grants([weft.GrantRecord("ada", 1, {})]), client.grants()):
+                     client.set_grants([weft.GrantRecord("ada", 1, {})]), client.grants(),
+                     client.emit("a", "x"), client.subscribe("a", print, emitted=True),
+                     weft.Client(address, name="n").open()):
             error, = await asyncio.gather(call, return_exceptions=True)
             check(isinstance(error, weft.Error) and error.code == weft.Code.VERSION_MISMATCH and
                   not error.may_have_run, f"the call is refused: {error!r}")
