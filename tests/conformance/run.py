@@ -107,7 +107,9 @@ def all_steps_have_their_results(mesh):
                 print(" ", step["about"], flush=True)
             if step["do"] == "kill":  # what had no copy yet would be lost
                 node = nodes[step["node"]]
-                wait_until(lambda: mesh.counters(node)["copies_due"] == 0, "all has its copy")
+                wait_until(lambda: not any(map(mesh.counters(node).get,
+                                               ("copies_due", "sessions_unreplicated"))),
+                           "all has its copy")
                 node.kill()
                 continue
             if step["do"] == "open":

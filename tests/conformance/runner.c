@@ -3,6 +3,7 @@
  * and watchers work while a call waits. */
 #include <weft.h>
 #include <weft_control.h>
+#include <weft_emit.h>
 #include <weft_events.h>
 #include <weft_nodes.h>
 #include <weft_requests.h>
@@ -16,7 +17,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { CLIENTS_MAX = 8, STEP_BYTES = 65536 };
+enum { CLIENTS_MAX = 16, HEADERS_MAX = 4, STEP_BYTES = 65536 };
 
 struct client {
     char name[32];
@@ -53,6 +54,13 @@ static void add_text(cJSON *to, const char *key, struct weft_text text)
 {
     char *copy = strndup(text.data == NULL ? "" : text.data, text.bytes);
     cJSON_AddStringToObject(to, key, copy);
+    free(copy);
+}
+
+static void append_text(cJSON *list, struct weft_text text)
+{
+    char *copy = strndup(text.data, text.bytes);
+    cJSON_AddItemToArray(list, cJSON_CreateString(copy));
     free(copy);
 }
 
@@ -162,6 +170,29 @@ static void on_removed(struct weft_client *weft, const struct weft_topic_removed
     cJSON_AddItemToArray(client->updates, update);
 }
 
+static void on_emitted(struct weft_client *weft, const struct weft_emitted *message, void *user)
+{
+    struct client *client = user;
+    struct weft_rows rows = message->headers;
+    struct weft_header header;
+    cJSON *update = cJSON_CreateObject(), *headers = cJSON_AddArrayToObject(update, "headers");
+    (void)weft;
+    add_text(update, "path", message->path);
+    cJSON_AddNumberToObject(update, "delivery", message->delivery);
+    cJSON_AddBoolToObject(update, "is_replay", message->is_replay);
+    if (message->is_removed)
+        cJSON_AddStringToObject(update, "ended", "removed");
+    else
+        add_value(update, &message->value);
+    while (weft_next_header(&rows, &header)) {
+        cJSON *pair = cJSON_CreateArray();
+        append_text(pair, header.name);
+        append_text(pair, header.value);
+        cJSON_AddItemToArray(headers, pair);
+    }
+    cJSON_AddItemToArray(client->updates, update);
+}
+
 static void on_event(struct weft_client *weft, const struct weft_session_event *event, void *user)
 {
     struct client *client = user;
@@ -199,6 +230,20 @@ static void do_where(struct client *client, const cJSON *step, cJSON *answer)
     (void)weft_context_run(context, 0);
     add_id(answer, "session", weft_session(client->weft));
     cJSON_AddStringToObject(answer, "node", weft_node(client->weft));
+    cJSON_AddStringToObject(answer, "principal", weft_principal(client->weft));
+    cJSON_AddBoolToObject(answer, "resumed", weft_is_resumed(client->weft));
+}
+
+static enum weft_error set_name(struct weft_client *weft, const cJSON *step)
+{
+    const cJSON *will = cJSON_GetObjectItemCaseSensitive(step, "will");
+    const struct weft_emit_options options = {.delivery = WEFT_AT_LEAST_ONCE};
+    const struct weft_value value = value_of(will, "value");
+    enum weft_error error =
+        weft_set_name(weft, text_of(step, "name"), number_of(step, "expiry_s"), false);
+    if (error != WEFT_OK || will == NULL)
+        return error;
+    return weft_set_will(weft, text_of(will, "path"), &value, &options, 0);
 }
 
 static void do_open(struct client *client, const cJSON *step, cJSON *answer)
@@ -219,6 +264,8 @@ static void do_open(struct client *client, const cJSON *step, cJSON *answer)
     client->events = cJSON_CreateArray();
     client->weft = weft_new(&options);
     weft_watch(client->weft, &watcher);
+    if (has(step, "name") && has_failed(answer, set_name(client->weft, step)))
+        return;
     if (!has_failed(answer, weft_connect(client->weft, 10000)))
         do_where(client, step, answer);
 }
@@ -228,6 +275,12 @@ static void do_close(struct client *client, const cJSON *step, cJSON *answer)
     (void)step;
     (void)answer;
     weft_destroy(&client->weft);
+}
+
+static void do_detach(struct client *client, const cJSON *step, cJSON *answer)
+{
+    weft_detach(client->weft);
+    do_close(client, step, answer);
 }
 
 static void do_closed(struct client *client, const cJSON *step, cJSON *answer)
@@ -418,6 +471,66 @@ static void do_updates(struct client *client, const cJSON *step, cJSON *answer)
     take(client->updates, number_of(step, "count"), answer, "updates");
 }
 
+/* ---- emitted messages ---- */
+
+static void do_emit(struct client *client, const cJSON *step, cJSON *answer)
+{
+    struct weft_header headers[HEADERS_MAX];
+    const struct weft_value value = value_of(step, "value");
+    struct weft_emit_options options = {
+        .delivery = (enum weft_delivery)number_of(step, "delivery"),
+        .retain = has(step, "retain"),
+        .headers = headers,
+    };
+    const cJSON *pairs = cJSON_GetObjectItemCaseSensitive(step, "headers");
+    for (const cJSON *pair = pairs == NULL ? NULL : pairs->child;
+         pair != NULL && options.headers_count < HEADERS_MAX; pair = pair->next)
+        headers[options.headers_count++] =
+            weft_header_of(pair->child->valuestring, pair->child->next->valuestring);
+    const struct weft_topic_result *result = weft_emit_wait(
+        client->weft, text_of(step, "path"), has(step, "value") ? &value : NULL, &options);
+    if (!failed(answer, result->error, result->text))
+        cJSON_AddNumberToObject(answer, "dropped", result->dropped);
+}
+
+static const char *group_of(const cJSON *step)
+{
+    return has(step, "group") ? text_of(step, "group") : NULL;
+}
+
+static void do_subscribe_emitted(struct client *client, const cJSON *step, cJSON *answer)
+{
+    const struct weft_emitted_options options = {
+        .delivery = (enum weft_delivery)number_of(step, "delivery"),
+        .group = group_of(step),
+        .skip_own = has(step, "skip_own"),
+    };
+    (void)has_failed(answer, weft_subscribe_emitted_wait(client->weft, text_of(step, "selector"),
+                                                         &options, on_emitted, client));
+}
+
+static void do_unsubscribe_emitted(struct client *client, const cJSON *step, cJSON *answer)
+{
+    (void)has_failed(
+        answer, weft_unsubscribe_emitted(client->weft, text_of(step, "selector"), group_of(step)));
+    (void)weft_fetch_topics_wait(client->weft, "nothing", NULL); /* the node has it afterwards */
+}
+
+static void do_drop_stale(struct client *client, const cJSON *step, cJSON *answer)
+{
+    const char *selector = NULL, *group = NULL;
+    cJSON *list = cJSON_AddArrayToObject(answer, "dropped");
+    (void)step;
+    while (weft_unclaimed(client->weft, 0, &selector, &group)) {
+        cJSON *row = cJSON_CreateObject();
+        cJSON_AddStringToObject(row, "selector", selector);
+        cJSON_AddStringToObject(row, "group", group == NULL ? "" : group);
+        cJSON_AddItemToArray(list, row);
+        if (has_failed(answer, weft_unsubscribe_emitted(client->weft, selector, group)))
+            return;
+    }
+}
+
 /* ---- events and control ---- */
 
 static void do_listen_sessions(struct client *client, const cJSON *step, cJSON *answer)
@@ -468,13 +581,6 @@ static void do_get_properties(struct client *client, const cJSON *step, cJSON *a
     struct weft_session_row row;
     if (!failed(answer, result->error, result->text) && weft_next_session(&rows, &row))
         (void)add_properties(answer, row.properties);
-}
-
-static void append_text(cJSON *list, struct weft_text text)
-{
-    char *copy = strndup(text.data, text.bytes);
-    cJSON_AddItemToArray(list, cJSON_CreateString(copy));
-    free(copy);
 }
 
 static void do_session(struct client *client, const cJSON *step, cJSON *answer)
@@ -621,6 +727,7 @@ static const struct {
     STEP(open),
     STEP(where),
     STEP(close),
+    STEP(detach),
     STEP(closed),
     STEP(handle),
     STEP(unhandle),
@@ -636,6 +743,10 @@ static const struct {
     STEP(subscribe),
     STEP(unsubscribe),
     STEP(updates),
+    STEP(emit),
+    STEP(subscribe_emitted),
+    STEP(unsubscribe_emitted),
+    STEP(drop_stale),
     STEP(listen_sessions),
     STEP(session_events),
     STEP(set_properties),

@@ -42,9 +42,13 @@ const clients = new Map();
 
 /** What a step does: the function of its name. */
 const steps = {
-    async open(client, { client: name, web, other_webs: others, properties }) {
+    async open(client, { client: name, web, other_webs: others, properties, ...step }) {
         const urls = [web, ...others].map(address => `ws://${address}/weft`);
-        const weft = await connect(urls, { WebSocket, properties, inOrder: true });
+        const weft = await connect(urls, {
+            WebSocket, properties, inOrder: true, name: step.name,
+            expiry: step.expiry_s && step.expiry_s * 1000,
+            will: step.will && { path: step.will.path, value: read(step.will.value), delivery: 1 },
+        });
         const opened = {
             weft, updates: new Heard(), events: new Heard(), stops: new Map(), rooms: new Map(),
         };
@@ -52,9 +56,11 @@ const steps = {
             opened.error = error;
         });
         clients.set(name, opened);
-        return { session: weft.id, node: weft.node };
+        return steps.where(opened);
     },
-    where: ({ weft }) => ({ session: weft.id, node: weft.node }),
+    where: ({ weft }) =>
+        ({ session: weft.id, node: weft.node, principal: weft.principal, resumed: weft.resumed }),
+    detach: ({ weft }) => weft.detach(),
     close: ({ weft }) => weft.close(),
     async closed(client) {
         while (!client.error) await new Promise(resolve => setTimeout(resolve, 20));
@@ -117,6 +123,20 @@ const steps = {
     },
     unsubscribe: ({ stops }, { selector }) => stops.get(selector)(),
     updates: async ({ updates }, { count }) => ({ updates: await updates.take(count) }),
+
+    emit: ({ weft }, { path, value, delivery, retain, headers }) =>
+        weft.emit(path, value && read(value), { delivery, retain, headers }),
+    async subscribe_emitted({ weft, updates, stops }, { selector, group, delivery, ...step }) {
+        stops.set(`${group} ${selector}`, await weft.subscribe(selector, (value, update) => {
+            const { path, type, gone, delivery = 0, headers = [], isSnapshot } = update;
+            updates.add({
+                path, delivery, headers, is_replay: isSnapshot,
+                ...(gone ? { ended: gone } : { value: write(value, type) }),
+            });
+        }, { emitted: true, group, delivery, skipOwn: step.skip_own }));
+    },
+    unsubscribe_emitted: ({ stops }, { selector, group }) => stops.get(`${group} ${selector}`)(),
+    drop_stale: async ({ weft }) => ({ dropped: await weft.dropStaleSubscriptions() }),
 
     async listen_sessions({ weft, events }, { filter }) {
         await weft.control.onSessions(filter, ({ event, session }) =>

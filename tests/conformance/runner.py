@@ -28,7 +28,11 @@ class Client:
     """A client, and what it has heard."""
 
     def __init__(self, step):
-        self.weft = weft.Client(step["address"], weft.Options(properties=step["properties"]))
+        will = step.get("will")
+        self.weft = weft.Client(step["address"], weft.Options(
+            properties=step["properties"], name=step.get("name", ""),
+            expiry=step.get("expiry_s", 0),
+            will=will and weft.Will(will["path"], read(will["value"]), delivery=1)))
         self.updates, self.events, self.rooms = asyncio.Queue(), asyncio.Queue(), {}
 
 
@@ -44,7 +48,11 @@ class Runner:
         return await self.where(client, step)
 
     async def where(self, client, _):
-        return {"session": str(client.weft.session), "node": client.weft.node}
+        return {"session": str(client.weft.session), "node": client.weft.node,
+                "principal": client.weft.principal, "resumed": client.weft.resumed}
+
+    async def detach(self, client, _):
+        await client.weft.detach()
 
     async def close(self, client, _):
         await client.weft.close()
@@ -119,9 +127,28 @@ class Runner:
 
     async def updates(self, client, step):
         updates = [await client.updates.get() for _ in range(step["count"])]
-        return {"updates": [{"path": update.path, **(
-            {"value": write(update.value)} if update.ended is None else
-            {"ended": str(update.ended).lower()})} for update in updates]}
+        return {"updates": [{
+            "path": update.path, "delivery": update.delivery, "headers": update.headers,
+            "is_replay": update.is_snapshot,
+            **({"value": write(update.value)} if update.ended is None else
+               {"ended": str(update.ended).lower()})} for update in updates]}
+
+    async def emit(self, client, step):
+        value = [read(step["value"])] if "value" in step else []
+        options = {key: step[key] for key in ("delivery", "retain", "headers") if key in step}
+        return {"dropped": await client.weft.emit(step["path"], *value, **options)}
+
+    async def subscribe_emitted(self, client, step):
+        options = {key: step[key] for key in ("delivery", "group", "skip_own") if key in step}
+        await client.weft.subscribe(step["selector"], client.updates.put_nowait, emitted=True,
+                                    **options)
+
+    async def unsubscribe_emitted(self, client, step):
+        await client.weft.unsubscribe(step["selector"])
+
+    async def drop_stale(self, client, _):
+        return {"dropped": [each._asdict()
+                            for each in await client.weft.drop_stale_subscriptions()]}
 
     async def listen_sessions(self, client, step):
         await client.weft.listen_sessions(client.events.put, matching=step["filter"])
