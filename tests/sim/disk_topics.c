@@ -18,6 +18,7 @@ struct block {
     uint8_t *bytes;
     size_t count;
     bool is_synced;
+    bool has_sessions; /* it belongs to the sessions file */
 };
 
 struct disk {
@@ -57,7 +58,7 @@ void disk_topics_destroy(struct disk_topics **disks)
     *disks = NULL;
 }
 
-static void append(struct disk *disk, const uint8_t *bytes, size_t count)
+static void append(struct disk *disk, const uint8_t *bytes, size_t count, bool has_sessions)
 {
     if (disk->count == disk->capacity) {
         disk->capacity = disk->capacity == 0 ? 16 : 2 * disk->capacity;
@@ -65,7 +66,7 @@ static void append(struct disk *disk, const uint8_t *bytes, size_t count)
         require(disk->blocks != NULL);
     }
     struct block *block = &disk->blocks[disk->count++];
-    *block = (struct block){.bytes = malloc(count), .count = count};
+    *block = (struct block){.bytes = malloc(count), .count = count, .has_sessions = has_sessions};
     require(block->bytes != NULL);
     memcpy(block->bytes, bytes, count);
 }
@@ -86,22 +87,38 @@ void disk_topics_read(struct world *world, uint32_t node, const struct mesh_inpu
     struct mesh *mesh = core_mesh(world->nodes[node].core);
     for (uint32_t i = 0; i < disk->count; i++) {
         const struct block *block = &disk->blocks[i];
-        if (!mesh_restore(mesh, clocks, span_of(block->bytes, block->count)))
+        struct span bytes = span_of(block->bytes, block->count);
+        if (!(block->has_sessions ? mesh_restore_sessions : mesh_restore)(mesh, clocks, bytes))
             world_fail(world, "disk", "%s can't read what it has written", world->nodes[node].name);
     }
     plan(world, node, 1 + random_below(&world->random[STREAM_DISKS], ROUND_MS), 0);
 }
 
 /* Everything goes into a new file, which replaces the old one when the disk has it. */
-static void rewrite(struct disk_topics *disks, struct disk *disk, const struct mesh *mesh)
+static void rewrite(struct disk_topics *disks, struct disk *disk, struct mesh *mesh)
 {
     uint32_t place = 0;
     size_t bytes;
     disk_clear(disk);
     while ((bytes = mesh_persist_all(mesh, disks->room, &place)) > 0)
-        append(disk, disks->room, bytes);
+        append(disk, disks->room, bytes, false);
+    place = 0;
+    while ((bytes = mesh_persist_all_sessions(mesh, disks->room, &place)) > 0)
+        append(disk, disks->room, bytes, true);
     for (uint32_t i = 0; i < disk->count; i++)
         disk->blocks[i].is_synced = true;
+}
+
+void disk_topics_flush(struct world *world, uint32_t node)
+{
+    struct disk_topics *disks = world->disk_topics;
+    struct disk *disk = &disks->all[node];
+    struct mesh *mesh = core_mesh(world->nodes[node].core);
+    size_t bytes;
+    while (!disk->is_full && (bytes = mesh_persist_changes(mesh, disks->room)) > 0)
+        append(disk, disks->room, bytes, false);
+    while (!disk->is_full && (bytes = mesh_persist_session_changes(mesh, disks->room)) > 0)
+        append(disk, disks->room, bytes, true);
 }
 
 void disk_topics_due(struct world *world, const struct event_queue_event *event)
@@ -110,13 +127,11 @@ void disk_topics_due(struct world *world, const struct event_queue_event *event)
     struct disk *disk = &disks->all[event->node];
     struct random *random = &world->random[STREAM_DISKS];
     struct mesh *mesh = core_mesh(world->nodes[event->node].core);
-    size_t bytes;
     for (uint32_t i = 0; i < event->number && i < disk->count; i++)
         disk->blocks[i].is_synced = true;
     if (event->number != 0)
         return;
-    while (!disk->is_full && (bytes = mesh_persist_changes(mesh, disks->room)) > 0)
-        append(disk, disks->room, bytes);
+    disk_topics_flush(world, event->node);
     if (!disk->is_full && random_below(random, REWRITE_ONE_IN) == 0)
         rewrite(disks, disk, mesh);
     if (disk->count > 0)

@@ -20,6 +20,9 @@ void disk_topics_read(struct world *world, uint32_t node, const struct mesh_inpu
 /* Handles EVENT_SAVE: the node writes, or its disk has what was written. */
 void disk_topics_due(struct world *world, const struct event_queue_event *event);
 
+/* Writes what has changed of topics and named sessions, as a node does before it exits. */
+void disk_topics_flush(struct world *world, uint32_t node);
+
 /* Ends a node as a power cut does. */
 void disk_topics_cut(struct world *world, uint32_t node);
 

@@ -293,6 +293,8 @@ static void pull(struct world *world, uint32_t node)
         carry_out(world, node, &output);
     if (n->has_stopped) {
         world_note(world, "%s has stopped", n->name);
+        if (world->disk_topics != NULL && world_has_devices(world))
+            disk_topics_flush(world, node);
         world_end(world, node, true);
         return;
     }

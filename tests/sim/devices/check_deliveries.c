@@ -9,6 +9,7 @@
 enum {
     WILL_MARGIN_MS = 100, /* a node may publish a will before its client notices the end */
     TTL_MARGIN_MS = 500,
+    MERGE_MS = 30000, /* after a partition, nodes deliver the retained values that they pull */
 };
 
 static bool is_skipped_own(const struct device *device, const struct entry *entry)
@@ -75,16 +76,12 @@ static void verify_intact(struct fleet *fleet, const struct device *device,
     char text[LEDGER_TEXT_BYTES];
     struct span path = ledger_path(entry, text);
     bool has_header = entry->has_header && device->protocol != PROTOCOL_MQTT3;
-    /* A value that is merged after a partition arrives as an update, without headers. */
-    bool may_be_update = entry->retain && delivery->level == 0 &&
-                         fleet_split_since(fleet, entry->sent_ns) != WAIVER_NONE;
-    fleet_verify(
-        fleet, PROMISE_WANTED,
-        span_equal(delivery->path, path) && delivery->level <= entry->level &&
-            (!delivery->is_replay || entry->retain) &&
-            (may_be_update || span_equal(delivery->header, has_header ? path : span_text(""))),
-        WAIVER_NONE, "d%u receives m%u with another path, level, flag or header", device->index,
-        entry->number);
+    fleet_verify(fleet, PROMISE_WANTED,
+                 span_equal(delivery->path, path) && delivery->level <= entry->level &&
+                     (!delivery->is_replay || entry->retain) &&
+                     span_equal(delivery->header, has_header ? path : span_text("")),
+                 WAIVER_NONE, "d%u receives m%u with another path, level, flag or header",
+                 device->index, entry->number);
     fleet_verify(fleet, PROMISE_WANTED, has_subscription(device, entry, delivery),
                  fleet_split_since(fleet, device->session_ns),
                  "d%u receives m%u at level %u, which none of its subscriptions allows",
@@ -185,11 +182,27 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
                  receipt->position, entry->sends);
 }
 
+/* A merged value arrives at level 0, apart from its message and in addition to it. */
+static bool may_be_merged(const struct fleet *fleet, const struct entry *entry,
+                          const struct delivery *delivery)
+{
+    return entry->retain && delivery->level == 0 &&
+           fleet->incidents.partition_ns >= fleet_before(fleet->world->now_ns, MERGE_MS);
+}
+
 static void receive_live(struct fleet *fleet, struct device *device, struct entry *entry,
                          const struct delivery *delivery)
 {
     struct receipt *receipt = &entry->receipts[device->index];
     bool is_repeat = receipt->count > 0 && receipt->session == device->session;
+    if (may_be_merged(fleet, entry, delivery)) {
+        fleet_verify(fleet, PROMISE_ONCE, !is_repeat, WAIVER_PARTITION,
+                     "d%u receives the retained m%u again", device->index, entry->number);
+        if (entry->will != 0)
+            check_wills_received(fleet, device, entry, false);
+        receipt->is_merged = true;
+        return;
+    }
     if (entry->will != 0) {
         check_wills_received(fleet, device, entry,
                              is_repeat && !(delivery->level == 1 && delivery->is_redelivery));
@@ -297,14 +310,15 @@ static bool settle_receipt(struct fleet *fleet, const struct device *device,
     const struct receipt *receipt = &entry->receipts[device->index];
     bool is_gone = device->slots[receipt->slot].withdrawn_ns >= entry->sent_ns ||
                    (receipt->level == 0 && device->ended_ns >= entry->sent_ns);
-    if (receipt->count == 0 && is_gone && device->forfeited_ns < entry->sent_ns)
+    bool has_it = receipt->count > 0 || receipt->is_merged;
+    if (!has_it && is_gone && device->forfeited_ns < entry->sent_ns)
         return true;
-    if (receipt->count == 0 && device->state != DEVICE_OPEN)
+    if (!has_it && device->state != DEVICE_OPEN)
         return false;
     enum promise promise = receipt->level == 0  ? PROMISE_UNACKED
                            : device->is_durable ? PROMISE_DURABLE
                                                 : PROMISE_CONNECTED;
-    fleet_verify(fleet, promise, receipt->count > 0, loss_waiver(fleet, device, entry),
+    fleet_verify(fleet, promise, has_it, loss_waiver(fleet, device, entry),
                  "d%u lacks m%u of d%u at level %u, sent at %.3f s and acknowledged at %.3f s",
                  device->index, entry->number, entry->device, receipt->level,
                  (double)entry->sent_ns / 1e9, (double)entry->acked_ns / 1e9);

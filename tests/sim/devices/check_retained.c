@@ -17,6 +17,15 @@ static bool has_raced(const struct fleet *fleet, const struct entry *entry)
            fleet->incidents.disturbed_ns >= since_ns;
 }
 
+static uint64_t newest_request_ns(const struct device *device, const struct entry *entry)
+{
+    uint64_t asked_ns = 0;
+    for (uint32_t i = 0; i < SLOT_GROUP; i++)
+        if (ledger_matches(device->index, i, entry) && device->slots[i].asked_ns > asked_ns)
+            asked_ns = device->slots[i].asked_ns;
+    return asked_ns;
+}
+
 void check_retained_received(struct fleet *fleet, struct device *device, struct entry *entry,
                              const struct delivery *delivery)
 {
@@ -32,9 +41,10 @@ void check_retained_received(struct fleet *fleet, struct device *device, struct 
         return;
     const struct entry *newer = fleet_entry(fleet, *newest);
     enum waiver waiver = fleet_trouble_since(fleet, UINT32_MAX, newer->sent_ns);
-    if (waiver == WAIVER_NODE_LOST &&
-        !incidents_any_lost(&fleet->incidents, newer->nodes, newer->sent_ns))
-        waiver = WAIVER_NONE; /* only the publisher's node may lose the write */
+    /* A barrier waits for an unanswered write for a second, and failover may take longer. */
+    bool is_stored = newer->acked_ns != 0 && newer->acked_ns < newest_request_ns(device, entry);
+    if (waiver == WAIVER_NODE_LOST)
+        waiver = is_stored ? WAIVER_NONE : WAIVER_BARRIER;
     if (waiver == WAIVER_NONE && (newer->state == ENTRY_ABANDONED || has_raced(fleet, newer) ||
                                   (newer->level == 0 && newer->visit != entry->visit)))
         waiver = WAIVER_CONCURRENT;
@@ -106,6 +116,11 @@ static enum waiver storage_waiver(const struct fleet *fleet, const struct entry 
                               : WAIVER_NONE;
 }
 
+static bool has_later(const struct device *device, const struct entry *value)
+{
+    return device->newest[value->device].retained[value->path] > value->number;
+}
+
 static enum waiver replay_waiver(const struct fleet *fleet, const struct device *device,
                                  const struct slot *slot, const struct entry *value)
 {
@@ -119,6 +134,9 @@ static enum waiver replay_waiver(const struct fleet *fleet, const struct device 
         return WAIVER_REVOKED;
     if (fleet->drop_ns >= since_ns)
         return WAIVER_INBOX_FULL;
+    if (value->number != fleet->devices[value->device].latest[value->path] &&
+        has_later(device, value))
+        return WAIVER_CONCURRENT;
     if (is_replayed)
         return WAIVER_NONE;
     if (value->state != ENTRY_ACCEPTED || value->level == 0 || slot->level == 0)
@@ -141,7 +159,7 @@ static void verify_subscriber(struct fleet *fleet, const struct device *device,
             !ledger_matches(device->index, i, value) ||
             (slot->confirmed_ns < since_ns && value->sent_ns < since_ns))
             continue;
-        bool has_it = receipt->is_replayed || receipt->count > 0;
+        bool has_it = receipt->is_replayed || receipt->is_merged || receipt->count > 0;
         fleet_verify(fleet, PROMISE_REPLAY, has_it, replay_waiver(fleet, device, slot, value),
                      "d%u lacks the stored m%u for slot %u, confirmed at %.3f s", device->index,
                      value->number, i, (double)slot->confirmed_ns / 1e9);

@@ -148,17 +148,6 @@ static enum error decode_delivery(const struct message *message, struct reply *r
     return error;
 }
 
-/* A value that was merged after a partition. It carries no headers. */
-static enum error decode_update(const struct message *message, struct reply *reply)
-{
-    struct topic_update update;
-    enum error error = schema_decode(&topic_update_schema, message->fields, &update);
-    reply->kind = REPLY_DELIVERY;
-    reply->delivery =
-        (struct delivery){.path = update.path, .payload = message->body, .header = update.path};
-    return error;
-}
-
 static enum error decode_answer(const struct message *message, struct reply *reply)
 {
     static const enum reply_kind kinds[] = {REPLY_MALFORMED, REPLY_ANSWER, REPLY_RELEASED,
@@ -214,8 +203,8 @@ static void decode_message(struct fleet *fleet, struct device *device,
         error = decode_answer(message, &reply);
     else if (kind == KIND_DELIVER)
         error = decode_delivery(message, &reply);
-    else if (kind == KIND_UPDATE)
-        error = decode_update(message, &reply);
+    else if (kind == KIND_UPDATE) /* only emitted messages change these paths */
+        error = ERROR_INVALID_MESSAGE;
     else
         return;
     if (error != ERROR_OK)

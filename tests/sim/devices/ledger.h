@@ -43,6 +43,7 @@ struct receipt {
     bool was_owed;    /* the same, never reset */
     bool is_skipped;  /* the subscription's barrier may have skipped the publisher's node */
     bool is_replayed; /* it has received the message as a stored value */
+    bool is_merged;   /* the same after a partition, when that looks like a live delivery */
     uint8_t slot, level;
     uint8_t device;          /* of the latest delivery */
     uint32_t count;          /* live deliveries */
