@@ -263,5 +263,5 @@ void pending_logins_check(const struct pending_logins *logins)
         require(login->state != LOGIN_BETWEEN_RULES && timer_wheel_is_set(&login->deadline));
         opening += login->is_opening;
     }
-    require(opening == sessions_opening(logins->sessions)); /* L1 */
+    require(opening <= sessions_opening(logins->sessions)); /* L1; others wait for their name */
 }

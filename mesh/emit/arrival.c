@@ -208,6 +208,25 @@ static void add_match(const struct emitter *emitter, struct recipient **matches,
     }
 }
 
+/* Returns whether the session gets the message by address, now or after it has moved. */
+static bool is_addressed_to(const struct arrival *arrival, const struct recipient *recipient)
+{
+    uint64_t passed = arrival->emitter->barrier.passed;
+    if (recipient->addressed_seq == arrival->seq && recipient->addressed_origin == arrival->origin)
+        return true;
+    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+        const struct emit_subscription *other =
+            node->local == NULL
+                ? NULL
+                : emit_subscription_of(arrival->emitter, recipient, node->local->id);
+        if (other != NULL && other->level > 0 && other->raised_until <= passed &&
+            other->unknown_until <= passed &&
+            !(other->skip_own && session_id_equal(recipient->session->id, arrival->sender)))
+            return true;
+    }
+    return false;
+}
+
 static void collect_listed(const struct arrival *arrival, const struct local_selector *selector,
                            struct recipient **matches)
 {
@@ -220,9 +239,8 @@ static void collect_listed(const struct arrival *arrival, const struct local_sel
         if (subscription->skip_own && session_id_equal(recipient->session->id, arrival->sender))
             continue;
         if (subscription->is_addressed && arrival->level > 0) { /* (A2) */
-            if ((recipient->addressed_seq == arrival->seq &&
-                 recipient->addressed_origin == arrival->origin) ||
-                (level > 0 && subscription->raised_until <= emitter->barrier.passed))
+            if ((level > 0 && subscription->raised_until <= emitter->barrier.passed) ||
+                is_addressed_to(arrival, recipient))
                 continue;
             level = 0;
         }

@@ -311,6 +311,8 @@ static bool subscribe(struct emitter *emitter, struct session *session,
         sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);
         emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
         reply.barrier = barrier_request(emitter);
+        if (is_new && !reply.is_silent)
+            subscription->unknown_until = reply.barrier;
         reply.subscription = id;
         replies_add(emitter, recipient, reply);
     } else if (is_new && subscription != NULL) {

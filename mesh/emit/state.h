@@ -59,7 +59,8 @@ struct emit_subscription {
     struct local_selector *selector;
     uint64_t id; /* interest_index_id of group and selector */
     uint64_t tag;
-    uint64_t raised_until; /* it had level 0, which peers may assume until this barrier passes */
+    uint64_t raised_until;  /* it had level 0, which peers may assume until this barrier passes */
+    uint64_t unknown_until; /* peers may lack it until this barrier passes */
     uint32_t number;
     uint32_t replay_serial; /* recipient->subscribes at the SUBSCRIBE that asked for the replay */
     uint8_t replay_state;   /* enum replay_state */
