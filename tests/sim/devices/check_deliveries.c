@@ -173,6 +173,8 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
                       delivery->is_redelivery && delivery->position == receipt->position;
     if (entry->level == 0 && !entry->retain)
         waiver = WAIVER_NONE;
+    else if (delivery->level == 0 && entry->sends > 1 && receipt->visit != device->visit)
+        waiver = WAIVER_RETRIED; /* level 0 is deduplicated per node, and the subscriber moved */
     fleet_verify(fleet, PROMISE_ONCE,
                  receipt->count == 0 || is_resumed || (entry->level == 1 && entry->sends > 1),
                  waiver,

@@ -206,7 +206,9 @@ static void handle_subscribed(struct fleet *fleet, struct device *device, const 
     world_note(fleet->world, "d%u: slot %u is answered, code %u", device->index, reply->id,
                reply->code);
     device->changed_ns = fleet->world->now_ns;
-    if (reply->code != 0 && (reply->id != SLOT_SECRET_GROUP || !fleet->has_grants))
+    bool may_fail = is_leaving ? reply->code == ERROR_NO_SUCH_TOPIC /* it was repeated */
+                               : reply->id == SLOT_SECRET_GROUP && fleet->has_grants;
+    if (reply->code != 0 && !may_fail)
         check_names_failed(fleet, device, "an error for a subscription", reply->code);
     if (is_leaving || reply->code != 0) {
         slot->state = SLOT_NONE;

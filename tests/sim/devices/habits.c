@@ -203,7 +203,8 @@ static void leave(struct fleet *fleet, struct device *device, bool returns_at_on
     uint32_t choice = returns_at_once || ending == ENDING_TAKEOVER ? 0 : fleet_draw(fleet, 100);
     device->return_ns = fleet->world->now_ns + fleet_draw(fleet, choice < 75 ? 500 : 8000) * MS_NS;
     device->is_asleep = choice >= 88;
-    if (choice < 30)
+    /* A DISCONNECT needs a head start, or the takeover rightly causes the will. */
+    if (choice < 30 && (ending != ENDING_CLEAN || !device->has_will))
         come(fleet, device, true);
     if (ending == ENDING_TAKEOVER && device->state == DEVICE_AWAY)
         device->return_ns = 0;
