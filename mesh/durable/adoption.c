@@ -244,6 +244,7 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     if (replica->source == NULL && has_survivor(durable, &record))
         return ORPHAN_IS_USELESS;
     if (supersedes(&holders.live, named, &record)) {
+        replica->successor = holders.live.instance;
         named_set_orphan(durable, named, true, holders.live.instance);
         return waited_ms < LINGER_MS ? ORPHAN_WAITS : ORPHAN_IS_USELESS;
     }
@@ -252,6 +253,13 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     if (replica->is_stale && holders.number == 0)
         return ORPHAN_IS_USELESS; /* its source had ended it */
     uint32_t rank = (uint32_t)replica->rank + replica->is_stale;
+    const struct durable_peer *successor =
+        durable_peer_of(durable, supersedes(&holders.lost, named, &record) ? holders.lost.instance
+                                                                           : replica->successor);
+    if (successor != NULL && !successor->is_member) { /* its replicas are newer, and go first */
+        waited_ms = (durable_now_ns(durable) - successor->lost_ns) / MS_NS;
+        rank += durable->env.context->config->copies_number;
+    }
     named_set_orphan(durable, named, true, 0);
     return waited_ms < (uint64_t)(rank < RANKS_MAX ? rank : RANKS_MAX) * RANK_MS ? ORPHAN_WAITS
                                                                                  : ORPHAN_IS_DUE;

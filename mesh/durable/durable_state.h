@@ -91,6 +91,7 @@ struct replica_part {
     struct span record, intents; /* as received; owned */
     uint64_t record_ms;          /* when the record was written, by durable_run_ms */
     uint64_t seen_at;            /* a live node that has hosted it since its source was lost */
+    uint64_t successor;          /* the last such node, even if it is lost too */
     uint8_t rank;
     bool is_stale; /* its source has restarted the stream, and may have changed it since */
     struct list_node in_orphans;

@@ -100,6 +100,8 @@ static void destroy(struct durable *durable, struct named *named)
     const struct hosted_part *host = &named->host;
     named->session->reason = host->reason;
     replicator_forget(durable, named);
+    if (host->transfer.instance != 0) /* its groups' messages have gone with it */
+        inbox_clear(&durable->emitter->store, named_inbox(durable, named));
     if (host->taker.instance != 0 && host->reason != CLOSE_REASON_MOVED)
         peer_stream_send(durable, host->taker.instance,
                          &(struct durable_op){.type = DURABLE_GONE,
