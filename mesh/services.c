@@ -70,7 +70,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     failover->arrivals = failover_new(context);
     failover->replicator = session_replicator_new(context);
     failover->replicas = session_replicas_new(context);
-    services->emitter = is_ok ? emitter_new(&services->env) : NULL;
+    commands->emitter = services->emitter = is_ok ? emitter_new(&services->env) : NULL;
     if (services->emitter != NULL)
         commands->durable = services->durable = durable_new(&services->env, services->emitter);
     if (services->durable == NULL || requests->local_handlers == NULL ||

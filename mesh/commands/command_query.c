@@ -2,6 +2,7 @@
 #include "mesh/commands/command_query.h"
 
 #include "mesh/durable/durable.h"
+#include "mesh/emit/emit_subscriptions.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/filter/filter.h"
 #include "mesh/queue/fanout.h"
@@ -71,6 +72,23 @@ static bool pick_properties(struct commands *commands, const struct session *ses
 /* Of one session's selectors in a row: its properties and rooms need the rest. */
 enum { SELECTORS_BYTES_MAX = 128 * 1024 };
 
+/* Extends the row's selectors by the subscriptions with `emitted`, which are encoded behind them,
+ * and counts all. Nothing is added after a selector that was left out. */
+static void pick_emitted(struct span groups, uint32_t picked, uint32_t limit,
+                         struct session_row *row)
+{
+    struct subscription subscription;
+    enum error error;
+    while (schema_group_next(&subscription_schema, &groups, &subscription, &error)) {
+        size_t bytes = (size_t)(groups.data - row->selectors.data);
+        if (picked == row->selectors_total && picked < limit && bytes <= SELECTORS_BYTES_MAX) {
+            row->selectors.bytes = bytes;
+            picked++;
+        }
+        row->selectors_total++;
+    }
+}
+
 /* Writes the first selectors of the session, at most `limit`, into the row, and counts all. */
 static void pick_selectors(struct commands *commands, const struct session *session, uint32_t limit,
                            struct session_row *row)
@@ -88,16 +106,20 @@ static void pick_selectors(struct commands *commands, const struct session *sess
         }
         row->selectors_total++;
     }
-    void *memory = arena_new(&commands->env.context->scratch, bytes);
+    size_t emitted_bytes = emit_subscriptions_measure(commands->emitter, session);
+    uint8_t *memory = arena_new(&commands->env.context->scratch, bytes + emitted_bytes);
     if (memory == NULL)
         return;
     struct writer writer;
-    writer_init(&writer, memory, bytes);
+    writer_init(&writer, memory, bytes + emitted_bytes);
     at = NULL;
-    while (picked-- > 0 &&
-           topics_next_selector(commands->env.topics, session, &at, &subscription.selector))
+    for (uint32_t i = 0; i < picked && topics_next_selector(commands->env.topics, session, &at,
+                                                            &subscription.selector);
+         i++)
         schema_group_encode(&subscription_schema, &subscription, &writer);
     row->selectors = span_of(memory, bytes);
+    emit_subscriptions_encode(commands->emitter, session, &writer);
+    pick_emitted(span_of(memory + bytes, emitted_bytes), picked, limit, row);
 }
 
 /* Writes the rooms that the session is in into the row. */

@@ -23,6 +23,7 @@ struct commands {
     struct requests *requests;
     struct failover *failover;
     const struct durable *durable;
+    const struct emitter *emitter;
     struct records *pending; /* commands that wait for other nodes */
     struct command_dedup *dedup;
     struct records *jobs;

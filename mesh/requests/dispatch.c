@@ -24,10 +24,10 @@ static uint32_t left_ms(const struct requests *requests, const struct inflight *
 }
 
 /* Starts a route with the fields that every request has. */
-static struct route *begin_route(struct requests *requests, const struct inflight *inflight,
-                                 const struct payload *payload)
+static struct cached_route *begin_route(struct requests *requests, const struct inflight *inflight,
+                                        const struct payload *payload)
 {
-    struct route *route = &requests->route_cache->route;
+    struct cached_route *route = &requests->route_cache->route;
     route_cache_clear(requests->route_cache); /* the cached route is overwritten */
     route->load_max = UINT32_MAX;
     route->request = (struct request){
@@ -46,7 +46,7 @@ static uint8_t kind_of(const struct inflight *inflight)
 }
 
 enum error dispatch_by_route(struct requests *requests, struct inflight *inflight,
-                             const struct route *route, struct span body)
+                             const struct cached_route *route, struct span body)
 {
     struct outgoing message = {
         .kind = kind_of(inflight),
@@ -127,7 +127,7 @@ enum error dispatch_to_session(struct requests *requests, struct inflight *infli
                                const struct payload *payload, struct session *session,
                                struct local_handler *local_handler)
 {
-    struct route *route = begin_route(requests, inflight, payload);
+    struct cached_route *route = begin_route(requests, inflight, payload);
     if (local_handler->kind == HANDLER_DIRECT)
         route->request.to = session->id;
     route->request.properties = properties_for(requests, inflight, payload, local_handler);
@@ -148,7 +148,7 @@ enum error dispatch_to_node(struct requests *requests, struct inflight *inflight
     struct link *link = peers_link(requests->env.peers, node);
     if (link == NULL)
         return ERROR_CLUSTER_ROUTING;
-    struct route *route = begin_route(requests, inflight, payload);
+    struct cached_route *route = begin_route(requests, inflight, payload);
     if (inflight->is_to_session)
         route->request.to = handler;
     else

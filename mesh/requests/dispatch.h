@@ -30,7 +30,7 @@ enum error dispatch_to_node(struct requests *requests, struct inflight *inflight
 /* Queues the request, or a pack's whole body, on a route that must still be valid
  * (route_cache_matches). Errors as above. */
 enum error dispatch_by_route(struct requests *requests, struct inflight *inflight,
-                             const struct route *route, struct span body);
+                             const struct cached_route *route, struct span body);
 
 /* Cancels the requests in `which`, bits of inflight->open. If those are all open ones and still
  * queued, they are removed from the queue. Otherwise a CANCEL follows each. */

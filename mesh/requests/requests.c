@@ -270,7 +270,7 @@ static enum error route_cached_from_session(struct requests *requests,
                                             const struct session *session,
                                             const struct message *message, struct refusal *refusal)
 {
-    const struct route *route = &requests->route_cache->route;
+    const struct cached_route *route = &requests->route_cache->route;
     const struct payload payload = {
         .path = route->request.path,
         .type = route->request.type,
@@ -426,7 +426,7 @@ void requests_route_here(struct requests *requests, struct inflight *inflight,
 static enum error route_cached_from_node(struct requests *requests, const struct node *node,
                                          const struct message *message)
 {
-    const struct route *route = &requests->route_cache->route;
+    const struct cached_route *route = &requests->route_cache->route;
     if (message->correlation == 0 || (message->correlation & INFLIGHT_NUMBER_FOREIGN) != 0)
         return ERROR_INVALID_MESSAGE;
     struct inflight *inflight =
@@ -614,7 +614,7 @@ void requests_direct_moved(struct requests *requests, struct inflight *inflight,
 static bool route_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,
                        uint64_t caller_key, const struct message *pack, uint32_t count)
 {
-    const struct route *route = &requests->route_cache->route;
+    const struct cached_route *route = &requests->route_cache->route;
     struct inflight_table *table = requests->table;
     if (!inflight_are_free(table, end_type, caller_key, pack->correlation, count))
         return false;
@@ -640,7 +640,7 @@ static bool route_pack(struct requests *requests, enum inflight_end_type end_typ
 static uint32_t cached_pack_count(const struct requests *requests, enum inflight_end_type end_type,
                                   uint32_t slot, const struct message *pack)
 {
-    const struct route *route = &requests->route_cache->route;
+    const struct cached_route *route = &requests->route_cache->route;
     bool is_cached = route_cache_matches(requests->route_cache, end_type, slot, pack) &&
                      route->takes_packs && pack->correlation != 0;
     return is_cached ? pack_count(pack) : 0;

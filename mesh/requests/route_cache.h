@@ -25,7 +25,7 @@ struct payload {
 enum { ROUTE_CACHE_FIELDS_BYTES = PACK_FIELDS_BYTES_MAX };
 
 /* Where a request goes, and how it is written. */
-struct route {
+struct cached_route {
     struct send_queue *queue;
     enum inflight_end_type end_type; /* the handler's end: a session here, or a node */
     uint32_t slot;                   /* of that session or node */
@@ -42,7 +42,7 @@ struct route_cache {
     enum inflight_end_type end_type; /* the caller's end; INFLIGHT_AT_NONE: nothing is cached */
     uint32_t slot;
     struct span fields; /* the fields as the caller sent them */
-    struct route route;
+    struct cached_route route;
 };
 
 /* Returns whether a message from that session or node can use the cached route. The size of its
@@ -74,7 +74,7 @@ static inline void route_cache_clear(struct route_cache *route_cache)
 }
 
 /* Encodes the fields of the route's request, if they are short enough to keep. */
-static inline void route_cache_encode(struct route *route)
+static inline void route_cache_encode(struct cached_route *route)
 {
     size_t bytes = schema_measure(&request_schema, &route->request);
     route->encoded = (struct span){0};
