@@ -14,6 +14,7 @@ from client import connect
 from common import SHOPS
 
 BEFORE = {"on the way": "ordered", "delivered": "on the way"}
+LAG = 1.03  # a page may see a price fall a few steps before this program does
 
 
 class Orders:
@@ -32,10 +33,10 @@ class Orders:
         product, path = wish["product"], f"{self.shop}/orders/{customer}/{wish['number']}"
         if product not in self.prices:
             raise weft.Reject("We do not have this product.")
-        if self.prices[product] > wish["price"]:
+        if self.prices[product] > wish["price"] * LAG:
             raise weft.Reject("Somebody was faster: the price has just gone up.")
-        order = {"product": product, "price": self.prices[product], "time": int(time.time() * 1000),
-                 "state": "ordered", "courier": None}
+        order = {"product": product, "price": min(self.prices[product], wish["price"]),
+                 "time": int(time.time() * 1000), "state": "ordered", "courier": None}
         try:
             await self.mesh.set(path, order, if_absent=True)
         except weft.Error as error:

@@ -1,6 +1,8 @@
 """Emitted messages over HTTP: the call `emit`, also in batches, and streams with `emitted`."""
 
 import os
+import re
+import subprocess
 import sys
 from typing import Any
 
@@ -86,8 +88,27 @@ def permissions_and_keys_apply(mesh: Any) -> None:
     check([message["value"] for message in emitted(stream, 2)] == [1, 2], str(stream.events))
 
 
+def sessions_have_their_name_and_inbox(mesh: Any) -> None:
+    a = start(mesh, "a", *OPEN, "--mqtt", "--set", "mqtt.port=0")
+    mesh.wait_ready(a)
+    port = re.findall(r" mqtt=\S+:(\d+)", a.log())[0]
+    subprocess.run(["mosquitto_sub", "-h", "127.0.0.1", "-p", port, "-i", "boiler", "-c", "-q", "1",
+                    "-t", "jobs", "-E"], check=True, timeout=60)
+    call = Api(a)
+    call.ok("batch", writes=[{"op": "emit", "path": "jobs", "value": "heat"}] * 3)
+
+    def offline() -> list[Any]:
+        rows = call.ok("sessions", filter="$Name is 'boiler'")["sessions"]
+        return [row for row in rows if row["state"] == "disconnected"]
+
+    [row] = wait_until(offline, "the session is offline")
+    check((row["properties"]["$Name"], row["properties"]["$Transport"], row["inboxMessages"]) ==
+          ("boiler", "mqtt", 3) and row["inboxBytes"] >= 12 and row["expiry"] > 0, str(row))
+
+
 if __name__ == "__main__":
     run_tests([a_message_reaches_streams_on_another_node,
                a_retained_message_is_also_a_value,
                a_batch_keeps_the_order_across_paths_and_levels,
-               permissions_and_keys_apply])
+               permissions_and_keys_apply,
+               sessions_have_their_name_and_inbox])

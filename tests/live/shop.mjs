@@ -129,7 +129,8 @@ async function aNodeIsKilled(scene) {
     await ada.shows('#notice', 'Free delivery until six');
     await ada.shows('#connection', 'live from node');
     await ada.lacks('#connection', `node ${node}`);
-    await until(() => shop.log('tracker').includes('ring! tea/sales/assam'), 'the tracker goes on');
+    await buy(scene, 'rooibos', 'Rooibos');
+    await until(() => shop.log('tracker').includes('ring! tea/sales/rooibos'), 'it goes on');
 }
 
 await withShop(async shop => {

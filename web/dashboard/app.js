@@ -141,7 +141,7 @@ async function lookClosely() {
 /** @param {import('../client/weft.js').State} state */
 function showState({ state, error }) {
     document.body.classList.toggle('lost', state !== 'open');
-    say(get('via'), state === 'open' ? `as ${weft.node} sees it` : '');
+    say(get('via'), state === 'open' ? `Connected to node ${weft.node}` : '');
     if (state === 'open') return;
     say(get('verdict'), state === 'closed' ? `${error?.message ?? 'Signed out'}: reload the page`
         : `No connection to ${weft.node}, trying again`);
