@@ -103,6 +103,8 @@ static void draw_settings(struct fleet *fleet)
     world->queue_messages = 0;
     if (world->subject == SUBJECT_EMIT && fleet_chance(fleet, 30))
         world->queue_messages = 200;
+    world_note(world, "settings: copies %u, inbox %u, queue %u, grants %d", world->copies,
+               world->inbox_messages, world->queue_messages, fleet->has_grants);
 }
 
 void habits_draw(struct fleet *fleet)
@@ -115,6 +117,9 @@ void habits_draw(struct fleet *fleet)
         fleet->devices[i].index = i;
         fleet->devices[i].is_twin = i >= 2 * pairs;
         draw_device(fleet, &fleet->devices[i]);
+        const struct device *device = &fleet->devices[i];
+        world_note(fleet->world, "d%u has protocol %d, expiry %u s, will delay %u s, window %u", i,
+                   (int)device->protocol, device->expiry_s, device->will_delay_s, device->window);
         clients_wake_in(fleet->world, fleet->first_line + 2 * i, 1 + fleet_draw(fleet, IDLE_MS));
     }
 }
