@@ -506,7 +506,8 @@ static enum backup_result init_target(struct pass *pass, struct target *target, 
         return BACKUP_OK;
     if (!disk_follow_links(path, target->path))
         return fail_with_errno(pass, "open", path);
-    snprintf(target->partial, sizeof(target->partial), "%s.partial", target->path);
+    snprintf(target->partial, sizeof(target->partial), "%.*s.partial", DISK_PATH_BYTES,
+             target->path);
     if (is_file_in_use(path))
         return refuse(pass, path, "is in use; stop the node, and move the file away");
     if (stat(path, &status) == 0 && (status.st_size > 0 || !S_ISREG(status.st_mode)))
