@@ -194,6 +194,9 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     return code;
 }
 
+/* As the level of a match: the session gets the message by a transfer that names it. */
+enum { LEVEL_ADDRESSED = UINT8_MAX };
+
 /* Adds a session to the list of matches, or raises its level there. */
 static void add_match(const struct emitter *emitter, struct recipient **matches,
                       struct recipient *recipient, uint8_t level)
@@ -241,8 +244,9 @@ static void collect_listed(const struct arrival *arrival, const struct local_sel
         if (subscription->is_addressed && arrival->level > 0) { /* (A2) */
             if ((level > 0 && subscription->raised_until <= emitter->barrier.passed) ||
                 is_addressed_to(arrival, recipient))
-                continue;
-            level = 0;
+                level = LEVEL_ADDRESSED;
+            else
+                level = 0;
         }
         add_match(emitter, matches, recipient, level);
     }
@@ -278,8 +282,10 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
         if (node->local->batches != NULL)
             send_to_followers(arrival, node->local);
     }
-    for (; matches != NULL; matches = matches->next)
-        dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
+    for (; matches != NULL; matches = matches->next) {
+        if (matches->level != LEVEL_ADDRESSED)
+            dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
+    }
     return dropped;
 }
 

@@ -314,6 +314,8 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
     transfers_init_peer(emitter, peer);
     set_pacing(emitter, emitter->env.peers->count);
     peer->barrier.was_absent = directory_has_lost_interest(emitter->env.directory, node->instance);
+    if (peer->barrier.was_absent)
+        emitter->retained.returned_ns = peer->returned_ns = emit_now_ns(emitter);
     barrier_report_absence(emitter, peer);
     emitter->is_congested = true; /* its link may not be up yet */
 }

@@ -85,7 +85,6 @@ static bool admit_once(struct emitter *emitter, struct emit_peer *peer, uint64_t
         count(emitter->env.context, COUNTER_emit_dropped_link);
         return false;
     }
-    peer->in.correlation = correlation;
     return true;
 }
 
@@ -154,6 +153,7 @@ enum error link_receiver_receive(struct emitter *emitter, struct emit_peer *peer
                               : !admit(emitter, peer, &forward, is_probe))
         return ERROR_OK;
 
+    peer->in.correlation = higher(peer->in.correlation, message->correlation);
     arrival.level = forward.delivery;
     arrival.expires_ns =
         emit_message_expiry_ns(emit_now_ns(emitter), fields.ttl_ms, forward.age_ms);

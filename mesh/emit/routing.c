@@ -129,6 +129,20 @@ void routing_send_once(struct emitter *emitter, struct arrival *arrival)
         (void)arrival_deliver_node(arrival);
 }
 
+void routing_send_to_returned(struct emitter *emitter, const struct emit_message *message,
+                              uint64_t since_ns)
+{
+    struct arrival arrival = {.emitter = emitter,
+                              .value = emit_message_value(message),
+                              .encoded = emit_message_encoded(message)};
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        struct emit_peer *peer = &emitter->peers[slot];
+        if (peer->instance != 0 && peer->returned_ns > since_ns)
+            forward_once(emitter, peer, &arrival, NULL);
+    }
+    arrival_clear(&arrival);
+}
+
 /* -- through the window -- */
 
 /* Adds a peer to those whose transfers are sent when the current entry is complete. */

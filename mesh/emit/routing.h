@@ -8,6 +8,10 @@
 /* Routes a level 0 message without the window: one encoding, and one append per destination. */
 void routing_send_once(struct emitter *emitter, struct arrival *arrival);
 
+/* Sends a message again, at level 0, to the members that have returned after `since_ns`. */
+void routing_send_to_returned(struct emitter *emitter, const struct emit_message *message,
+                              uint64_t since_ns);
+
 /* Routes the window's new entries, and delivers and acknowledges those for this node. */
 void routing_update(struct emitter *emitter);
 

@@ -212,6 +212,7 @@ struct emit_peer {
     bool is_selected;       /* it has transfers of the entry being routed .. */
     struct emit_peer *next; /* .. as have these: see emitter->selected */
     uint64_t congested_ns;  /* since when its link is congested; 0: it is not */
+    uint64_t returned_ns;   /* when it came back from being declared dead; 0: never */
 
     struct {
         struct list transfers;
@@ -225,11 +226,11 @@ struct emit_peer {
 
     struct {
         uint64_t received, committed, acknowledged; /* link_seqs */
-        uint64_t correlation;    /* the highest of its level 0 messages, which ascend */
-        struct chain commits;    /* of received ones that wait for a ticket */
-        struct chain exceptions; /* that the sender may not have yet */
-        struct list_node due;    /* in emitter->acknowledging */
-        uint64_t gap_ns;         /* when a gap was last reported */
+        uint64_t correlation;                       /* the highest of its messages, which ascend */
+        struct chain commits;                       /* of received ones that wait for a ticket */
+        struct chain exceptions;                    /* that the sender may not have yet */
+        struct list_node due;                       /* in emitter->acknowledging */
+        uint64_t gap_ns;                            /* when a gap was last reported */
         bool has_gap;
     } in;
 
@@ -319,6 +320,7 @@ struct emitter {
         struct list due, failed; /* paths */
         uint64_t write_number;
         uint64_t recent_until_ns; /* other nodes may still lack a write until then */
+        uint64_t returned_ns;     /* the latest of all peers */
     } retained;
 
     struct {

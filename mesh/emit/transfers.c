@@ -93,6 +93,7 @@ static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer,
         .targets = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left),
     };
     const struct outgoing message = {.kind = KIND_EMIT_FORWARD,
+                                     .correlation = ++emitter->forwards_made,
                                      .schema = &emit_forward_schema,
                                      .fields = &forward,
                                      .body = emit_message_encoded(transfer->message),
