@@ -2,6 +2,7 @@
  * That allows one write per round trip to the sequencer; a longer backlog is conflated. */
 #include "mesh/emit/retained.h"
 
+#include "mesh/emit/routing.h"
 #include "mesh/emit/window.h"
 #include "mesh/topics/retained_values.h"
 
@@ -9,6 +10,7 @@ enum {
     BACKLOG_MAX = 64, /* with more values of a path waiting, only the newest is written */
     RETRY_MS = 50,
     RECENT_MS = 10000, /* replication to every node takes far less */
+    RESYNC_MS = 1000,  /* for the interests of a member that has returned to be known again */
 };
 
 struct retained_path {
@@ -95,10 +97,22 @@ void retained_written(struct emitter *emitter, uint64_t token, enum error code)
     }
 }
 
+/* A member that returned while the value was being written has missed the message, and would skip
+ * the value as already delivered. */
+static void resend_to_returned(struct emitter *emitter, const struct window_entry *entry)
+{
+    uint64_t span_ns = (emitter->env.context->config->emit_timeout_ms + RESYNC_MS) * MS_NS;
+    uint64_t since_ns = entry->deadline_ns > span_ns ? entry->deadline_ns - span_ns : 0;
+    if (emitter->retained.returned_ns > since_ns)
+        routing_send_to_returned(emitter, entry->message, since_ns);
+}
+
 /* Ends the entries up to the one that was written. */
 static void finish_entries(struct emitter *emitter, struct retained_path *path)
 {
     emitter->retained.recent_until_ns = emit_now_ns(emitter) + RECENT_MS * MS_NS;
+    if (path->code == ERROR_OK && path->entries.last == &path->written->queued)
+        resend_to_returned(emitter, path->written);
     while (path->written != NULL) {
         struct window_entry *entry = EMIT_ITEM(path->entries.first, window_entry, queued);
         if (entry == path->written)

@@ -4,7 +4,7 @@
     tests/bench/emit_scale.py subscriptions 1000000
     tests/bench/emit_scale.py nodes 100
 
-WEFT_BIN names the folder of the programs. 100 nodes need 30,000 connections and 3 GiB."""
+WEFT_BIN names the folder of the programs. 100 nodes keep two cores busy while they start."""
 
 import json
 import os
@@ -19,8 +19,10 @@ sys.path.insert(0, os.path.join(HERE, "..", "live"))
 from _emit import OK, Session, turn_until  # noqa: E402
 from _mesh import BIN, Mesh, check, resident_bytes, wait_until  # noqa: E402
 
-PER_SESSION, OUTSTANDING = 10000, 2500
-LIMIT_S = 300
+PER_SESSION, OUTSTANDING = 10000, 500
+LIMIT_S = 60
+# The nodes share a few cores, so they need more time to answer than on machines of their own.
+PATIENT = ["--set", "gossip.period_ms=2000", "--set", "gossip.direct_min_ms=800"]
 
 
 def cpu_s(nodes: list[Any]) -> float:
@@ -99,9 +101,13 @@ def wait_agreed(nodes: list[Any]) -> None:
 
 def measure_nodes(mesh: Mesh, count: int) -> None:
     started = time.monotonic()
-    nodes = [mesh.start("n0")]
+    nodes = [mesh.start("n0", *PATIENT)]
     for number in range(1, count):
-        nodes.append(mesh.start(f"n{number}", seeds=nodes[:1]))
+        nodes.append(mesh.start(f"n{number}", *PATIENT, seeds=nodes[:1]))
+        mesh.wait_ready(nodes[-1])
+        if len(nodes) % 20 == 0:
+            report(f"  {len(nodes)} are ready after {time.monotonic() - started:.1f} s, "
+                   f"with {cpu_s(nodes):.1f} s of CPU time")
     wait_agreed(nodes)
     report(f"{count} nodes agree {time.monotonic() - started:.1f} s after the first one's start")
     before = cpu_s(nodes)
