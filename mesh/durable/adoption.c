@@ -10,6 +10,7 @@
 #include "mesh/durable/state_codec.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/emit/window.h"
 #include "mesh/sessions/session_named.h"
 
 enum {
@@ -36,10 +37,9 @@ static struct session *restore_session(struct durable *durable, const struct dur
         session_named_restore(sessions, record->session, record->properties, &terms);
     if (session == NULL)
         return NULL;
-    session->epoch = record->epoch;
     session->window = record->window;
     struct recipient *recipient = recipient_get(durable->emitter, session);
-    if (recipient != NULL && handover_claim(durable, session))
+    if (recipient != NULL && handover_claim(durable, session, record->epoch))
         return session;
     if (recipient != NULL)
         recipient_free(durable->emitter, recipient);
@@ -162,6 +162,11 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
                                                    .level = entry->level});
     }
     marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
+    /* No epoch may recur, not even one of the other host's. */
+    uint32_t epoch = state_codec_record(durable, replica).epoch;
+    if (session_id_equal(into->id, replica->id) && epoch >= into->session->epoch &&
+        handover_claim(durable, into->session, epoch))
+        named_changed(durable, into, RECIPIENT_CHANGED_RECORD);
     into->host.adopted_from = 0;
     count(durable->env.context, COUNTER_sessions_merged);
     named_destroy(durable, replica);
@@ -265,6 +270,21 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
                                                                                  : ORPHAN_IS_DUE;
 }
 
+/* Frees the replica of a session that a new one has replaced. Its groups get their messages. */
+static void discard(struct durable *durable, struct named *named)
+{
+    const struct durable_record record = state_codec_record(durable, named);
+    struct inbox *inbox = &named->replica.inbox;
+    mark_sent(inbox, &record);
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry != NULL && recipient_may_reassign(entry))
+            (void)window_reassign(durable->emitter, entry->message, entry->group, entry->level,
+                                  named->id);
+    }
+    named_destroy(durable, named);
+}
+
 /* Returns whether the orphan was adopted, merged or dropped. */
 static bool adopt_orphan(struct durable *durable, struct named *named)
 {
@@ -279,7 +299,7 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     } else if (session_id_equal(hosted->id, named->id) || !hosted->host.name.is_fresh) {
         merge(durable, hosted, named);
     } else {
-        named_destroy(durable, named);
+        discard(durable, named);
     }
     if (source != NULL) /* if it returns, it must not continue a stream that lacks this session */
         source->in.is_broken = true;

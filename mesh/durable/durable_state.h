@@ -169,6 +169,7 @@ struct named_login {
     uint64_t began_ns;
     uint64_t taken_from, taken_number, take_ns; /* the last TAKE */
     uint64_t gone_number;                       /* names up to this number have ended */
+    uint64_t barrier; /* after which the directory has every earlier login; 0: none */
     struct deadline timer;
     struct list_node in_awake;
 };

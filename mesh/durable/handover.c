@@ -32,11 +32,11 @@ void handover_close(struct durable *durable, struct named *named, enum close_rea
     sessions_close(durable->env.sessions, named->session, reason, (struct span){0});
 }
 
-bool handover_claim(struct durable *durable, struct session *session)
+bool handover_claim(struct durable *durable, struct session *session, uint32_t above)
 {
     struct directory *directory = durable->env.directory;
     uint32_t highest = directory_locate(directory, session->id).epoch_highest;
-    highest = highest > session->epoch ? highest : session->epoch;
+    highest = highest > above ? highest : above;
     if (highest >= UINT32_MAX - 1 ||
         directory_session_claimed(directory, session->id, highest + 1) != ERROR_OK)
         return false;
@@ -146,7 +146,7 @@ static void stop_refusing(struct durable *durable, struct named *named)
     struct recipient *recipient = named_recipient(durable, named);
     if (recipient->has_refused || directory_locate(durable->env.directory, named->id).instance !=
                                       durable->env.context->instance) {
-        if (!handover_claim(durable, named->session)) {
+        if (!handover_claim(durable, named->session, named->session->epoch)) {
             durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
             return;
         }

@@ -7,6 +7,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/will.h"
+#include "mesh/emit/barrier.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/node/peer_clock.h"
@@ -18,7 +19,8 @@ enum {
     ADOPTION_MS = 10000, /* after a node's loss */
     SILENT_MS = 1000,    /* a client that does not resume waits for a silent node .. */
     ENDING_MS = 6000,    /* .. and for one that is emitting the will */
-    TAKE_MS = 250,       /* between repeats */
+    DOUBT_MS = 5000, /* a member that might have the name is silent, and not yet declared dead */
+    TAKE_MS = 250,   /* between repeats */
     TAKE_VALID_MS = 750, /* below SILENT_MS: a late TAKE would emit the will after "online" */
     SUBSCRIPTIONS_BYTES = 256 * 1024, /* per message; the smallest queue holds all of them */
 };
@@ -242,6 +244,21 @@ static bool awaits_adoption(const struct durable *durable, const struct named_lo
     return durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS;
 }
 
+/* Returns whether the directory might still lack a session that the client wants to resume. */
+static bool is_in_doubt(struct durable *durable, struct named_login *login)
+{
+    struct emitter *emitter = durable->emitter;
+    if (login->session->terms->is_fresh || durable->env.peers->count == 1 ||
+        durable_now_ns(durable) - login->began_ns >= DOUBT_MS * MS_NS)
+        return false;
+    if (login->barrier != 0 && !barrier_has_passed(emitter, login->barrier))
+        return true;
+    if (login->barrier > emitter->barrier.incomplete)
+        return false;
+    login->barrier = barrier_request(emitter);
+    return true;
+}
+
 /* Returns whether the login has ended. */
 static bool try_login(struct durable *durable, struct named_login *login)
 {
@@ -258,7 +275,7 @@ static bool try_login(struct durable *durable, struct named_login *login)
     const struct name_holders holders = name_index_find(durable, &login->key, login->id);
     bool is_held = holders.live.instance != 0 && holders.live.name.number > login->gone_number;
     if (is_held ? request_from(durable, login, &holders.live)
-                : awaits_adoption(durable, login, &holders.lost))
+                : awaits_adoption(durable, login, &holders.lost) || is_in_doubt(durable, login))
         return false;
     open_new(durable, login, holders.number);
     return true;

@@ -134,6 +134,8 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
     if (member == NULL && arrival->fields->is_retained && recipient->replay != NULL)
         replay_supersede(emitter, recipient, arrival->fields->path, false);
     recipient_append(emitter, recipient, &entry);
+    if (member != NULL && recipient->session->is_connection_lost) /* the sender didn't know yet */
+        recipient_reassign_last(emitter, recipient);
     return ERROR_OK;
 }
 

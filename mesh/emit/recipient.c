@@ -330,12 +330,6 @@ static enum recipient_wait send_stubs(struct emitter *emitter, struct recipient 
     return RECIPIENT_READY;
 }
 
-static bool may_reassign(const struct inbox_entry *entry)
-{
-    return entry->group != 0 && entry->message != NULL && !entry->is_reassigned &&
-           (entry->level == EMIT_AT_LEAST_ONCE || !entry->was_sent);
-}
-
 /* Settles the entry at the cursor if it must not be sent, and returns whether it did. */
 static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
                           const struct inbox_entry *entry)
@@ -346,7 +340,7 @@ static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
         count(emitter->env.context, COUNTER_emit_expired);
     else if (recipient_may_read(emitter, recipient, emit_message_path(entry->message)))
         return false;
-    else if (may_reassign(entry))
+    else if (recipient_may_reassign(entry))
         (void)window_reassign(emitter, entry->message, entry->group, entry->level,
                               recipient->session->id);
     else
@@ -454,18 +448,19 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
         recipient_wake(emitter, recipient);
 }
 
-void recipient_reassign(struct emitter *emitter, struct recipient *recipient, uint64_t group,
-                        enum reassignment how)
+static void reassign_from(struct emitter *emitter, struct recipient *recipient, uint64_t from,
+                          uint64_t group, enum reassignment how)
 {
     struct inbox *inbox = &recipient->inbox;
     const struct member_query query = {
         .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_CONNECTED};
-    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+    for (uint64_t at = from; at < inbox->next; at++) {
         struct inbox_entry *entry = inbox_at(inbox, at);
         /* A connected client counts what it was sent toward its window until it acknowledges. */
         bool is_in_flight =
             at < inbox->cursor && sessions_state(recipient->session) == SESSION_ACTIVE;
-        if (entry == NULL || !may_reassign(entry) || (group != 0 && entry->group != group) ||
+        if (entry == NULL || !recipient_may_reassign(entry) ||
+            (group != 0 && entry->group != group) ||
             (how == REASSIGN_IF_CONNECTED &&
              (is_in_flight || !groups_has_member(emitter, entry->group, &query))))
             continue;
@@ -484,6 +479,17 @@ void recipient_reassign(struct emitter *emitter, struct recipient *recipient, ui
         }
     }
     recipient_wake(emitter, recipient);
+}
+
+void recipient_reassign(struct emitter *emitter, struct recipient *recipient, uint64_t group,
+                        enum reassignment how)
+{
+    reassign_from(emitter, recipient, recipient->inbox.first, group, how);
+}
+
+void recipient_reassign_last(struct emitter *emitter, struct recipient *recipient)
+{
+    reassign_from(emitter, recipient, recipient->inbox.next - 1, 0, REASSIGN_IF_CONNECTED);
 }
 
 void recipient_restart(struct emitter *emitter, struct recipient *recipient)

@@ -65,6 +65,12 @@ void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint
 void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
                            const struct emit_ack *ack);
 
+static inline bool recipient_may_reassign(const struct inbox_entry *entry)
+{
+    return entry->group != 0 && entry->message != NULL && !entry->is_reassigned &&
+           (entry->level == EMIT_AT_LEAST_ONCE || !entry->was_sent);
+}
+
 enum reassignment {
     REASSIGN_IF_CONNECTED, /* entries stay unless the group has a connected member that takes them */
     REASSIGN_ALL,          /* the session leaves the group, or ends */
@@ -75,6 +81,9 @@ enum reassignment {
  * O(inbox). */
 void recipient_reassign(struct emitter *emitter, struct recipient *recipient, uint64_t group,
                         enum reassignment how);
+
+/* Does that for the newest entry, if its group has a connected member. */
+void recipient_reassign_last(struct emitter *emitter, struct recipient *recipient);
 
 /* Starts a new connection of the session: earlier replies are void, and the inbox is sent again. */
 void recipient_restart(struct emitter *emitter, struct recipient *recipient);
