@@ -175,6 +175,9 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
         waiver = WAIVER_NONE;
     else if (delivery->level == 0 && entry->sends > 1 && receipt->visit != device->visit)
         waiver = WAIVER_RETRIED; /* level 0 is deduplicated per node, and the subscriber moved */
+    if (delivery->level == 0 && waiver == WAIVER_NONE && receipt->visit != device->visit &&
+        incidents_any_impaired(&fleet->incidents, UINT32_MAX, entry->sent_ns))
+        waiver = WAIVER_IMPAIRED; /* it was delayed until the subscriber had moved there */
     fleet_verify(fleet, PROMISE_ONCE,
                  receipt->count == 0 || is_resumed || (entry->level == 1 && entry->sends > 1),
                  waiver,
@@ -272,7 +275,9 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
         return WAIVER_NONE;
     /* The publisher's side may have no copy, or a copy that lacks recent changes may prevail. */
     bool has_stayed = device->opened_ns < since_ns && !is_cut_off;
+    bool is_short_lived = device->expiry_s < MERGE_MS / 1000; /* the copy without a client */
     bool is_waived =
+        is_short_lived ||
         (!has_stayed && incidents_any_without_copy(incidents, fleet->world, nodes, since_ns)) ||
         fleet_is_unsettled(fleet, device) || device->forfeited_ns >= since_ns ||
         device->collided_ns >= since_ns ||

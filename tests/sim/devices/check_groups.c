@@ -60,8 +60,8 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
     enum waiver waiver = fleet_split_since(fleet, since_ns);
     if (entry->level == 0)
         waiver = WAIVER_NONE;
-    else if (waiver == WAIVER_NONE && incidents_any_lost(&fleet->incidents, entry->nodes, since_ns))
-        waiver = WAIVER_NODE_LOST; /* the publisher's */
+    else if (waiver == WAIVER_NONE && fleet->incidents.loss_ns >= since_ns)
+        waiver = WAIVER_NODE_LOST; /* the publisher's, or one that was passing the message on */
     else if (waiver == WAIVER_NONE && delivery->level == 1 && entry->path == PATH_SECRET_JOB &&
              fleet->has_grants)
         waiver = WAIVER_REVOKED;

@@ -392,6 +392,12 @@ static void handle_accepted(struct fleet *fleet, struct device *device, bool is_
     check_wills_opened(fleet, device, is_resumed);
     if (device->must_refresh)
         device->discarded_ns = now_ns;
+    if (is_resumed && device->belief != BELIEF_HELD && device->is_discard_unsure) {
+        device->state = DEVICE_OPEN;
+        device->must_refresh = true; /* the session that it discarded is back */
+        device_leave(fleet, device, ENDING_CLEAN);
+        return;
+    }
     /* A session that only an unanswered attempt opened is empty. */
     is_resumed = is_resumed && device->belief == BELIEF_HELD;
     if (!is_resumed) {
