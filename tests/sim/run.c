@@ -41,6 +41,7 @@ struct run {
     struct check_resumes resumes;
     struct run_result *result;
     uint64_t end_ns;
+    bool has_stormed;
 };
 
 static double wall_now_s(void)
@@ -108,7 +109,8 @@ static void converge(struct run *run)
     if (!faults_can_forge(run->faults) && world_has_devices(world)) {
         uint64_t from_ns = world->now_ns;
         workload_probe(run->workload, world);
-        run->end_ns += world->now_ns - from_ns; /* their rounds would leave no time for storms */
+        if (!run->has_stormed) /* their rounds would leave no time for it */
+            run->end_ns += world->now_ns - from_ns;
     } else if (!faults_can_forge(run->faults)) {
         check_directory_converge(&run->directory, world);
         workload_probe(run->workload, world);
@@ -125,6 +127,7 @@ static void storm(struct run *run)
     uint64_t ms = STORM_LEAST_MS;
     if (most_ms > STORM_LEAST_MS)
         ms += random_below(&world->random[STREAM_PHASES], most_ms - STORM_LEAST_MS);
+    run->has_stormed = true;
     faults_begin(run->faults, world, ms);
     for (; ms > 0 && !world_has_failed(world); ms -= ms < 1000 ? ms : 1000) {
         world_run_ms(world, ms < 1000 ? ms : 1000);

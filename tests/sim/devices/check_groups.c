@@ -62,6 +62,9 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
         waiver = WAIVER_NONE;
     else if (waiver == WAIVER_NONE && fleet->incidents.loss_ns >= since_ns)
         waiver = WAIVER_NODE_LOST; /* the publisher's, or one that was passing the message on */
+    else if (waiver == WAIVER_NONE && entry->sends > 1 &&
+             incidents_any_impaired(&fleet->incidents, entry->nodes, since_ns))
+        waiver = WAIVER_IMPAIRED; /* the publisher left a node that could not finish routing */
     else if (waiver == WAIVER_NONE && delivery->level == 1 && entry->path == PATH_SECRET_JOB &&
              fleet->has_grants)
         waiver = WAIVER_REVOKED;

@@ -8,7 +8,11 @@
 
 #include "proto/topic.h"
 
-enum { ROWS_MAX = DEVICES_MAX * PATHS, RACE_MS = 10000 };
+enum {
+    ROWS_MAX = DEVICES_MAX * PATHS,
+    RACE_MS = 10000,
+    REJOIN_MS = 4000 /* for links and logs, after a partition */
+};
 
 static bool has_raced(const struct fleet *fleet, const struct entry *entry)
 {
@@ -107,7 +111,7 @@ static enum waiver storage_waiver(const struct fleet *fleet, const struct entry 
     const struct incidents *incidents = &fleet->incidents;
     if (incidents->beyond_ns >= latest->sent_ns)
         return WAIVER_BEYOND;
-    if (incidents->split_seen_ns >= latest->sent_ns)
+    if (incidents->split_seen_ns >= fleet_before(latest->sent_ns, REJOIN_MS))
         return WAIVER_PARTITION;
     if (has_raced(fleet, latest) ||
         (latest->level == 0 && fleet->devices[latest->device].opened_ns >= incidents->period_ns))

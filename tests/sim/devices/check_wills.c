@@ -248,6 +248,8 @@ static void conclude(struct fleet *fleet, struct will *will, enum will_verdict v
     bool is_sure = verdict == WILL_REQUIRED && will_waiver(fleet, will) == WAIVER_NONE;
     entry->state = is_sure ? ENTRY_ACCEPTED : ENTRY_ABANDONED;
     will->verdict = verdict;
+    if (will_waiver(fleet, will) == WAIVER_IMPAIRED) /* it may be stored after "online" */
+        fleet->devices[entry->device].raced_ns[PATH_STATUS] = fleet->world->now_ns;
     if (fleet->is_trial)
         will->verdict = WILL_OPEN;
     else

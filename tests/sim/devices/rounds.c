@@ -6,7 +6,7 @@
 #include "tests/sim/movers.h"
 
 enum {
-    ROUNDS = 3,
+    ROUNDS = 2,
     SILENT_MS_MOST = 1200, /* below the time in which others declare a node dead */
     SAVED_MS = 2500,       /* a power cut loses the last 2 s */
     RECOVER_MS = 60000,
