@@ -1,6 +1,6 @@
-/* delta.c - the search is that of rsync and xdelta: it indexes the base in aligned blocks, scans the
- * value with a rolling hash, and extends each verified match in both directions. It finds common
- * runs of two blocks or more, unless their blocks collide in the index. */
+/* delta.c - the search is that of rsync and xdelta: it indexes the base in aligned blocks, scans
+ * the value with a rolling hash, and extends each verified match in both directions. It finds
+ * common runs of two blocks or more, unless their blocks collide in the index. */
 #include "proto/delta.h"
 
 #include "proto/reader.h"

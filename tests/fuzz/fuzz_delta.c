@@ -9,7 +9,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Applies the delta into a block of the exact size. Aborts unless it yields `expected`, if given. */
+/* Applies the delta into a block of the exact size. Aborts unless it yields `expected`, if
+ * given. */
 static void apply(struct span base, struct span delta, const struct span *expected)
 {
     size_t bytes = delta_value_bytes(delta);

@@ -7,8 +7,9 @@ if(NOT TARGET weftd)
 endif()
 
 set(heavy allocations attack authentication browser browser_tokens chaos dashboard directory
-  draining fanout filter_commands hostile keys_load membership metrics_cost node_losses publishing
-  oidc_login react released_mesh released_tools resume slow_reader weftbench weftbench_emit)
+  draining fanout filter_commands hostile javascript_emit keys_load membership metrics_cost
+  node_losses publishing oidc_login react released_mesh released_tools resume slow_reader weftbench
+  weftbench_emit)
 # Those that mix programs of earlier releases with today's (tests/release/).
 set(released released_append released_expiry released_files released_grants released_hooks
   released_http released_library released_logins released_mesh released_restarts released_rooms
@@ -25,12 +26,10 @@ elseif(WEFT_PROFILE STREQUAL "dev")
   weft_scripts(live TIMEOUT 300 HEAVY ${heavy}
     WITHOUT allocations append connection_numbers fanout memory keys_load membership metrics_cost
       weftbench weftbench_emit peers quickstart filter_commands workers browser browser_tokens
-      dashboard
-      http_clients http_events http_examples http_openapi javascript javascript_logins
-      javascript_package javascript_rooms javascript_storage documents monitoring shop
-      mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies
-      web_slow library_deltas library_examples library_retry libraries_of_others node_losses
-      ${released})
+      dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
+      javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring
+      shop mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies web_slow
+      library_deltas library_examples library_retry libraries_of_others node_losses ${released})
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;
   # and those of a program that uses libweft.

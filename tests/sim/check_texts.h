@@ -1,7 +1,7 @@
 /* check_texts.h - checks that all readers of a value that grows have the same text, and all that
  * was added to it (I53), and that deltas yield exactly the value that was set.
- * Readers do what client libraries do: they join pieces, apply deltas, and forget what they had when
- * messages are lost. Some read neither, as released clients.
+ * Readers do what client libraries do: they join pieces, apply deltas, and forget what they had
+ * when messages are lost. Some read neither, as released clients.
  * A piece is its number here and a semicolon. On the path CHECK_TEXTS_EDITED, a value that is set
  * continues with a document that follows from that number.
  * Memory: check_texts_clear frees it. */

@@ -1,7 +1,8 @@
 #include "tests/sim/concern.h"
 
-/* With --texts observers add pieces to a few values and edit a large one, and visitors read them: they are slow, lose
- * their lines, come back at any node, and start anew. Nobody does anything else.
+/* With --texts observers add pieces to a few values and edit a large one, and visitors read them:
+ * they are slow, lose their lines, come back at any node, and start anew. Nobody does anything
+ * else.
  * In quiet nothing disturbs the mesh but what is done here: all readers must get all pieces. */
 
 #include <stdlib.h>

@@ -22,8 +22,8 @@ struct topic_delta {
 /* Returns whether the session's client has the base of the next change. */
 bool topic_delta_is_accepted(const struct topics *topics, const struct session *session);
 
-/* Returns the delta that can replace a whole value's UPDATE, or NULL if none is worthwhile. Only the
- * first call computes it. */
+/* Returns the delta that can replace a whole value's UPDATE, or NULL if none is worthwhile. Only
+ * the first call computes it. */
 const struct update *topic_delta_get(struct topics *topics, struct topic_delta *delta,
                                      const struct outgoing *whole, const struct update *update);
 

@@ -1,4 +1,5 @@
-/* test_delta.c - deltas reproduce the value exactly, are small for small edits, and are validated. */
+/* test_delta.c - deltas reproduce the value exactly, are small for small edits, and are
+ * validated. */
 #include "proto/delta.h"
 
 #include <criterion/criterion.h>
