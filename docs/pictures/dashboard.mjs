@@ -10,10 +10,10 @@ import { fileURLToPath } from 'node:url';
 import { openBrowser } from '../../tests/live/_browser.mjs';
 import { withMesh } from '../../tests/live/_mesh.mjs';
 import { withShop } from '../../tests/live/_shop.mjs';
-import { openShop } from './shop.mjs';
+import { openShop, parkTracker } from './shop.mjs';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
-const WIDE = [1280, 800], SHORT = [1280, 560];
+const WIDE = [1280, 800], SHORT = [1280, 545];
 const CURVES_S = 40; // so that the curves of the rates have a shape
 
 const pause = seconds => new Promise(resolve => setTimeout(resolve, seconds * 1000));
@@ -33,13 +33,14 @@ async function shoot(page, name, address, { size = WIDE, isDark = false } = {}) 
 }
 
 await withMesh(async mesh => {
-    const { nodes, tracker, close } = await openShop(mesh);
+    const { nodes, close } = await openShop(mesh);
     const page = await openBrowser('/usr/bin/chromium');
     try {
         await page.open(nodes[0].page);
         await pause(CURVES_S);
         await shoot(page, 'light', '#/');
         await shoot(page, 'dark', '#/', { isDark: true });
+        const tracker = await parkTracker(mesh);
         await shoot(page, 'session', `#/session/${tracker.id}`, { size: SHORT });
         if (page.logs.length > 0) throw new Error(page.logs.join('\n'));
     } finally {

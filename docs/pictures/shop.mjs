@@ -1,8 +1,9 @@
 // shop.mjs - a small mesh with the sessions, topics, rooms and requests of an invented shop, for
 // pictures: three nodes in two zones, and nothing but loopback addresses.
-import { execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { typed, WeftError } from '../../web/client/weft.js';
 
 const NODES = [['zrh-1', 'zurich'], ['zrh-2', 'zurich'], ['fra-1', 'frankfurt']];
@@ -14,7 +15,6 @@ const TIERS = ['standard', 'standard', 'plus', 'standard', 'trial'];
 const TEAS = ['assam', 'ceylon', 'darjeeling', 'earl-grey', 'genmaicha', 'jasmine', 'oolong',
     'rooibos', 'sencha'];
 const CONFIG = {
-    mqtt: { port: 0, on: true },
     auth: {
         chain: ['handler:shop', 'anonymous'], anonymous_roles: ['operator'],
         client_properties: ['city', 'tier', 'app', 'service'],
@@ -105,22 +105,24 @@ async function chat([ada, anna, emil]) {
     }
 }
 
-/** Leaves an MQTT device offline with jobs in its inbox. Returns its session. */
-async function parkTracker(node, shop) {
+/** Adds a node with an MQTT device that is offline and has jobs waiting. Returns its session. */
+export async function parkTracker(mesh) {
+    const node = await mesh.start('fra-2', '--config', join(mesh.folder, 'weftd.json'),
+        '--set', 'zone=frankfurt', '--mqtt', '--set', 'mqtt.port=0');
+    const shop = await mesh.connect(node);
     const [, port] = await node.says(/ mqtt=\S+:(\d+)/);
-    execFileSync('mosquitto_sub', ['-h', '127.0.0.1', '-p', port, '-u', 'kim', '-P', 'a password',
-        '-i', 'bicycle-7', '-c', '-q', '1', '-t', 'couriers/kim/jobs', '-t', 'news/#', '-E']);
+    await promisify(execFile)('mosquitto_sub', ['-h', '127.0.0.1', '-p', port, '-u', 'kim',
+        '-P', 'a password', '-i', 'bicycle-7', '-c', '-q', '1', '-t', 'couriers/kim/jobs', '-E']);
     for (const tea of TEAS) await shop.emit('couriers/kim/jobs', { tea }, { delivery: 1 });
     return (await shop.control.sessions("$Name is 'bicycle-7'")).rows[0];
 }
 
-/** Opens the shop. @returns nodes, the tracker, and a function that ends the trade */
+/** Opens the shop. @returns nodes, customers, and a function that ends the trade */
 export async function openShop(mesh, count = 120) {
     const nodes = await startNodes(mesh), shop = await serve(mesh, nodes);
     await fillTopics(shop);
     const customers = await openDoors(mesh, nodes, count);
     await chat([customers[0], customers[2], customers[9]]);
-    const tracker = await parkTracker(nodes[2], shop);
     let turn = 0;
     const ends = [
         often(50, () => {
@@ -136,5 +138,5 @@ export async function openShop(mesh, count = 120) {
         often(4, () => shop.set(`prices/${turn % 2 ? 'eur' : 'chf'}/${pick(TEAS, turn)}`,
             typed('double', Math.round(300 + 250 * Math.abs(Math.sin(turn))) / 100))),
     ];
-    return { nodes, tracker, close: () => ends.forEach(end => end()) };
+    return { nodes, customers, close: () => ends.forEach(end => end()) };
 }
