@@ -4,7 +4,7 @@ import { ask, fact } from './ask.js';
 import { el, field, get, say, show } from './dom.js';
 import { tell } from './events.js';
 import { age, bytes, duration, moment, some } from './format.js';
-import { isBehind, isOffline, nameOf, withProperty } from './sessions.js';
+import { clientOf, isBehind, isOffline, nameOf, withProperty } from './sessions.js';
 
 const SUBSCRIPTIONS = 200;
 
@@ -42,7 +42,7 @@ function factsOf(session) {
     const facts = [
         ['Name', all.$Name ?? ''],
         ['Node', el('a', { href: withProperty('$ServerName', node) }, node)],
-        ['Client', `${all.$ClientType} over ${all.$Transport}`],
+        ['Client', clientOf(session, ' over ')],
         ['Address', all.$ClientIP ?? ''],
         ['Runs on', all.$Environment ?? ''],
         ['Claims', claimsOf(session)],

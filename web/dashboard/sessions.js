@@ -26,6 +26,12 @@ export function nameOf({ properties }) {
     return properties.$Principal || 'anonymous';
 }
 
+/** Describes the client's library, if it is one of weft's, and its transport.
+ *  @param {SessionRow} session @param {string} separator */
+export function clientOf({ properties: { $ClientType: type, $Transport: transport } }, separator) {
+    return type === 'other' ? transport : type + separator + transport;
+}
+
 /** Returns whether a durable session has no connection. @param {SessionRow} session */
 export function isOffline({ state, properties }) {
     return state === 'disconnected' && properties.$Name !== undefined;
@@ -47,7 +53,7 @@ function sessionRow(session) {
         state === 'disconnected' && el('span.away', isOffline(session) ? ' offline' : ' away'),
         properties.$Name !== undefined && el('span.name', ` ${properties.$Name}`)),
         el('td', node),
-        el('td.soft', `${properties.$ClientType} · ${properties.$Transport}`),
+        el('td.soft', clientOf(session, ' · ')),
         el('td', own.slice(0, CHIPS).map(([key, value]) => el('span.chip', el('i', key), value)),
             own.length > CHIPS && el('span.soft', `and ${own.length - CHIPS} more`)),
         el(weight, queueMessages ? count(queueMessages) : '–'),
