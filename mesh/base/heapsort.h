@@ -1,5 +1,6 @@
-/* heapsort.h - in-place sorting in O(n log n) for any input. Unlike qsort, it does not allocate, and
- * orders equal items the same way on every machine. Inline, so that it is specialized per caller. */
+/* heapsort.h - in-place sorting in O(n log n) for any input. Unlike qsort, it does not allocate,
+ * and orders equal items the same way on every machine. Inline, so that it is specialized per
+ * caller. */
 #ifndef WEFT_MESH_BASE_HEAPSORT_H
 #define WEFT_MESH_BASE_HEAPSORT_H
 

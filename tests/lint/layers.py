@@ -30,9 +30,10 @@ MESH_ROOMS = {
     "routing": {"base", "queue", "node", "filter", "sessions", "directory", "topics"},
     "shared_config": {"base", "queue", "node", "filter", "sessions", "membership"},
 }
-for service, used in {"requests": set(), "commands": {"requests", "failover", "durable"},
+for service, used in {"requests": set(), "commands": {"requests", "failover", "durable", "emit"},
                       "events": set(), "presence": set(), "auth": {"requests"},
-                      "failover": set(), "grants": set(), "emit": set(), "durable": {"emit"}}.items():
+                      "failover": set(), "grants": set(), "emit": set(),
+                      "durable": {"emit"}}.items():
     MESH_ROOMS[service] = MESH_ROOMS["routing"] | {"routing"} | used
 DOOR = "mesh/mesh.h"
 PATTERNS = "mesh/filter/regex.c"  # the one file that knows PCRE2
