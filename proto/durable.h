@@ -63,7 +63,7 @@ struct durable_op {
     uint64_t age_ms;      /* of the message or the record */
     /* STATE: */
     uint64_t version;   /* counts the session's changes */
-    bool is_whole;      /* it replaces what the receiver has */
+    bool is_whole;      /* it replaces what the receiver has; RELEASE: all members know the host */
     uint8_t transfer;   /* enum durable_transfer */
     uint8_t rank;       /* with a record: the receiver's among the nodes that may adopt it */
     struct span record; /* one group of durable_record; empty: unchanged */

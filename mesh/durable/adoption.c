@@ -8,6 +8,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/durable/will.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
@@ -179,6 +180,14 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
                                                       .handle = named->replica.source_handle,
                                                       .version = named->version}};
     bool is_able = durable->stage < DURABLE_STOPPING && !durable->sync.lacks_members;
+    if (is_able && kind == DURABLE_HANDOVER && hosted != NULL &&
+        hosted->host.transfer.is_released) {
+        handover_close(durable, hosted, CLOSE_REASON_MOVED);
+        if (!list_has(&durable->returning, &named->replica.in_returning))
+            list_append(&durable->returning, &named->replica.in_returning);
+        durable->has_work = true;
+        return;
+    }
     if (is_able && kind == DURABLE_MERGE && hosted != NULL && hosted->host.transfer.instance == 0 &&
         !hosted->host.is_over) {
         merge(durable, hosted, named);
@@ -196,6 +205,18 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
     hosted->host.settling++;
     hosted->host.arriving++;
     handover_settle(durable, hosted, settlement);
+}
+
+void adoption_accept_returning(struct durable *durable)
+{
+    struct named *named;
+    while ((named = EMIT_ITEM(durable->returning.first, named, replica.in_returning)) != NULL) {
+        const struct named *hosted = named_find_key(durable, &named->key);
+        if (hosted != NULL && hosted->host.transfer.is_released)
+            return; /* its end is about to be dispatched */
+        list_remove(&durable->returning, &named->replica.in_returning);
+        adoption_accept(durable, named, DURABLE_HANDOVER);
+    }
 }
 
 /* ---- orphans ---- */
@@ -285,6 +306,31 @@ static void discard(struct durable *durable, struct named *named)
     named_destroy(durable, named);
 }
 
+static bool is_resumable(const struct durable *durable, const struct named *named)
+{
+    const struct durable_record record = state_codec_record(durable, named);
+    return record.expiry_s > 0 && (record.is_connected || record.expires_in_ms > 0);
+}
+
+/* Returns whether the orphan comes from a later login that didn't continue the hosted session. */
+static bool replaces(const struct durable *durable, const struct named *named,
+                     const struct named *hosted)
+{
+    const struct durable_record record = state_codec_record(durable, named);
+    return !session_id_equal(hosted->id, named->id) && record.number > hosted->host.name.number &&
+           (record.is_fresh || hosted->host.is_ending || !hosted->session->is_durable);
+}
+
+static void end_replaced(struct durable *durable, struct named *hosted)
+{
+    will_drop(durable, hosted);
+    if (hosted->host.is_connected)
+        handover_replace(durable, hosted);
+    else
+        hosting_end(durable, hosted, CLOSE_REASON_REPLACED);
+    named_wake(durable, hosted);
+}
+
 /* Returns whether the orphan was adopted, merged or dropped. */
 static bool adopt_orphan(struct durable *durable, struct named *named)
 {
@@ -296,7 +342,11 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
         count(durable->env.context, COUNTER_sessions_adopted);
     } else if (hosted->host.transfer.instance != 0 || hosted->host.is_over) {
         return false;
-    } else if (session_id_equal(hosted->id, named->id) || !hosted->host.name.is_fresh) {
+    } else if (replaces(durable, named, hosted)) {
+        end_replaced(durable, hosted);
+        return false;
+    } else if (session_id_equal(hosted->id, named->id) ||
+               (!hosted->host.name.is_fresh && is_resumable(durable, named))) {
         merge(durable, hosted, named);
     } else {
         discard(durable, named);

@@ -15,4 +15,7 @@ void adoption_mark_orphans(struct durable *durable, const struct durable_peer *p
 /* Adopts or drops the orphans that are due, within a budget. */
 void adoption_update(struct durable *durable);
 
+/* Accepts the handovers that had to wait for the end of the same session's earlier stay here. */
+void adoption_accept_returning(struct durable *durable);
+
 #endif

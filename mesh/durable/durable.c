@@ -21,6 +21,7 @@
 
 enum {
     STALL_MS = 3 * DURABLE_TICK_MS, /* without input; no member declares a node dead sooner */
+    REPEAT_MS = 200,                /* between barriers that wait for a silent member */
     BROKEN_MS = 100,                /* before a member whose stream broke gets replicas again .. */
     FULL_MS = 10000,                /* .. or one that had no memory for them */
     LOST_PEER_MS = 60000,           /* logins and transfers consult a lost member for this long */
@@ -141,6 +142,7 @@ void durable_destroy(struct durable **durable)
     }
     chain_clear(&self->emitter->chains, &self->committing);
     chain_clear(&self->emitter->chains, &self->passing);
+    chain_clear(&self->emitter->chains, &self->repeating);
     slots_clear(&self->named);
     slots_clear(&self->logins);
     slots_clear(&self->peers);
@@ -373,7 +375,12 @@ static void update_node(struct durable *durable)
     }
     if (durable->is_tick_due || durable->awake_logins.count > 0)
         review_peers(durable);
+    if (durable->is_tick_due && durable_now_ns(durable) >= durable->repeat_ns) {
+        durable->repeat_ns = durable_now_ns(durable) + REPEAT_MS * MS_NS;
+        handover_repeat_barriers(durable);
+    }
     durable->is_tick_due = false;
+    adoption_accept_returning(durable);
     if (durable->has_new_peers)
         replicator_choose_targets(durable);
     if (durable->orphans.count > 0)

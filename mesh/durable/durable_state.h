@@ -75,6 +75,7 @@ struct hosted_part {
         uint64_t instance; /* that was sent the session, which is frozen here; 0: none */
         uint64_t sent_ns, version, stream;
         enum durable_transfer kind;
+        bool is_released; /* it stays only for members that don't know the new host yet */
     } transfer;
     struct state_cursor replicated; /* what its holders have been sent */
     uint32_t holder_count;
@@ -95,6 +96,7 @@ struct replica_part {
     uint8_t rank;
     bool is_stale; /* its source has restarted the stream, and may have changed it since */
     struct list_node in_orphans;
+    struct list_node in_returning;
 };
 
 struct named {
@@ -181,6 +183,7 @@ struct settlement {
     uint64_t number; /* of the login whose WELCOME it releases; 0: none */
     struct {
         uint64_t instance, handle, version; /* of the transfer that it answers; 0: none */
+        uint64_t until_ns; /* it is repeated until then, as long as barriers skip a member */
     } release;
 };
 
@@ -233,6 +236,9 @@ struct durable {
     uint64_t lazy_ns;
     struct chain committing; /* settlements */
     struct chain passing;
+    struct chain repeating; /* those that get another barrier at the next tick */
+    uint64_t repeat_ns;     /* not before then */
+    struct list returning;  /* replicas of handovers that wait for a released session to close */
     struct op_chunk *spent; /* a link may refer to them until the pull ends */
     uint64_t stop_ticket;
 

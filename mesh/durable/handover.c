@@ -1,7 +1,9 @@
 /* handover.c - while two nodes have one session, neither accepts messages for it. They would
  * arrive out of order, because the merge appends the loser's inbox to the winner's.
  *
- * (H1) Within one epoch, a session never accepts a message after it has refused one. */
+ * (H1) Within one epoch, a session never accepts a message after it has refused one.
+ * (H2) Every member's directory has some host of a session that moves, so that publishers there
+ *      wait for it. The old host stays listed until a barrier of the new one has skipped nobody. */
 #include "mesh/durable/handover.h"
 
 #include "mesh/durable/name_index.h"
@@ -13,9 +15,10 @@
 #include "mesh/emit/barrier.h"
 
 enum {
-    TRANSFER_MS = 6000, /* publishers' nodes keep refused messages for 10 s */
-    ADOPTION_MS = 2000, /* a lost receiver's replica may have a newer state, and goes first */
-    MERGE_MS = 1000,    /* for RELEASE, after the winner's name has disappeared */
+    TRANSFER_MS = 6000,  /* publishers' nodes keep refused messages for 10 s */
+    ADOPTION_MS = 2000,  /* a lost receiver's replica may have a newer state, and goes first */
+    RELEASED_MS = 60000, /* the limit of (H2); routes give up on a session much earlier */
+    MERGE_MS = 1000,     /* for RELEASE, after the winner's name has disappeared */
 };
 
 void handover_replace(struct durable *durable, struct named *named)
@@ -71,6 +74,15 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
     if (named == NULL || named->host.transfer.instance != instance ||
         named->host.transfer.version != op->version)
         return;
+    if (!op->is_whole && named->host.transfer.kind == DURABLE_HANDOVER) {
+        named->host.transfer.is_released = true;
+        name_index_unregister(durable, named);
+        replicator_forget(durable, named);
+        named->host.is_stored = false;
+        named_update_gauge(durable, named);
+        named_wake_login(durable, &named->key);
+        return;
+    }
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
     bool is_replaced = named->host.transfer.kind == DURABLE_MERGE && !holders.has_same_session;
     handover_close(durable, named, is_replaced ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);
@@ -155,6 +167,17 @@ static void stop_refusing(struct durable *durable, struct named *named)
     recipient->is_refusing = recipient->has_refused = false;
 }
 
+static void review_released(struct durable *durable, struct named *named)
+{
+    const struct durable_peer *peer = durable_peer_of(durable, named->host.transfer.instance);
+    uint64_t now_ns = durable_now_ns(durable);
+    if (peer == NULL || !peer->is_member ||
+        now_ns - named->host.transfer.sent_ns >= RELEASED_MS * MS_NS)
+        handover_close(durable, named, CLOSE_REASON_MOVED);
+    else
+        durable_arm(durable, &named->timer, now_ns + 100 * MS_NS);
+}
+
 enum handover_verdict handover_review(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -164,6 +187,10 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
     const struct name_entry *winner =
         name_index_outranks(&holders.live, &own) ? &holders.live : NULL;
     uint64_t now_ns = durable_now_ns(durable);
+    if (host->transfer.is_released) {
+        review_released(durable, named);
+        return HANDOVER_WAITS;
+    }
     if (holders.live.instance == 0 && !holders.has_pending && host->transfer.instance == 0)
         host->contested_ns = 0;
     else if (host->contested_ns == 0)
@@ -197,14 +224,40 @@ void handover_settle(struct durable *durable, struct named *named, struct settle
     durable->has_work = true;
 }
 
+static void send_release(struct durable *durable, struct settlement settlement)
+{
+    bool is_repeat = settlement.release.until_ns != 0;
+    bool is_whole = settlement.barrier > durable->emitter->barrier.incomplete;
+    if (is_whole || !is_repeat)
+        peer_stream_send(durable, settlement.release.instance,
+                         &(struct durable_op){.type = DURABLE_RELEASE,
+                                              .handle = settlement.release.handle,
+                                              .version = settlement.release.version,
+                                              .is_whole = is_whole});
+    if (!is_repeat)
+        settlement.release.until_ns = durable_now_ns(durable) + RELEASED_MS * MS_NS;
+    if (is_whole || durable_now_ns(durable) >= settlement.release.until_ns)
+        return;
+    settlement.handle = 0;
+    named_await(durable, &durable->repeating, &settlement);
+    durable_tick_in(durable, DURABLE_TICK_MS);
+}
+
+void handover_repeat_barriers(struct durable *durable)
+{
+    struct settlement *settlement;
+    while ((settlement = chain_front(&durable->repeating)) != NULL) {
+        settlement->barrier = barrier_request(durable->emitter);
+        named_await(durable, &durable->passing, settlement);
+        chain_pop(&durable->emitter->chains, &durable->repeating);
+    }
+}
+
 void handover_settled(struct durable *durable, const struct settlement *settlement)
 {
     struct named *named = named_find_handle(durable, settlement->handle);
     if (settlement->release.instance != 0)
-        peer_stream_send(durable, settlement->release.instance,
-                         &(struct durable_op){.type = DURABLE_RELEASE,
-                                              .handle = settlement->release.handle,
-                                              .version = settlement->release.version});
+        send_release(durable, *settlement);
     if (named == NULL)
         return;
     struct hosted_part *host = &named->host;

@@ -118,6 +118,12 @@ bool name_index_register(struct durable *durable, const struct named *named)
     return directory_put(durable->env.directory, &entry) == ERROR_OK;
 }
 
+void name_index_unregister(struct durable *durable, const struct named *named)
+{
+    const struct directory_entry entry = entry_of(named, &named->key);
+    directory_delete(durable->env.directory, &entry);
+}
+
 void name_index_update_will(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;

@@ -40,6 +40,7 @@ bool name_index_outranks(const struct name_entry *a, const struct name_entry *b)
 
 /* Adds or updates the name of a hosted session. It ends with the session. False: no memory. */
 bool name_index_register(struct durable *durable, const struct named *named);
+void name_index_unregister(struct durable *durable, const struct named *named);
 
 /* Registers the will while the session is connected, and otherwise withdraws it. */
 void name_index_update_will(struct durable *durable, struct named *named);

@@ -100,6 +100,7 @@ static void clear_replica(struct durable *durable, struct named *named)
 {
     struct replica_part *replica = &named->replica;
     named_set_orphan(durable, named, false, 0);
+    list_remove(&durable->returning, &replica->in_returning);
     named_keep(durable, &replica->record, (struct span){0});
     named_keep(durable, &replica->intents, (struct span){0});
     hashmap_remove(&durable->by_handle, replica_key(replica->source, replica->source_handle));

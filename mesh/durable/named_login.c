@@ -2,6 +2,7 @@
  * on its OPENING session, which a lost connection frees at any time. */
 #include "mesh/durable/named_login.h"
 
+#include "mesh/durable/handover.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
@@ -267,7 +268,7 @@ static bool try_login(struct durable *durable, struct named_login *login)
         resume(durable, login, named);
         return true;
     }
-    if (named != NULL) {
+    if (named != NULL && !named->host.transfer.is_released) {
         hosting_request(durable, named, durable->env.context->instance,
                         login->session->terms->is_fresh);
         return false;
@@ -277,8 +278,11 @@ static bool try_login(struct durable *durable, struct named_login *login)
     if (is_held ? request_from(durable, login, &holders.live)
                 : awaits_adoption(durable, login, &holders.lost) || is_in_doubt(durable, login))
         return false;
-    open_new(durable, login, holders.number);
-    return true;
+    if (named != NULL)
+        handover_close(durable, named, CLOSE_REASON_MOVED);
+    else
+        open_new(durable, login, holders.number);
+    return named == NULL;
 }
 
 void named_login_advance(struct durable *durable, struct named_login *login)
@@ -312,7 +316,7 @@ void named_login_take(struct durable *durable, uint64_t instance, const struct d
         return;
     /* Otherwise the sender's directory is behind, and it asks again when that has changed. */
     struct named *named = named_find_key(durable, &key);
-    if (named != NULL && named->host.name.number == op->number)
+    if (named != NULL && named->host.name.number == op->number && !named->host.transfer.is_released)
         hosting_request(durable, named, instance, op->is_fresh);
 }
 

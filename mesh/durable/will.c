@@ -8,7 +8,10 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/sessions/session_named.h"
 
-enum { POSTPONED_MS = 250 };
+enum {
+    POSTPONED_MS = 250,
+    DETECTION_MS = 20000, /* an isolated node has declared all others dead by then */
+};
 
 static bool decode(const struct session *session, struct emit *emit)
 {
@@ -80,6 +83,17 @@ static void emit_will(struct durable *durable, struct named *named)
     }
 }
 
+/* With writes.min_members, a node that can't reach a replica may be isolated without knowing it. */
+static bool may_be_isolated(const struct durable *durable, const struct named *named,
+                            uint64_t due_ns)
+{
+    const struct mesh_config *config = durable->env.context->config;
+    return config->min_members > 1 && config->copies_number > 0 &&
+           durable_now_ns(durable) - due_ns < DETECTION_MS * MS_NS &&
+           (named->host.is_unreplicated ||
+            named_recipient(durable, named)->ticket > durable->emitter->committed);
+}
+
 void will_update(struct durable *durable, struct named *named)
 {
     const struct hosted_part *host = &named->host;
@@ -87,7 +101,8 @@ void will_update(struct durable *durable, struct named *named)
     if (!named->session->terms->has_will || host->is_will_out)
         return;
     uint64_t due_ns =
-        host->is_ending || host->will_ns < host->grace_ns ? host->grace_ns : host->will_ns;
+        host->is_ending && host->expires_ns < host->will_ns ? host->expires_ns : host->will_ns;
+    due_ns = due_ns > host->grace_ns ? due_ns : host->grace_ns;
     if (now_ns < host->grace_ns && host->is_ending && host->taker.instance != 0)
         clear_will(durable, named); /* the client is back in time, with a new session */
     else if (now_ns < due_ns)
@@ -95,6 +110,8 @@ void will_update(struct durable *durable, struct named *named)
     else if (durable->sync.lacks_members ||
              recipient_is_paused(durable->emitter, named_recipient(durable, named)))
         durable_arm(durable, &named->timer, now_ns + POSTPONED_MS * MS_NS);
+    else if (may_be_isolated(durable, named, due_ns))
+        durable_arm(durable, &named->timer, durable_poll_ns(durable, due_ns));
     else
         emit_will(durable, named);
 }

@@ -168,8 +168,6 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
     int level = find_level(arrival, recipient);
     if (level < 0)
         return ERROR_UNHANDLED;
-    recipient->addressed_origin = arrival->origin;
-    recipient->addressed_seq = arrival->seq;
     return deliver(arrival, recipient, emit_lower_level(target->delivery, (uint8_t)level), NULL);
 }
 
@@ -186,6 +184,10 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
         recipient->has_refused = true;
         return ERROR_MOVED;
     }
+    if (target->group == 0) {
+        recipient->addressed_origin = arrival->origin;
+        recipient->addressed_seq = arrival->seq;
+    }
     enum error code = ERROR_OK;
     if (!is_duplicate(arrival, &recipient->inbox.marks, target->is_continued, target->group != 0) &&
         !is_expired(arrival))
@@ -195,9 +197,6 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
         arrival->ticket = recipient->ticket;
     return code;
 }
-
-/* As the level of a match: the session gets the message by a transfer that names it. */
-enum { LEVEL_ADDRESSED = UINT8_MAX };
 
 /* Adds a session to the list of matches, or raises its level there. */
 static void add_match(const struct emitter *emitter, struct recipient **matches,
@@ -246,9 +245,8 @@ static void collect_listed(const struct arrival *arrival, const struct local_sel
         if (subscription->is_addressed && arrival->level > 0) { /* (A2) */
             if ((level > 0 && subscription->raised_until <= emitter->barrier.passed) ||
                 is_addressed_to(arrival, recipient))
-                level = LEVEL_ADDRESSED;
-            else
-                level = 0;
+                continue;
+            level = 0;
         }
         add_match(emitter, matches, recipient, level);
     }
@@ -284,10 +282,8 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
         if (node->local->batches != NULL)
             send_to_followers(arrival, node->local);
     }
-    for (; matches != NULL; matches = matches->next) {
-        if (matches->level != LEVEL_ADDRESSED)
-            dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
-    }
+    for (; matches != NULL; matches = matches->next)
+        dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
     return dropped;
 }
 
