@@ -155,7 +155,7 @@ static void verify_first(struct fleet *fleet, struct device *device, const struc
     if (delivery->level > 0) {
         verify_order(fleet, device, entry, newest->queued, true);
         raise_to(&newest->queued, entry->number);
-    } else {
+    } else if (device->opened_ns < entry->sent_ns) {
         verify_order(fleet, device, entry, entry->level == 0 ? newest->any : newest->acked, false);
     }
     raise_to(&newest->any, entry->number);
@@ -267,6 +267,11 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
     uint64_t since_ns = entry->sent_ns;
     uint32_t nodes = entry->will != 0 ? UINT32_MAX : entry->nodes;
     bool is_cut_off = incidents_any_apart(incidents, nodes, device->node, since_ns);
+    const struct device *publisher = &fleet->devices[entry->device];
+    /* A copy of the publisher's session may still have the identifier of an earlier message. */
+    if (entry->level == 2 && publisher->reuses_ids && publisher->expiry_s > 0 &&
+        incidents->partition_ns >= since_ns && publisher->opened_ns >= incidents->onset_ns)
+        return WAIVER_PARTITION;
     if (!device->is_durable)
         return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;
     if (incidents->beyond_ns >= since_ns)
@@ -280,9 +285,7 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
         is_short_lived ||
         (!has_stayed && incidents_any_without_copy(incidents, fleet->world, nodes, since_ns)) ||
         fleet_is_unsettled(fleet, device) || device->forfeited_ns >= since_ns ||
-        device->collided_ns >= since_ns ||
-        (entry->level == 2 && fleet->devices[entry->device].reuses_ids &&
-         fleet->devices[entry->device].opened_ns >= incidents->onset_ns);
+        device->collided_ns >= since_ns;
     return is_waived ? WAIVER_PARTITION : WAIVER_NONE;
 }
 

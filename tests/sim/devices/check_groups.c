@@ -40,6 +40,8 @@ void check_groups_left(struct fleet *fleet, const struct device *device, bool en
         group->churn_ns = now_ns + LINGER_MS * MS_NS;
         if (!ends_session)
             continue;
+        if (device->name[0] == '\0' && fleet_has_node_failed(fleet, device->node, device->life))
+            group->lost_ns = now_ns;
         bool is_adopted = fleet->incidents.disturbed_ns == UINT64_MAX;
         uint64_t ghost_ns =
             now_ns + (is_adopted ? FLEET_GRACE_MS + ADOPTION_MS : LINGER_MS) * MS_NS;
@@ -110,6 +112,8 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
         return fleet_split_since(fleet, since_ns);
     if (receipt->is_skipped || roll.has_forfeited)
         return WAIVER_BARRIER;
+    if (group->lost_ns >= since_ns)
+        return WAIVER_NODE_LOST;
     if (fleet->drop_ns >= since_ns)
         return WAIVER_INBOX_FULL;
     if (entry->ttl_ms != 0)
