@@ -143,10 +143,14 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
     if (message->ttl_ms != 0 && value.ttl_ms == 0)
         value.ttl_ms = 1; /* it still replaces the previous value */
     path->written = entry;
-    if (fields.clears)
+    if (entry->is_withdrawn) {
+        path->code = ERROR_OUTCOME_UNKNOWN;
+        list_append(&emitter->retained.due, &path->link);
+    } else if (fields.clears) {
         retained_values_remove(emitter->env.topics, fields.path, path->number);
-    else
+    } else {
         retained_values_write(emitter->env.topics, &value, entry->may_modify, path->number);
+    }
 }
 
 void retained_update(struct emitter *emitter)
