@@ -21,6 +21,7 @@ enum {
     /* Until publishers' nodes have repeated what they sent to a member of a group. Only its marks
      * tell which of that it had received, so it must not end earlier. */
     MEMBER_MS = 1500,
+    LOGIN_MS = 100, /* a session that was handed over waits at least this long for its login */
     REVIEW_MS = 100,
     ADOPTED_AT_ONCE = 256, /* about two milliseconds of work */
 };
@@ -90,6 +91,8 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         record->is_connected ? (uint64_t)record->expiry_s * 1000 : record->expires_in_ms;
     uint64_t will_ms =
         record->is_connected ? (uint64_t)record->will_delay_s * 1000 : record->will_in_ms;
+    if (is_handover && expires_ms < LOGIN_MS)
+        expires_ms = LOGIN_MS;
     host->expires_ns = now_ns + expires_ms * MS_NS;
     host->will_ns = now_ns + will_ms * MS_NS;
     if (!is_handover || record->grace_ms > 0)
@@ -256,6 +259,21 @@ static bool supersedes(const struct name_entry *host, const struct named *named,
     return host->instance != 0 && session_id_equal(host->session, named->id) &&
            (host->name.base_epoch != record->epoch ? host->name.base_epoch > record->epoch
                                                    : host->name.base_version >= named->version);
+}
+
+void adoption_name_seen(struct durable *durable, const struct name_key *key,
+                        const struct handler *handler)
+{
+    struct named *named = named_find_orphan(durable, key);
+    struct name_entry entry = {.instance = handler->shard->writer, .session = handler->session};
+    if (named == NULL ||
+        schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
+        return;
+    const struct durable_record record = state_codec_record(durable, named);
+    if (supersedes(&entry, named, &record)) {
+        named->replica.successor = entry.instance;
+        named_set_orphan(durable, named, true, entry.instance);
+    }
 }
 
 enum orphan_verdict { ORPHAN_WAITS, ORPHAN_IS_DUE, ORPHAN_IS_USELESS };

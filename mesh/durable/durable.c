@@ -46,6 +46,8 @@ static void on_changed(void *self, struct recipient *recipient, unsigned change)
 {
     struct durable *durable = self;
     struct named *named = durable->by_slot[recipient->session->slot];
+    if (recipient->has_stranded && !named->host.is_connected)
+        durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
     if (!recipient->session->is_durable) {
         if ((change & RECIPIENT_CHANGED_RECORD) != 0 && !named->host.is_member &&
             has_acknowledged_group(recipient)) {
@@ -77,6 +79,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     if (named != NULL)
         named_wake(durable, named);
     named_wake_login(durable, &key);
+    adoption_name_seen(durable, &key, handler);
 }
 
 /* ---- lifecycle ---- */
@@ -105,6 +108,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     slots_init(&durable->peers, memory);
     hashmap_init_trusted(&durable->by_handle, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->by_key, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->orphans_by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->logins_by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->peers_by_instance, memory, MEMORY_TABLES, salt);
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
@@ -148,6 +152,7 @@ void durable_destroy(struct durable **durable)
     slots_clear(&self->peers);
     hashmap_clear(&self->by_handle);
     hashmap_clear(&self->by_key);
+    hashmap_clear(&self->orphans_by_key);
     hashmap_clear(&self->logins_by_key);
     hashmap_clear(&self->peers_by_instance);
     timer_wheel_cancel(context->deadlines, &self->tick);

@@ -22,6 +22,7 @@ enum {
     TARGETS_OF_BUCKET_MAX = 3, /* the upper limit of copies.number */
     HOLDERS_MAX = DURABLE_NODES_MAX - 1,
     DURABLE_TICK_MS = 500, /* at most between two ticks, while there are sessions */
+    STRANDED_MS = 1000,    /* an offline member looks for a connected one to take its messages */
 };
 
 /* Values of deadline.purpose in DEADLINE_DURABLE. */
@@ -242,10 +243,11 @@ struct durable {
     struct op_chunk *spent; /* a link may refer to them until the pull ends */
     uint64_t stop_ticket;
 
-    struct list orphans;  /* replicas whose source is lost */
-    uint32_t unhosted;    /* of these, those that no live node is known to host */
-    uint64_t orphans_ns;  /* when they are reviewed next */
-    uint64_t restored_ns; /* since when those from the file may be adopted; 0: not yet */
+    struct list orphans;           /* replicas whose source is lost */
+    struct hashmap orphans_by_key; /* one of each name */
+    uint32_t unhosted;             /* of these, those that no live node is known to host */
+    uint64_t orphans_ns;           /* when they are reviewed next */
+    uint64_t restored_ns;          /* since when those from the file may be adopted; 0: not yet */
 
     struct {
         enum sync_phase phase;

@@ -13,6 +13,7 @@
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
+#include "mesh/emit/window.h"
 
 enum {
     TRANSFER_MS = 6000,  /* publishers' nodes keep refused messages for 10 s */
@@ -59,6 +60,7 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
     if (peer == NULL || !peer->is_member)
         return;
     named_recipient(durable, named)->is_frozen = true;
+    window_withdraw(durable->emitter, named->id);
     host->transfer.instance = instance;
     host->transfer.kind = kind;
     host->transfer.sent_ns = durable_now_ns(durable);

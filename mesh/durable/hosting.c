@@ -99,6 +99,8 @@ static void destroy(struct durable *durable, struct named *named)
 {
     const struct hosted_part *host = &named->host;
     named->session->reason = host->reason;
+    if (host->is_will_out) /* a login has stopped waiting for it */
+        window_withdraw(durable->emitter, named->id);
     replicator_forget(durable, named);
     if (host->transfer.instance != 0) /* its groups' messages have gone with it */
         inbox_clear(&durable->emitter->store, named_inbox(durable, named));
@@ -157,6 +159,7 @@ void hosting_ousted(struct durable *durable, struct named *named, uint64_t versi
         return;
     /* The other node lacked these keys, so it has routed the client's retries as new messages. */
     window_cancel_unrouted(durable->emitter, named_recipient(durable, named), version);
+    window_withdraw(durable->emitter, named->id);
     will_drop(durable, named);
     named_wake(durable, named);
     if (named->host.is_connected)
@@ -199,8 +202,13 @@ static void advance_ending(struct durable *durable, struct named *named)
 static void advance_offline(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
-    const struct recipient *recipient = named_recipient(durable, named);
-    durable_arm(durable, &named->timer, host->expires_ns);
+    struct recipient *recipient = named_recipient(durable, named);
+    durable_arm(durable, &named->timer,
+                host->taker.instance == 0 ? host->expires_ns : host->taker.until_ns);
+    if (recipient->has_stranded && host->taker.instance == 0) {
+        recipient_reassign_stranded(durable->emitter, recipient);
+        durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
+    }
     if (host->taker.instance == 0 || (host->is_will_out && !has_waited(durable, named, WILL_MS)))
         return;
     if (host->taker.instance == durable->env.context->instance) {
@@ -237,7 +245,7 @@ void hosting_advance(struct durable *durable, struct named *named)
     }
     if (host->taker.instance != 0 && host->taker.is_fresh)
         hosting_end(durable, named, CLOSE_REASON_REPLACED);
-    else if (now_ns >= host->expires_ns)
+    else if (host->taker.instance == 0 && now_ns >= host->expires_ns)
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
     will_update(durable, named);
     if (host->is_ending)

@@ -186,6 +186,11 @@ struct named *named_find_key(const struct durable *durable, const struct name_ke
     return find(durable, &durable->by_key, name_index_hash(key));
 }
 
+struct named *named_find_orphan(const struct durable *durable, const struct name_key *key)
+{
+    return find(durable, &durable->orphans_by_key, name_index_hash(key));
+}
+
 /* ---- changes ---- */
 
 void named_mark_unsaved(struct durable *durable, struct named *named)
@@ -244,10 +249,14 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
     struct replica_part *replica = &named->replica;
     bool was_orphan = list_has(&durable->orphans, &replica->in_orphans);
     durable->unhosted -= was_orphan && replica->seen_at == 0;
-    if (is_orphan && !was_orphan)
+    if (is_orphan && !was_orphan) {
         list_append(&durable->orphans, &replica->in_orphans);
-    else if (!is_orphan)
+        (void)hashmap_put(&durable->orphans_by_key, name_index_hash(&named->key), named->slot);
+    } else if (!is_orphan && was_orphan) {
         list_remove(&durable->orphans, &replica->in_orphans);
+        if (named_find_orphan(durable, &named->key) == named)
+            hashmap_remove(&durable->orphans_by_key, name_index_hash(&named->key));
+    }
     replica->seen_at = seen_at;
     durable->unhosted += is_orphan && seen_at == 0;
     publish_gauge(durable);

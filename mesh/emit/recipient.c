@@ -448,6 +448,14 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
         recipient_wake(emitter, recipient);
 }
 
+static void note_stranded(struct emitter *emitter, struct recipient *recipient)
+{
+    if (recipient->has_stranded)
+        return;
+    recipient->has_stranded = true;
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_LAZILY);
+}
+
 static void reassign_from(struct emitter *emitter, struct recipient *recipient, uint64_t from,
                           uint64_t group, enum reassignment how)
 {
@@ -460,10 +468,12 @@ static void reassign_from(struct emitter *emitter, struct recipient *recipient, 
         bool is_in_flight =
             at < inbox->cursor && sessions_state(recipient->session) == SESSION_ACTIVE;
         if (entry == NULL || !recipient_may_reassign(entry) ||
-            (group != 0 && entry->group != group) ||
-            (how == REASSIGN_IF_CONNECTED &&
-             (is_in_flight || !groups_has_member(emitter, entry->group, &query))))
+            (group != 0 && entry->group != group) || (how == REASSIGN_IF_CONNECTED && is_in_flight))
             continue;
+        if (how == REASSIGN_IF_CONNECTED && !groups_has_member(emitter, entry->group, &query)) {
+            note_stranded(emitter, recipient);
+            continue;
+        }
         struct window_entry *reassigned =
             window_reassign(emitter, entry->message, entry->group, entry->level, query.sender);
         if (how != REASSIGN_ALL) {
@@ -492,11 +502,27 @@ void recipient_reassign_last(struct emitter *emitter, struct recipient *recipien
     reassign_from(emitter, recipient, recipient->inbox.next - 1, 0, REASSIGN_IF_CONNECTED);
 }
 
+void recipient_reassign_stranded(struct emitter *emitter, struct recipient *recipient)
+{
+    const struct member_query query = {
+        .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_CONNECTED};
+    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next) {
+        const struct emit_subscription *member =
+            CONTAINER_OF(at, struct emit_subscription, of_recipient);
+        if (member->group_bytes > 0 && groups_has_member(emitter, member->id, &query)) {
+            recipient->has_stranded = false;
+            recipient_reassign(emitter, recipient, 0, REASSIGN_IF_CONNECTED);
+            return;
+        }
+    }
+}
+
 void recipient_restart(struct emitter *emitter, struct recipient *recipient)
 {
     recipient->connection++;
     recipient->unanswered = 0;
     recipient->fence = ERROR_OK;
+    recipient->has_stranded = false;
     recipient->admitted = 0; /* its window may differ */
     forget_losses(emitter, recipient);
     inbox_rewind(&recipient->inbox);

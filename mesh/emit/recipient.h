@@ -85,6 +85,9 @@ void recipient_reassign(struct emitter *emitter, struct recipient *recipient, ui
 /* Does that for the newest entry, if its group has a connected member. */
 void recipient_reassign_last(struct emitter *emitter, struct recipient *recipient);
 
+/* Does that for all entries, if one of the session's groups now has a connected member. */
+void recipient_reassign_stranded(struct emitter *emitter, struct recipient *recipient);
+
 /* Starts a new connection of the session: earlier replies are void, and the inbox is sent again. */
 void recipient_restart(struct emitter *emitter, struct recipient *recipient);
 

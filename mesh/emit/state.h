@@ -105,6 +105,7 @@ struct recipient {
     bool is_frozen;       /* it is moving: addressed messages are refused, and nothing is sent */
     bool is_refusing;     /* addressed messages are refused */
     bool has_refused;     /* one was, for either reason */
+    bool has_stranded;    /* entries stayed because their group had no connected member */
     bool is_tracked;      /* its changes are reported to emitter->on_changed */
     uint64_t version;     /* set there; it counts them */
     uint64_t admitted;    /* its replicas count the entries below this position as in flight */
@@ -164,6 +165,7 @@ struct window_entry {
     bool may_modify;        /* the publisher has modify_topic at the path */
     bool is_awaited;        /* the owner's connection expects a reply */
     bool is_after_overflow; /* it was reassigned because an inbox was full */
+    bool is_withdrawn;      /* its retained write is not started again */
     bool is_answered;
 };
 

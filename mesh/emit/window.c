@@ -252,6 +252,14 @@ void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient
     }
 }
 
+void window_withdraw(struct emitter *emitter, struct session_id sender)
+{
+    for (struct list_node *at = emitter->retained.pending.first; at != NULL; at = at->next) {
+        struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_write);
+        entry->is_withdrawn = entry->is_withdrawn || session_id_equal(entry->sender, sender);
+    }
+}
+
 void window_due(struct emitter *emitter)
 {
     struct window_entry *entry;

@@ -66,6 +66,10 @@ void window_remove_key(struct emitter *emitter, struct recipient *recipient,
 /* Refuses the recipient's unrouted messages whose keys were added after that version. */
 void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient, uint64_t version);
 
+/* Stops the pending retained writes of a session that continues elsewhere, where they could replace
+ * later ones. O(pending writes). */
+void window_withdraw(struct emitter *emitter, struct session_id sender);
+
 /* Answers the entries that have reached emit.timeout with OUTCOME_UNKNOWN. They stay. */
 void window_due(struct emitter *emitter);
 
