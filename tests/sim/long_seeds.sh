@@ -18,4 +18,8 @@ simulate --runs 500 --nodes 20 --minutes 2
 simulate --runs 100 --nodes 50 --minutes 2
 simulate --runs 50 --nodes 100 --minutes 5
 simulate --runs 100 --nodes 5 --minutes 60
+simulate --runs 5000 --minutes 0.5 --emit
+for nodes in 2 3 5; do
+    simulate --runs 5000 --minutes 0.5 --mqtt --nodes "$nodes"
+done
 exit "$failed"

@@ -7,9 +7,9 @@ set -u
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
-    fixed=120 fresh=30 sometimes=''
+    fixed=120 fresh=30 devices=3 sometimes=''
 else
-    fixed=2000 fresh=500 sometimes=--sometimes
+    fixed=2000 fresh=500 devices=50 sometimes=--sometimes
 fi
 
 simulate --seed 1 --runs "$fixed" --minutes 0.5 $sometimes
@@ -32,5 +32,9 @@ simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 2 --faults none
 simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 3 --faults none
 simulate --seed 1 --runs 20 --minutes 0.5 --grants
 simulate --seed 1 --runs 60 --minutes 0.5 --expiry
+simulate --seed 1 --runs "$devices" --minutes 0.5 --emit
+for nodes in 2 3 5; do
+    simulate --seed 1 --runs "$devices" --minutes 0.5 --mqtt --nodes "$nodes"
+done
 simulate --seed 1 --runs 5 --nodes 20 --minutes 1
 exit "$failed"

@@ -17,6 +17,8 @@ simulate --seed 3001 --runs 150 --minutes 0.5
 for workload in movers shared rooms texts limits retries expiry; do
     simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload"
 done
+simulate --seed 3001 --runs 10 --minutes 0.5 --emit
+simulate --seed 3001 --runs 10 --minutes 0.5 --mqtt --nodes 3
 for workload in messages disks; do
     simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload" --faults none
 done

@@ -4,7 +4,7 @@
  * chosen is not visible, so the waivers depend on what happened to any of them. An anchor is a
  * member that has been connected ever since: it can always take over. */
 
-enum { LINGER_MS = 3000, ADOPTION_MS = 12000 };
+enum { LINGER_MS = 3000, UNDETECTED_MS = 5000, ADOPTION_MS = 12000 };
 
 static bool is_member(const struct device *device, uint32_t slot)
 {
@@ -40,8 +40,6 @@ void check_groups_left(struct fleet *fleet, const struct device *device, bool en
         group->churn_ns = now_ns + LINGER_MS * MS_NS;
         if (!ends_session)
             continue;
-        if (device->name[0] == '\0' && fleet_has_node_failed(fleet, device->node, device->life))
-            group->lost_ns = now_ns;
         bool is_adopted = fleet->incidents.disturbed_ns == UINT64_MAX;
         uint64_t ghost_ns =
             now_ns + (is_adopted ? FLEET_GRACE_MS + ADOPTION_MS : LINGER_MS) * MS_NS;
@@ -62,7 +60,8 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
     enum waiver waiver = fleet_split_since(fleet, since_ns);
     if (entry->level == 0)
         waiver = WAIVER_NONE;
-    else if (waiver == WAIVER_NONE && fleet->incidents.loss_ns >= since_ns)
+    else if (waiver == WAIVER_NONE &&
+             fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
         waiver = WAIVER_NODE_LOST; /* the publisher's, or one that was passing the message on */
     else if (waiver == WAIVER_NONE && entry->sends > 1 &&
              incidents_any_impaired(&fleet->incidents, entry->nodes, since_ns))
@@ -112,8 +111,9 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
         return fleet_split_since(fleet, since_ns);
     if (receipt->is_skipped || roll.has_forfeited)
         return WAIVER_BARRIER;
-    if (group->lost_ns >= since_ns)
-        return WAIVER_NODE_LOST;
+    if (fleet->world->subject == SUBJECT_EMIT && group->left_ns >= since_ns &&
+        fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
+        return WAIVER_NODE_LOST; /* a member without a name has no replica */
     if (fleet->drop_ns >= since_ns)
         return WAIVER_INBOX_FULL;
     if (entry->ttl_ms != 0)

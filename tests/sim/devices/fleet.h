@@ -167,7 +167,6 @@ struct will {
 struct group {
     uint64_t churn_ns; /* a member's connection ended, or its permission changed */
     uint64_t left_ns;  /* a member's session ended */
-    uint64_t lost_ns;  /* that of a member without a name, which has no replica, with its node */
     uint64_t ghost_ns; /* the cluster may still have had such a session */
 };
 

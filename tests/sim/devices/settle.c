@@ -82,6 +82,12 @@ static void await_calm(struct fleet *fleet, uint32_t calm_ms)
     (void)is_complete(fleet);
 }
 
+static bool may_have_stale_keys(const struct fleet *fleet, const struct device *device)
+{
+    return fleet->incidents.partition_ns == UINT64_MAX && device->reuses_ids &&
+           device->is_publisher && device->opened_ns >= fleet->incidents.onset_ns;
+}
+
 /* A session that may have lost changes is replaced, so that the next period is strict again. */
 static bool refresh_damaged(struct fleet *fleet)
 {
@@ -93,6 +99,7 @@ static bool refresh_damaged(struct fleet *fleet)
             check_access_write(fleet, device, device->is_granted);
         if (device->name[0] == '\0' || device->is_twin ||
             !(is_beyond || fleet_is_unsettled(fleet, device) ||
+              may_have_stale_keys(fleet, device) ||
               device->forfeited_ns >= fleet->incidents.period_ns))
             continue;
         habits_refresh(fleet, device);
