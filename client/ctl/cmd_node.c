@@ -814,7 +814,11 @@ int cmd_node_cluster_check(struct ctl *ctl)
     for (;;) {
         if (ctl_connect(ctl) != EXIT_COMPLETE)
             return report_no_session(ctl, text);
+        /* A probe can be lost while a link is rebuilt, so it leaves time for another. */
+        uint32_t whole_ms = ctl->timeout_ms;
+        ctl->timeout_ms = whole_ms / 2 < least_ms ? least_ms : whole_ms / 2;
         enum verdict verdict = check_cluster(ctl, (uint32_t)expected, text, sizeof text);
+        ctl->timeout_ms = whole_ms;
         uint64_t now_ms = ctl_now_ms();
         if (verdict == VERDICT_OK || now_ms >= end_ms)
             return print_verdict(ctl, add_storage(ctl, verdict, text, sizeof text), text);
