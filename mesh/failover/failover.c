@@ -311,7 +311,7 @@ static void send_welcome(struct failover *failover, struct arrival *arrival)
     arrival->state = ARRIVAL_WELCOMED;
     wait_for(failover, arrival, FRAME_NS);
     session_import_welcome(failover->env.sessions, session_of(failover, arrival), arrival->id,
-                           epoch, record.reconnect_ms);
+                           epoch, &record);
 }
 
 static void advance_arrival(struct failover *failover, struct arrival *arrival)

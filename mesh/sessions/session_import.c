@@ -23,12 +23,21 @@ void session_import_begin(struct sessions *sessions, struct session *session)
 }
 
 void session_import_welcome(struct sessions *sessions, struct session *session,
-                            struct session_id id, uint32_t epoch, uint32_t reconnect_ms)
+                            struct session_id id, uint32_t epoch,
+                            const struct session_record *record)
 {
     require(session->phase == SESSION_PHASE_ARRIVING);
     struct client_welcome welcome = {.session = id};
+    struct span properties = record->properties; /* the session gets them only after WELCOME */
+    struct property property;
+    enum error error;
+    while (schema_group_next(&property_schema, &properties, &property, &error)) {
+        if (subject_key_of(property.key) == KEY_PRINCIPAL &&
+            property.value.bytes <= PRINCIPAL_BYTES_MAX)
+            welcome.principal = property.value;
+    }
     session->epoch = epoch;
-    session->reconnect_ms = reconnect_ms;
+    session->reconnect_ms = record->reconnect_ms;
     sessions_send_welcome(sessions, session, &welcome);
 }
 

@@ -20,7 +20,8 @@ void session_import_begin(struct sessions *sessions, struct session *session);
 
 /* Sends WELCOME. The client's next frame confirms that it stays with this node. */
 void session_import_welcome(struct sessions *sessions, struct session *session,
-                            struct session_id id, uint32_t epoch, uint32_t reconnect_ms);
+                            struct session_id id, uint32_t epoch,
+                            const struct session_record *record);
 
 /* Queues SESSION_EVENT_ARRIVED, which updates the directory. */
 void session_import_announce(struct sessions *sessions, struct session *session);
