@@ -4,7 +4,7 @@
     tests/bench/emit_scale.py subscriptions 1000000
     tests/bench/emit_scale.py nodes 100
 
-WEFT_BIN names the folder of the programs. 100 nodes keep two cores busy while they start."""
+WEFT_BIN names the folder of the programs. At most 128 nodes."""
 
 import json
 import os
@@ -74,16 +74,20 @@ def measure_subscriptions(mesh: Mesh, count: int) -> None:
 
 
 def run_load(nodes: list[Any], mode: str, *words: str) -> None:
-    line = [os.path.join(BIN, "weftbench"), mode, "-s", ",".join(node.clients for node in nodes),
-            "-c", str(len(nodes)), "-r", "2000", "-d", "5s", "--route", "remote", "--check",
-            "--json", "-", *words]
+    """Runs one weftbench for each half of the nodes, because it takes at most 64 addresses."""
     before, started = cpu_s(nodes), time.monotonic()
-    done = subprocess.run(line, capture_output=True, text=True, check=False)
-    check(done.returncode == 0, f"{mode} passes its checks: {done.stderr}{done.stdout}")
+    runs = [subprocess.Popen([os.path.join(BIN, "weftbench"), mode, "-c", str(len(half)), "-s",
+                              ",".join(node.clients for node in half), "-r", "500", "-d", "5s",
+                              "--route", "remote", "--check", "--json", "-", *words],
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            for half in (nodes[0::2], nodes[1::2])]
+    outputs = [run.communicate() for run in runs]
+    check(all(run.returncode == 0 for run in runs), f"{mode} passes its checks: {outputs}")
     cores = (cpu_s(nodes) - before) / (time.monotonic() - started)
-    latency = json.loads(done.stdout)["latency_us"]
-    report(f"  {' '.join([mode, *words])}, 2,000/s: p50 {latency['p50'] / 1000:.1f} ms, "
-           f"p99 {latency['p99'] / 1000:.1f} ms, {cores:.2f} cores")
+    p50, p99 = (max(json.loads(out)["latency_us"][key] for out, _ in outputs) / 1000
+                for key in ("p50", "p99"))
+    report(f"  {' '.join([mode, *words])}, 1,000/s: p50 {p50:.1f} ms, p99 {p99:.1f} ms, "
+           f"{cores:.2f} cores")
 
 
 def run_loads(nodes: list[Any]) -> None:
@@ -101,9 +105,11 @@ def wait_agreed(nodes: list[Any]) -> None:
 
 def measure_nodes(mesh: Mesh, count: int) -> None:
     started = time.monotonic()
-    nodes = [mesh.start("n0", *PATIENT)]
-    for number in range(1, count):
-        nodes.append(mesh.start(f"n{number}", *PATIENT, seeds=nodes[:1]))
+    nodes: list[Any] = []
+    for number in range(1, count + 1):
+        # With one address for all, the kernel's search for free ports takes most of the CPU time.
+        nodes.append(mesh.start(f"n{number}", "--host", f"127.0.1.{number}", *PATIENT,
+                                seeds=nodes[:1]))
         mesh.wait_ready(nodes[-1])
         if len(nodes) % 20 == 0:
             report(f"  {len(nodes)} are ready after {time.monotonic() - started:.1f} s, "
