@@ -121,13 +121,25 @@ static void dispatch_session_change(struct mesh *mesh, struct session *session, 
     services_session_changed(mesh->services, session, changes);
 }
 
+/* Removes a session's handlers, listener and rooms from the directory. */
+static void remove_registrations(struct directory *directory, struct session_id id)
+{
+    uint32_t cursor = 0;
+    enum handler_kind kind;
+    struct span path;
+    while (directory_handler_of_session(directory, id, &cursor, &kind, &path)) {
+        if ((unsigned)kind < OWNERSHIP_KIND_NODE_INTEREST)
+            (void)directory_handler_unregistered(directory, kind, path, id);
+    }
+}
+
 /* A named session may continue offline. All that only a connected client can use ends. */
 static void end_session(struct mesh *mesh, struct session *session)
 {
     bool continues =
         session->terms != NULL && durable_session_ended(mesh->services->durable, session);
     if (continues) {
-        directory_session_detached(mesh->directory, session->id);
+        remove_registrations(mesh->directory, session->id);
         services_connection_ended(mesh->services, session);
     } else {
         if (session->reason == CLOSE_REASON_MOVED ||

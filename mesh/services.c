@@ -71,6 +71,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     failover->replicator = session_replicator_new(context);
     failover->replicas = session_replicas_new(context);
     commands->emitter = services->emitter = is_ok ? emitter_new(&services->env) : NULL;
+    failover->emitter = services->emitter;
     if (services->emitter != NULL)
         commands->durable = services->durable = durable_new(&services->env, services->emitter);
     if (services->durable == NULL || requests->local_handlers == NULL ||

@@ -611,17 +611,6 @@ void directory_room_left(struct directory *directory, struct session_id session,
         (void)record_entry(directory, &removed);
 }
 
-void directory_session_detached(struct directory *directory, struct session_id id)
-{
-    uint32_t cursor = 0;
-    enum handler_kind kind;
-    struct span path;
-    while (directory_handler_of_session(directory, id, &cursor, &kind, &path)) {
-        if ((unsigned)kind < OWNERSHIP_KIND_NODE_INTEREST)
-            (void)directory_handler_unregistered(directory, kind, path, id);
-    }
-}
-
 struct presence_index *directory_rooms(struct directory *directory)
 {
     return &directory->index.rooms;

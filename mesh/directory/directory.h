@@ -37,9 +37,6 @@ void directory_session_changed(struct directory *directory, struct session_id id
                                enum session_state state);
 void directory_session_closed(struct directory *directory, struct session_id id);
 
-/* Removes the handlers, listener and rooms of a session that continues without its client. */
-void directory_session_detached(struct directory *directory, struct session_id id);
-
 /* Registers a handler for a session of this node. The path is as path_parse gave it. The value has
  * up to OWNERSHIP_VALUE_BYTES_MAX bytes, which every node finds with the handler.
  * ERROR_HANDLER_CONFLICT: the session has one of that kind at that path. ERROR_NO_SUCH_SESSION: not

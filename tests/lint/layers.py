@@ -32,7 +32,7 @@ MESH_ROOMS = {
 }
 for service, used in {"requests": set(), "commands": {"requests", "failover", "durable", "emit"},
                       "events": set(), "presence": set(), "auth": {"requests"},
-                      "failover": set(), "grants": set(), "emit": set(),
+                      "failover": {"emit"}, "grants": set(), "emit": set(),
                       "durable": {"emit"}}.items():
     MESH_ROOMS[service] = MESH_ROOMS["routing"] | {"routing"} | used
 DOOR = "mesh/mesh.h"

@@ -77,6 +77,7 @@ foreach(room "" /auth /base /commands /directory /durable
   weft_unit(mesh${room} LINK unit_cluster weft_mesh PkgConfig::CJSON)
 endforeach()
 target_sources(unit_mesh_emit PRIVATE mesh/topics/pubsub.c)
+target_sources(unit_mesh_durable PRIVATE mesh/topics/pubsub.c mesh/emit/emitters.c)
 weft_unit(daemon LINK weft_daemon JOBS 8)
 weft_unit(client LINK weft_ctl weft_inside JOBS 8)
 weft_unit(bench LINK weft_bench)
