@@ -191,7 +191,8 @@ void lifecycle_stop_update(struct mesh *mesh)
  * then, so this is short: a log entry takes a few milliseconds. */
 #define UNLIST_NS (100 * MS_NS)
 
-/* A named session that keeps emitting is closed after this. Its client repeats what is unanswered. */
+/* A named session that keeps emitting is closed after this. Its client repeats what is
+ * unanswered. */
 #define NAMED_NS (1000 * MS_NS)
 
 enum {

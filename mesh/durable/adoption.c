@@ -125,7 +125,8 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     start_timers(durable, host, &record, is_handover);
     mark_sent(&recipient->inbox, &record);
     marks_open_gaps(&recipient->inbox.marks);
-    (void)name_index_register(durable, named); /* without memory, logins open another session */
+    (void)name_index_register(durable, named,
+                              &named->host.name); /* without memory, logins open another session */
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
     named_update_gauge(durable, named);
     replicator_place_later(durable, named);
@@ -139,6 +140,26 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     named_wake(durable, named);
     named_wake_login(durable, &named->key);
     return true;
+}
+
+/* Removes the adopted keys that the client has since released on the other host. */
+static void release_keys(struct durable *durable, struct recipient *recipient, struct span intents)
+{
+    struct list_node *next;
+    struct reader reader;
+    for (reader_init(&reader, intents); reader.left > 0;) {
+        struct window_key *key = window_find_key(durable->emitter, recipient, reader_u64(&reader));
+        (void)reader_u64(&reader);
+        (void)reader_u64(&reader);
+        if (key != NULL && key->version == 0)
+            key->version = 1;
+    }
+    for (struct list_node *at = recipient->keys.first; at != NULL; at = next) {
+        struct window_key *key = CONTAINER_OF(at, struct window_key, of_recipient);
+        next = at->next;
+        if (key->version == 0)
+            window_remove_key(durable->emitter, recipient, key);
+    }
 }
 
 /* Appends the entries that the hosted session has never had, and frees the replica. */
@@ -166,8 +187,11 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
                                                    .level = entry->level});
     }
     marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
-    /* No epoch may recur, not even one of the other host's. */
     uint32_t epoch = state_codec_record(durable, replica).epoch;
+    if (session_id_equal(into->id, replica->id) && epoch == into->host.name.base_epoch &&
+        into->host.name.base_version != 0 && replica->version > into->host.name.base_version)
+        release_keys(durable, recipient, replica->replica.intents);
+    /* No epoch may recur, not even one of the other host's. */
     if (session_id_equal(into->id, replica->id) && epoch >= into->session->epoch &&
         handover_claim(durable, into->session, epoch))
         named_changed(durable, into, RECIPIENT_CHANGED_RECORD);
@@ -262,17 +286,15 @@ static bool supersedes(const struct name_entry *host, const struct named *named,
 }
 
 void adoption_name_seen(struct durable *durable, const struct name_key *key,
-                        const struct handler *handler)
+                        const struct name_entry *entry)
 {
     struct named *named = named_find_orphan(durable, key);
-    struct name_entry entry = {.instance = handler->shard->writer, .session = handler->session};
-    if (named == NULL ||
-        schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
+    if (named == NULL)
         return;
     const struct durable_record record = state_codec_record(durable, named);
-    if (supersedes(&entry, named, &record)) {
-        named->replica.successor = entry.instance;
-        named_set_orphan(durable, named, true, entry.instance);
+    if (supersedes(entry, named, &record)) {
+        named->replica.successor = entry->instance;
+        named_set_orphan(durable, named, true, entry->instance);
     }
 }
 
@@ -314,6 +336,12 @@ static void discard(struct durable *durable, struct named *named)
 {
     const struct durable_record record = state_codec_record(durable, named);
     struct inbox *inbox = &named->replica.inbox;
+    /* To other nodes it looks adopted and ended, so that they stop waiting for it. */
+    (void)name_index_register(durable, named,
+                              &(struct durable_name){.number = record.number,
+                                                     .base_epoch = record.epoch,
+                                                     .base_version = named->version});
+    name_index_unregister(durable, named);
     mark_sent(inbox, &record);
     for (uint64_t at = inbox->first; at < inbox->next; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);

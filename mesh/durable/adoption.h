@@ -4,7 +4,7 @@
 #ifndef WEFT_MESH_DURABLE_ADOPTION_H
 #define WEFT_MESH_DURABLE_ADOPTION_H
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/name_index.h"
 
 /* Hosts or merges a replica that its source has transferred, or drops it. */
 void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind);
@@ -14,7 +14,7 @@ void adoption_mark_orphans(struct durable *durable, const struct durable_peer *p
 
 /* Notes another node's new directory entry of a name, which may be gone before the next review. */
 void adoption_name_seen(struct durable *durable, const struct name_key *key,
-                        const struct handler *handler);
+                        const struct name_entry *entry);
 
 /* Adopts or drops the orphans that are due, within a budget. */
 void adoption_update(struct durable *durable);

@@ -16,7 +16,8 @@
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/recipient.h"
-#include "mesh/sessions/session_named.h"
+#include "mesh/emit/routes.h"
+#include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
 
 enum {
@@ -71,15 +72,20 @@ static void on_finished(void *self, uint64_t token, enum error code)
 static void on_name_registered(void *self, const struct handler *handler)
 {
     struct durable *durable = self;
+    struct name_entry entry = {.instance = handler->shard->writer, .session = handler->session};
     struct name_key key;
-    if (handler->shard->writer == durable->env.context->instance ||
-        !name_index_parse(handler_index_path(handler->path), &key))
+    if (!name_index_parse(handler_index_path(handler->path), &key) ||
+        schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
+        return;
+    if (!entry.name.is_served && handler->shard->visibility == SHARD_LIVE)
+        routes_note_continued(durable->emitter, entry.session, entry.name.base_epoch);
+    if (entry.instance == durable->env.context->instance)
         return;
     struct named *named = named_find_key(durable, &key);
     if (named != NULL)
         named_wake(durable, named);
     named_wake_login(durable, &key);
-    adoption_name_seen(durable, &key, handler);
+    adoption_name_seen(durable, &key, &entry);
 }
 
 /* ---- lifecycle ---- */

@@ -31,8 +31,8 @@ bool durable_session_ended(struct durable *durable, struct session *session);
 /* Handles bits of enum session_change of a session with a name. */
 void durable_session_changed(struct durable *durable, struct session *session, unsigned changes);
 
-/* Returns whether the messages of named sessions must stay in the backlog: this node has stalled, and
- * their clients may have repeated them on another one. */
+/* Returns whether the messages of named sessions must stay in the backlog: this node has stalled,
+ * and their clients may have repeated them on another one. */
 bool durable_holds_input(const struct durable *durable);
 
 /* Fills in a session's inbox, and the expiry and replicas of a named one. */

@@ -78,6 +78,7 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
         return;
     if (!op->is_whole && named->host.transfer.kind == DURABLE_HANDOVER) {
         named->host.transfer.is_released = true;
+        peer_sync_probe(durable, durable_peer_of(durable, instance));
         name_index_unregister(durable, named);
         replicator_forget(durable, named);
         named->host.is_stored = false;
@@ -173,7 +174,9 @@ static void review_released(struct durable *durable, struct named *named)
 {
     const struct durable_peer *peer = durable_peer_of(durable, named->host.transfer.instance);
     uint64_t now_ns = durable_now_ns(durable);
-    if (peer == NULL || !peer->is_member ||
+    bool has_ended =
+        directory_locate(durable->env.directory, named->id).epoch == named->session->epoch;
+    if (peer == NULL || !peer->is_member || (has_ended && peer_sync_is_current(durable, peer)) ||
         now_ns - named->host.transfer.sent_ns >= RELEASED_MS * MS_NS)
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else

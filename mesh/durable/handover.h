@@ -29,8 +29,8 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
 /* Handles DURABLE_RELEASE. */
 void handover_released(struct durable *durable, uint64_t instance, const struct durable_op *op);
 
-/* Claims the session in a new epoch above that one, which makes publishers' nodes send their pending messages
- * again. Returns false without memory. */
+/* Claims the session in a new epoch above that one, which makes publishers' nodes send their
+ * pending messages again. Returns false without memory. */
 bool handover_claim(struct durable *durable, struct session *session, uint32_t above);
 
 /* Queues a settlement for the session's changes so far and a new barrier. */

@@ -13,8 +13,8 @@
 #include "mesh/emit/following.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
-#include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/session_terms.h"
 
 enum {
     REQUEST_MS = 1000, /* a waiting login repeats its request several times within it */

@@ -2,8 +2,8 @@
 #include "mesh/durable/name_index.h"
 
 #include "mesh/base/blake2b.h"
-#include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/session_terms.h"
 
 enum { LETTER_NAME = 'n', LETTER_WILL = 'w', VALUE_BYTES_MAX = 64 };
 
@@ -30,7 +30,7 @@ static struct name_key digest(uint8_t letter, const struct session *session, str
 
 struct name_key name_index_key(const struct session *session)
 {
-    return digest(LETTER_NAME, session, session_named_name(session), (struct span){0});
+    return digest(LETTER_NAME, session, session_terms_name(session), (struct span){0});
 }
 
 static struct name_key will_key(const struct session *session)
@@ -107,12 +107,13 @@ static struct directory_entry entry_of(const struct named *named, const struct n
         .session = named->id, .handler_kind = OWNERSHIP_KIND_NAME, .path = name_key_span(key)};
 }
 
-bool name_index_register(struct durable *durable, const struct named *named)
+bool name_index_register(struct durable *durable, const struct named *named,
+                         const struct durable_name *name)
 {
     uint8_t value[VALUE_BYTES_MAX];
     struct writer writer;
     writer_init(&writer, value, sizeof value);
-    schema_encode(&durable_name_schema, &named->host.name, &writer);
+    schema_encode(&durable_name_schema, name, &writer);
     struct directory_entry entry = entry_of(named, &named->key);
     entry.value = span_of(value, sizeof value - writer.left);
     return directory_put(durable->env.directory, &entry) == ERROR_OK;

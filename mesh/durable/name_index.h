@@ -39,7 +39,8 @@ struct name_holders name_index_find(const struct durable *durable, const struct 
 bool name_index_outranks(const struct name_entry *a, const struct name_entry *b);
 
 /* Adds or updates the name of a hosted session. It ends with the session. False: no memory. */
-bool name_index_register(struct durable *durable, const struct named *named);
+bool name_index_register(struct durable *durable, const struct named *named,
+                         const struct durable_name *name);
 void name_index_unregister(struct durable *durable, const struct named *named);
 
 /* Registers the will while the session is connected, and otherwise withdraws it. */

@@ -11,6 +11,7 @@
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/emit/routes.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
@@ -131,7 +132,7 @@ static void open_new(struct durable *durable, struct named_login *login, uint64_
             .is_served = true,
             .is_durable = session->is_durable,
             .is_fresh = session->terms->is_fresh};
-    if (is_listed && name_index_register(durable, named)) {
+    if (is_listed && name_index_register(durable, named, &named->host.name)) {
         named_login_destroy(durable, login);
         session_lifecycle_welcome(durable->env.sessions, session);
         durable->hooks.opened(durable->hooks.owner, session);
@@ -185,7 +186,8 @@ static void resume(struct durable *durable, struct named_login *login, struct na
     name->number = next_number(durable, highest > name->number ? highest : name->number);
     name->is_served = true;
     name->is_durable = named->session->terms->expiry_s > 0;
-    (void)name_index_register(durable, named); /* without memory, the old number stays */
+    (void)name_index_register(durable, named,
+                              &named->host.name); /* without memory, the old number stays */
     send_subscriptions(durable, named->session);
     hosting_connected(durable, named);
 }
@@ -239,8 +241,10 @@ static bool awaits_adoption(const struct durable *durable, const struct named_lo
                             const struct name_entry *lost)
 {
     const struct durable_peer *peer = durable_peer_of(durable, lost->instance);
-    if (peer == NULL || !lost->name.is_durable || lost->name.number <= login->gone_number ||
-        login->session->terms->is_fresh || durable->env.context->config->copies_number == 0)
+    if (peer == NULL || !lost->name.is_durable ||
+        routes_has_ended(durable->emitter, lost->session) ||
+        lost->name.number <= login->gone_number || login->session->terms->is_fresh ||
+        durable->env.context->config->copies_number == 0)
         return false;
     return durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS;
 }

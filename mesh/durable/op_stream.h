@@ -1,5 +1,6 @@
 /* op_stream.h - encodes operations (proto/durable.h) into chunks, and decodes them again. A stream
- * carries each message once, however many inboxes hold it, and splits operations that are too large.
+ * carries each message once, however many inboxes hold it, and splits operations that are too
+ * large.
  * Memory: MEMORY_INBOXES. The callers pace what they write, so allocation does not fail. */
 #ifndef WEFT_MESH_DURABLE_OP_STREAM_H
 #define WEFT_MESH_DURABLE_OP_STREAM_H

@@ -1,5 +1,5 @@
-/* replica_store.h - the receiving side of a member's stream: stores its replicas, and dispatches its
- * other operations. */
+/* replica_store.h - the receiving side of a member's stream: stores its replicas, and dispatches
+ * its other operations. */
 #ifndef WEFT_MESH_DURABLE_REPLICA_STORE_H
 #define WEFT_MESH_DURABLE_REPLICA_STORE_H
 

@@ -1,5 +1,5 @@
-/* session_file.c - a reader tolerates missing blocks, and changes of sessions that it does not know,
- * because a replacing file begins in the middle of the stream of changes. */
+/* session_file.c - a reader tolerates missing blocks, and changes of sessions that it does not
+ * know, because a replacing file begins in the middle of the stream of changes. */
 #include "mesh/durable/session_file.h"
 
 #include "mesh/durable/named.h"

@@ -1,6 +1,6 @@
-/* session_file.h - the blocks of the sessions file: the sessions that this node hosts or replicates,
- * as two streams of operations. One has the net changes of each round. The other has whole sessions,
- * for a file that replaces an older one; both go into that file meanwhile.
+/* session_file.h - the blocks of the sessions file: the sessions that this node hosts or
+ * replicates, as two streams of operations. One has the net changes of each round. The other has
+ * whole sessions, for a file that replaces an older one; both go into that file meanwhile.
  *
  * A restored session is a replica without a source, so adoption.h decides whether it is used. See
  * mesh_persist_changes for the functions. */

@@ -5,7 +5,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/window.h"
-#include "mesh/sessions/session_named.h"
+#include "mesh/sessions/session_terms.h"
 
 enum {
     SMALL_BYTES = 2048, /* most changes fit, and then need no allocation */

@@ -6,7 +6,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/emit/publish.h"
 #include "mesh/emit/recipient.h"
-#include "mesh/sessions/session_named.h"
+#include "mesh/sessions/session_terms.h"
 
 enum {
     POSTPONED_MS = 250,

@@ -180,13 +180,13 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL)
         return ERROR_UNHANDLED;
-    if (recipient->is_frozen || recipient->is_refusing) {
-        recipient->has_refused = true;
-        return ERROR_MOVED;
-    }
     if (target->group == 0) {
         recipient->addressed_origin = arrival->origin;
         recipient->addressed_seq = arrival->seq;
+    }
+    if (recipient->is_frozen || recipient->is_refusing) {
+        recipient->has_refused = true;
+        return ERROR_MOVED;
     }
     enum error code = ERROR_OK;
     if (!is_duplicate(arrival, &recipient->inbox.marks, target->is_continued, target->group != 0) &&
@@ -215,7 +215,8 @@ static void add_match(const struct emitter *emitter, struct recipient **matches,
 /* Returns whether the session gets the message by address, now or after it has moved. */
 static bool is_addressed_to(const struct arrival *arrival, const struct recipient *recipient)
 {
-    uint64_t passed = arrival->emitter->barrier.passed;
+    bool is_local = arrival->origin == arrival->emitter->env.context->instance;
+    uint64_t passed = is_local ? UINT64_MAX : arrival->emitter->barrier.passed;
     if (recipient->addressed_seq == arrival->seq && recipient->addressed_origin == arrival->origin)
         return true;
     for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {

@@ -111,10 +111,14 @@ static void answer_requests(struct emitter *emitter)
     struct list *requesting = &emitter->barrier.requesting;
     struct list_node *next;
     for (struct list_node *at = requesting->first; at != NULL; at = next) {
-        const struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, barrier.requesting);
+        struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, barrier.requesting);
         next = at->next;
-        if (!directory_has_log(emitter->env.directory, peer->instance, peer->barrier.head) ||
-            !retained_is_settled(emitter, peer->barrier.write_number))
+        if (!directory_has_log(emitter->env.directory, peer->instance, peer->barrier.head))
+            continue;
+        /* Messages that were routed until now may have lacked the peer's interest. */
+        if (peer->barrier.write_number == UINT64_MAX)
+            peer->barrier.write_number = emitter->retained.write_number;
+        if (!retained_is_settled(emitter, peer->barrier.write_number))
             continue;
         list_remove(requesting, at);
         send_answer(emitter, peer);
@@ -178,7 +182,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     if (message->correlation < peer->barrier.correlation)
         return ERROR_OK;
     if (message->correlation > peer->barrier.correlation)
-        peer->barrier.write_number = emitter->retained.write_number;
+        peer->barrier.write_number = UINT64_MAX;
     peer->barrier.correlation = message->correlation;
     peer->barrier.head = fields.head;
     if (!list_has(&emitter->barrier.requesting, &peer->barrier.requesting))

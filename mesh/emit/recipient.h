@@ -72,7 +72,7 @@ static inline bool recipient_may_reassign(const struct inbox_entry *entry)
 }
 
 enum reassignment {
-    REASSIGN_IF_CONNECTED, /* entries stay unless the group has a connected member that takes them */
+    REASSIGN_IF_CONNECTED, /* entries stay unless a connected member takes them */
     REASSIGN_ALL,          /* the session leaves the group, or ends */
     REASSIGN_ALL_HELD,     /* likewise, but entries stay until another member has taken them */
 };

@@ -23,6 +23,9 @@ void routes_init(struct emitter *emitter)
     slots_init(&emitter->routes.slots, &context->memory);
     hashmap_init_trusted(&emitter->routes.by_session, &context->memory, MEMORY_INBOXES,
                          random_u64(&context->random));
+    for (int i = 0; i < 2; i++)
+        hashmap_init_trusted(&emitter->routes.continued[i], &context->memory, MEMORY_TABLES,
+                             emitter->routes.by_session.salt);
 }
 
 static struct hashmap_key key_of(struct session_id session)
@@ -94,6 +97,8 @@ void routes_clear(struct emitter *emitter)
     }
     slots_clear(&emitter->routes.slots);
     hashmap_clear(&emitter->routes.by_session);
+    hashmap_clear(&emitter->routes.continued[0]);
+    hashmap_clear(&emitter->routes.continued[1]);
 }
 
 static struct route *get_route(struct emitter *emitter, struct session_id session)
@@ -215,6 +220,31 @@ static void send_targets(struct emitter *emitter, struct route *route, struct em
     }
 }
 
+void routes_note_continued(struct emitter *emitter, struct session_id session, uint32_t epoch)
+{
+    struct hashmap *maps = emitter->routes.continued;
+    if (emit_now_ns(emitter) >= emitter->routes.continued_ns) {
+        const struct hashmap newer = maps[0];
+        hashmap_clear(&maps[1]);
+        maps[0] = maps[1];
+        maps[1] = newer;
+        emitter->routes.continued_ns = emit_now_ns(emitter) + PARKED_NS;
+    }
+    if (epoch != HASHMAP_NONE)
+        (void)hashmap_put(&maps[0], key_of(session), epoch); /* otherwise its routes wait */
+}
+
+bool routes_has_ended(const struct emitter *emitter, struct session_id session)
+{
+    struct session_location at = directory_locate(emitter->env.directory, session);
+    for (int i = 0; i < 2 && at.is_host_down; i++) {
+        uint32_t epoch = hashmap_get(&emitter->routes.continued[i], key_of(session));
+        if (epoch != HASHMAP_NONE && epoch >= at.epoch)
+            return true;
+    }
+    return at.instance == 0;
+}
+
 /* Returns the peer to which targets were sent, or NULL if the route is parked or has ended. */
 static struct emit_peer *dispatch_route(struct emitter *emitter, struct route *route)
 {
@@ -235,8 +265,9 @@ static struct emit_peer *dispatch_route(struct emitter *emitter, struct route *r
     if (peer == NULL)
         route->instance = 0; /* if the same host returns, it is sent everything again */
     uint64_t since_ns = at.is_host_down ? at.lost_ns : route->parked_ns;
-    if (at.instance == 0 || emit_now_ns(emitter) >= since_ns + PARKED_NS)
-        give_up(emitter, route, at.instance != 0);
+    bool has_ended = routes_has_ended(emitter, route->session);
+    if (has_ended || emit_now_ns(emitter) >= since_ns + PARKED_NS)
+        give_up(emitter, route, !has_ended);
     return NULL;
 }
 

@@ -32,4 +32,9 @@ void routes_lost(struct emitter *emitter, struct transfer *transfer);
 /* Reviews the parked routes, before routes_dispatch. Handles EMIT_TIMER_ROUTES. */
 void routes_due(struct emitter *emitter);
 
+/* Records that another node has continued a session from that epoch. If only the lost host of that
+ * epoch lists it later, it has ended, and nothing needs to wait for its adoption. */
+void routes_note_continued(struct emitter *emitter, struct session_id session, uint32_t epoch);
+bool routes_has_ended(const struct emitter *emitter, struct session_id session);
+
 #endif

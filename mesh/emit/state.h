@@ -304,6 +304,8 @@ struct emitter {
         struct hashmap by_session;
         struct list touched, parked;
         uint64_t directory_hash, scanned_ns; /* at the last scan of the parked ones */
+        struct hashmap continued[2];         /* from session to epoch; the newer one first */
+        uint64_t continued_ns;               /* when the older is dropped */
     } routes;
 
     struct {

@@ -15,6 +15,7 @@
 
 struct failover {
     struct service_env env;
+    struct emitter *emitter;
     struct arrivals *arrivals;
     struct session_replicator *replicator;
     struct session_replicas *replicas;

@@ -1,6 +1,7 @@
 /* session_snapshot.c - writes, reads and checks session records. */
 #include "mesh/failover/session_snapshot.h"
 
+#include "mesh/emit/emit_subscriptions.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_resume.h"
@@ -56,14 +57,19 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
     struct arena *scratch = &failover->env.context->scratch;
     size_t properties_bytes = properties_measure(&session->properties, &all_keys);
     size_t selectors_bytes = measure_selectors(failover, session);
-    uint8_t *parts = arena_new(scratch, properties_bytes + selectors_bytes);
+    size_t emitted_bytes = emit_subscriptions_measure(failover->emitter, session);
+    if (selectors_bytes + emitted_bytes > RECORD_SELECTORS_BYTES_MAX)
+        emitted_bytes = 0; /* the record must fit into a message */
+    uint8_t *parts = arena_new(scratch, properties_bytes + selectors_bytes + emitted_bytes);
     if (parts == NULL)
         return (struct span){0};
     struct writer writer;
     uint8_t bits[RECORD_GRANTED_BYTES_MAX], hashes[RECORD_GRANT_BYTES_MAX];
-    writer_init(&writer, parts, properties_bytes + selectors_bytes);
+    writer_init(&writer, parts, properties_bytes + selectors_bytes + emitted_bytes);
     properties_encode(&session->properties, &all_keys, &writer);
     write_selectors(failover, session, &writer);
+    if (emitted_bytes > 0)
+        emit_subscriptions_encode(failover->emitter, session, &writer);
     struct session_record record = {
         .session = session->id,
         .epoch = session->epoch,
@@ -75,6 +81,7 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
         .is_conflated = session->outbound.merging != MERGING_OFF,
         .properties = span_of(parts, properties_bytes),
         .selectors = span_of(parts + properties_bytes, selectors_bytes),
+        .emitted = span_of(parts + properties_bytes + selectors_bytes, emitted_bytes),
         .granted = write_granted(session, bits),
     };
     reauth_write(failover->env.sessions, session, &record, hashes);
@@ -154,5 +161,11 @@ void session_snapshot_subscribe(struct failover *failover, struct session *sessi
         if (selector_parse(subscription.selector, &selector) == ERROR_OK &&
             !topics_is_subscribed(failover->env.topics, session, selector))
             (void)topics_subscribe(failover->env.topics, session, selector);
+    }
+    rest = record->emitted;
+    while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
+        if (subscription.replay == TOPIC_REPLAY_ALWAYS)
+            subscription.replay = TOPIC_REPLAY_IF_NEW;
+        (void)emit_subscriptions_restore(failover->emitter, session, &subscription);
     }
 }

@@ -1,8 +1,8 @@
 /* keepalive.c - heartbeat scheduling, acknowledgments and credit of client connections. */
 #include "mesh/sessions/keepalive.h"
 
-#include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/session_terms.h"
 #include "proto/kind.h"
 
 /* Two invalid messages may be a client bug; after three in this window it is not trusted. */
@@ -103,7 +103,7 @@ static enum error receive_goodbye(struct sessions *sessions, struct session *ses
     struct client_goodbye goodbye;
     enum error error = schema_decode(&client_goodbye_schema, message->fields, &goodbye);
     if (error == ERROR_OK && session->terms != NULL)
-        session_named_goodbye(sessions, session, &goodbye);
+        session_terms_goodbye(sessions, session, &goodbye);
     if (error == ERROR_OK)
         sessions_close(sessions, session, CLOSE_REASON_CLOSED_BY_CLIENT, (struct span){0});
     return error;

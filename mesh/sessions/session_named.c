@@ -6,53 +6,6 @@
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_table.h"
 
-static uint32_t grant_expiry(const struct sessions *sessions, uint32_t requested_s)
-{
-    uint32_t limit_s = sessions->context->config->session_expiry_max_ms / 1000;
-    return requested_s < limit_s ? requested_s : limit_s;
-}
-
-bool session_named_set_terms(struct sessions *sessions, struct session *session,
-                             const struct client_hello *hello)
-{
-    size_t bytes = hello->will.bytes + hello->will_value.bytes;
-    struct session_terms *terms =
-        memory_new(&sessions->context->memory, MEMORY_PROPERTIES, sizeof *terms + bytes);
-    if (terms == NULL)
-        return false;
-    struct writer writer;
-    writer_init(&writer, terms->bytes, bytes);
-    writer_span(&writer, hello->will);
-    writer_span(&writer, hello->will_value);
-    terms->expiry_s = grant_expiry(sessions, hello->expiry_s);
-    terms->will_delay_s = hello->will_delay_s;
-    terms->is_fresh = hello->is_fresh;
-    terms->has_will = hello->will.bytes > 0;
-    terms->will = span_of(terms->bytes, hello->will.bytes);
-    terms->will_value = span_of(terms->bytes + hello->will.bytes, hello->will_value.bytes);
-    session->terms = terms;
-    session->is_durable = terms->expiry_s > 0;
-    session->reconnect_ms = 0; /* it is resumed by name, never by token */
-    return true;
-}
-
-void session_named_goodbye(const struct sessions *sessions, struct session *session,
-                           const struct client_goodbye *goodbye)
-{
-    struct session_terms *terms = session->terms;
-    terms->detaches = goodbye->detach;
-    terms->has_will = terms->has_will && goodbye->fire_will;
-    if (goodbye->detach && goodbye->expiry_s > 0 && terms->expiry_s > 0)
-        terms->expiry_s = grant_expiry(sessions, goodbye->expiry_s);
-}
-
-struct span session_named_name(const struct session *session)
-{
-    struct span name = {0};
-    (void)properties_find(&session->properties, subject_key_text(KEY_NAME), &name);
-    return name;
-}
-
 /* Opens a session that has no connection. */
 static void open_offline(struct sessions *sessions, struct session *session)
 {
@@ -169,7 +122,7 @@ struct session *session_named_restore(struct sessions *sessions, struct session_
     if (session == NULL)
         return NULL;
     if (!restore_properties(sessions, session, properties) ||
-        !session_named_set_terms(sessions, session, terms) ||
+        !session_terms_set(sessions, session, terms) ||
         !hashmap_put(&sessions->by_id, key, session->slot)) {
         session_table_release(sessions, session, false);
         return NULL;

@@ -6,34 +6,11 @@
  *      +---------------resume---------------/
  *
  * Other modules treat the end of a connection as the end of the session, so a resumed session has
- * no handlers, listeners, rooms or pending calls.
- * Memory: one block of MEMORY_PROPERTIES per session, for its terms and its will. */
+ * no handlers, listeners, rooms or pending calls. */
 #ifndef WEFT_MESH_SESSIONS_SESSION_NAMED_H
 #define WEFT_MESH_SESSIONS_SESSION_NAMED_H
 
-#include "mesh/sessions/sessions.h"
-
-/* What the last HELLO of a named session requested, and its GOODBYE. */
-struct session_terms {
-    uint32_t expiry_s; /* as granted */
-    uint32_t will_delay_s;
-    bool is_fresh;
-    bool has_will;                /* until it is emitted or discarded */
-    bool detaches;                /* GOODBYE ends only the connection */
-    struct span will, will_value; /* in `bytes` */
-    uint8_t bytes[];
-};
-
-/* Copies the terms of a HELLO with a name. Returns false without memory. */
-bool session_named_set_terms(struct sessions *sessions, struct session *session,
-                             const struct client_hello *hello);
-
-/* Applies the options of a client's GOODBYE. */
-void session_named_goodbye(const struct sessions *sessions, struct session *session,
-                           const struct client_goodbye *goodbye);
-
-/* Returns the session's name; empty: none. */
-struct span session_named_name(const struct session *session);
+#include "mesh/sessions/session_terms.h"
 
 /* Completes SESSION_EVENT_ENDED instead of sessions_free: ends the connection with GOODBYE, and
  * leaves the session open and offline. It keeps the roles and claims of its last login. */

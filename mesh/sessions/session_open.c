@@ -8,9 +8,9 @@
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_import.h"
-#include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_resume.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/session_terms.h"
 
 /* The reason for refusing a HELLO; ERROR_OK: none. */
 struct refusal {
@@ -186,8 +186,7 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
     opening->session = session;
     opening->offered = message->body;
     enum error error = set_fixed_properties(sessions, session, hello, address);
-    if (error == ERROR_OK && hello->name.bytes > 0 &&
-        !session_named_set_terms(sessions, session, hello))
+    if (error == ERROR_OK && hello->name.bytes > 0 && !session_terms_set(sessions, session, hello))
         error = ERROR_LIMIT_REACHED;
     if (error != ERROR_OK)
         sessions_reject(sessions, session, error,

@@ -3,7 +3,7 @@
 
 #include "mesh/sessions/claims.h"
 #include "mesh/sessions/rate_limits.h"
-#include "mesh/sessions/session_named.h"
+#include "mesh/sessions/session_terms.h"
 
 static struct hashmap_key connection_key(uint32_t connection)
 {

@@ -1,0 +1,30 @@
+/* session_terms.h - the name, expiry and will of a named session.
+ * Memory: one block of MEMORY_PROPERTIES per session. */
+#ifndef WEFT_MESH_SESSIONS_SESSION_TERMS_H
+#define WEFT_MESH_SESSIONS_SESSION_TERMS_H
+
+#include "mesh/sessions/sessions.h"
+
+/* What the last HELLO of a named session requested, and its GOODBYE. */
+struct session_terms {
+    uint32_t expiry_s; /* as granted */
+    uint32_t will_delay_s;
+    bool is_fresh;
+    bool has_will;                /* until it is emitted or discarded */
+    bool detaches;                /* GOODBYE ends only the connection */
+    struct span will, will_value; /* in `bytes` */
+    uint8_t bytes[];
+};
+
+/* Copies the terms of a HELLO with a name. Returns false without memory. */
+bool session_terms_set(struct sessions *sessions, struct session *session,
+                       const struct client_hello *hello);
+
+/* Applies the options of a client's GOODBYE. */
+void session_terms_goodbye(const struct sessions *sessions, struct session *session,
+                           const struct client_goodbye *goodbye);
+
+/* Returns the session's name; empty: none. */
+struct span session_terms_name(const struct session *session);
+
+#endif

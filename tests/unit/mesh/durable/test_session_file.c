@@ -1,0 +1,180 @@
+/* test_session_file.c - sessions across restarts, with a file in memory. */
+#include <stdlib.h>
+
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { BLOCKS_MAX = 16 };
+
+static struct file {
+    struct span blocks[BLOCKS_MAX];
+    size_t count;
+} files[CLUSTER_NODES];
+
+static uint8_t block[MESH_PERSIST_BYTES_MAX];
+
+static void begin(void)
+{
+    devices_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.persists_topics = true;
+}
+
+static void clear_file(struct file *file)
+{
+    while (file->count > 0)
+        free((void *)(uintptr_t)file->blocks[--file->count].data);
+}
+
+static void end(void)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        clear_file(&files[node]);
+    cluster_end();
+}
+
+TestSuite(session_file, .init = begin, .fini = end);
+
+static bool append(struct file *file, size_t bytes)
+{
+    if (bytes == 0)
+        return false;
+    void *copy = malloc(bytes);
+    cr_assert(copy != NULL && file->count < BLOCKS_MAX);
+    file->blocks[file->count++] = span_of(memcpy(copy, block, bytes), bytes);
+    return true;
+}
+
+static void save(uint32_t node)
+{
+    while (append(&files[node], mesh_persist_session_changes(cluster_nodes[node].mesh, block)))
+        continue;
+}
+
+static void compact(uint32_t node)
+{
+    uint32_t cursor = 0;
+    clear_file(&files[node]);
+    while (
+        append(&files[node], mesh_persist_all_sessions(cluster_nodes[node].mesh, block, &cursor)))
+        continue;
+}
+
+/* Starts a new instance from the node's file. */
+static void restore(uint32_t node)
+{
+    struct cluster_node *restored = &cluster_nodes[node];
+    const struct mesh_input tick = {.type = MESH_TICK,
+                                    .now_ns = cluster_now_ns,
+                                    .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS};
+    restored->config.random_seed[1]++;
+    restored->mesh = mesh_new(&restored->config);
+    cr_assert_not_null(restored->mesh);
+    for (size_t i = 0; i < files[node].count; i++)
+        cr_assert(mesh_restore_sessions(restored->mesh, &tick, files[node].blocks[i]));
+    mesh_receive(restored->mesh, &tick);
+    cluster_settle();
+}
+
+static void restart_alone(uint64_t down_ms)
+{
+    cluster_crash(0);
+    cluster_wait_ms(down_ms);
+    restore(0);
+    cluster_wait_ms(1500);
+}
+
+Test(session_file, restores_subscriptions_messages_and_keys)
+{
+    devices_start(1);
+    uint32_t device = devices_subscriber(0, 2);
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 7);
+    save(0);
+    EMIT(device, "jobs/a", "2", .delivery = 1);
+    EMIT(device, "jobs/a", "3", .delivery = 1);
+    emitters_ack(device, (struct emit_ack){.position = 2});
+    save(0);
+    restart_alone(0);
+    device = devices_resume(0, DURABLE());
+    EXPECT(device, "jobs/a=1/2@1+again jobs/a=3/1@3+again");
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 7);
+    EXPECT(device, "ok");
+    devices_emit(emitters_open(0), 1, "4");
+    EXPECT(device, "jobs/a=4/1@4");
+}
+
+Test(session_file, continues_after_a_compaction_and_a_restart)
+{
+    devices_start(1);
+    cluster_disconnect(devices_subscriber(0, 1));
+    devices_emit(emitters_open(0), 1, "1");
+    compact(0);
+    devices_emit(emitters_open(0), 1, "2");
+    save(0);
+    restart_alone(0);
+    devices_emit(emitters_open(0), 1, "3");
+    save(0);
+    restart_alone(0);
+    EXPECT_VALUES(devices_resume(0, DURABLE()), "1 2 3");
+}
+
+Test(session_file, pauses_expiry_but_not_the_ttl_of_messages)
+{
+    devices_start(1);
+    const struct device terms = {.expiry_s = 10};
+    uint32_t device = devices_open(0, terms), publisher = emitters_open(0);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_disconnect(device);
+    EMIT(publisher, "jobs/a", "brief", .delivery = 1, .ttl_ms = 10000);
+    EMIT(publisher, "jobs/a", "lasting", .delivery = 1);
+    save(0);
+    restart_alone(60000);
+    EXPECT_VALUES(devices_resume(0, terms), "lasting");
+}
+
+Test(session_file, omits_a_session_that_has_ended)
+{
+    devices_start(1);
+    uint32_t device = devices_subscriber(0, 1);
+    save(0);
+    devices_goodbye(device, (struct client_goodbye){0});
+    save(0);
+    restart_alone(0);
+    (void)devices_open(0, DURABLE());
+}
+
+Test(session_file, restores_each_session_once_when_all_nodes_restart)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(1, 1));
+    devices_emit(emitters_open(0), 1, "1");
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        save(node);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_crash(node);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        restore(node);
+    cluster_wait_ms(8000);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 1);
+    EXPECT_VALUES(devices_resume(2, DURABLE()), "1");
+}
+
+Test(session_file, does_not_revive_a_session_that_has_ended_on_a_survivor)
+{
+    devices_start(2);
+    (void)devices_subscriber(1, 1);
+    save(1);
+    cluster_crash(1);
+    devices_goodbye(devices_resume(0, DURABLE()), (struct client_goodbye){0});
+    restore(1);
+    cluster_wait_ms(5000);
+    (void)devices_open(1, DURABLE());
+}
+
+Test(session_file, rejects_a_malformed_block)
+{
+    const struct mesh_input clocks = {.now_ns = cluster_now_ns};
+    struct mesh *mesh = mesh_new(&cluster_nodes[0].config);
+    cr_assert(!mesh_restore_sessions(mesh, &clocks, span_text("short")));
+    cr_assert(!mesh_restore_sessions(mesh, &clocks, span_text("a block with no operations")));
+    mesh_destroy(&mesh);
+}
