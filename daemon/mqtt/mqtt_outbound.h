@@ -1,6 +1,6 @@
 /* mqtt_outbound.h - messages to the client: DELIVER and UPDATE become PUBLISH, and its
- * acknowledgments become ACK. A packet identifier is the inbox position, wrapped to 1..65,535, so it
- * is the same on every node, and nothing is stored per message. */
+ * acknowledgments become ACK. A packet identifier is the inbox position, wrapped to 1..65,535,
+ * so it is the same on every node, and nothing is stored per message. */
 #ifndef WEFT_DAEMON_MQTT_MQTT_OUTBOUND_H
 #define WEFT_DAEMON_MQTT_MQTT_OUTBOUND_H
 
