@@ -54,7 +54,8 @@ enum error directory_handler_unregistered(struct directory *directory, enum hand
 enum error directory_put(struct directory *directory, const struct directory_entry *entry);
 void directory_delete(struct directory *directory, const struct directory_entry *entry);
 
-/* Returns all nodes' registrations at exactly that path, in shards of any visibility; NULL: none. */
+/* Returns all nodes' registrations at exactly that path, in shards of any visibility; NULL:
+ * none. */
 const struct handler_path *directory_registered_at(const struct directory *directory, uint8_t kind,
                                                    struct span path);
 uint32_t directory_registrations(const struct directory *directory); /* of this node, of any kind */
@@ -225,13 +226,5 @@ void directory_claims_shard_shown(const struct directory_shard *shard);
  * none. Each is returned once, unless something changes. */
 bool directory_claims_next_lost(struct directory_index *index, struct session_id *session,
                                 uint64_t *winner);
-
-/* Like directory_find_handlers and directory_next_handler. `random` is used only if there are more
- * registrations than entries. */
-size_t directory_search_path(struct directory_index *index, struct random *random,
-                             enum handler_kind kind, struct span path,
-                             struct handler_entry *entries, size_t max);
-bool directory_search_next(struct directory_index *index, uint64_t *cursor, enum handler_kind *kind,
-                           struct handler_entry *entry);
 
 #endif

@@ -275,7 +275,8 @@ void send_queue_pushed(struct send_queue *queue, size_t bytes)
     queue->queued_total++;
     send_queue_grown(queue);
     outbox_charge(queue->outbox, OUTBOX_MESSAGE_WORK);
-    /* Only the first message, one after paced ones, or a reply after updates moves a queue to another list. */
+    /* Only the first message, one after paced ones, or a reply after updates moves a queue to
+     * another list. */
     if (queue->list == SCHEDULE_NONE || queue->list == SCHEDULE_PACED ||
         (queue->list == SCHEDULE_UPDATES && queue->others > 0))
         outbox_schedule(queue->outbox, queue);

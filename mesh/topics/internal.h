@@ -239,6 +239,14 @@ struct scan_budget {
     uint32_t left;  /* topics that may still be scanned at that time */
 };
 
+enum { SKIPPED_VALUES_MAX = 4096 };
+
+/* A retained value that subscribers were assumed to have received as a message. */
+struct skipped_value {
+    uint64_t merged_ns, position;
+    uint32_t slot, key; /* of its topic */
+};
+
 struct topics {
     struct context *context;
     struct sessions *sessions;
@@ -273,6 +281,10 @@ struct topics {
     struct missing_selector *missing; /* selectors without a topic, the newest first */
     bool has_joined, is_retired;
     struct topic_observer observer;
+    struct {
+        struct skipped_value at[SKIPPED_VALUES_MAX]; /* a ring */
+        uint32_t next, count;
+    } skipped;
     bool is_observed;      /* some session has a subscription to emitted messages */
     bool is_catching_up;   /* the entries being merged were written while this node was cut off */
     bool has_logged_parts; /* the ring may hold entries that older members must not get */

@@ -23,9 +23,29 @@ void retained_values_observe(struct topics *topics, bool is_observed)
     topics->is_observed = is_observed;
 }
 
+static bool is_current(const struct topics *topics, const struct topic *topic)
+{
+    return topic_tree_has_value(topic) &&
+           (!expiry_index_has(topic) || topic->expires_ns > topics->context->now_ns);
+}
+
 void retained_values_note_absence(struct topics *topics)
 {
-    topics->own.returned_ns = topics->context->now_ns;
+    enum { EARLY_MS = 2000 }; /* values can arrive this long before the report */
+    uint64_t now_ns = topics->own.returned_ns = topics->context->now_ns;
+    for (; topics->skipped.count > 0; topics->skipped.count--) {
+        uint32_t at = (topics->skipped.next - topics->skipped.count) % SKIPPED_VALUES_MAX;
+        const struct skipped_value *skipped = &topics->skipped.at[at];
+        const struct topic *topic = slots_get(&topics->tree.slots, skipped->slot);
+        if (now_ns - skipped->merged_ns > EARLY_MS * MS_NS || topic == NULL ||
+            topic->key != skipped->key || topic->position != skipped->position ||
+            topic->type != TOPIC_ENTRY_SET || !topic->is_emitted || !is_current(topics, topic))
+            continue;
+        const struct retained_value value = delivery_retained_value(topics, topic);
+        topics->observer.changed(
+            topics->observer.self,
+            &(struct topic_change){.path = value.path, .retained = &value, .is_missed = true});
+    }
 }
 
 bool retained_values_is_subscribed(struct topics *topics, const struct session *session,
@@ -88,12 +108,6 @@ void retained_values_pass(struct retained_cursor *cursor, struct span path)
 bool retained_values_has_passed(const struct retained_cursor *cursor, struct span path)
 {
     return topic_tree_compare(path, span_of(cursor->path, cursor->bytes)) <= 0;
-}
-
-static bool is_current(const struct topics *topics, const struct topic *topic)
-{
-    return topic_tree_has_value(topic) &&
-           (!expiry_index_has(topic) || topic->expires_ns > topics->context->now_ns);
 }
 
 enum retained_scan retained_values_next(const struct topics *topics, struct span selector,

@@ -13,8 +13,8 @@ void retained_values_set_observer(struct topics *topics, struct topic_observer o
 /* Turns the observer's `changed` on or off. */
 void retained_values_observe(struct topics *topics, bool is_observed);
 
-/* Reports that a member had declared this node dead. The values that it now catches up on are
- * passed to the observer as missed. */
+/* Reports that a member had declared this node dead. The values that it catches up on, and up to
+ * 4,096 that it has just merged, are passed to the observer as missed. */
 void retained_values_note_absence(struct topics *topics);
 
 /* Returns whether an ordinary subscription of the session receives the path's changes. */

@@ -4,10 +4,10 @@
     tests/bench/emit_scale.py subscriptions 1000000
     tests/bench/emit_scale.py nodes 100
 
-WEFT_BIN names the folder of the programs. At most 128 nodes."""
+WEFT_BIN names the folder of the programs. At most 254 nodes."""
 
-import json
 import os
+import pathlib
 import subprocess
 import sys
 import time
@@ -16,7 +16,7 @@ from typing import Any
 HERE = os.path.dirname(os.path.abspath(__file__))
 os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
 sys.path.insert(0, os.path.join(HERE, "..", "live"))
-from _emit import OK, Session, turn_until  # noqa: E402
+from _emit import OK, Session, turn_until, wire  # noqa: E402
 from _mesh import BIN, Mesh, check, resident_bytes, wait_until  # noqa: E402
 
 PER_SESSION, OUTSTANDING = 10000, 500
@@ -26,11 +26,8 @@ PATIENT = ["--set", "gossip.period_ms=2000", "--set", "gossip.direct_min_ms=800"
 
 
 def cpu_s(nodes: list[Any]) -> float:
-    ticks = 0
-    for node in nodes:
-        with open(f"/proc/{node.pid}/stat") as file:
-            ticks += sum(map(int, file.read().rsplit(")", 1)[1].split()[11:13]))
-    return ticks / os.sysconf("SC_CLK_TCK")
+    return sum(int(path.read_text().split()[0]) for node in nodes
+               for path in pathlib.Path(f"/proc/{node.pid}/task").glob("*/schedstat")) / 1e9
 
 
 def report(text: str) -> None:
@@ -73,27 +70,38 @@ def measure_subscriptions(mesh: Mesh, count: int) -> None:
     check(sessions[-1].texts(1) == ["reached"], "it routes by the last subscription")
 
 
-def run_load(nodes: list[Any], mode: str, *words: str) -> None:
-    """Runs one weftbench for each half of the nodes, because it takes at most 64 addresses."""
-    before, started = cpu_s(nodes), time.monotonic()
-    runs = [subprocess.Popen([os.path.join(BIN, "weftbench"), mode, "-c", str(len(half)), "-s",
-                              ",".join(node.clients for node in half), "-r", "500", "-d", "5s",
-                              "--route", "remote", "--check", "--json", "-", *words],
-                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-            for half in (nodes[0::2], nodes[1::2])]
-    outputs = [run.communicate() for run in runs]
-    check(all(run.returncode == 0 for run in runs), f"{mode} passes its checks: {outputs}")
-    cores = (cpu_s(nodes) - before) / (time.monotonic() - started)
-    p50, p99 = (max(json.loads(out)["latency_us"][key] for out, _ in outputs) / 1000
-                for key in ("p50", "p99"))
-    report(f"  {' '.join([mode, *words])}, 1,000/s: p50 {p50:.1f} ms, p99 {p99:.1f} ms, "
-           f"{cores:.2f} cores")
+def send_to_all(sessions: list[Session], level: int | None) -> None:
+    """Each session sends a message to every other one, and all are checked. None: a request."""
+    for source, session in enumerate(sessions):
+        session.delivered.clear()
+        for path in (f"to/{target}" for target in range(len(sessions)) if target != source):
+            if level is None:
+                session.ask(wire.REQUEST, {1: path, 2: wire.STRING, 3: 60000}, b"ping")
+            else:
+                session.emit_later(path, source, level)
+    others = len(sessions) - 1
+    turn_until(lambda: all(len(session.answers) == others and
+                           (level is None or len(session.delivered) >= others)
+                           for session in sessions), "all arrive and are answered", *sessions)
+    for target, session in enumerate(sessions):
+        check(all(session.outcome(number) == OK for number in list(session.answers)), "no error")
+        check(level is None or sorted(int(each.text) for each in session.delivered) ==
+              [source for source in range(len(sessions)) if source != target], "each arrives once")
 
 
 def run_loads(nodes: list[Any]) -> None:
-    run_load(nodes, "req")
-    run_load(nodes, "emit", "--qos", "0")
-    run_load(nodes, "emit", "--qos", "1")
+    sessions = [Session(node) for node in nodes]
+    for number, session in enumerate(sessions):
+        session.handle(f"to/{number}", lambda path, text: text)
+        session.listen(f"to/{number}", level=1)
+    count = len(nodes) * (len(nodes) - 1)
+    for name, level in (("requests", None), ("level 0", 0), ("level 1", 1)):
+        before, started = cpu_s(nodes), time.monotonic()
+        send_to_all(sessions, level)
+        report(f"  {name}, from every node to every other: {time.monotonic() - started:.1f} s, "
+               f"{(cpu_s(nodes) - before) / count * 1e6:.0f} µs of CPU time each")
+    for session in sessions:
+        session.close()
 
 
 def wait_agreed(nodes: list[Any]) -> None:

@@ -28,7 +28,7 @@ class Session(Party):
         super().__init__(node)
 
     def receive(self, kind: int, fields: dict[int, bytes], body: bytes, correlation: int) -> None:
-        if kind == EMITTED:
+        if kind in (EMITTED, wire.RESPONSE):
             self.answers[correlation] = (kind, fields, body)
         elif kind == MISSED:
             self.missed += 1

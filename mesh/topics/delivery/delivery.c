@@ -321,6 +321,16 @@ struct retained_value delivery_retained_value(const struct topics *topics,
     return value;
 }
 
+static void note_skipped(struct topics *topics, const struct topic *topic)
+{
+    topics->skipped.at[topics->skipped.next++ % SKIPPED_VALUES_MAX] =
+        (struct skipped_value){.merged_ns = topics->context->now_ns,
+                               .position = topic->position,
+                               .slot = topic->slot,
+                               .key = topic->key};
+    topics->skipped.count += topics->skipped.count < SKIPPED_VALUES_MAX;
+}
+
 /* Passes an UPDATE on to the subscriptions to emitted messages. They cannot catch up or be
  * unsubscribed, so a half-full queue drops what it would otherwise defer or end. */
 static void notify_observer(struct topics *topics, const struct topic_message *message)
@@ -338,6 +348,8 @@ static void notify_observer(struct topics *topics, const struct topic_message *m
         retained = delivery_retained_value(topics, whole->topic);
         change.retained = &retained;
         change.is_missed = topics->is_catching_up;
+        if (!change.is_missed)
+            note_skipped(topics, whole->topic);
     } else if (whole->history != NULL || whole->update.policy == TOPIC_POLICY_UNSUBSCRIBE) {
         change.update = (struct update){
             .key = UPDATE_KEY_EMITTED, .policy = TOPIC_POLICY_OFF, .is_retained = true};

@@ -30,8 +30,8 @@ uint64_t topic_merge_new_term(struct topics *topics);
 void topic_merge_next_version(struct topics *topics, const struct topic *topic,
                               struct topic_entry *entry);
 
-/* Returns the topic as a log entry with the full value, but without a TTL or the options of an EMIT, which older releases reject. The result points into
- * the topic. */
+/* Returns the topic as a log entry with the full value, but without a TTL or the options of an
+ * EMIT, which older releases reject. The result points into the topic. */
 struct topic_entry topic_merge_entry_of(const struct topic *topic);
 
 /* The same with both, which it encodes in `parts`. */

@@ -27,8 +27,8 @@ uint32_t emitters_open(uint32_t node);
 /* Sends EMIT, and lets no time pass. */
 void emitters_emit(uint32_t client, struct emit emit, const char *value);
 
-/* Sends a SUBSCRIBE with `emitted`. emitters_subscribe also waits for DONE, and removes it from what
- * the client has received. */
+/* Sends a SUBSCRIBE with `emitted`. emitters_subscribe also waits for DONE, and removes it from
+ * what the client has received. */
 void emitters_request(uint32_t client, enum kind kind, struct subscription subscription);
 void emitters_subscribe(uint32_t client, struct subscription subscription);
 
@@ -37,7 +37,7 @@ void emitters_ack(uint32_t client, struct emit_ack ack);
 
 /* Returns and forgets what the client has received, as words:
  *
- *     path=value         DELIVER; then /LEVEL@POSITION, +replay, +again, +group, +retained, +headers
+ *     path=value         DELIVER, /LEVEL@POSITION, +replay, +again, +group, +retained, +headers
  *     stub@POSITION      DELIVER of a stub
  *     path:=value        UPDATE; then +emitted
  *     path-COUNT         MISSED
