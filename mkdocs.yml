@@ -26,6 +26,7 @@ nav:
       - concepts/topics.md
       - concepts/messages.md
       - concepts/emit.md
+      - concepts/durable-sessions.md
       - concepts/choosing.md
       - concepts/presence.md
       - concepts/session-control.md
@@ -87,6 +88,7 @@ nav:
       - internals/replication.md
       - internals/topics.md
       - internals/emit.md
+      - internals/named-sessions.md
       - internals/sessions.md
       - internals/queues.md
       - internals/daemon.md

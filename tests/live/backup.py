@@ -10,6 +10,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
+import _mqtt  # noqa: E402
 import _web  # noqa: E402
 from _mesh import BIN, check, run_tests, wait_until  # noqa: E402
 from _topics import OK, Party, turn_until  # noqa: E402
@@ -175,6 +176,26 @@ def mistakes_are_explained_and_destroy_nothing(mesh):
     check(content(topics) == saved and not glob.glob(f"{mesh.folder}/[ts]*"), "nothing has changed")
 
 
+def a_backup_includes_durable_sessions(mesh):
+    flags = machine(mesh, "a", {})
+    node = _mqtt.start(mesh, "a", *flags)
+    mesh.wait_ready(node)
+    device = _mqtt.connect(node, "pump", persistent=True)
+    device.subscribe("jobs", 1)
+    device.disconnect()
+    _mqtt.connect(node).publish("jobs", b"queued", 1)
+    backup = f"{mesh.folder}/backup"
+    weftd(*flags, "--backup", backup)
+    node.kill()
+    check("intact" in weftd("--verify", f"{mesh.folder}/a/topics.sessions"), "the file is intact")
+
+    flags = machine(mesh, "b", {})
+    weftd(*flags, "--restore", backup)
+    node = _mqtt.start(mesh, "b", *flags)
+    mesh.wait_ready(node)
+    check(_mqtt.resume(node, "pump").message().payload == b"queued", "the message is restored")
+
+
 _web.need_port()
 run_tests([a_backup_under_load_restores_a_destroyed_cluster,
-           mistakes_are_explained_and_destroy_nothing])
+           mistakes_are_explained_and_destroy_nothing, a_backup_includes_durable_sessions])
