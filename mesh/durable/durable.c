@@ -240,6 +240,7 @@ static void review_peers(struct durable *durable)
         } else if (durable->sync.phase != SYNC_PROBING &&
                    peer_stream_has_timed_out(durable, peer)) {
             replicator_drop_peer(durable, peer, 0);
+            peer_sync_doubt_members(durable);
         }
     }
 }
@@ -306,6 +307,8 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     peer->in.is_broken = peer->in.is_broken || peer->in.ops.defined.count > 0;
     op_stream_reader_clear(&peer->in.ops);
     replicator_drop_peer(durable, peer, 0);
+    if (!is_permanent)
+        peer_sync_doubt_members(durable);
     adoption_mark_orphans(durable, peer);
 }
 
@@ -392,6 +395,8 @@ static void update_node(struct durable *durable)
     }
     durable->is_tick_due = false;
     adoption_accept_returning(durable);
+    if (durable->sync.lacks_answers)
+        peer_sync_count_answers(durable);
     if (durable->has_new_peers)
         replicator_choose_targets(durable);
     if (durable->orphans.count > 0)

@@ -256,6 +256,7 @@ struct durable {
         uint64_t seen_ns; /* of the last input */
         bool may_be_dead;
         bool lacks_members; /* of writes.min_members */
+        bool lacks_answers; /* from that many, since a replica fell silent */
     } sync;
 
     struct {

@@ -48,7 +48,7 @@ static inline uint32_t named_bucket(const struct named *named)
 static inline bool named_commit_is_blocked(const struct durable *durable)
 {
     return durable->sync.phase == SYNC_PROBING || durable->sync.lacks_members ||
-           durable->stage == DURABLE_LEFT;
+           durable->sync.lacks_answers || durable->stage == DURABLE_LEFT;
 }
 
 /* Records a change of a hosted session. Unless it is lazy, the recipient's ticket covers it. */

@@ -55,6 +55,28 @@ bool peer_sync_is_current(const struct durable *durable, const struct durable_pe
            directory_has_log(durable->env.directory, peer->instance, peer->sync.head);
 }
 
+void peer_sync_doubt_members(struct durable *durable)
+{
+    struct durable_peer *peer;
+    if (durable->env.context->config->min_members <= 1 || durable->sync.lacks_answers)
+        return;
+    durable->sync.lacks_answers = true;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->is_member && peer->is_current)
+            peer_sync_probe(durable, peer);
+    }
+}
+
+void peer_sync_count_answers(struct durable *durable)
+{
+    const struct durable_peer *peer;
+    uint32_t members = 1;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+        members +=
+            peer->is_member && (!peer->is_current || peer->sync.answered == peer->sync.probe);
+    durable->sync.lacks_answers = members < durable->env.context->config->min_members;
+}
+
 /* Returns whether the phase still waits for the peer. Once it is overdue, silent ones are given
  * up. */
 static bool waits_for(const struct durable *durable, struct durable_peer *peer, bool is_overdue)

@@ -8,10 +8,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/sessions/session_terms.h"
 
-enum {
-    POSTPONED_MS = 250,
-    DETECTION_MS = 20000, /* an isolated node has declared all others dead by then */
-};
+enum { POSTPONED_MS = 250 };
 
 static bool decode(const struct session *session, struct emit *emit)
 {
@@ -83,14 +80,11 @@ static void emit_will(struct durable *durable, struct named *named)
     }
 }
 
-/* With writes.min_members, a node that can't reach a replica may be isolated without knowing it. */
-static bool may_be_isolated(const struct durable *durable, const struct named *named,
-                            uint64_t due_ns)
+/* With writes.min_members, a will waits until this node knows that it is not isolated. */
+static bool may_be_isolated(const struct durable *durable, const struct named *named)
 {
-    const struct mesh_config *config = durable->env.context->config;
-    return config->min_members > 1 && config->copies_number > 0 &&
-           durable_now_ns(durable) - due_ns < DETECTION_MS * MS_NS &&
-           (named->host.is_unreplicated ||
+    return durable->env.context->config->min_members > 1 &&
+           (durable->sync.lacks_answers ||
             named_recipient(durable, named)->ticket > durable->emitter->committed);
 }
 
@@ -110,7 +104,7 @@ void will_update(struct durable *durable, struct named *named)
     else if (durable->sync.lacks_members ||
              recipient_is_paused(durable->emitter, named_recipient(durable, named)))
         durable_arm(durable, &named->timer, now_ns + POSTPONED_MS * MS_NS);
-    else if (may_be_isolated(durable, named, due_ns))
+    else if (may_be_isolated(durable, named))
         durable_arm(durable, &named->timer, durable_poll_ns(durable, due_ns));
     else
         emit_will(durable, named);

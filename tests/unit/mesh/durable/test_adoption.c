@@ -240,6 +240,28 @@ Test(adoption, a_connected_client_gets_the_messages_of_both_sides_of_a_partition
     cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
 }
 
+Test(adoption, an_isolated_minority_does_not_repeat_what_its_publisher_has_retried)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    devices_start(3);
+    const struct device source = DURABLE(.name = "source");
+    uint32_t device = devices_subscriber(0, 2), publisher = devices_open(1, source);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node += 2) {
+        for (enum channel channel = CHANNEL_GOSSIP; channel <= CHANNEL_FORWARD; channel++) {
+            cluster_hold(1, node, channel);
+            cluster_hold(node, 1, channel);
+        }
+    }
+    EMIT(publisher, "jobs/b", "1", .delivery = 2, .key = 7);
+    publisher = devices_resume(2, source);
+    EMIT(publisher, "jobs/b", "1", .delivery = 2, .key = 7);
+    cluster_wait_ms(3000);
+    release_all();
+    cluster_wait_ms(6000);
+    EXPECT_VALUES(device, "1");
+}
+
 Test(adoption, a_side_without_any_replica_acknowledges_and_counts_the_loss)
 {
     cluster_nodes[1].config.copies_number = 0;
