@@ -179,6 +179,14 @@ static void parse_bug(struct argp_state *state, struct arguments *arguments, con
     arguments->bug = text;
 }
 
+static void check_combination(struct argp_state *state, const struct arguments *arguments)
+{
+    if (arguments->is_alone && arguments->measure == NULL)
+        argp_error(state, "--alone goes with --measure");
+    if (arguments->run.subject >= SUBJECT_EMIT && arguments->run.nodes >= INCIDENTS_NODES_MAX)
+        argp_error(state, "--emit and --mqtt take at most %d nodes", INCIDENTS_NODES_MAX - 1);
+}
+
 static error_t parse(int key, char *text, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
@@ -239,10 +247,7 @@ static error_t parse(int key, char *text, struct argp_state *state)
         arguments->measure = text;
         return 0;
     case ARGP_KEY_END:
-        if (arguments->is_alone && arguments->measure == NULL)
-            argp_error(state, "--alone goes with --measure");
-        if (arguments->run.subject >= SUBJECT_EMIT && arguments->run.nodes >= INCIDENTS_NODES_MAX)
-            argp_error(state, "--emit and --mqtt take at most %d nodes", INCIDENTS_NODES_MAX - 1);
+        check_combination(state, arguments);
         return 0;
     case ARGP_KEY_ARG:
         argp_error(state, "takes no argument '%s'", text);

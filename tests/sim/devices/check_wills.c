@@ -229,7 +229,9 @@ static void settle_required(struct fleet *fleet, const struct will *will)
     const struct entry *entry = fleet_entry(fleet, will->number);
     const struct receipt *witness = &entry->receipts[0];
     enum waiver waiver = will_waiver(fleet, will);
-    if (!witness->was_owed || (witness->level == 0 && fleet->devices[0].ended_ns >= entry->sent_ns))
+    if (!witness->was_owed ||
+        fleet->devices[0].slots[witness->slot].withdrawn_ns >= entry->sent_ns ||
+        (witness->level == 0 && fleet->devices[0].ended_ns >= entry->sent_ns))
         return;
     if (waiver == WAIVER_NONE && witness->is_skipped)
         waiver = WAIVER_BARRIER;

@@ -286,6 +286,9 @@ void habits_on_due(void *state, struct world *world, uint32_t line)
         compete(fleet, device);
     else if (device->state == DEVICE_AWAY)
         come_back(fleet, device);
+    else if (device->state == DEVICE_OPEN && device->is_steady && device->expiry_s > 0 &&
+             !device->is_durable)
+        device_leave(fleet, device, ENDING_CLEAN); /* it connected only to discard its session */
     else if (device->state == DEVICE_OPEN && is_active(fleet))
         act(fleet, device);
     device_flush(fleet, device);
