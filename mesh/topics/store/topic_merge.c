@@ -422,7 +422,7 @@ static struct topic_entry entry_with_parts(const struct topic *topic, struct spa
 /* Decodes the options of the EMIT that stored the value, also if it was appended to since. */
 static bool read_emit_parts(const struct topic *topic, struct topic_parts *parts)
 {
-    return topic_tree_has_value(topic) &&
+    return topic_tree_has_value(topic) && topic->rest != NULL &&
            topic_entry_stored_parts(span_of(topic->rest, topic->rest_bytes), topic->value_at,
                                     parts) &&
            parts->is_emitted;
