@@ -185,6 +185,7 @@ static void hear(struct poller_event event)
     case POLLER_STREAMS:
     case POLLER_SIGNALS:
     case POLLER_TOPICS_FILE:
+    case POLLER_SESSIONS_FILE:
     case POLLER_STATE_FILE:
         break;
     }
