@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#include "mesh/directory/directory.h"
+#include "mesh/directory/directory_claims.h"
 #include "mesh/replication/replica_set.h"
 
 /* A lost node that is back within this time needs no transfer. Twice as long doubles the memory

@@ -6,7 +6,7 @@
  * (E1) Of a session's entries for one room, at most one counts, if no node writes two of them. */
 #include "mesh/directory/presence_entries.h"
 
-#include "mesh/directory/directory.h"
+#include "mesh/directory/directory_claims.h"
 
 enum {
     EVALUATED_AT_ONCE = 512, /* entries in a millisecond: some 200 us */
