@@ -173,12 +173,10 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
                       delivery->is_redelivery && delivery->position == receipt->position;
     if (entry->level == 0 && !entry->retain)
         waiver = WAIVER_NONE;
-    else if (entry->sends > 1 &&
-             (delivery->level == 0 ? receipt->visit != device->visit : receipt->position == 0))
-        waiver = WAIVER_RETRIED; /* level 0 is deduplicated per node, and apart from the inbox */
-    if (delivery->level == 0 && waiver == WAIVER_NONE && receipt->visit != device->visit &&
-        incidents_any_impaired(&fleet->incidents, UINT32_MAX, entry->sent_ns))
-        waiver = WAIVER_IMPAIRED; /* it was delayed until the subscriber had moved there */
+    if (delivery->level == 0 && device->opened_ns >= entry->sent_ns && device->is_durable)
+        waiver = WAIVER_MOVED; /* level 0 is deduplicated per node .. */
+    else if (delivery->level > 0 && receipt->position == 0 && entry->sends > 1)
+        waiver = WAIVER_RETRIED; /* .. and apart from the inbox */
     fleet_verify(fleet, PROMISE_ONCE,
                  receipt->count == 0 || is_resumed || (entry->level == 1 && entry->sends > 1),
                  waiver,

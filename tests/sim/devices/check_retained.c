@@ -10,7 +10,7 @@
 
 enum {
     ROWS_MAX = DEVICES_MAX * PATHS,
-    RACE_MS = 10000,
+    RACE_MS = 35000 /* a node retries an unanswered write until emit.timeout */,
     REJOIN_MS = 4000 /* for links and logs, after a partition */
 };
 

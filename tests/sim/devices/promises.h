@@ -41,6 +41,7 @@
     X(EXPIRED, "expired")                                                                          \
     X(REVOKED, "permission revoked")                                                               \
     X(MEMBER_LEFT, "member left")                                                                  \
+    X(MOVED, "session changed nodes")                                                              \
     X(RETRIED, "client retried")                                                                   \
     X(CONCURRENT, "concurrent publishers")
 
