@@ -23,9 +23,11 @@
 enum {
     STALL_MS = 3 * DURABLE_TICK_MS, /* without input; no member declares a node dead sooner */
     REPEAT_MS = 200,                /* between barriers that wait for a silent member */
-    BROKEN_MS = 100,                /* before a member whose stream broke gets replicas again .. */
-    FULL_MS = 10000,                /* .. or one that had no memory for them */
-    LOST_PEER_MS = 60000,           /* logins and transfers consult a lost member for this long */
+    ABANDON_MS = 5000, /* after a stall this long, waiting clients may have gone to other nodes */
+    BACKLOG_MS = 1000, /* to read the logins that the kernel has accepted meanwhile */
+    BROKEN_MS = 100,   /* before a member whose stream broke gets replicas again .. */
+    FULL_MS = 10000,   /* .. or one that had no memory for them */
+    LOST_PEER_MS = 60000, /* logins and transfers consult a lost member for this long */
     OUSTED_PEER_MS = 24 * 3600 * 1000, /* one that may return and must learn what it has missed */
 };
 
@@ -334,6 +336,8 @@ void durable_observe_time(struct durable *durable)
     /* The tick is set while there are sessions, so a running node has input more often. */
     if (now_ns - durable->sync.seen_ns >= STALL_MS * MS_NS && durable->named.count > 0)
         durable_held_dead(durable);
+    if (now_ns - durable->sync.seen_ns >= ABANDON_MS * MS_NS && durable->named.count > 0)
+        durable->sync.stale_ns = now_ns + BACKLOG_MS * MS_NS;
     durable->sync.seen_ns = now_ns;
 }
 

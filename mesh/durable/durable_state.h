@@ -253,7 +253,8 @@ struct durable {
         enum sync_phase phase;
         uint64_t probe;
         uint64_t began_ns;
-        uint64_t seen_ns; /* of the last input */
+        uint64_t seen_ns;  /* of the last input */
+        uint64_t stale_ns; /* logins that began earlier may have waited out a long stall */
         bool may_be_dead;
         bool lacks_members; /* of writes.min_members */
         bool lacks_answers; /* from that many, since a replica fell silent */

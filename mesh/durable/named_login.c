@@ -296,6 +296,9 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else if (durable->stage >= DURABLE_LEAVING) {
         refuse(durable, login, ERROR_NOT_READY,
                "this node is leaving the cluster; try another one");
+    } else if (login->began_ns < durable->sync.stale_ns) {
+        /* It would replace the session that its client has since opened elsewhere. */
+        refuse(durable, login, ERROR_NOT_READY, "this node was stalled; connect again");
     } else if (durable->sync.lacks_members) {
         refuse(durable, login, ERROR_CLUSTER_REPARTITION,
                "this node sees fewer members than writes.min_members; try another node");
