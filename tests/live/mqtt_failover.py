@@ -13,7 +13,8 @@ sys.path.insert(0, os.path.dirname(__file__))
 import _partitions  # noqa: E402
 from _mesh import Mesh, Node, check, run_tests, wait_until  # noqa: E402
 from _mqtt import (PUBACK, PUBREC, PUBREL, SHUTTING_DOWN, TAKEN_OVER, V5, Client,  # noqa: E402
-                   Will, connect, expect_messages, publish_packet, remaining_messages)
+                   Will, connect, connect_packet, expect_messages, publish_packet,
+                   remaining_messages)
 from _mqtt_checker import History, Life, Message, find  # noqa: E402
 from _mqtt_nodes import UNAVAILABLE, Nodes, return_to  # noqa: E402
 from _python import until, weft  # noqa: E402
@@ -116,7 +117,7 @@ def a_group_continues_without_a_member(mesh: Mesh) -> None:
 def a_frozen_node_is_replaced_and_returns_without_effect(mesh: Mesh) -> None:
     """When it continues, its sockets still hold a message and the end of a connection."""
     a, b, c = nodes = Nodes(mesh, 3)
-    writer, will = connect(b), Will("data", qos=2)
+    writer, will = connect(b, "writer", persistent=True), Will("data", qos=2)
     subscriber(a, "moving").disconnect()
     staying = subscriber(c, "staying")
     device = connect(a, "device", persistent=True, will=will)
@@ -132,10 +133,29 @@ def a_frozen_node_is_replaced_and_returns_without_effect(mesh: Mesh) -> None:
     mesh.wait_agreed(*nodes)
     wait_until(lambda: mesh.json(b, "session", "ls", "-f", "has $Name")["total"] == 4,
                "each name has one session")
-    writer = connect(a)
+    writer = return_to(a, "writer")
     publish_numbers(writer, 7, 9)
     for reader in (staying, return_to(b, "moving")):
         expect_numbers(reader, writer, 0, 9)
+
+
+def a_connect_that_waited_at_a_frozen_node_takes_nothing_over(mesh: Mesh) -> None:
+    """The kernel accepts connections for a frozen node, and the clients give up and move on."""
+    a, b = nodes = Nodes(mesh, 2)
+    watcher, will = subscriber(b, "watcher"), Will("data")
+    nodes.wait_replicated()
+    a.signal(signal.SIGSTOP)
+    abandoned = Client(a)
+    abandoned.send(connect_packet(V5, "device", will=will))
+    time.sleep(5.5)  # a short timeout of a client
+    abandoned.close()
+    nodes.wait_dead(a)
+    device = connect(b, "device", will=will)
+    a.signal(signal.SIGCONT)
+    mesh.wait_agreed(a, b)
+    wait_until(lambda: mesh.counters(a)["mqtt_connects"] + mesh.counters(a)["mqtt_refused"] > 0,
+               "the node has read the CONNECT")
+    expect_messages(watcher, device, [])
 
 
 def a_rolling_restart_loses_nothing_and_sends_no_wills(mesh: Mesh) -> None:
@@ -315,6 +335,7 @@ def the_checker_of_the_long_test_finds_planted_faults(_: Mesh) -> None:
 _partitions.enter_own_network()
 run_tests([the_last_of_two_nodes_continues_every_exchange, only_devices_that_stay_away_cause_a_will,
            a_group_continues_without_a_member, a_frozen_node_is_replaced_and_returns_without_effect,
+           a_connect_that_waited_at_a_frozen_node_takes_nothing_over,
            a_rolling_restart_loses_nothing_and_sends_no_wills,
            a_queue_survives_the_loss_of_every_node_in_turn,
            a_session_moves_under_load_and_has_one_connection, a_cluster_restarts_from_its_files,
