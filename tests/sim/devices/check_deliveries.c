@@ -94,8 +94,10 @@ static void verify_wanted(struct fleet *fleet, const struct device *device,
     const struct receipt *receipt = &entry->receipts[device->index];
     uint64_t now_ns = fleet->world->now_ns;
     enum waiver trouble = fleet_trouble_since(fleet, UINT32_MAX, entry->sent_ns);
+    bool has_moved = delivery->level == 0 && (entry->nodes & ~NODE_BIT(device->node)) != 0;
     if (is_skipped_own(device, entry) && entry->session == device->session && entry->will == 0)
-        fleet_verify(fleet, PROMISE_WANTED, false, fleet_split_since(fleet, entry->sent_ns),
+        fleet_verify(fleet, PROMISE_WANTED, false,
+                     has_moved ? WAIVER_MOVED : fleet_split_since(fleet, entry->sent_ns),
                      "d%u receives its own m%u", device->index, entry->number);
     if (entry->acked_ns != 0 && entry->acked_ns < device->session_ns && entry->sends == 1)
         fleet_verify(fleet, PROMISE_WANTED, false, fleet_split_since(fleet, entry->sent_ns),
