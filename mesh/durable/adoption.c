@@ -387,6 +387,11 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
             return false;
         count(durable->env.context, COUNTER_sessions_adopted);
     } else if (hosted->host.transfer.instance != 0 || hosted->host.is_over) {
+        /* The receiver of a handover may have served the client before it could answer. */
+        if (source != NULL && source->instance == hosted->host.transfer.instance &&
+            session_id_equal(hosted->id, named->id) &&
+            hosted->host.transfer.kind == DURABLE_HANDOVER)
+            handover_close(durable, hosted, CLOSE_REASON_MOVED);
         return false;
     } else if (replaces(durable, named, hosted)) {
         end_replaced(durable, hosted);

@@ -19,6 +19,7 @@ enum {
     TRANSFER_MS = 6000,  /* publishers' nodes keep refused messages for 10 s */
     ADOPTION_MS = 2000,  /* a lost receiver's replica may have a newer state, and goes first */
     RELEASED_MS = 60000, /* the limit of (H2); routes give up on a session much earlier */
+    BROKEN_MS = 15000,   /* the limit if the last RELEASE may have been lost with its stream */
     MERGE_MS = 1000,     /* for RELEASE, after the winner's name has disappeared */
 };
 
@@ -78,6 +79,7 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
         return;
     if (!op->is_whole && named->host.transfer.kind == DURABLE_HANDOVER) {
         named->host.transfer.is_released = true;
+        named->host.transfer.stream = durable_peer_of(durable, instance)->in.stream;
         peer_sync_probe(durable, durable_peer_of(durable, instance));
         name_index_unregister(durable, named);
         replicator_forget(durable, named);
@@ -177,7 +179,8 @@ static void review_released(struct durable *durable, struct named *named)
     bool has_ended =
         directory_locate(durable->env.directory, named->id).epoch == named->session->epoch;
     if (peer == NULL || !peer->is_member || (has_ended && peer_sync_is_current(durable, peer)) ||
-        now_ns - named->host.transfer.sent_ns >= RELEASED_MS * MS_NS)
+        now_ns - named->host.transfer.sent_ns >=
+            (peer->in.stream == named->host.transfer.stream ? RELEASED_MS : BROKEN_MS) * MS_NS)
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else
         durable_arm(durable, &named->timer, now_ns + 100 * MS_NS);

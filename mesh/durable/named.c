@@ -145,6 +145,16 @@ static void clear_hosted(struct durable *durable, struct named *named)
     named_recipient(durable, named)->is_tracked = false;
 }
 
+static void drop_from_file(struct durable *durable, struct named *named)
+{
+    if (named->is_in_file)
+        op_stream_write(&durable->file.writers[DURABLE_CHANGES],
+                        &(struct durable_op){.type = DURABLE_DROP, .handle = named->handle});
+    list_remove(&durable->file.unsaved, &named->in_unsaved);
+    named->is_in_file = false;
+    named->saved = (struct state_cursor){0};
+}
+
 void named_destroy(struct durable *durable, struct named *named)
 {
     struct context *context = durable->env.context;
@@ -154,10 +164,7 @@ void named_destroy(struct durable *durable, struct named *named)
         inbox_clear(&durable->emitter->store, &named->replica.inbox);
         clear_replica(durable, named);
     }
-    if (named->is_in_file)
-        op_stream_write(&durable->file.writers[DURABLE_CHANGES],
-                        &(struct durable_op){.type = DURABLE_DROP, .handle = named->handle});
-    list_remove(&durable->file.unsaved, &named->in_unsaved);
+    drop_from_file(durable, named);
     timer_wheel_cancel(context->deadlines, &named->timer);
     slots_remove(&durable->named, named->slot);
     memory_free(&context->memory, MEMORY_TABLES, named, sizeof *named);
@@ -257,6 +264,11 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
         if (named_find_orphan(durable, &named->key) == named)
             hashmap_remove(&durable->orphans_by_key, name_index_hash(&named->key));
     }
+    /* After a restart, nothing would tell that its successor has ended it. */
+    if (seen_at != 0)
+        drop_from_file(durable, named);
+    else if (replica->seen_at != 0)
+        named_mark_unsaved(durable, named);
     replica->seen_at = seen_at;
     durable->unhosted += is_orphan && seen_at == 0;
     publish_gauge(durable);

@@ -136,7 +136,7 @@ void op_stream_reader_init(struct op_reader *reader, struct inbox_store *store, 
 
 static void release_messages(struct op_reader *reader)
 {
-    for (uint32_t i = 0; i < reader->defined.count; i++)
+    for (uint32_t i = 0; reader->messages != NULL && i < reader->defined.count; i++)
         emit_message_release(&reader->store->pool, reader->messages[i]);
     hashmap_clear(&reader->defined);
     memory_free(reader->store->pool.memory, MEMORY_INBOXES, reader->messages,
@@ -161,7 +161,7 @@ void op_stream_reader_clear(struct op_reader *reader)
 struct emit_message *op_stream_message(const struct op_reader *reader, struct session_id id)
 {
     uint32_t index = hashmap_get(&reader->defined, key_of(id));
-    return index == HASHMAP_NONE ? NULL : reader->messages[index];
+    return index == HASHMAP_NONE || reader->messages == NULL ? NULL : reader->messages[index];
 }
 
 static void read_message(struct op_reader *reader, const struct durable_op *op, uint64_t now_ns,

@@ -14,7 +14,7 @@ _Static_assert(DURABLE_BLOCK_HEAD_BYTES + MESH_PERSIST_PART_BYTES + DURABLE_OP_B
 
 static bool is_stored(const struct named *named)
 {
-    return named->session == NULL || named->host.is_stored;
+    return named->session == NULL ? named->replica.seen_at == 0 : named->host.is_stored;
 }
 
 /* The host of a session goes first after a restart, and then its replicas in their order. */

@@ -96,8 +96,9 @@ void recipient_wake(struct emitter *emitter, struct recipient *recipient)
 
 void recipient_wake_all(struct emitter *emitter, enum recipient_wait wait)
 {
-    while (emitter->waiting[wait].first != NULL)
-        recipient_wake(emitter, EMIT_ITEM(emitter->waiting[wait].first, recipient, waiting));
+    struct recipient *recipient;
+    while ((recipient = EMIT_ITEM(emitter->waiting[wait].first, recipient, waiting)) != NULL)
+        recipient_wake(emitter, recipient);
 }
 
 /* -- level 0 -- */

@@ -1,4 +1,4 @@
-/* test_wills.c - when a will is emitted, and when it is not. */
+/* test_will.c - when a will is emitted, and when it is not. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(wills, .init = devices_begin, .fini = cluster_end);

@@ -1,4 +1,4 @@
-/* test_names.c - names, expiry, offline inboxes and handover, without failures. */
+/* test_named_login.c - names, expiry, offline inboxes and handover, without failures. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(names, .init = devices_begin, .fini = cluster_end);
