@@ -298,6 +298,15 @@ void adoption_name_seen(struct durable *durable, const struct name_key *key,
     }
 }
 
+static bool is_superseded_here(const struct durable *durable, const struct named *named,
+                               const struct durable_record *record)
+{
+    const struct named *hosted = named_find_key(durable, &named->key);
+    return hosted != NULL && supersedes(&(struct name_entry){durable->env.context->instance,
+                                                             hosted->id, hosted->host.name},
+                                        named, record);
+}
+
 enum orphan_verdict { ORPHAN_WAITS, ORPHAN_IS_DUE, ORPHAN_IS_USELESS };
 
 static enum orphan_verdict review(struct durable *durable, struct named *named)
@@ -307,7 +316,8 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
     uint64_t since_ns = replica->source == NULL ? durable->restored_ns : replica->source->lost_ns;
     uint64_t waited_ms = (durable_now_ns(durable) - since_ns) / MS_NS;
-    if (replica->source == NULL && has_survivor(durable, &record))
+    if ((replica->source == NULL && has_survivor(durable, &record)) ||
+        is_superseded_here(durable, named, &record))
         return ORPHAN_IS_USELESS;
     if (supersedes(&holders.live, named, &record)) {
         replica->successor = holders.live.instance;
