@@ -83,12 +83,12 @@ void check_names_failed(struct fleet *fleet, const struct device *device, const 
     const struct incidents *incidents = &fleet->incidents;
     uint64_t since_ns = incidents->period_ns;
     /* The loss of another node must not disturb an open connection. */
-    bool has_cause = fleet_has_node_failed(fleet, device->node, device->life) ||
-                     incidents->impaired != 0 ||
-                     fleet_split_since(fleet, since_ns) != WAIVER_NONE ||
-                     device->stale_ns >= since_ns || device->slow_ns >= device->attempt_ns ||
-                     (device->state != DEVICE_OPEN &&
-                      (incidents->disturbed_ns >= since_ns || incidents->period_ns == 1));
+    bool has_cause =
+        fleet_has_node_failed(fleet, device->node, device->life) || incidents->impaired != 0 ||
+        fleet_split_since(fleet, since_ns) != WAIVER_NONE || device->stale_ns >= since_ns ||
+        device->slow_ns >= device->attempt_ns ||
+        (device->state != DEVICE_OPEN &&
+         (incidents->disturbed_ns >= since_ns || incidents->joining_ns >= device->attempt_ns));
     fleet_verify(fleet, PROMISE_SERVICE, has_cause, WAIVER_NONE,
                  "d%u gets %s with code %u from n%u, which nothing explains", device->index, what,
                  code, device->node);

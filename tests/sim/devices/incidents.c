@@ -46,6 +46,8 @@ static void note_loss(struct incidents *incidents, struct world *world, uint32_t
         incidents->beyond_ns = UINT64_MAX;
     incidents->is_exposed |= has_ended;
     incidents->lives[node] = n->core != NULL ? n->life : 0;
+    if (n->core != NULL && !n->is_ready)
+        incidents->joining_ns = world->now_ns;
     if (n->core != NULL && !n->is_ready && (incidents->impaired & ~NODE_BIT(node)) != 0)
         incidents->unsynced |= NODE_BIT(node);
 }
