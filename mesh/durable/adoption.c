@@ -400,8 +400,10 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
         /* The receiver of a handover may have served the client before it could answer. */
         if (source != NULL && source->instance == hosted->host.transfer.instance &&
             session_id_equal(hosted->id, named->id) &&
-            hosted->host.transfer.kind == DURABLE_HANDOVER)
+            hosted->host.transfer.kind == DURABLE_HANDOVER && !hosted->host.is_over) {
             handover_close(durable, hosted, CLOSE_REASON_MOVED);
+            durable->orphans_ns = 0; /* it must be back in the directory within this input */
+        }
         return false;
     } else if (replaces(durable, named, hosted)) {
         end_replaced(durable, hosted);
@@ -425,6 +427,7 @@ void adoption_update(struct durable *durable)
     bool is_able = durable->restored_ns != 0 && durable->sync.phase != SYNC_PROBING &&
                    !durable->sync.lacks_members && durable->stage < DURABLE_STOPPING;
     if (is_able && now_ns >= durable->orphans_ns) {
+        durable->orphans_ns = now_ns + REVIEW_MS * MS_NS;
         for (struct list_node *at = durable->orphans.first; at != NULL && left > 0; at = next) {
             struct named *named = CONTAINER_OF(at, struct named, replica.in_orphans);
             enum orphan_verdict verdict = review(durable, named);
@@ -437,7 +440,8 @@ void adoption_update(struct durable *durable)
                 named->replica.source->in.is_broken = true;
             named_destroy(durable, named);
         }
-        durable->orphans_ns = now_ns + (left == 0 ? 1 : REVIEW_MS * MS_NS);
+        if (left == 0 && durable->orphans_ns != 0)
+            durable->orphans_ns = now_ns + 1;
     }
     if (durable->orphans.count > 0)
         durable_arm(durable, &durable->tick,

@@ -336,7 +336,8 @@ void durable_observe_time(struct durable *durable)
     /* The tick is set while there are sessions, so a running node has input more often. */
     if (now_ns - durable->sync.seen_ns >= STALL_MS * MS_NS && durable->named.count > 0)
         durable_held_dead(durable);
-    if (now_ns - durable->sync.seen_ns >= ABANDON_MS * MS_NS && durable->named.count > 0)
+    if (now_ns - durable->sync.seen_ns >= ABANDON_MS * MS_NS && durable->named.count > 0 &&
+        durable->stage != DURABLE_STARTING)
         durable->sync.stale_ns = now_ns + BACKLOG_MS * MS_NS;
     durable->sync.seen_ns = now_ns;
 }
@@ -389,7 +390,7 @@ static void update_node(struct durable *durable)
     if (durable->sync.lacks_members != lacks_members(durable)) {
         durable->sync.lacks_members = !durable->sync.lacks_members;
         if (!durable->sync.lacks_members && durable->stage != DURABLE_STARTING)
-            peer_sync_begin(durable, false);
+            peer_sync_rejoin(durable);
     }
     if (durable->is_tick_due || durable->awake_logins.count > 0)
         review_peers(durable);

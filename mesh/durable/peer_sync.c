@@ -35,6 +35,16 @@ void peer_sync_begin(struct durable *durable, bool may_be_dead)
     }
 }
 
+void peer_sync_rejoin(struct durable *durable)
+{
+    struct durable_peer *peer;
+    peer_sync_begin(durable, true);
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (!peer->is_member && peer->is_current && durable->by_key.count > 0)
+            peer->sync.is_awaited = true; /* it is probed when it joins */
+    }
+}
+
 void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
                         const struct durable_ack *ack)
 {

@@ -26,6 +26,10 @@ bool peer_sync_is_current(const struct durable *durable, const struct durable_pe
 /* Advances the phase. O(members). */
 void peer_sync_update(struct durable *durable);
 
+/* Begins when this node has enough members again. It also waits for those that were lost and have
+ * not returned yet, since they may have adopted its sessions. */
+void peer_sync_rejoin(struct durable *durable);
+
 /* With writes.min_members, a silent replica may mean that this node is isolated. Nothing commits
  * until peer_sync_count_answers has found that enough members have answered since. */
 void peer_sync_doubt_members(struct durable *durable);
