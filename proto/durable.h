@@ -28,13 +28,14 @@ struct durable_chunk {
 /* KIND_REPLICATED: a cumulative acknowledgment. */
 struct durable_ack {
     uint64_t stream;
-    uint64_t index; /* of the next chunk that the sender of this message expects */
-    uint64_t probe; /* the highest received */
-    uint64_t head;  /* of its directory log */
-    bool has_gap;   /* a later chunk arrived, so the missing ones must be resent */
-    bool is_broken; /* it cannot continue this stream */
-    bool is_full;   /* with is_broken: for lack of memory */
-    bool is_busy;   /* it may be about to adopt sessions */
+    uint64_t index;      /* of the next chunk that the sender of this message expects */
+    uint64_t probe;      /* the highest received */
+    uint64_t head;       /* of its directory log */
+    bool has_gap;        /* a later chunk arrived, so the missing ones must be resent */
+    bool is_broken;      /* it cannot continue this stream */
+    bool is_full;        /* with is_broken: for lack of memory */
+    bool is_busy;        /* it may be about to adopt sessions */
+    bool is_established; /* its cluster has been serving for a while */
 };
 
 enum durable_op_type {

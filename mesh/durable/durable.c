@@ -467,7 +467,7 @@ void durable_due(struct durable *durable, const struct deadline *due)
         named_wake_login(durable, &login->key);
     } else {
         durable->is_tick_due = durable->has_work = durable->has_output = true;
-        if (durable->named.count > 0)
+        if (durable->named.count > 0 || !chain_is_empty(&durable->repeating))
             durable_tick_in(durable, DURABLE_TICK_MS);
     }
 }

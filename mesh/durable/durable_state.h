@@ -256,8 +256,9 @@ struct durable {
         uint64_t seen_ns;  /* of the last input */
         uint64_t stale_ns; /* logins that began earlier may have waited out a long stall */
         bool may_be_dead;
-        bool lacks_members; /* of writes.min_members */
-        bool lacks_answers; /* from that many, since a replica fell silent */
+        bool has_joined_established; /* the cluster was serving before this node started */
+        bool lacks_members;          /* of writes.min_members */
+        bool lacks_answers;          /* from that many, since a replica fell silent */
     } sync;
 
     struct {

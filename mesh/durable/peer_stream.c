@@ -7,6 +7,7 @@
 enum {
     TIMEOUT_MS = 2000, /* as long as the failure detector takes for a silent node */
     PING_MS = 100,
+    ESTABLISHED_MS = 2000, /* nodes that start together are ready within it */
     LINK_BYTES_MAX =
         6 * 1024 * 1024, /* above the limits of mesh/emit, whose traffic waits for this */
     /* While replicas are being placed, a reader keeps messages for the inboxes that share them. */
@@ -216,6 +217,13 @@ static bool is_busy(const struct durable *durable)
     return durable->unhosted > 0;
 }
 
+static bool is_established(const struct durable *durable)
+{
+    return durable->sync.has_joined_established ||
+           (durable->restored_ns != 0 &&
+            durable_now_ns(durable) - durable->restored_ns >= ESTABLISHED_MS * MS_NS);
+}
+
 static void send_acknowledgment(struct durable *durable, struct durable_peer *peer,
                                 struct link *link)
 {
@@ -230,6 +238,7 @@ static void send_acknowledgment(struct durable *durable, struct durable_peer *pe
         .is_broken = peer->in.is_broken,
         .is_full = peer->in.is_full,
         .is_busy = answers && is_busy(durable),
+        .is_established = answers && is_established(durable),
     };
     const struct outgoing message = {
         .kind = KIND_REPLICATED, .schema = &durable_ack_schema, .fields = &ack};

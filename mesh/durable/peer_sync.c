@@ -56,6 +56,8 @@ void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
     peer->sync.answered = ack->probe;
     peer->sync.head = ack->head;
     peer->sync.is_busy = ack->is_busy;
+    if (ack->is_established && durable_now_ns(durable) - durable->restored_ns < ANSWER_MS * MS_NS)
+        durable->sync.has_joined_established = true;
     directory_log_head(durable->env.directory, peer->instance, ack->head);
 }
 
