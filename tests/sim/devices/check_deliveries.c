@@ -309,7 +309,7 @@ static enum waiver loss_waiver(const struct fleet *fleet, const struct device *d
         return WAIVER_BARRIER;
     /* The answer cannot count what is dropped when two inboxes are merged. */
     if (fleet->drop_ns >= entry->sent_ns &&
-        (entry->may_be_dropped || fleet->incidents.partition_ns >= entry->sent_ns))
+        (entry->may_be_dropped || fleet->incidents.disturbed_ns >= entry->sent_ns))
         return WAIVER_INBOX_FULL;
     if (check_access_may_deny(fleet, device, entry))
         return WAIVER_REVOKED;
