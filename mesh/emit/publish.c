@@ -267,17 +267,30 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
     return ERROR_OK;
 }
 
+/* An MQTT connection is about to end. Any other stays fenced for the messages that its client must
+ * have sent without knowing of the last refusal. */
+static bool is_fenced(const struct emitter *emitter, const struct recipient *recipient,
+                      const struct emit *emit)
+{
+    const struct context *context = emitter->env.context;
+    if (recipient->session->transport == MESH_TRANSPORT_MQTT)
+        return true;
+    return emit->delivery > 0 && (context->now_ns < recipient->fenced_ns + context->late_ns ||
+                                  recipient->session->outbound.sent_total < recipient->fence_reply);
+}
+
 static enum error publish(struct emitter *emitter, struct session *session,
                           const struct message *message, struct emit *emit, struct strbuf *text)
 {
     struct recipient *recipient = recipient_find(emitter, session);
-    if (recipient != NULL && recipient->fence != ERROR_OK)
-        return refuse(text, (enum error)recipient->fence, "an earlier message has failed");
     struct window_key *key = recipient == NULL || emit->delivery != EMIT_EXACTLY_ONCE
                                  ? NULL
                                  : window_find_key(emitter, recipient, emit->key);
     if (key != NULL && (key->entry != NULL || key->origin == 0))
         return answer_retry(emitter, recipient, key, message->correlation, text);
+    if (recipient != NULL && recipient->fence != ERROR_OK && is_fenced(emitter, recipient, emit))
+        return refuse(text, (enum error)recipient->fence,
+                      "an earlier message has failed; nothing was delivered");
     enum error code = check_message(emitter, session, emit, message->body, text);
     if (key != NULL && code != ERROR_OK && code != ERROR_CLUSTER_REPARTITION)
         window_remove_key(emitter, recipient, key);
@@ -293,15 +306,19 @@ static enum error publish(struct emitter *emitter, struct session *session,
 }
 
 /* The MQTT front end disconnects after these errors, and its client resends from the failed message
- * on. Those that were queued behind it must not overtake it. */
+ * on. So does the client of a durable session that misses the error. Those that were queued behind
+ * the message must not overtake it. */
 static void fence_session(struct emitter *emitter, struct session *session, enum error code)
 {
-    if (session->transport != MESH_TRANSPORT_MQTT ||
+    if ((session->transport != MESH_TRANSPORT_MQTT && !session->is_durable) ||
         (code != ERROR_CLUSTER_ROUTING && code != ERROR_CLUSTER_REPARTITION))
         return;
     struct recipient *recipient = recipient_get(emitter, session);
-    if (recipient != NULL)
-        recipient->fence = (uint16_t)code;
+    if (recipient == NULL)
+        return;
+    recipient->fence = (uint16_t)code;
+    recipient->fenced_ns = emit_now_ns(emitter);
+    recipient->fence_reply = session->outbound.queued_total;
 }
 
 enum error publish_from_session(struct emitter *emitter, struct session *session,
@@ -316,10 +333,10 @@ enum error publish_from_session(struct emitter *emitter, struct session *session
     if (code == ERROR_OK)
         return ERROR_OK;
     count(emitter->env.context, COUNTER_emit_refused);
-    fence_session(emitter, session, code);
     if (is_awaited(message, &emit) || window_may_report(emitter, recipient_get(emitter, session)))
         sessions_send_error(emitter->env.sessions, session, message->correlation, code,
                             strbuf_span(&text));
+    fence_session(emitter, session, code);
     return ERROR_OK;
 }
 

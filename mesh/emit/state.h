@@ -116,7 +116,9 @@ struct recipient {
     uint32_t connection;    /* counts its connections; replies belong to one */
     uint32_t unanswered;    /* replies that this connection awaits */
     uint32_t emitting;      /* its entries in the window */
-    uint16_t fence;         /* enum error that all further EMITs of this connection get */
+    uint16_t fence;         /* enum error for the EMITs behind one that was refused .. */
+    uint64_t fenced_ns;     /* .. at this time .. */
+    uint64_t fence_reply;   /* .. with this message of the outbound queue */
     uint64_t next_error_ns; /* when a level 0 failure may be reported again */
 
     /* Used by recipient.c: */

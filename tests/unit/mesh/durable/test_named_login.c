@@ -128,6 +128,22 @@ Test(names, a_publisher_waits_for_a_session_that_has_moved_behind_a_broken_link)
     cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
 }
 
+Test(names, no_message_overtakes_one_whose_refusal_the_client_may_have_missed)
+{
+    devices_start(2);
+    uint32_t device = devices_subscriber(1, 1), publisher = devices_open(0, DURABLE(.name = "p"));
+    cluster_break_forward(0, 1);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(4000);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(1100);
+    cluster_mend_forward(0, 1);
+    cluster_wait_ms(1000);
+    EXPECT(publisher, "CLUSTER_ROUTING CLUSTER_ROUTING");
+    devices_emit(publisher, 1, "3");
+    EXPECT_VALUES(device, "3");
+}
+
 Test(names, a_login_is_refused_while_the_live_host_is_unreachable)
 {
     devices_start(3);
