@@ -85,11 +85,13 @@ static bool advance_barrier(struct emitter *emitter)
         is_complete = is_complete && !waits;
         list_remove(lagging, &peer->barrier.lagging);
     }
-    if (!is_complete && is_overdue)
+    if (!is_complete && !is_overdue)
+        return false;
+    if (!is_complete)
         count(emitter->env.context, COUNTER_emit_barrier_timeouts);
-    if (emitter->barrier.is_partial || (!is_complete && is_overdue))
+    if (emitter->barrier.is_partial || !is_complete)
         emitter->barrier.incomplete = emitter->barrier.started;
-    return is_complete || is_overdue;
+    return true;
 }
 
 static void send_answer(struct emitter *emitter, const struct emit_peer *peer)

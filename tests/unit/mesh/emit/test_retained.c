@@ -118,6 +118,19 @@ Test(retained, a_value_that_the_barrier_gave_up_on_is_replayed_when_it_comes)
     EXPECT(reader, at_path("=new+replay+retained", "=live+retained"));
 }
 
+Test(retained, it_is_also_replayed_if_the_next_barrier_has_begun_meanwhile)
+{
+    uint32_t local = emitters_open(0), other = emitters_open(0);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "new", .retain = true);
+    emitters_request(local, KIND_SUBSCRIBE, (struct subscription){.selector = span_text(path)});
+    emitters_request(other, KIND_SUBSCRIBE, (struct subscription){.selector = span_text("x")});
+    cluster_wait_ms(1500);
+    EXPECT(local, "done");
+    stop_holding(0, 2);
+    EXPECT(local, at_path("=new+replay+retained", NULL));
+}
+
 Test(retained, an_ordinary_subscription_begins_with_the_value)
 {
     EMIT(publisher, "a", "1", .retain = true);
