@@ -20,6 +20,7 @@ struct replay {
     struct list_node link;
     struct list due;       /* subscriptions; the first is being sent */
     uint32_t expected;     /* subscriptions that await their reply */
+    uint64_t barrier;      /* none of them waits for an earlier one */
     struct hashmap passed; /* from a path to recipient->subscribes at its last live value */
     bool wants_end;
     uint64_t late_until_ns; /* its barrier was incomplete: see replay_late_value */
@@ -88,10 +89,12 @@ void replay_cancel(struct emitter *emitter, struct emit_subscription *subscripti
 
 void replay_expect(struct emitter *emitter, struct emit_subscription *subscription)
 {
+    struct replay *replay = subscription->recipient->replay;
     replay_cancel(emitter, subscription);
     subscription->replay_state = REPLAY_AWAITS_REPLY;
     subscription->replay_serial = subscription->recipient->subscribes;
-    subscription->recipient->replay->expected++;
+    if (replay->expected++ == 0)
+        replay->barrier = emitter->barrier.started + 1;
 }
 
 static void send_end(struct emitter *emitter, const struct recipient *recipient)
@@ -113,7 +116,8 @@ void replay_start(struct emitter *emitter, struct recipient *recipient,
         subscription->replay_state = REPLAY_DUE;
         replay->expected--;
         list_append(&replay->due, &subscription->of_replay);
-        subscription->may_be_stale = emitter->barrier.incomplete == emitter->barrier.passed;
+        /* Later barriers may have started or passed since its own. */
+        subscription->may_be_stale = emitter->barrier.incomplete >= replay->barrier;
         if (subscription->may_be_stale)
             emitter->replays.late_until_ns = replay->late_until_ns =
                 emit_now_ns(emitter) + LATE_MS * MS_NS;

@@ -31,7 +31,9 @@ static bool is_current(const struct topics *topics, const struct topic *topic)
 
 void retained_values_note_absence(struct topics *topics)
 {
-    enum { EARLY_MS = 2000 }; /* values can arrive this long before the report */
+    /* Values that were in transit arrive when the network heals. The report follows only after
+     * this node has refuted its death and the links are up again, which takes seconds. */
+    enum { EARLY_MS = 10000 };
     uint64_t now_ns = topics->own.returned_ns = topics->context->now_ns;
     for (; topics->skipped.count > 0; topics->skipped.count--) {
         uint32_t at = (topics->skipped.next - topics->skipped.count) % SKIPPED_VALUES_MAX;
