@@ -99,7 +99,9 @@ static void send_at_most_once(struct arrival *arrival, struct recipient *recipie
                                      update.message->head_bytes - MESSAGE_HEADER_BYTES);
         recipient_send(emitter, recipient, fields, &own, arrival->value);
     } else {
-        if (arrival->fields->is_retained && has_replay(recipient))
+        if (arrival->is_stored)
+            replay_withdraw(emitter, recipient, arrival->fields->path);
+        else if (arrival->fields->is_retained && has_replay(recipient))
             replay_supersede(emitter, recipient, arrival->fields->path, true);
         recipient_send_update(emitter, recipient, &update);
         count(emitter->env.context, COUNTER_emit_delivered);
@@ -309,6 +311,7 @@ static void deliver_missed(struct emitter *emitter, const struct retained_value 
     struct arrival arrival = {.emitter = emitter,
                               .fields = &fields,
                               .value = value->value,
+                              .is_stored = true,
                               .matches = interest_index_match(&emitter->index, value->path)};
     (void)arrival_deliver_node(&arrival);
     arrival_clear(&arrival);
@@ -333,7 +336,7 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
     if (change->retained != NULL) {
         if (change->is_missed)
             deliver_missed(emitter, change->retained);
-        if (emit_now_ns(emitter) < emitter->replays.late_until_ns)
+        else if (emit_now_ns(emitter) < emitter->replays.late_until_ns)
             deliver_late(emitter, change->retained);
         return;
     }

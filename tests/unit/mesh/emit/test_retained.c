@@ -206,6 +206,31 @@ Test(retained, subscribers_converge_after_a_partition)
     EXPECT(reader, at_path("=apart+retained", "=together+retained"));
 }
 
+Test(retained, a_value_that_is_merged_after_a_partition_does_not_hide_the_next)
+{
+    SUBSCRIBE(reader, "x", .delivery = 0);
+    cluster_cut_off(1);
+    cluster_wait_ms(15000);
+    EMIT(publisher, "x", "apart", .retain = true);
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    EXPECT(reader, "x=apart+retained");
+
+    /* The reader's node has to pull the first value, and so treats it as missed. */
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    cluster_break_forward(2, 1);
+    EMIT(publisher, path, "first", .retain = true);
+    EMIT(publisher, path, "second", .retain = true);
+    emitters_request(reader, KIND_SUBSCRIBE, (struct subscription){.selector = span_text(path)});
+    cluster_mend_forward(2, 1);
+    cluster_wait_ms(500);
+    EXPECT(reader, at_path("=first+retained", NULL));
+    cluster_wait_ms(3000);
+    cluster_forget(reader);
+    stop_holding(2, 0);
+    EXPECT(reader, at_path("=second+replay+retained", NULL));
+}
+
 Test(retained, a_silent_member_delays_subscriptions_once)
 {
     cluster_hold(1, 2, CHANNEL_FORWARD);
