@@ -126,8 +126,7 @@ void replay_start(struct emitter *emitter, struct recipient *recipient,
     replay_wake(emitter, recipient);
 }
 
-/* Removes the replayed values of the path that still wait in the inbox. */
-static void withdraw_waiting(struct emitter *emitter, struct recipient *recipient, struct span path)
+void replay_withdraw(struct emitter *emitter, struct recipient *recipient, struct span path)
 {
     const struct inbox *inbox = &recipient->inbox;
     uint32_t left = inbox->replays_waiting;
@@ -146,7 +145,7 @@ void replay_supersede(struct emitter *emitter, struct recipient *recipient, stru
 {
     struct replay *replay = recipient->replay;
     if (is_overtaking)
-        withdraw_waiting(emitter, recipient, path);
+        replay_withdraw(emitter, recipient, path);
     if (replay != NULL && !hashmap_put(&replay->passed, hashmap_key_of_bytes(&replay->passed, path),
                                        recipient->subscribes))
         sessions_close(emitter->env.sessions, recipient->session, CLOSE_REASON_QUEUE_LIMIT_REACHED,
@@ -258,7 +257,7 @@ void replay_late_value(struct emitter *emitter, struct emit_subscription *subscr
         (replay->due.first != &subscription->of_replay ||
          !retained_values_has_passed(&replay->cursor, value->path)))
         return;
-    withdraw_waiting(emitter, recipient, value->path);
+    replay_withdraw(emitter, recipient, value->path);
     if (send_value(emitter, replay, subscription, value))
         return;
     replay_expect(emitter, subscription); /* there is no space now, so all is replayed again */

@@ -23,6 +23,9 @@ void replay_cancel(struct emitter *emitter, struct emit_subscription *subscripti
 /* Frees the state of a session whose replays have all been cancelled. */
 void replay_clear(struct emitter *emitter, struct recipient *recipient);
 
+/* Removes the replayed values of the path that still wait in the inbox. */
+void replay_withdraw(struct emitter *emitter, struct recipient *recipient, struct span path);
+
 /* Records that the session receives a live value of the path. is_overtaking: not by its inbox. */
 void replay_supersede(struct emitter *emitter, struct recipient *recipient, struct span path,
                       bool is_overtaking);
