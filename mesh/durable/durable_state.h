@@ -69,6 +69,7 @@ struct hosted_part {
     struct {
         uint64_t instance; /* at which a client waits for it; 0: none */
         uint64_t since_ns, until_ns;
+        uint64_t drain_ns; /* since when only its messages on their way have kept it; 0: not yet */
         bool is_fresh;
         bool may_resume; /* this node's client may continue it now */
     } taker;

@@ -143,8 +143,10 @@ void hosting_request(struct durable *durable, struct named *named, uint64_t inst
 {
     struct hosted_part *host = &named->host;
     uint64_t now_ns = durable_now_ns(durable);
-    if (host->taker.instance == 0 || now_ns >= host->taker.until_ns)
+    if (host->taker.instance == 0 || now_ns >= host->taker.until_ns) {
         host->taker.since_ns = now_ns;
+        host->taker.drain_ns = 0;
+    }
     host->taker.instance = instance;
     host->taker.is_fresh = is_fresh;
     host->taker.may_resume = false;
@@ -199,6 +201,20 @@ static void advance_ending(struct durable *durable, struct named *named)
                         : durable_poll_ns(durable, host->expires_ns));
 }
 
+/* Returns whether its messages have reached other nodes, or have had the time to. The next host
+ * would deliver again what is still being passed to another member of a group. */
+static bool has_drained(struct durable *durable, struct named *named)
+{
+    const struct recipient *recipient = named_recipient(durable, named);
+    struct hosted_part *host = &named->host;
+    if (host->taker.drain_ns == 0)
+        host->taker.drain_ns = durable_now_ns(durable);
+    uint64_t earlier_ms = (host->taker.drain_ns - host->taker.since_ns) / MS_NS;
+    if (recipient->reassigning > 0)
+        return has_waited(durable, named, earlier_ms + EMITS_MS);
+    return recipient->emitting == 0 || has_waited(durable, named, EMITS_MS);
+}
+
 static void advance_offline(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -214,8 +230,7 @@ static void advance_offline(struct durable *durable, struct named *named)
     if (host->taker.instance == durable->env.context->instance) {
         host->taker.may_resume = true;
         named_wake_login(durable, &named->key);
-    } else if (host->settling == 0 && (recipient->emitting + recipient->reassigning == 0 ||
-                                       has_waited(durable, named, EMITS_MS))) {
+    } else if (host->settling == 0 && has_drained(durable, named)) {
         if (host->is_will_out)
             will_finished(durable, named); /* it stays in the window, and must not be repeated */
         handover_send(durable, named, host->taker.instance, DURABLE_HANDOVER);

@@ -194,6 +194,28 @@ Test(names, group_messages_of_an_offline_member_go_to_one_that_connects_later)
     EXPECT_VALUES(devices_resume(0, DURABLE()), "");
 }
 
+Test(names, a_handover_that_is_late_still_waits_for_the_messages_of_its_group)
+{
+    devices_start(3);
+    const struct device terms = DURABLE(.has_will = true, .window = 1);
+    uint32_t device = devices_open(0, terms), publisher = emitters_open(0);
+    SUBSCRIBE(device, "jobs/+", .delivery = 2, .group = span_text("workers"));
+    devices_emit(publisher, 2, "1");
+    devices_emit(publisher, 2, "2");
+    uint32_t other = emitters_open(2);
+    SUBSCRIBE(other, "jobs/+", .delivery = 2, .group = span_text("workers"));
+    (void)devices_witness(2);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    device = devices_hello(1, DURABLE());
+    cluster_wait_ms(6000); /* of which it waits 5 s for its will */
+    cluster_nodes[2].waits_to[0] = 0;
+    cluster_release();
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    cluster_wait_ms(100);
+    EXPECT_VALUES(other, "2");
+    EXPECT_VALUES(device, "1");
+}
+
 Test(names, a_frozen_member_delays_a_fresh_login_and_its_subscriptions_only_once)
 {
     devices_start(3);
