@@ -65,6 +65,7 @@ struct hosted_part {
     uint64_t adopted_from; /* the node that was considered dead, until a client or a merge comes */
     uint64_t expires_ns;   /* without a connection; with is_ending, when it may close */
     uint64_t will_ns, grace_ns;
+    uint64_t outlast_ns;   /* until then, it keeps its name against a session that it replaced */
     uint64_t contested_ns; /* since when another node has had its name; 0: none has */
     struct {
         uint64_t instance; /* at which a client waits for it; 0: none */
@@ -170,7 +171,9 @@ struct named_login {
     struct session *session; /* it has ended if the slot's id or phase has changed */
     struct session_id id;
     struct name_key key;
+    bool is_fresh; /* it discards older sessions */
     uint64_t began_ns;
+    uint64_t doubt_ns;                          /* of its first barrier */
     uint64_t taken_from, taken_number, take_ns; /* the last TAKE */
     uint64_t gone_number;                       /* names up to this number have ended */
     uint64_t barrier; /* after which the directory has every earlier login; 0: none */

@@ -73,6 +73,7 @@ static bool has_finished(const struct durable *durable, const struct named *name
 {
     uint64_t now_ns = durable_now_ns(durable), since_ns = named->host.expires_ns;
     return !named->session->terms->has_will && now_ns >= since_ns &&
+           (now_ns >= named->host.outlast_ns || named->host.taker.instance != 0) &&
            (named_recipient(durable, named)->reassigning == 0 ||
             now_ns >= since_ns + ENDING_MS * MS_NS);
 }
@@ -95,6 +96,22 @@ static void end_connection(struct durable *durable, struct named *named)
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
 }
 
+/* If the session was still outlasting one that it had discarded, its taker discards that one. */
+static void report_gone(struct durable *durable, const struct named *named)
+{
+    const struct hosted_part *host = &named->host;
+    const struct durable_op gone = {.type = DURABLE_GONE,
+                                    .bytes = name_key_span(&named->key),
+                                    .number = host->name.number,
+                                    .is_fresh = host->name.is_fresh &&
+                                                durable_now_ns(durable) < host->outlast_ns};
+    struct named_login *login = named_find_login(durable, &named->key);
+    if (host->taker.instance != durable->env.context->instance)
+        peer_stream_send(durable, host->taker.instance, &gone);
+    else if (login != NULL)
+        login->is_fresh = login->is_fresh || gone.is_fresh;
+}
+
 static void destroy(struct durable *durable, struct named *named)
 {
     const struct hosted_part *host = &named->host;
@@ -105,10 +122,7 @@ static void destroy(struct durable *durable, struct named *named)
     if (host->transfer.instance != 0) /* its groups' messages have gone with it */
         inbox_clear(&durable->emitter->store, named_inbox(durable, named));
     if (host->taker.instance != 0 && host->reason != CLOSE_REASON_MOVED)
-        peer_stream_send(durable, host->taker.instance,
-                         &(struct durable_op){.type = DURABLE_GONE,
-                                              .bytes = name_key_span(&named->key),
-                                              .number = host->name.number});
+        report_gone(durable, named);
     named_wake_login(durable, &named->key);
     named_destroy(durable, named);
 }

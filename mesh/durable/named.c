@@ -198,6 +198,12 @@ struct named *named_find_orphan(const struct durable *durable, const struct name
     return find(durable, &durable->orphans_by_key, name_index_hash(key));
 }
 
+struct named_login *named_find_login(const struct durable *durable, const struct name_key *key)
+{
+    uint32_t slot = hashmap_get(&durable->logins_by_key, name_index_hash(key));
+    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->logins, slot);
+}
+
 /* ---- changes ---- */
 
 void named_mark_unsaved(struct durable *durable, struct named *named)
@@ -307,8 +313,7 @@ void named_wake_all(struct durable *durable)
 
 void named_wake_login(struct durable *durable, const struct name_key *key)
 {
-    uint32_t slot = hashmap_get(&durable->logins_by_key, name_index_hash(key));
-    struct named_login *login = slot == HASHMAP_NONE ? NULL : slots_get(&durable->logins, slot);
+    struct named_login *login = named_find_login(durable, key);
     if (login == NULL || list_has(&durable->awake_logins, &login->in_awake))
         return;
     list_append(&durable->awake_logins, &login->in_awake);

@@ -27,6 +27,7 @@ struct named *named_find_replica(const struct durable *durable, const struct dur
 struct named *named_find_handle(const struct durable *durable, uint64_t handle); /* hosted */
 struct named *named_find_key(const struct durable *durable, const struct name_key *key);
 struct named *named_find_orphan(const struct durable *durable, const struct name_key *key);
+struct named_login *named_find_login(const struct durable *durable, const struct name_key *key);
 
 static inline struct recipient *named_recipient(const struct durable *durable,
                                                 const struct named *named)

@@ -51,12 +51,6 @@ static void refuse(struct durable *durable, struct named_login *login, enum erro
     named_login_destroy(durable, login);
 }
 
-static struct named_login *find_login(const struct durable *durable, const struct name_key *key)
-{
-    uint32_t slot = hashmap_get(&durable->logins_by_key, name_index_hash(key));
-    return slot == HASHMAP_NONE ? NULL : slots_get(&durable->logins, slot);
-}
-
 static struct named_login *add_login(struct durable *durable, const struct name_key *key)
 {
     struct memory *memory = &durable->env.context->memory;
@@ -93,7 +87,7 @@ void named_login_begin(struct durable *durable, struct session *session)
                         strbuf_span(&text));
         return;
     }
-    struct named_login *login = find_login(durable, &key);
+    struct named_login *login = named_find_login(durable, &key);
     if (login != NULL)
         refuse(durable, login, ERROR_NOT_READY,
                "a later connection is waiting for the same session name");
@@ -104,6 +98,7 @@ void named_login_begin(struct durable *durable, struct session *session)
     }
     login->session = session;
     login->id = session->id;
+    login->is_fresh = session->terms->is_fresh;
     login->began_ns = durable_now_ns(durable);
     named_wake_login(durable, &key);
 }
@@ -117,8 +112,26 @@ static uint64_t next_number(const struct durable *durable, uint64_t highest)
     return highest >= wall_ms ? highest + 1 : wall_ms;
 }
 
-static void open_new(struct durable *durable, struct named_login *login, uint64_t highest)
+/* Returns whether the session's node is lost, and a replica may still adopt it. */
+static bool may_be_adopted(const struct durable *durable, const struct named_login *login,
+                           const struct name_entry *lost)
 {
+    const struct durable_peer *peer = durable_peer_of(durable, lost->instance);
+    return peer != NULL && !routes_has_ended(durable->emitter, lost->session) &&
+           lost->name.number > login->gone_number &&
+           durable->env.context->config->copies_number > 0 &&
+           durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS;
+}
+
+static bool is_held(const struct named_login *login, const struct name_holders *holders)
+{
+    return holders->live.instance != 0 && holders->live.name.number > login->gone_number;
+}
+
+static void open_new(struct durable *durable, struct named_login *login,
+                     const struct name_holders *holders)
+{
+    uint64_t highest = holders->number;
     struct session *session = login->session;
     struct directory *directory = durable->env.directory;
     struct recipient *recipient = recipient_get(durable->emitter, session);
@@ -131,8 +144,11 @@ static void open_new(struct durable *durable, struct named_login *login, uint64_
                 next_number(durable, highest > login->gone_number ? highest : login->gone_number),
             .is_served = true,
             .is_durable = session->is_durable,
-            .is_fresh = session->terms->is_fresh};
+            .is_fresh = login->is_fresh};
     if (is_listed && name_index_register(durable, named, &named->host.name)) {
+        /* Only this name tells the old session, or its adopter, that it has been replaced. */
+        if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
+            named->host.outlast_ns = durable_now_ns(durable) + ADOPTION_MS * MS_NS;
         named_login_destroy(durable, login);
         session_lifecycle_welcome(durable->env.sessions, session);
         durable->hooks.opened(durable->hooks.owner, session);
@@ -198,7 +214,7 @@ static bool may_resume(const struct durable *durable, const struct named_login *
                        const struct named *named)
 {
     const struct hosted_part *host = &named->host;
-    return !login->session->terms->is_fresh && host->taker.may_resume &&
+    return !login->is_fresh && host->taker.may_resume &&
            host->taker.instance == durable->env.context->instance && !host->is_ending &&
            !host->is_connected && host->transfer.instance == 0 &&
            named->session->phase == SESSION_PHASE_OPEN;
@@ -210,7 +226,7 @@ static bool request_from(struct durable *durable, struct named_login *login,
 {
     struct context *context = durable->env.context;
     const struct durable_peer *peer = durable_peer_of(durable, entry->instance);
-    bool is_fresh = login->session->terms->is_fresh;
+    bool is_fresh = login->is_fresh;
     uint64_t now_ns = context->now_ns;
     bool is_responsive =
         peer != NULL && durable_is_reachable(durable, peer) && !peer->out.has_failed &&
@@ -240,21 +256,17 @@ static bool request_from(struct durable *durable, struct named_login *login,
 static bool awaits_adoption(const struct durable *durable, const struct named_login *login,
                             const struct name_entry *lost)
 {
-    const struct durable_peer *peer = durable_peer_of(durable, lost->instance);
-    if (peer == NULL || !lost->name.is_durable ||
-        routes_has_ended(durable->emitter, lost->session) ||
-        lost->name.number <= login->gone_number || login->session->terms->is_fresh ||
-        durable->env.context->config->copies_number == 0)
-        return false;
-    return durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS;
+    return lost->name.is_durable && !login->is_fresh && may_be_adopted(durable, login, lost);
 }
 
 /* Returns whether the directory might still lack a session that the client wants to resume. */
 static bool is_in_doubt(struct durable *durable, struct named_login *login)
 {
     struct emitter *emitter = durable->emitter;
-    if (login->session->terms->is_fresh || durable->env.peers->count == 1 ||
-        durable_now_ns(durable) - login->began_ns >= DOUBT_MS * MS_NS)
+    if (login->barrier == 0)
+        login->doubt_ns = durable_now_ns(durable);
+    if (login->is_fresh || durable->env.peers->count == 1 ||
+        durable_now_ns(durable) - login->doubt_ns >= DOUBT_MS * MS_NS)
         return false;
     if (login->barrier != 0 && !barrier_has_passed(emitter, login->barrier))
         return true;
@@ -273,19 +285,18 @@ static bool try_login(struct durable *durable, struct named_login *login)
         return true;
     }
     if (named != NULL && !named->host.transfer.is_released) {
-        hosting_request(durable, named, durable->env.context->instance,
-                        login->session->terms->is_fresh);
+        hosting_request(durable, named, durable->env.context->instance, login->is_fresh);
         return false;
     }
     const struct name_holders holders = name_index_find(durable, &login->key, login->id);
-    bool is_held = holders.live.instance != 0 && holders.live.name.number > login->gone_number;
-    if (is_held ? request_from(durable, login, &holders.live)
-                : awaits_adoption(durable, login, &holders.lost) || is_in_doubt(durable, login))
+    if (is_held(login, &holders)
+            ? request_from(durable, login, &holders.live)
+            : awaits_adoption(durable, login, &holders.lost) || is_in_doubt(durable, login))
         return false;
     if (named != NULL)
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else
-        open_new(durable, login, holders.number);
+        open_new(durable, login, &holders);
     return named == NULL;
 }
 
@@ -331,9 +342,10 @@ void named_login_gone(struct durable *durable, const struct durable_op *op)
 {
     struct name_key key;
     struct named_login *login =
-        name_index_parse(op->bytes, &key) ? find_login(durable, &key) : NULL;
+        name_index_parse(op->bytes, &key) ? named_find_login(durable, &key) : NULL;
     if (login == NULL || op->number < login->gone_number || op->number > INT64_MAX)
         return;
     login->gone_number = op->number;
+    login->is_fresh = login->is_fresh || op->is_fresh;
     named_wake_login(durable, &key);
 }

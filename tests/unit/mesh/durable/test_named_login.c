@@ -226,3 +226,12 @@ Test(names, a_frozen_member_delays_a_fresh_login_and_its_subscriptions_only_once
         SUBSCRIBE(device, "jobs/+", .delivery = 1);
     cr_assert_lt(cluster_now_ns - began_ns, 1400 * MS_NS);
 }
+
+Test(names, a_session_stays_discarded_after_a_brief_fresh_login_that_could_not_reach_it)
+{
+    devices_start(2);
+    (void)devices_subscriber(1, 1);
+    cluster_stop(1);
+    devices_goodbye(devices_open(0, (struct device){.is_fresh = true}), (struct client_goodbye){0});
+    cr_assert_str_eq(devices_answer(devices_hello(0, DURABLE())), "new");
+}

@@ -98,6 +98,19 @@ Test(wills, are_discarded_if_the_client_returns_within_the_grace_period)
     EXPECT_VALUES(witness, "");
 }
 
+Test(wills, are_discarded_by_a_brief_fresh_login_that_could_not_reach_their_node)
+{
+    devices_start(2);
+    uint32_t witness = devices_witness(0);
+    (void)devices_open(1, clean);
+    cluster_stop(1);
+    devices_goodbye(devices_open(0, clean), (struct client_goodbye){0});
+    cluster_crash(1);
+    cluster_wait_ms(10000 + 2 * DEVICES_GRACE_MS);
+    EXPECT_VALUES(witness, "");
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+}
+
 Test(wills, are_discarded_if_the_client_returns_with_another_name_and_the_same_will)
 {
     devices_start(2);
