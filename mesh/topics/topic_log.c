@@ -127,6 +127,8 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
     }
     topics->is_catching_up =
         is_catching_up(topics, log_writers_of(replica), message->correlation != 0);
+    if (message->correlation == 0 && !topics->is_catching_up)
+        log_writers_of(replica)->returned_ns = 0; /* a push follows on all that was missed */
     run_apply(topics, log_writers_of(replica), message->body, &entries, skip);
     topics->is_catching_up = false;
     return ERROR_OK;
