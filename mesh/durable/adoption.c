@@ -331,6 +331,13 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
         return ORPHAN_IS_USELESS; /* it has ended there */
     if (replica->is_stale && holders.number == 0)
         return ORPHAN_IS_USELESS; /* its source had ended it */
+    /* An older replica has adopted it. That copy must merge before it expires with its inbox. */
+    if (replica->source != NULL && !replica->is_stale &&
+        session_id_equal(holders.live.session, named->id) &&
+        holders.live.name.base_epoch == record.epoch) {
+        named_set_orphan(durable, named, true, 0);
+        return ORPHAN_IS_DUE;
+    }
     uint32_t rank = (uint32_t)replica->rank + replica->is_stale;
     const struct durable_peer *successor =
         durable_peer_of(durable, supersedes(&holders.lost, named, &record) ? holders.lost.instance

@@ -20,7 +20,7 @@ enum {
     REQUEST_MS = 1000, /* a waiting login repeats its request several times within it */
     INPUT_MS = 1000,   /* a takeover waits for what the old connection has sent .. */
     EMITS_MS = 2000,   /* .. for the answers to its messages .. */
-    WILL_MS = 5000,    /* .. and for that to its will */
+    WILL_MS = 7000,    /* .. and for that to its will, whose write may outwait a lost sequencer */
     ENDING_MS = 30000, /* other members of its groups may take this long to acknowledge */
 };
 

@@ -20,7 +20,7 @@ enum {
     LOGIN_MS = 10000,    /* a failure is detected, and its sessions are adopted, well within it */
     ADOPTION_MS = 10000, /* after a node's loss */
     SILENT_MS = 1000,    /* a client that does not resume waits for a silent node .. */
-    ENDING_MS = 6000,    /* .. and for one that is emitting the will */
+    ENDING_MS = 8000,    /* .. and for one that is emitting the will */
     DOUBT_MS = 5000, /* a member that might have the name is silent, and not yet declared dead */
     TAKE_MS = 250,   /* between repeats */
     TAKE_VALID_MS = 750, /* below SILENT_MS: a late TAKE would emit the will after "online" */

@@ -307,3 +307,32 @@ Test(adoption, an_unnamed_session_keeps_its_subscriptions_when_it_fails_over)
     devices_emit(emitters_open(0), 1, "1");
     EXPECT_VALUES(returner.connection, "1");
 }
+
+/* The ranks depend on the session's id, so each of the two replicas is the older one in one test. */
+static void adopt_with_an_older_replica_at(uint32_t node)
+{
+    const struct device terms = {.expiry_s = 1};
+    cluster_nodes[1].config.copies_number = 2;
+    devices_start(3);
+    uint32_t device = devices_open(1, terms), publisher = emitters_open(node);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    devices_await_replicas();
+    cluster_hold(1, node, CHANNEL_FORWARD);
+    EMIT(device, "other", "1", .delivery = 2, .key = 1);
+    cluster_wait_ms(5);
+    cluster_crash(1);
+    devices_await_adoption(1);
+    devices_emit(publisher, 1, "1");
+    cluster_wait_ms(2400);
+    cr_assert_str_eq(devices_answer(devices_hello(0, terms)), "new");
+}
+
+Test(adoption, a_newer_replica_does_not_revive_a_session_that_has_expired_on_node_0)
+{
+    adopt_with_an_older_replica_at(0);
+}
+
+Test(adoption, a_newer_replica_does_not_revive_a_session_that_has_expired_on_node_2)
+{
+    adopt_with_an_older_replica_at(2);
+}

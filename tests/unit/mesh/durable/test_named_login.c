@@ -207,7 +207,7 @@ Test(names, a_handover_that_is_late_still_waits_for_the_messages_of_its_group)
     (void)devices_witness(2);
     cluster_hold(2, 0, CHANNEL_FORWARD);
     device = devices_hello(1, DURABLE());
-    cluster_wait_ms(6000); /* of which it waits 5 s for its will */
+    cluster_wait_ms(8000); /* of which it waits 7 s for its will */
     cluster_nodes[2].waits_to[0] = 0;
     cluster_release();
     cr_assert_str_eq(devices_answer(device), "resumed");
