@@ -78,9 +78,11 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
         named->host.transfer.version != op->version)
         return;
     if (!op->is_whole && named->host.transfer.kind == DURABLE_HANDOVER) {
+        struct durable_peer *peer = durable_peer_of(durable, instance);
+        require(peer != NULL); /* the operation came from its stream */
         named->host.transfer.is_released = true;
-        named->host.transfer.stream = durable_peer_of(durable, instance)->in.stream;
-        peer_sync_probe(durable, durable_peer_of(durable, instance));
+        named->host.transfer.stream = peer->in.stream;
+        peer_sync_probe(durable, peer);
         name_index_unregister(durable, named);
         replicator_forget(durable, named);
         named->host.is_stored = false;
