@@ -171,11 +171,11 @@ struct named_login {
     struct session *session; /* it has ended if the slot's id or phase has changed */
     struct session_id id;
     struct name_key key;
-    bool is_fresh; /* it discards older sessions */
     uint64_t began_ns;
     uint64_t doubt_ns;                          /* of its first barrier */
     uint64_t taken_from, taken_number, take_ns; /* the last TAKE */
     uint64_t gone_number;                       /* names up to this number have ended */
+    bool gone_is_fresh;                         /* .. even if they reappear */
     uint64_t barrier; /* after which the directory has every earlier login; 0: none */
     struct deadline timer;
     struct list_node in_awake;

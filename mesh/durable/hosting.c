@@ -106,10 +106,12 @@ static void report_gone(struct durable *durable, const struct named *named)
                                     .is_fresh = host->name.is_fresh &&
                                                 durable_now_ns(durable) < host->outlast_ns};
     struct named_login *login = named_find_login(durable, &named->key);
-    if (host->taker.instance != durable->env.context->instance)
+    if (host->taker.instance != durable->env.context->instance) {
         peer_stream_send(durable, host->taker.instance, &gone);
-    else if (login != NULL)
-        login->is_fresh = login->is_fresh || gone.is_fresh;
+    } else if (login != NULL && gone.is_fresh && gone.number > login->gone_number) {
+        login->gone_number = gone.number;
+        login->gone_is_fresh = true;
+    }
 }
 
 static void destroy(struct durable *durable, struct named *named)
@@ -264,6 +266,7 @@ void hosting_advance(struct durable *durable, struct named *named)
     if (verdict == HANDOVER_WAITS)
         return;
     if (verdict != HANDOVER_STAYS) {
+        host->outlast_ns = 0;
         will_drop(durable, named);
         hosting_end(durable, named,
                     verdict == HANDOVER_REPLACED ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);

@@ -98,7 +98,6 @@ void named_login_begin(struct durable *durable, struct session *session)
     }
     login->session = session;
     login->id = session->id;
-    login->is_fresh = session->terms->is_fresh;
     login->began_ns = durable_now_ns(durable);
     named_wake_login(durable, &key);
 }
@@ -123,6 +122,13 @@ static bool may_be_adopted(const struct durable *durable, const struct named_log
            durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS;
 }
 
+/* Returns whether the login, or the fresh one before it, discards a session with that number. */
+static bool discards(const struct named_login *login, uint64_t number)
+{
+    return login->session->terms->is_fresh ||
+           (login->gone_is_fresh && number <= login->gone_number);
+}
+
 static bool is_held(const struct named_login *login, const struct name_holders *holders)
 {
     return holders->live.instance != 0 && holders->live.name.number > login->gone_number;
@@ -144,7 +150,7 @@ static void open_new(struct durable *durable, struct named_login *login,
                 next_number(durable, highest > login->gone_number ? highest : login->gone_number),
             .is_served = true,
             .is_durable = session->is_durable,
-            .is_fresh = login->is_fresh};
+            .is_fresh = discards(login, highest)};
     if (is_listed && name_index_register(durable, named, &named->host.name)) {
         /* Only this name tells the old session, or its adopter, that it has been replaced. */
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
@@ -214,7 +220,7 @@ static bool may_resume(const struct durable *durable, const struct named_login *
                        const struct named *named)
 {
     const struct hosted_part *host = &named->host;
-    return !login->is_fresh && host->taker.may_resume &&
+    return !login->session->terms->is_fresh && host->taker.may_resume &&
            host->taker.instance == durable->env.context->instance && !host->is_ending &&
            !host->is_connected && host->transfer.instance == 0 &&
            named->session->phase == SESSION_PHASE_OPEN;
@@ -226,7 +232,7 @@ static bool request_from(struct durable *durable, struct named_login *login,
 {
     struct context *context = durable->env.context;
     const struct durable_peer *peer = durable_peer_of(durable, entry->instance);
-    bool is_fresh = login->is_fresh;
+    bool is_fresh = login->session->terms->is_fresh;
     uint64_t now_ns = context->now_ns;
     bool is_responsive =
         peer != NULL && durable_is_reachable(durable, peer) && !peer->out.has_failed &&
@@ -256,7 +262,8 @@ static bool request_from(struct durable *durable, struct named_login *login,
 static bool awaits_adoption(const struct durable *durable, const struct named_login *login,
                             const struct name_entry *lost)
 {
-    return lost->name.is_durable && !login->is_fresh && may_be_adopted(durable, login, lost);
+    return lost->name.is_durable && !login->session->terms->is_fresh &&
+           may_be_adopted(durable, login, lost);
 }
 
 /* Returns whether the directory might still lack a session that the client wants to resume. */
@@ -265,7 +272,7 @@ static bool is_in_doubt(struct durable *durable, struct named_login *login)
     struct emitter *emitter = durable->emitter;
     if (login->barrier == 0)
         login->doubt_ns = durable_now_ns(durable);
-    if (login->is_fresh || durable->env.peers->count == 1 ||
+    if (login->session->terms->is_fresh || durable->env.peers->count == 1 ||
         durable_now_ns(durable) - login->doubt_ns >= DOUBT_MS * MS_NS)
         return false;
     if (login->barrier != 0 && !barrier_has_passed(emitter, login->barrier))
@@ -285,7 +292,8 @@ static bool try_login(struct durable *durable, struct named_login *login)
         return true;
     }
     if (named != NULL && !named->host.transfer.is_released) {
-        hosting_request(durable, named, durable->env.context->instance, login->is_fresh);
+        hosting_request(durable, named, durable->env.context->instance,
+                        discards(login, named->host.name.number));
         return false;
     }
     const struct name_holders holders = name_index_find(durable, &login->key, login->id);
@@ -346,6 +354,6 @@ void named_login_gone(struct durable *durable, const struct durable_op *op)
     if (login == NULL || op->number < login->gone_number || op->number > INT64_MAX)
         return;
     login->gone_number = op->number;
-    login->is_fresh = login->is_fresh || op->is_fresh;
+    login->gone_is_fresh = op->is_fresh;
     named_wake_login(durable, &key);
 }

@@ -308,7 +308,7 @@ Test(adoption, an_unnamed_session_keeps_its_subscriptions_when_it_fails_over)
     EXPECT_VALUES(returner.connection, "1");
 }
 
-/* The ranks depend on the session's id, so each of the two replicas is the older one in one test. */
+/* Ranks depend on the session's id, so each of the two replicas is the older one in one test. */
 static void adopt_with_an_older_replica_at(uint32_t node)
 {
     const struct device terms = {.expiry_s = 1};
