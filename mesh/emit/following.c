@@ -9,6 +9,7 @@ enum { SUBSCRIBERS_MIN = 8 };
 
 static struct emit_subscription *first_of(const struct recipient *recipient)
 {
+    require(recipient->subscriptions.first != NULL);
     return EMIT_ITEM(recipient->subscriptions.first, emit_subscription, of_recipient);
 }
 

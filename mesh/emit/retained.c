@@ -115,6 +115,7 @@ static void finish_entries(struct emitter *emitter, struct retained_path *path)
         resend_to_returned(emitter, path->written);
     while (path->written != NULL) {
         struct window_entry *entry = EMIT_ITEM(path->entries.first, window_entry, queued);
+        require(entry != NULL); /* `written` is still in the list */
         if (entry == path->written)
             path->written = NULL;
         list_remove(&path->entries, &entry->queued);
