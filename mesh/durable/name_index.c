@@ -12,7 +12,7 @@ static struct name_key digest(uint8_t letter, const struct session *session, str
                               struct span second)
 {
     struct blake2b hash;
-    struct name_key key;
+    struct name_key key = {0};
     struct writer writer;
     uint64_t words[2];
     blake2b_init(&hash);
