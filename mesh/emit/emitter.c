@@ -251,7 +251,8 @@ static bool has_routing_work(const struct emitter *emitter)
            emitter->routes.touched.first != NULL;
 }
 
-void emitter_update(struct emitter *emitter)
+/* Not inlined, so that an idle node does not pay for its stack frame. */
+__attribute__((noinline)) static void run_work(struct emitter *emitter)
 {
     const struct list *ready = &emitter->waiting[RECIPIENT_READY];
     do {
@@ -268,6 +269,14 @@ void emitter_update(struct emitter *emitter)
         if (ready->first != NULL)
             recipient_update(emitter);
     } while (has_routing_work(emitter)); /* a recipient has passed a message to its group */
+}
+
+void emitter_update(struct emitter *emitter)
+{
+    if (has_routing_work(emitter) || emitter->retained.due.first != NULL ||
+        !barrier_is_idle(emitter) || !replies_are_empty(emitter) ||
+        emitter->replays.ready.first != NULL || emitter->waiting[RECIPIENT_READY].first != NULL)
+        run_work(emitter);
 }
 
 void emitter_flush(struct emitter *emitter)
