@@ -10,6 +10,12 @@
 
 TestSuite(dealers, .init = world_open, .fini = world_close);
 
+/* Returns a port that no parallel test uses on 127.0.0.2, because this one has it on 127.0.0.1. */
+static unsigned spare_port(void)
+{
+    return world.ports.listen.port;
+}
+
 static void open_link(uint32_t link, enum channel channel)
 {
     struct span address = span_text(world.ports.advertised[channel]);
@@ -83,15 +89,15 @@ Test(dealers, a_link_to_nobody_comes_up_when_somebody_listens)
 {
     void *late = world_socket(ZMQ_ROUTER);
     char address[64];
-    unsigned port = world.ports.listen.port + 3u;
-    snprintf(address, sizeof(address), "127.0.0.1:%u", port);
+    unsigned port = spare_port();
+    snprintf(address, sizeof(address), "127.0.0.2:%u", port);
     cr_assert(
         dealers_open(&world.dealers, 1, CHANNEL_GOSSIP, span_text(address), (struct span){0}, 0));
     world_turn_for(300);
     cr_assert_eq(fake_core_told(MESH_LINK_UP), 0);
     send_on(1, CHANNEL_GOSSIP, "nobody", 6);
     cr_assert_eq(fake_core_counted(COUNTER_sends_refused), 1);
-    snprintf(address, sizeof(address), "tcp://127.0.0.1:%u", port);
+    snprintf(address, sizeof(address), "tcp://127.0.0.2:%u", port);
     cr_assert_eq(zmq_bind(late, address), 0);
     cr_assert(world_until_told(MESH_LINK_UP, 1));
     world_hang_up(&late);
@@ -102,9 +108,9 @@ Test(dealers, a_peer_that_stops_reading_is_full_not_lost_and_then_goes_on)
 {
     void *slow = world_socket(ZMQ_ROUTER);
     char address[64];
-    unsigned port = world.ports.listen.port + 3u;
+    unsigned port = spare_port();
     zmq_setsockopt(slow, ZMQ_RCVHWM, &(int){1}, sizeof(int));
-    snprintf(address, sizeof(address), "tcp://127.0.0.1:%u", port);
+    snprintf(address, sizeof(address), "tcp://127.0.0.2:%u", port);
     cr_assert_eq(zmq_bind(slow, address), 0);
     cr_assert(dealers_open(&world.dealers, 2, CHANNEL_FORWARD, span_text(address + 6),
                            (struct span){0}, 0));
