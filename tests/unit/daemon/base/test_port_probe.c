@@ -10,7 +10,8 @@ TestSuite(port_probe, .init = world_open, .fini = world_close);
 Test(port_probe, a_port_where_nobody_listens_is_refused)
 {
     char address[64];
-    snprintf(address, sizeof(address), "127.0.0.1:%u", world.ports.listen.port + 3u);
+    /* No parallel test has this port, because this one has it on 127.0.0.1. */
+    snprintf(address, sizeof(address), "127.0.0.2:%u", (unsigned)world.ports.listen.port);
     port_probe_start(&world.port_probe, &world.core, 5, span_text(address));
     cr_assert(world_until_told(MESH_LINK_REFUSED, 1));
     cr_assert_eq(fake_core_last(MESH_LINK_REFUSED)->input.link, 5);
