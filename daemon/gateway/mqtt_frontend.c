@@ -3,6 +3,7 @@
 #include "daemon/gateway/native.h"
 #include "daemon/http/http_access.h"
 #include "daemon/http/http_server.h"
+#include "daemon/http/pages.h"
 #include "daemon/mqtt/mqtt_session.h"
 #include "daemon/stream/websocket.h"
 
@@ -372,15 +373,13 @@ static size_t on_stream_input(struct client_connection *connection, uint8_t *dat
 static void on_handshake(struct client_connection *connection, struct http_request *request)
 {
     struct io_context *io = connection_io(connection);
-    if (!native_admit_websocket(connection, request))
-        return;
-    if (!atomic_load(&io->mqtt->shared->takes_websockets)) {
-        atomic_fetch_add(&io->counters->refused, 1);
-        http_server_respond_text(connection, 400,
-                                 "this node does not accept MQTT on this port; see mqtt.on and "
-                                 "mqtt.websocket");
+    if (!atomic_load(&io->mqtt->shared->takes_websockets)) { /* like any unknown subprotocol */
+        connection->application = &pages_frontend;
+        pages_frontend.open(connection, request);
         return;
     }
+    if (!native_admit_websocket(connection, request))
+        return;
     connection->peer = http_access_client_address(connection, request);
     struct span cookie = http_access_cookie(connection, request);
     if (create_client(connection, cookie.bytes <= PASSWORD_BYTES_MAX ? cookie : (struct span){0}))
