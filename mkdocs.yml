@@ -21,13 +21,13 @@ nav:
       - MQTT: tutorials/mqtt.md
   - Concepts:
       - concepts/overview.md
+      - concepts/choosing.md
       - concepts/sessions.md
       - concepts/request-reply.md
       - concepts/topics.md
       - concepts/messages.md
       - concepts/emit.md
       - concepts/durable-sessions.md
-      - concepts/choosing.md
       - concepts/presence.md
       - concepts/session-control.md
       - concepts/backpressure.md
