@@ -45,6 +45,8 @@ def _write_wheel(folder, files):
     files = {**files, f"{info}/METADATA": _metadata(),
              f"{info}/WHEEL": b"Wheel-Version: 1.0\nGenerator: weft\nRoot-Is-Purelib: true\n"
                               b"Tag: py3-none-any\n"}
+    if (HERE / "LICENSE").exists():  # packaging/release.sh copies it here
+        files[f"{info}/LICENSE"] = (HERE / "LICENSE").read_bytes()
     record = ""
     for path, data in files.items():
         digest = base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b"=").decode()

@@ -40,6 +40,10 @@ for page in root/usr/share/man/man*/*; do
 done
 LC_ALL=C.UTF-8 man -l root/usr/share/man/man8/weftd.8.gz >page.txt
 grep -q 'drain.limit' page.txt || fail "weftd(8) does not explain the configuration"
+for chapter in "$WEFT_SOURCE"/docs/operations/*.md; do
+    title=$(sed -n '1s/^# //p' "$chapter")
+    grep -qxF "${title^^}" page.txt || fail "weftd(8) lacks $chapter; see packaging/documents.py"
+done
 
 completes() { # words that complete the last one of a command line, as far as it is written
     local wanted=$1

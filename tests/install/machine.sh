@@ -79,7 +79,7 @@ inside apt-get remove -y weft libweft0 gcc libc6-dev pkg-config
 inside apt-get autoremove -y --purge # what they had brought
 is_only "removing leaves more than configuration and topics" \
     "./etc/weft ./etc/weft/weft.json ./var/lib/weft ./var/lib/weft/topics \
-./var/lib/weft/topics.state "
+./var/lib/weft/topics.sessions ./var/lib/weft/topics.state "
 grep -q '^weft:' "$root/etc/passwd" || { echo "FAILED: removing takes the user away"; exit 1; }
 inside install -o weft -g weft -D /dev/null /var/lib/weft/shared
 inside apt-get purge -y weft

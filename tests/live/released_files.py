@@ -60,6 +60,19 @@ ADDED_KEYS = {
                 "allowed_roles": ["desk"], "properties": ["tier"]},
         "web.threads": 2, "web.api": True, "web.certificate": "FOLDER/web.pem",
         "web.certificate_key": "FOLDER/web.key"},
+    "0.4.0": {
+        "topics.purge": "24h", "writes.min_members": 2, "sessions.expiry_max": "48h",
+        "sessions.will_grace": "20s", "sessions.inbox_messages": 5000,
+        "sessions.inbox_bytes": "8MiB", "memory.inboxes": "128MiB", "memory.grants": "64MiB",
+        "emit": {"window": 4096, "timeout": "20s", "link_delay": "1ms"},
+        "jwt.jwks_url": "https://127.0.0.1:8411/keys", "jwt.ca_file": "FOLDER/web.pem",
+        "jwt.algorithms": ["HS256", "ES384"], "jwt.require": ["token_type=access"],
+        "jwt.claims": ["team=org.id"], "web.inline": False, "web.proxy_protocol": True,
+        "mqtt": {"on": True, "host": "localhost", "port": 1893, "tls_port": 8893,
+                 "certificate": "FOLDER/web.pem", "certificate_key": "FOLDER/web.key",
+                 "client_ca": "FOLDER/web.pem", "proxies": ["127.0.0.2"], "websocket": False,
+                 "keepalive_max": 120, "receive_max": 100, "inflight_max": 200, "aliases_max": 8,
+                 "payloads": "binary"}},
 }
 
 
