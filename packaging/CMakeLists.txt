@@ -104,9 +104,9 @@ foreach(file postinst prerm postrm conffiles)
   list(APPEND CPACK_DEBIAN_PROGRAMS_PACKAGE_CONTROL_EXTRA
     "${CMAKE_CURRENT_SOURCE_DIR}/debian/${file}")
 endforeach()
-set(CPACK_COMPONENT_PROGRAMS_DESCRIPTION "connects the servers of a real-time system
-Clients connect to any server, and reach the clients and data of all: with
-requests, topics and commands. There is no broker, no leader and no database.
+set(CPACK_COMPONENT_PROGRAMS_DESCRIPTION "clustered real-time messaging server
+weft provides pub/sub, request/reply and presence over WebSocket, MQTT, HTTP and
+ZeroMQ. Clients connect to any node. There is no leader and no database to run.
 .
 This package has the node (weftd) with its service, the command line
 (weftctl), a load generator (weftbench) and a simulator (weftsim).")
@@ -118,25 +118,25 @@ foreach(file postinst prerm postrm conffiles)
   list(APPEND CPACK_DEBIAN_HOOKS_PACKAGE_CONTROL_EXTRA
     "${CMAKE_CURRENT_SOURCE_DIR}/debian/hooks/${file}")
 endforeach()
-set(CPACK_COMPONENT_HOOKS_DESCRIPTION "lets web servers answer the clients of weft
-Requests, logins and missing topics of a weft mesh become signed HTTP posts to
-URLs of yours, and the answers go back. So a backend in any language takes part
-without a client of weft.")
+set(CPACK_COMPONENT_HOOKS_DESCRIPTION "webhook bridge for the weft messaging server
+Forwards requests, logins and missing topics of a weft cluster to your URLs as
+signed HTTP POSTs, and returns the responses, so that a backend needs no client
+library.")
 
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libs)
 # For wss:// alone: it is loaded at run time. The name is that of Debian 13, then of 12.
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_RECOMMENDS "libssl3t64 | libssl3, ca-certificates")
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA "${CMAKE_CURRENT_SOURCE_DIR}/debian/triggers")
 set(CPACK_COMPONENT_LIBRARY_DESCRIPTION "client library of weft, for C and C++
-Programs connect to any node of a weft mesh, and send requests, serve paths,
-and set and watch topics. This package is what such programs need to run.")
+libweft connects programs to any node of a weft cluster, for pub/sub,
+request/reply and presence. This package has the shared library.")
 
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
   "libweft${PROJECT_VERSION_MAJOR} (= ${PROJECT_VERSION}), libzmq3-dev")
 set(CPACK_COMPONENT_DEVELOPMENT_DESCRIPTION "client library of weft: headers and static library
-Programs connect to any node of a weft mesh, and send requests, serve paths,
-and set and watch topics. This package is what they are built with: by
-pkg-config, or by CMake's find_package(weft).")
+libweft connects programs to any node of a weft cluster, for pub/sub,
+request/reply and presence. This package has the files to build them, with
+pkg-config or with CMake's find_package(weft).")
 
 include(CPack)

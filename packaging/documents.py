@@ -22,12 +22,12 @@ import man_page
 SOURCE = pathlib.Path(__file__).parent.parent
 OPERATIONS = [f"docs/operations/{name}.md" for name in (
     "deployment", "scaling", "load-balancing", "tls", "curve", "authentication", "jwt",
-    "authorization", "rate-limiting", "shared-configuration", "persistence", "backup",
+    "authorization", "grants", "rate-limiting", "shared-configuration", "persistence", "backup",
     "monitoring", "upgrading", "troubleshooting")]
 # program -> section, pages of its manual
 PAGES = {
-    "weftd": (8, [*OPERATIONS, "docs/reference/limits.md", "docs/reference/configuration.md",
-                  "docs/reference/log-events.md"]),
+    "weftd": (8, [*OPERATIONS, "docs/guides/mqtt.md", "docs/reference/limits.md",
+                  "docs/reference/configuration.md", "docs/reference/log-events.md"]),
     "weftctl": (1, ["docs/reference/weftctl-scripting.md"]),
     "weftbench": (1, []),
     "weftsim": (1, []),

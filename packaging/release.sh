@@ -9,7 +9,8 @@
 #   weft-VERSION-py3-none-any.whl       for pip
 #   SHA256SUMS
 #
-# Takes some ten minutes. As root it also installs the packages on a fresh Debian.
+# Takes five to ten minutes. As root and with debootstrap, it also installs the packages on a fresh
+# Debian. It publishes nothing and creates no tag.
 # CONTRIBUTING.md says how to publish the files. Exit: 0 all work; 1 one does not; 2 nothing done.
 set -eu
 cd "$(dirname "$0")/.."
@@ -36,7 +37,7 @@ trap cleanup EXIT
 
 # shellcheck source=examples/packages.sh
 . examples/packages.sh
-install_packages git gcc pkg-config python3-venv python3-zmq || exit 2
+install_packages git gcc pkg-config python3-venv python3-zmq curl mosquitto-clients || exit 2
 type -P npm >/dev/null || install_packages npm || exit 2
 
 version=$(sed -n 's/^project(weft VERSION \([^ ]*\).*/\1/p' CMakeLists.txt)
@@ -46,9 +47,12 @@ export SOURCE_DATE_EPOCH
 say "Sources of weft $version, and packages built from them (log: $out/build.log)"
 git archive --prefix="weft-$version/" HEAD | gzip -9n >"$out/weft-$version.tar.gz"
 tar xzf "$out/weft-$version.tar.gz" -C "$place"
-"$place/weft-$version/packaging/build.sh" >"$out/build.log" 2>&1 ||
+# Otherwise assertion messages and build IDs would depend on the temporary directory's name.
+CFLAGS="${CFLAGS:-} -ffile-prefix-map=$place/weft-$version=." \
+    "$place/weft-$version/packaging/build.sh" >"$out/build.log" 2>&1 ||
     { tail -n 30 "$out/build.log"; fail "the sources do not build"; }
 mv "$place/weft-$version"/build/release/packages/*.deb "$out/"
+for client in web/client python; do cp LICENSE "$place/weft-$version/$client/"; done
 (cd "$out" && npm pack --silent "$place/weft-$version/web/client")
 python3 "$place/weft-$version/python/build_wheel.py" "$out"
 cp "$root/examples/caller.c" "$place/"
@@ -59,12 +63,14 @@ say "A node of the packages serves the path hello"
 for package in "$out"/*.deb; do dpkg-deb -x "$package" installed; done
 library=$(dirname "$(find "$place/installed" -name libweft.so)")
 export LD_LIBRARY_PATH=$library PATH=$place/installed/usr/bin:$PATH
-weftd --port 0 --set web.port=0 2>node.log &
+weftd --port 0 --set web.port=0 --set mqtt.port=0 2>node.log &
 for _ in $(seq 300); do
     ! grep -q ' ready$' node.log || break
     sleep 0.1
 done
-read -r clients web <<<"$(sed -n 's/.* clients=\([^ ]*\) .* web=\([^ ]*\)$/\1 \2/p' node.log)"
+grep -q ' ready$' node.log || fail "weftd does not become ready: $(cat node.log)"
+address() { sed -n "s/.* listening.* $1=\([^ ]*\).*/\1/p" node.log; }
+clients=$(address clients) web=$(address web) mqtt=$(address mqtt)
 export CLIENTS=$clients WEB=$web
 weftctl -s "$clients" reply hello 'hi from the release' >reply.log 2>&1 &
 
@@ -77,19 +83,28 @@ answers() { # what was tried, its command: must print the answer
 }
 answers weftctl weftctl -s "$clients" req --wait 30s hello
 
+weftctl -s "$clients" topic emit --delivery 1 --retain hello 'hi from the release' >/dev/null
+answers MQTT mosquitto_sub -L "mqtt://$mqtt/hello" -q 1 -C 1 -W 30
+[[ $(curl -fsS --noproxy '*' "http://$web/") == *'<title>'* ]] || fail "there is no dashboard"
+commit=$(git -C "$root" log -1 --format=%h)
+[[ $(weftsim --seed 1 --runs 1 --minutes 0.5) == PASS*"# commit $commit"* ]] ||
+    fail "weftsim fails, or does not name the commit"
+
 PKG_CONFIG_SYSROOT_DIR=$place/installed PKG_CONFIG_PATH=$library/pkgconfig \
     sh -c 'cc caller.c $(pkg-config --cflags --libs weft) -o caller'
 answers "libweft-dev" ./caller "$clients" hello text
 
 mkdir js && cd js
-npm install --silent --no-audit --no-fund "$out"/weft-client-*.tgz ws
+npm install --silent --no-audit --no-fund "$out"/weft-client-*.tgz ws react
 cat >ask.mjs <<'END'
 import { connect } from 'weft-client';
+import { WeftProvider } from 'weft-client/react';
 const weft = await connect(`ws://${process.env.WEB}/weft`);
 console.log(await weft.request('hello'));
 await weft.close();
 END
 answers "the npm package" node ask.mjs
+[ -s node_modules/weft-client/LICENSE ] || fail "the npm package has no license"
 cd ..
 
 /usr/bin/python3 -m venv --system-site-packages env # it has pyzmq
@@ -102,6 +117,7 @@ async def main():
 asyncio.run(main())
 END
 answers "the wheel" env/bin/python ask.py
+[ -n "$(find env -path '*/weft-*/LICENSE')" ] || fail "the wheel has no license"
 weft-hooks --version
 
 say "The packages on a fresh Debian"

@@ -3,7 +3,10 @@
 
 find_program(GIT git)
 set(commit unknown)
-if(GIT)
+set(archived "$Format:%h$") # `git archive` replaces this; see .gitattributes
+if(archived MATCHES "^[0-9a-f]+$")
+  set(commit ${archived})
+elseif(GIT)
   execute_process(COMMAND ${GIT} -C ${SOURCE} describe --always --dirty --abbrev=7
     OUTPUT_VARIABLE said OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET RESULT_VARIABLE code)
   if(code EQUAL 0)
