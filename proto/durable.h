@@ -15,7 +15,7 @@ enum {
     DURABLE_ENTRY_BYTES = 42,
     DURABLE_RANGE_BYTES = 13,
     DURABLE_MARK_BYTES = 16,
-    DURABLE_INTENT_BYTES = 24,
+    DURABLE_INTENT_BYTES = 25,
 };
 
 /* KIND_REPLICATE. Body: groups of durable_op; empty: it only requests REPLICATED. */
@@ -75,7 +75,7 @@ struct durable_op {
     struct span marks;   /* changed ones: origin u64, seq u64 */
     struct span retries; /* likewise: messages that arrived as a retry from another node */
     bool has_intents;    /* `intents` replace the previous ones */
-    struct span intents; /* key u64, origin u64, seq u64; origin 0: answered */
+    struct span intents; /* key u64, origin u64 (0: answered), seq u64, has_served_groups u8 */
     /* TAKE, GONE and OUSTED: */
     uint64_t number;
     bool is_fresh;

@@ -152,8 +152,7 @@ static void release_keys(struct durable *durable, struct recipient *recipient, s
     struct reader reader;
     for (reader_init(&reader, intents); reader.left > 0;) {
         struct window_key *key = window_find_key(durable->emitter, recipient, reader_u64(&reader));
-        (void)reader_u64(&reader);
-        (void)reader_u64(&reader);
+        (void)reader_span(&reader, DURABLE_INTENT_BYTES - sizeof(uint64_t));
         if (key != NULL && key->version == 0)
             key->version = 1;
     }

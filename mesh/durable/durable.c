@@ -528,6 +528,7 @@ bool durable_is_flushed(const struct durable *durable)
 {
     const struct named *named;
     if (durable->placing.count > 0 || !chain_is_empty(&durable->committing) ||
+        durable->emitter->window.left_behind > 0 ||
         (durable->by_key.count > 0 && peer_stream_committed(durable) < durable->stop_ticket))
         return false;
     /* Replicas would repeat what is still on its way to other nodes. */

@@ -61,6 +61,7 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
     if (peer == NULL || !peer->is_member)
         return;
     named_recipient(durable, named)->is_frozen = true;
+    window_leave_behind(durable->emitter, named_recipient(durable, named));
     window_withdraw(durable->emitter, named->id);
     host->transfer.instance = instance;
     host->transfer.kind = kind;

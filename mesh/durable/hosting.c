@@ -217,8 +217,8 @@ static void advance_ending(struct durable *durable, struct named *named)
                         : durable_poll_ns(durable, host->expires_ns));
 }
 
-/* Returns whether its messages have reached other nodes, or have had the time to. The next host
- * would deliver again what is still being passed to another member of a group. */
+/* Returns whether its messages have reached other nodes, or have had the time to. What is left
+ * behind then has no replica, so messages for other members of a group get their own time. */
 static bool has_drained(struct durable *durable, struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);

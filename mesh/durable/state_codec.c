@@ -102,6 +102,7 @@ static struct span write_intents(const struct recipient *recipient, struct write
         writer_u64(writer, key->key);
         writer_u64(writer, key->origin);
         writer_u64(writer, key->seq);
+        writer_u8(writer, key->has_served_groups);
     }
     return written(writer, &before);
 }
@@ -411,6 +412,7 @@ void state_codec_restore_intents(struct durable *durable, struct recipient *reci
     struct reader reader;
     for (reader_init(&reader, intents); reader.left > 0;) {
         uint64_t key = reader_u64(&reader), origin = reader_u64(&reader), seq = reader_u64(&reader);
+        bool has_served_groups = reader_u8(&reader) != 0;
         struct window_key *added =
             key == 0 || window_find_key(durable->emitter, recipient, key) != NULL
                 ? NULL
@@ -419,5 +421,6 @@ void state_codec_restore_intents(struct durable *durable, struct recipient *reci
             continue;
         added->origin = origin;
         added->seq = seq;
+        added->has_served_groups = has_served_groups;
     }
 }

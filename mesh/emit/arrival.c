@@ -1,7 +1,9 @@
 /* arrival.c - first collects the matching sessions with their highest level, and then delivers.
  *
  * (A1) Outside groups, a session receives a message once, however many subscriptions match.
- * (A2) A durable session receives levels 1 and 2 only by address, so that they can follow it. */
+ * (A2) A durable session receives levels 1 and 2 only by address, so that they can follow it.
+ * (A3) Its level 0 subscriptions are served with the node's. A sender that assumes a higher level
+ *      addresses it too, and then the copy that comes second is dropped. */
 #include "mesh/emit/arrival.h"
 
 #include "mesh/emit/recipient.h"
@@ -47,15 +49,28 @@ static bool is_expired(const struct arrival *arrival)
     return true;
 }
 
+static bool is_retry(const struct arrival *arrival)
+{
+    const struct emit_delivery *fields = arrival->fields;
+    return fields->origin != 0 &&
+           (fields->origin != arrival->origin || fields->seq != arrival->seq);
+}
+
 /* A retry keeps the identity of its first attempt, and either of them may come first. */
-static bool is_first_attempt(const struct arrival *arrival, struct marks *marks)
+static bool has_other_attempt(const struct arrival *arrival, const struct marks *marks)
 {
     uint64_t origin = arrival->fields->origin, seq = arrival->fields->seq;
-    if (origin == 0 || (origin == arrival->origin && seq == arrival->seq))
-        return !marks_have_retry(marks, origin, seq);
-    if (!marks_lack(marks, origin, seq))
+    return is_retry(arrival) ? !marks_lack(marks, origin, seq)
+                             : marks_have_retry(marks, origin, seq);
+}
+
+static bool is_first_attempt(const struct arrival *arrival, struct marks *marks)
+{
+    if (has_other_attempt(arrival, marks))
         return false;
-    marks_add_retry(marks, &arrival->emitter->env.context->memory, origin, seq);
+    if (is_retry(arrival))
+        marks_add_retry(marks, &arrival->emitter->env.context->memory, arrival->fields->origin,
+                        arrival->fields->seq);
     return true;
 }
 
@@ -170,7 +185,34 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
     int level = find_level(arrival, recipient);
     if (level < 0)
         return ERROR_UNHANDLED;
+    if (level == 0 &&
+        !marks_lack(&arrival->emitter->marks, arrival->fields->origin, arrival->fields->seq)) {
+        count(arrival->emitter->env.context, COUNTER_emit_deduplicated); /* (A3) */
+        return ERROR_OK;
+    }
     return deliver(arrival, recipient, emit_lower_level(target->delivery, (uint8_t)level), NULL);
+}
+
+/* The sender repeats a target at the session's next host if it lacks the acknowledgement. It must
+ * get a group's refusal again, or no other member would receive the message. */
+static enum error deliver_once(struct arrival *arrival, struct recipient *recipient,
+                               const struct emit_target *target)
+{
+    struct emitter *emitter = arrival->emitter;
+    struct marks *marks = &recipient->inbox.marks;
+    uint64_t group = target->group;
+    if (is_duplicate(arrival, marks, target->is_continued, group != 0)) {
+        if (group == 0 || !marks_have_refusal(marks, arrival->origin, arrival->seq, group))
+            return ERROR_OK;
+        const struct emit_subscription *member = emit_subscription_of(emitter, recipient, group);
+        return member == NULL || member->is_suspended ? ERROR_UNHANDLED : ERROR_LIMIT_REACHED;
+    }
+    enum error code =
+        is_expired(arrival) ? ERROR_OK : deliver_addressed(arrival, recipient, target);
+    if (code != ERROR_OK && group != 0 && arrival->seq != 0 && recipient->is_tracked)
+        marks_add_refusal(marks, &emitter->env.context->memory, arrival->origin, arrival->seq,
+                          group);
+    return code;
 }
 
 enum error arrival_deliver_target(struct arrival *arrival, const struct emit_target *target)
@@ -182,18 +224,16 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL)
         return ERROR_UNHANDLED;
-    if (target->group == 0) {
+    bool is_refused = recipient->is_frozen || recipient->is_refusing;
+    if (target->group == 0 && (!is_refused || find_level(arrival, recipient) > 0)) { /* (A3) */
         recipient->addressed_origin = arrival->origin;
         recipient->addressed_seq = arrival->seq;
     }
-    if (recipient->is_frozen || recipient->is_refusing) {
+    if (is_refused) {
         recipient->has_refused = true;
         return ERROR_MOVED;
     }
-    enum error code = ERROR_OK;
-    if (!is_duplicate(arrival, &recipient->inbox.marks, target->is_continued, target->group != 0) &&
-        !is_expired(arrival))
-        code = deliver_addressed(arrival, recipient, target);
+    enum error code = deliver_once(arrival, recipient, target);
     /* Also of a duplicate, whose first copy may not have committed yet. */
     if (recipient->ticket > arrival->ticket)
         arrival->ticket = recipient->ticket;
@@ -214,12 +254,14 @@ static void add_match(const struct emitter *emitter, struct recipient **matches,
     }
 }
 
-/* Returns whether the session gets the message by address, now or after it has moved. */
+/* Returns whether the session gets the message by address: earlier, now, or after it has moved. */
 static bool is_addressed_to(const struct arrival *arrival, const struct recipient *recipient)
 {
     bool is_local = arrival->origin == arrival->emitter->env.context->instance;
     uint64_t passed = is_local ? UINT64_MAX : arrival->emitter->barrier.passed;
     if (recipient->addressed_seq == arrival->seq && recipient->addressed_origin == arrival->origin)
+        return true;
+    if (has_other_attempt(arrival, &recipient->inbox.marks))
         return true;
     for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
         const struct emit_subscription *other =

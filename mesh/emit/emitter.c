@@ -369,7 +369,7 @@ void emitter_session_changed(struct emitter *emitter, struct session *session, u
         return;
     if ((changes & SESSION_CHANGED_LOSSY) != 0)
         inbox_rewind(&recipient->inbox);
-    if (sessions_state(session) == SESSION_DISCONNECTED && !recipient->is_frozen)
+    if (sessions_state(session) == SESSION_DISCONNECTED)
         recipient_reassign(emitter, recipient, 0, REASSIGN_IF_CONNECTED);
     resume_delivery(emitter, recipient);
 }

@@ -44,6 +44,20 @@ void marks_add_retry(struct marks *marks, struct memory *memory, uint64_t origin
 bool marks_have_retry(const struct marks *marks, uint64_t origin, uint64_t seq);
 uint32_t marks_retries_since(const struct marks *marks, uint64_t changes);
 
+/* Record and test that a message for a group was refused, although the mark has passed it. It is
+ * stored as a retry, under an origin that no node has. */
+static inline void marks_add_refusal(struct marks *marks, struct memory *memory, uint64_t origin,
+                                     uint64_t seq, uint64_t group)
+{
+    marks_add_retry(marks, memory, origin ^ group, seq);
+}
+
+static inline bool marks_have_refusal(const struct marks *marks, uint64_t origin, uint64_t seq,
+                                      uint64_t group)
+{
+    return marks_have_retry(marks, origin ^ group, seq);
+}
+
 /* Returns whether a message has come neither in order nor as a retry. */
 bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq);
 

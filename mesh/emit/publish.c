@@ -219,6 +219,9 @@ static bool is_awaited(const struct message *message, const struct emit *emit)
 static void record_intent(struct emitter *emitter, struct recipient *recipient,
                           struct window_key *key, struct window_entry *entry)
 {
+    /* A second choice would fall on other members, so it is made only if the first may be lost. */
+    key->has_served_groups = key->has_served_groups && emit_peer_of(emitter, key->origin) != NULL;
+    entry->skips_groups = key->has_served_groups;
     key->entry = entry;
     key->origin = entry->message->origin;
     key->seq = entry->message->seq;

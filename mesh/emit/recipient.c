@@ -495,6 +495,8 @@ static void reassign_from(struct emitter *emitter, struct recipient *recipient, 
 void recipient_reassign(struct emitter *emitter, struct recipient *recipient, uint64_t group,
                         enum reassignment how)
 {
+    if (how == REASSIGN_IF_CONNECTED && recipient->is_frozen) /* its next host has them too */
+        return;
     reassign_from(emitter, recipient, recipient->inbox.first, group, how);
 }
 

@@ -199,6 +199,8 @@ static void collect_node(struct emitter *emitter, struct window_entry *entry,
             select_peer(emitter, peer);
         }
     }
+    if (entry->skips_groups)
+        return;
     for (struct list_node *at = node->groups.first; at != NULL; at = at->next)
         address_member(emitter, entry, interest_group_of(at));
 }

@@ -168,6 +168,8 @@ struct window_entry {
     bool is_awaited;        /* the owner's connection expects a reply */
     bool is_after_overflow; /* it was reassigned because an inbox was full */
     bool is_withdrawn;      /* its retained write is not started again */
+    bool skips_groups;      /* it is a retry, and an earlier attempt serves them */
+    bool is_left_behind;    /* its session has moved, and relies on this node to finish it */
     bool is_answered;
 };
 
@@ -297,6 +299,7 @@ struct emitter {
         struct list entries, unrouted;
         struct window_entry *timed; /* the oldest whose deadline has not passed */
         uint64_t bytes;
+        uint32_t left_behind; /* entries */
         struct slots keys;
         struct hashmap by_key;
     } window;

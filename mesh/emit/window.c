@@ -25,6 +25,7 @@ static void free_entry(struct emitter *emitter, struct window_entry *entry)
         emitter->window.timed = EMIT_ITEM(entry->of_window.next, window_entry, of_window);
     list_remove(&emitter->window.entries, &entry->of_window);
     emitter->window.bytes -= bytes_of(entry);
+    emitter->window.left_behind -= entry->is_left_behind;
     emit_message_release(&emitter->store.pool, entry->message);
     emit_message_pool_release(&emitter->store.pool, entry);
 }
@@ -136,7 +137,11 @@ static void settle_key(struct emitter *emitter, struct recipient *recipient,
     if (entry->code == ERROR_OK) {
         key->origin = 0;
         emit_note_change(emitter, recipient, RECIPIENT_CHANGED_KEYS | RECIPIENT_CHANGED_LAZILY);
-    } else if (entry->code != ERROR_OUTCOME_UNKNOWN) {
+    } else if (entry->code == ERROR_OUTCOME_UNKNOWN) {
+        /* With enough members, only its retained write is in doubt. */
+        key->has_served_groups = topics_has_min_members(emitter->env.topics);
+        emit_note_change(emitter, recipient, RECIPIENT_CHANGED_KEYS | RECIPIENT_CHANGED_LAZILY);
+    } else {
         window_remove_key(emitter, recipient, key);
     }
 }
@@ -250,6 +255,41 @@ void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient
         entry->code = ERROR_CLUSTER_ROUTING;
         window_release(emitter, entry);
     }
+}
+
+/* Takes a message out of the inbox before another member has it. If none takes it, it follows its
+ * previous member like any message for the group. */
+static void detach_reassignment(struct emitter *emitter, struct recipient *recipient,
+                                struct window_entry *entry)
+{
+    if (inbox_at(&recipient->inbox, entry->position) != NULL)
+        inbox_settle(&emitter->store, &recipient->inbox, entry->position);
+    recipient->reassigning--;
+    entry->owner = (struct recipient_ref){0};
+    entry->sender = (struct session_id){0};
+    entry->position = 0;
+}
+
+void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
+{
+    if (recipient->reassigning == 0 && recipient->emitting == 0)
+        return;
+    for (struct list_node *at = emitter->window.entries.first; at != NULL; at = at->next) {
+        struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_window);
+        if (entry->owner.number != recipient->number || entry->level != EMIT_EXACTLY_ONCE)
+            continue;
+        struct window_key *key = window_find_key(emitter, recipient, entry->key);
+        if (entry->position != 0)
+            detach_reassignment(emitter, recipient, entry);
+        else if (key != NULL && key->origin == emitter->env.context->instance &&
+                 key->seq == entry->message->seq)
+            key->has_served_groups = true;
+        else
+            continue;
+        emitter->window.left_behind += !entry->is_left_behind;
+        entry->is_left_behind = true;
+    }
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX | RECIPIENT_CHANGED_KEYS);
 }
 
 void window_withdraw(struct emitter *emitter, struct session_id sender)

@@ -20,6 +20,7 @@ struct window_key {
     uint64_t version;           /* of the recipient when it was added */
     uint32_t dropped;
     uint32_t number;
+    bool has_served_groups; /* the attempt at `origin` has, or will unless that node fails */
 };
 
 void window_init(struct emitter *emitter);
@@ -65,6 +66,10 @@ void window_remove_key(struct emitter *emitter, struct recipient *recipient,
 
 /* Refuses the recipient's unrouted messages whose keys were added after that version. */
 void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient, uint64_t version);
+
+/* Prepares a session for its next host, which must not give groups a second copy of the level 2
+ * messages that this node is still routing for it. O(window), if there are any. */
+void window_leave_behind(struct emitter *emitter, struct recipient *recipient);
 
 /* Stops the pending retained writes of a session that continues elsewhere, where they could replace
  * later ones. O(pending writes). */
