@@ -63,9 +63,6 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
     else if (waiver == WAIVER_NONE &&
              fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
         waiver = WAIVER_NODE_LOST; /* the publisher's, or one that was passing the message on */
-    else if (waiver == WAIVER_NONE && entry->sends > 1 &&
-             incidents_any_impaired(&fleet->incidents, entry->nodes, since_ns))
-        waiver = WAIVER_IMPAIRED; /* the publisher left a node that could not finish routing */
     else if (waiver == WAIVER_NONE && delivery->level == 1 && entry->path == PATH_SECRET_JOB &&
              fleet->has_grants)
         waiver = WAIVER_REVOKED;
