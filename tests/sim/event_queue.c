@@ -1,6 +1,7 @@
 #include "tests/sim/event_queue.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "mesh/base/require.h"
 
@@ -36,6 +37,41 @@ void event_queue_postpone(struct event_queue *queue, struct event_queue_event ev
     event.at_ns = until_ns;
     event.order = (event.order & planned) | (uint64_t)rank << (64 - RANK_BITS);
     event_queue_plan(queue, event);
+}
+
+void event_queue_arrive(struct event_queue *queue, struct event_queue_event *event, uint32_t stream)
+{
+    if (event->turn != 0)
+        return;
+    if (stream >= queue->streams_count) {
+        uint32_t count = 2 * stream;
+        struct event_queue_stream *grown = realloc(queue->streams, count * sizeof *grown);
+        require(grown != NULL);
+        memset(grown + queue->streams_count, 0, (count - queue->streams_count) * sizeof *grown);
+        queue->streams = grown;
+        queue->streams_count = count;
+    }
+    event->stream = stream;
+    event->turn = ++queue->streams[stream].arrived;
+}
+
+void event_queue_keep_order(struct event_queue *queue, struct event_queue_event *event)
+{
+    if (event->turn == 0)
+        return;
+    struct event_queue_stream *stream = &queue->streams[event->stream];
+    for (size_t i = 0; i < queue->count && event->turn != stream->taken + 1; i++) {
+        struct event_queue_event older = queue->heap[i], *place = &queue->heap[i];
+        if (older.stream != event->stream || older.turn > event->turn)
+            continue;
+        *place = *event;
+        place->at_ns = older.at_ns;
+        place->order = older.order;
+        place->has_slot = older.has_slot;
+        older.at_ns = event->at_ns;
+        *event = older;
+    }
+    stream->taken = event->turn;
 }
 
 const struct event_queue_event *event_queue_first(const struct event_queue *queue)
@@ -97,5 +133,6 @@ void event_queue_clear(struct event_queue *queue)
     for (size_t i = 0; i < queue->count; i++)
         free(queue->heap[i].frame);
     free(queue->heap);
+    free(queue->streams);
     *queue = (struct event_queue){.heap = NULL};
 }

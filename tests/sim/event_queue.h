@@ -40,26 +40,42 @@ struct event_queue_event {
     uint32_t link, channel, dial; /* dial: the link's attempt this belongs to */
     uint32_t connection;
     uint64_t number;
-    uint32_t from;     /* node a frame came from */
-    uint64_t stood_ns; /* how long it waited because its node's process was stopped */
-    bool has_slot;     /* it has its turn at a slow node */
+    uint32_t from;         /* node a frame came from */
+    uint64_t stood_ns;     /* how long it waited because its node's process was stopped */
+    bool has_slot;         /* it has its turn at a slow node */
+    uint32_t stream, turn; /* see event_queue_arrive; 0: none */
     uint8_t *frame;
     size_t bytes;
+};
+
+struct event_queue_stream {
+    uint32_t arrived, taken; /* the highest turns */
 };
 
 struct event_queue {
     struct event_queue_event *heap;
     size_t count, capacity;
     uint64_t planned; /* events ever planned */
+    struct event_queue_stream *streams;
+    uint32_t streams_count;
 };
 
 /* Plans an event and gives it its order. Postponed events keep theirs. */
 void event_queue_plan(struct event_queue *queue, struct event_queue_event event);
 
 /* Postpones an event for a stopped node. When the node wakes, it reads its sources one after the
- * other, in the order of their ranks. Events of one source stay in order. */
+ * other, in the order of their ranks. */
 void event_queue_postpone(struct event_queue *queue, struct event_queue_event event,
                           uint64_t until_ns, uint32_t rank);
+
+/* Numbers an event within its stream, such as one direction of a connection, unless it has a turn
+ * already. Call it before the event is postponed. stream > 0. */
+void event_queue_arrive(struct event_queue *queue, struct event_queue_event *event,
+                        uint32_t stream);
+
+/* Exchanges an event that is about to be handled for the oldest one of its stream. Ranks and slots
+ * would otherwise let it overtake, for example at the instant when its node wakes. */
+void event_queue_keep_order(struct event_queue *queue, struct event_queue_event *event);
 
 /* Returns the earliest event, or NULL. */
 const struct event_queue_event *event_queue_first(const struct event_queue *queue);

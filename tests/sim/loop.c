@@ -484,18 +484,22 @@ static bool is_of_node(const struct event_queue_event *event)
            event->kind != EVENT_CLIENT_DUE;
 }
 
+static bool is_incoming(const struct event_queue_event *event)
+{
+    return event->kind == EVENT_FRAME || event->kind == EVENT_CONNECTION_LOST ||
+           event->kind == EVENT_FRONT_END;
+}
+
 /* Where a stopped node will read it: each connection and each link is a place of its own, and in
  * which order it turns to them is drawn for each stop. */
 static uint32_t rank_of(const struct world *world, const struct event_queue_event *event)
 {
-    bool is_incoming = event->kind == EVENT_FRAME || event->kind == EVENT_CONNECTION_LOST ||
-                       event->kind == EVENT_FRONT_END;
     bool is_own = event->kind == EVENT_TICK || event->kind == EVENT_STOP ||
                   event->kind == EVENT_RESOLVED || event->kind == EVENT_PASSWORD ||
                   event->kind == EVENT_WRITTEN || event->kind == EVENT_SAVE;
-    uint64_t place = is_incoming ? (uint64_t)event->connection << 8 | 1
-                     : is_own    ? (uint64_t)event->kind << 8
-                                 : (uint64_t)event->link << 8 | event->channel << 4 | 2;
+    uint64_t place = is_incoming(event) ? (uint64_t)event->connection << 8 | 1
+                     : is_own           ? (uint64_t)event->kind << 8
+                                        : (uint64_t)event->link << 8 | event->channel << 4 | 2;
     uint64_t mixed = (place + world->seed) * UINT64_C(0x9e3779b97f4a7c15);
     mixed = (mixed ^ world->nodes[event->node].paused_until_ns) * UINT64_C(0xbf58476d1ce4e5b9);
     return (uint32_t)(mixed >> 44);
@@ -535,9 +539,13 @@ void loop_step(struct world *world)
     }
     const struct world_node *n = &world->nodes[event.node];
     bool is_void = is_of_node(&event) && (n->core == NULL || n->life != event.life);
+    if (!is_void && is_incoming(&event))
+        event_queue_arrive(&world->events, &event,
+                           2 * event.connection + (event.kind == EVENT_FRONT_END ? 2 : 1));
     if (!is_void && is_postponed(world, &event))
         return;
     if (!is_void) {
+        event_queue_keep_order(&world->events, &event);
         world->steps++;
         world_mix(world, event.at_ns);
         world_mix(world, (uint64_t)event.kind << 32 | event.node);
