@@ -16,7 +16,8 @@
  *      of a healed partition do not kill members with their stale reports of each other.
  *      (memberlist suspects a member that another table lists as dead. weft does not even do that,
  *      and treats gossip the same way, because a death may outlive its partition.)
- * (E5) An update about an older instance never changes a newer one of the same name. */
+ * (E5) An update about an older instance never changes a newer one of the same name.
+ * (E6) An entry never takes another instance's incarnation, because it would be gossiped. */
 #include "mesh/membership/member_state.h"
 
 #include "mesh/membership/internal.h"
@@ -269,6 +270,26 @@ static void apply_known(struct membership *membership, uint32_t slot,
     }
 }
 
+/* Records the end of a later instance beside a tombstone, so that a delayed update does not add it
+ * as live. Without memory it is added, and probes find it dead. */
+static void record_dead_successor(struct membership *membership, uint32_t holder,
+                                  const struct member_record *record)
+{
+    struct peer *peer = members_peer(&membership->members, holder);
+    if (peer == NULL || record->incarnation <= peer->dead_successor.incarnation)
+        return;
+    peer->dead_successor.instance = record->instance;
+    peer->dead_successor.incarnation = record->incarnation;
+}
+
+static bool is_dead_successor(const struct membership *membership, uint32_t holder,
+                              const struct member_record *record)
+{
+    const struct peer *peer = members_peer_if_any(&membership->members, holder);
+    return peer != NULL && record->instance == peer->dead_successor.instance &&
+           record->incarnation <= peer->dead_successor.incarnation;
+}
+
 /* Applies an update about an instance whose name another instance holds. */
 static enum error apply_name_conflict(struct membership *membership, uint32_t holder,
                                       const struct member_record *record)
@@ -281,8 +302,9 @@ static enum error apply_name_conflict(struct membership *membership, uint32_t ho
                     (record->incarnation == entry.incarnation && is_live && holder_is_live &&
                      record->instance > holder_instance);
     if (is_live && is_newer)
-        return descriptors_is_complete(record) ? replace_instance(membership, holder, record)
-                                               : ERROR_OK;
+        return descriptors_is_complete(record) && !is_dead_successor(membership, holder, record)
+                   ? replace_instance(membership, holder, record)
+                   : ERROR_OK;
     if (is_live && !holder_is_live) {
         /* It joined through a node unaware of its predecessor, and must learn of that one. */
         gossip_put(membership, holder, UPDATE_URGENT, false);
@@ -292,8 +314,7 @@ static enum error apply_name_conflict(struct membership *membership, uint32_t ho
     } else if (!is_live && record->incarnation >= entry.incarnation && holder_is_live) {
         gossip_forward(membership, holder, record);
     } else if (!is_live && record->incarnation > entry.incarnation) {
-        members_set(&membership->members, holder, (enum member_state)entry.state,
-                    record->incarnation);
+        record_dead_successor(membership, holder, record); /* (E6) */
     }
     return ERROR_OK;
 }

@@ -38,6 +38,9 @@ struct peer {
     uint64_t pinged_ns;        /* when its last ping arrived; 0: never */
     uint64_t used_ns;          /* for member_links.h: when its link was last needed */
     uint64_t differs_since_ns; /* since when its view hash differs; 0: it is equal */
+    struct {
+        uint64_t instance, incarnation;
+    } dead_successor; /* a later instance of its name that this node knows only as dead or left */
     uint8_t health;
     bool forward_up;        /* its forward link to this node, as it reports */
     bool is_misrouted;      /* that link ends at another node: no frame arrives */

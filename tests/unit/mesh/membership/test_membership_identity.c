@@ -116,6 +116,27 @@ Test(identity, the_death_of_a_later_instance_ends_the_suspicion_of_an_earlier_on
     world_destroy(&world);
 }
 
+Test(identity, the_death_of_a_later_instance_leaves_the_incarnation_of_a_tombstone_alone)
+{
+    struct world *world = mesh_of(3, 6);
+    struct member_record later = world_record(world, 2, MEMBER_ALIVE);
+    uint64_t instance = later.instance++, before = later.incarnation;
+    world_kill(world, 2);
+    cr_assert(world_run_until(world, world_agrees, 5000));
+    later.incarnation += EPOCH_ONE;
+    later.state = MEMBER_DEAD;
+    world_tell(world, 0, 1, &later);
+    const struct membership *membership = world->nodes[1].membership;
+    cr_assert_eq(membership_find(membership, instance)->incarnation, before);
+    later.state = MEMBER_ALIVE;
+    world_tell(world, 0, 1, &later);
+    cr_assert_null(membership_find(membership, later.instance), "the update is stale");
+    later.incarnation++;
+    world_tell(world, 0, 1, &later);
+    cr_assert_not_null(membership_find(membership, later.instance), "it has refuted its death");
+    world_destroy(&world);
+}
+
 Test(identity, a_rejoin_while_the_old_lifes_suspicion_runs_is_not_hit_by_it)
 {
     struct world *world = mesh_of(5, 7);
