@@ -2,7 +2,9 @@
  *
  * (G1) an invalid filter or argument is refused before any peer gets the command
  * (G2) with an expected count, nothing is applied unless every member replied in the first round
- * (G3) the first round ends before any member releases what it pinned */
+ * (G3) the first round ends before any member releases what it pinned
+ * (G4) a requester that matches its own CLOSE is closed after the result, unless a stall has
+ *      delayed that beyond the deadline; it then counts as failed */
 #include "mesh/commands/command_gather.h"
 
 #include "mesh/commands/command_apply.h"
@@ -326,12 +328,47 @@ static void close_requester_if_matched(struct commands *commands,
                     command.text);
 }
 
+/* A result may be due at the deadline itself, so its timer needs some slack. This is half of the
+ * second by which a command may take effect late. */
+enum { CLOSE_LATE_MS_MAX = 500 };
+
+/* Counts the requester as failed, in the sums and in this node's reply: see G4. */
+static void spare_requester(struct commands *commands, struct pending_command *pending)
+{
+    const struct context *context = commands->env.context;
+    struct span rest = span_of(pending->rows, pending->rows_bytes);
+    struct node_answer own;
+    enum error error;
+    pending->closes_requester = false;
+    for (size_t at = 0; schema_group_next(&node_answer_schema, &rest, &own, &error);
+         at = pending->rows_bytes - rest.bytes) {
+        if (own.instance != context->instance)
+            continue;
+        memmove(pending->rows + at, rest.data, rest.bytes); /* its encoded length may change */
+        pending->rows_bytes = at + rest.bytes;
+        pending->matched -= own.matched;
+        pending->applied -= own.applied;
+        pending->failed -= own.failed;
+        pending->replied--;
+        append_reply(commands, pending,
+                     &(struct node_answer){.node = span_text(context->config->name),
+                                           .instance = own.instance,
+                                           .matched = own.matched,
+                                           .applied = own.applied - 1,
+                                           .failed = own.failed + 1,
+                                           .took_us = own.took_us});
+        return;
+    }
+}
+
 /* Sends the result, which may be an error set in `reply`, and releases the command. */
 static void send_result(struct commands *commands, struct pending_command *pending,
                         struct command_result *reply)
 {
     struct context *context = commands->env.context;
     struct result *result = &reply->result;
+    if (pending->closes_requester && context->now_ns > pending->ends_ns + CLOSE_LATE_MS_MAX * MS_NS)
+        spare_requester(commands, pending);
     result->node = span_text(context->config->name);
     result->matched = pending->matched;
     result->applied = pending->applied;

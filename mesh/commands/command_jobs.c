@@ -402,7 +402,9 @@ void command_jobs_due(struct commands *commands, uint32_t slot)
         return;
     }
     if (commands->env.context->now_ns >= job->ends_ns) { /* the requester already has its result */
-        job->failed += job->matching.count - job->at;
+        job->applied -= job->closes_requester;           /* J3: it is still open */
+        job->closes_requester = false;
+        job->failed = job->matching.count - job->applied;
         job->at = job->matching.count;
     } else {
         run_slice(commands, job);

@@ -318,6 +318,9 @@ static void judge_vector(struct check_commands *check, struct world *world, stru
         uint32_t node = node_of(world, part.instance);
         if (part.applied + part.failed == part.matched && node != UINT32_MAX)
             issued->done_at |= UINT32_C(1) << node;
+        issued->spares_asker |= issued->verb == COMMAND_CLOSE && node == issued->asker_node &&
+                                part.failed > 0 &&
+                                world->now_ns > issued->came_ns + issued->timeout_ms * MS;
     }
     bool changes = !is_list && !issued->is_dry && result->code == ERROR_OK;
     if (sum.nodes_asked != result->nodes_asked || sum.matched != result->matched ||
@@ -479,7 +482,8 @@ static void judge_marks(const struct check_commands *check, struct world *world,
                        issued->filter != CHECK_COMMANDS_FILTERS && node != UINT32_MAX &&
                        (issued->done_at >> node & 1) != 0 &&
                        was_there(check, stay, issued->said_ns) && matches(stay, issued);
-        if (is_done && issued->verb == COMMAND_CLOSE)
+        bool is_spared = issued->spares_asker && stay->client == issued->asker;
+        if (is_done && issued->verb == COMMAND_CLOSE && !is_spared)
             fail_unless_forged(check->faults, world, "commands",
                                "client %u lives on after close command %u", stay->client, i + 1);
         if (issued->verb == COMMAND_SET_PROPERTIES && issued->filter != CHECK_COMMANDS_FILTERS &&

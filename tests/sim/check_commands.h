@@ -34,6 +34,7 @@ struct issued {
     struct session_id target; /* by id */
     bool is_dry, is_over;
     bool may_be_silent; /* its result may have been lost with the asking client's session */
+    bool spares_asker;  /* CLOSE: the result came late, with a failure on the asker's node */
     bool adds;          /* CHANGE_ROLES: adds WORLD_ROLE, or takes it away */
     uint32_t expect_max, timeout_ms;
     uint64_t said_ns, own_deadline_ns; /* the latter: as in check_outcomes.h */
