@@ -560,14 +560,19 @@ void backlog_defer_rest(struct mesh *mesh, const struct mesh_input *input, size_
     backlog->work_max = 0;
 }
 
+bool backlog_is_processing_deferred(const struct backlog *backlog)
+{
+    return backlog->current != NULL && backlog->current->stream != BACKLOG_FRAMES;
+}
+
 bool backlog_defer_message(struct mesh *mesh, const struct mesh_input *input, uint64_t sender,
                            const struct message *message, size_t from, size_t to)
 {
     struct backlog *backlog = &mesh->backlog;
     enum backlog_stream stream = stream_of(message);
     struct hashmap_key key = backlog_key(stream, input->channel, sender);
-    bool was_aside = backlog->current != NULL && backlog->current->stream != BACKLOG_FRAMES;
-    if (stream == BACKLOG_FRAMES || was_aside || backlog->work_max == UINT64_MAX)
+    if (stream == BACKLOG_FRAMES || backlog_is_processing_deferred(backlog) ||
+        backlog->work_max == UINT64_MAX)
         return false;
     if (source_find(backlog, key) == NULL &&
         (must_flush_held(mesh) ||

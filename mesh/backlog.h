@@ -87,6 +87,9 @@ static inline bool backlog_must_check(const struct session *session, const struc
 bool backlog_defer_message(struct mesh *mesh, const struct mesh_input *input, uint64_t sender,
                            const struct message *message, size_t from, size_t to);
 
+/* Returns whether the message being processed is one that backlog_defer_message has held. */
+bool backlog_is_processing_deferred(const struct backlog *backlog);
+
 /* A connection's frames form one stream. A peer's held updates have one stream per kind, because
  * sequencers drop overtaken operations and logs are read in order. */
 enum backlog_stream { BACKLOG_FRAMES, BACKLOG_OPERATIONS, BACKLOG_LOGS };

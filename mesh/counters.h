@@ -216,6 +216,7 @@
     X(peer_strikes, "Protocol violations by other nodes.")                                         \
     X(peer_frames_struck,                                                                          \
       "Frames dropped because their sender is banned for protocol violations.")                    \
+    X(frames_superseded, "Frames dropped because their sender has since reconnected.")             \
     X(frames_wrong_mesh, "Frames dropped because they belong to another cluster.")                 \
     X(frames_not_ours,                                                                             \
       "Frames dropped because they were for another instance or from a non-member.")               \

@@ -324,11 +324,29 @@ static bool is_join(struct reader frame)
     return message_next(&frame, &message, &error) && message.kind == KIND_JOIN;
 }
 
-/* Handles the rest of a frame that was checked when it came. */
+/* Supersedes the sender's earlier forward connections, unless the frame will be rejected. Returns
+ * false if this connection is one of them. */
+static bool admit_reconnection(struct mesh *mesh, const struct mesh_input *input,
+                               const struct envelope *envelope, struct reader frame)
+{
+    struct message first;
+    enum error error;
+    if (receive_validate(frame, SIZE_MAX) == FRAMING_OK && message_next(&frame, &first, &error) &&
+        join_accept_verify_key_name(mesh->membership, envelope->sender, &first, input->owner) ==
+            KEY_NAME_MATCHES)
+        admission_supersede(mesh->admission, envelope->sender);
+    return !admission_drop_if_superseded(mesh->admission, input->connection);
+}
+
+/* Handles the rest of a frame that was checked when it came. A deferred update is never dropped,
+ * because it is ordered by sender and later messages have been handled. */
 static bool resume_frame(struct mesh *mesh, const struct mesh_input *input, size_t *read)
 {
     struct reader frame;
     struct envelope envelope;
+    if (!backlog_is_processing_deferred(&mesh->backlog) &&
+        admission_drop_if_superseded(mesh->admission, input->connection))
+        return true;
     reader_init(&frame, input->bytes);
     require(envelope_decode(&frame, input->channel, &envelope) == ERROR_OK);
     reader_init(&frame, receive_rest(input, *read));
@@ -347,6 +365,11 @@ bool receive_peer_frame(struct mesh *mesh, const struct mesh_input *input, size_
     reader_init(&frame, input->bytes);
     switch (admission_check(mesh->admission, input->channel, input->connection, input->address,
                             &frame, &envelope)) {
+    case ADMISSION_RECONNECTED:
+        if (admit_reconnection(mesh, input, &envelope, frame))
+            return process_messages(mesh, input, &envelope, frame, read);
+        receive_disconnect(mesh, input);
+        break;
     case ADMISSION_ACCEPTED:
         return process_messages(mesh, input, &envelope, frame, read);
     case ADMISSION_OTHER_VERSION:
@@ -359,6 +382,7 @@ bool receive_peer_frame(struct mesh *mesh, const struct mesh_input *input, size_
         else if (is_gossip)
             membership_misaddressed(mesh->membership, &envelope, input->connection);
         break;
+    case ADMISSION_SUPERSEDED:
     case ADMISSION_IMPOSTOR: /* the real peer connects again, and is then accepted */
         receive_disconnect(mesh, input);
         break;

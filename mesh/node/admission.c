@@ -21,6 +21,9 @@ enum {
 
 #define BINDING_NONE HASHMAP_NONE
 
+/* A superseded connection is banned for ever, so that other frames need no further check. */
+#define SUPERSEDED_NS UINT64_MAX
+
 /* Until when further notices are suppressed. */
 struct source {
     uint64_t bad_until_ns;        /* for bad frames */
@@ -31,6 +34,7 @@ struct source {
 struct binding {
     uint64_t instance; /* 0: the binding is free */
     enum channel channel;
+    uint32_t connection;
     struct source *source;
     uint64_t violation_ns[ADMISSION_VIOLATIONS_MAX]; /* ring of the latest */
     uint64_t violations;                             /* since the last ban */
@@ -193,8 +197,10 @@ static bool bind_sender(struct admission *admission, enum channel channel, uint3
         admission->touched++;
     else
         admission->first_free = binding->next_free;
-    *binding = (struct binding){
-        .instance = sender, .channel = channel, .source = source_of(admission, address)};
+    *binding = (struct binding){.instance = sender,
+                                .channel = channel,
+                                .connection = connection,
+                                .source = source_of(admission, address)};
     return true;
 }
 
@@ -204,8 +210,11 @@ static enum admission_verdict check_sender(struct admission *admission, enum cha
                                            uint64_t sender, const struct binding *binding)
 {
     if (binding == NULL) {
-        bool is_bound = bind_sender(admission, channel, connection, address, sender);
-        return is_bound ? ADMISSION_ACCEPTED : ADMISSION_FULL;
+        bool has_other =
+            channel == CHANNEL_FORWARD && admission_has_forward_connection(admission, sender);
+        if (!bind_sender(admission, channel, connection, address, sender))
+            return ADMISSION_FULL;
+        return has_other ? ADMISSION_RECONNECTED : ADMISSION_ACCEPTED;
     }
     if (binding->instance == sender)
         return ADMISSION_ACCEPTED;
@@ -220,8 +229,9 @@ enum admission_verdict admission_check(struct admission *admission, enum channel
     struct context *context = admission->context;
     const struct binding *binding = binding_of(admission, channel, connection);
     if (binding != NULL && is_banned(admission, binding)) {
-        count(context, COUNTER_peer_frames_struck);
-        return ADMISSION_BANNED;
+        bool is_superseded = binding->banned_until_ns == SUPERSEDED_NS;
+        count(context, is_superseded ? COUNTER_frames_superseded : COUNTER_peer_frames_struck);
+        return is_superseded ? ADMISSION_SUPERSEDED : ADMISSION_BANNED;
     }
     enum error error = envelope_decode(frame, channel, envelope);
     if (error == ERROR_VERSION_MISMATCH)
@@ -240,6 +250,32 @@ enum admission_verdict admission_check(struct admission *admission, enum channel
         return ADMISSION_NOT_OURS;
     }
     return check_sender(admission, channel, connection, address, envelope->sender, binding);
+}
+
+/* Connections are ordered by number, since the first frame of an old one may also come late. */
+void admission_supersede(struct admission *admission, uint64_t instance)
+{
+    struct binding *latest = NULL;
+    for (uint32_t i = 0; i < admission->touched; i++) {
+        struct binding *binding = &admission->bindings[i], *earlier = binding;
+        if (binding->instance != instance || binding->channel != CHANNEL_FORWARD)
+            continue;
+        if (latest == NULL || binding->connection - latest->connection <= INT32_MAX) {
+            earlier = latest;
+            latest = binding;
+        }
+        if (earlier != NULL)
+            earlier->banned_until_ns = SUPERSEDED_NS;
+    }
+}
+
+bool admission_drop_if_superseded(struct admission *admission, uint32_t connection)
+{
+    const struct binding *binding = binding_of(admission, CHANNEL_FORWARD, connection);
+    if (binding == NULL || binding->banned_until_ns != SUPERSEDED_NS)
+        return false;
+    count(admission->context, COUNTER_frames_superseded);
+    return true;
 }
 
 bool admission_has_forward_connection(const struct admission *admission, uint64_t instance)

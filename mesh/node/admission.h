@@ -4,6 +4,10 @@
  * first valid frame binds a connection to the sender in its envelope. A later frame with another
  * sender is a violation, as is any malformed frame. After 16 violations in 10 s the connection is
  * banned: its frames are dropped unread for 60 s. The sender's other connections are not affected.
+ *
+ * A node has one forward connection to this one at a time. Frames of an earlier one can still
+ * arrive, from the kernel or the backlog. Their sender has given them up, so they are dropped once
+ * a later connection has delivered a frame; otherwise they would follow later messages.
  * Memory: MEMORY_TABLES, bounded by members_max. */
 #ifndef WEFT_MESH_NODE_ADMISSION_H
 #define WEFT_MESH_NODE_ADMISSION_H
@@ -22,6 +26,8 @@ enum {
 
 enum admission_verdict {
     ADMISSION_ACCEPTED,      /* with receiver 0 (gossip only), it may only be a JOIN */
+    ADMISSION_RECONNECTED,   /* accepted, as the first frame of a further forward connection */
+    ADMISSION_SUPERSEDED,    /* the sender has a later connection; the envelope was not read */
     ADMISSION_BAD,           /* malformed */
     ADMISSION_OTHER_VERSION, /* only JOIN and its replies are read */
     ADMISSION_WRONG_MESH,    /* only a JOIN is answered, with a refusal */
@@ -35,11 +41,18 @@ struct admission *admission_new(struct context *context);
 void admission_destroy(struct admission **admission);
 
 /* Validates a frame from `address` (text), and counts it if it is rejected. Unless the verdict is
- * BAD or BANNED, fills in *envelope and leaves *frame at the first message. Only an ACCEPTED frame
- * may change state elsewhere. O(1); allocates only to bind a new connection. */
+ * BAD, BANNED or SUPERSEDED, fills in *envelope and leaves *frame at the first message. Only an
+ * accepted frame may change state elsewhere. O(1) and without allocation on a bound connection. */
 enum admission_verdict admission_check(struct admission *admission, enum channel channel,
                                        uint32_t connection, struct span address,
                                        struct reader *frame, struct envelope *envelope);
+
+/* Marks all forward connections of the instance as superseded, except the latest. Call it after
+ * ADMISSION_RECONNECTED, if the frame is valid and authorized. O(connections). */
+void admission_supersede(struct admission *admission, uint64_t instance);
+
+/* Returns whether the forward connection is superseded, and if so counts a dropped frame. */
+bool admission_drop_if_superseded(struct admission *admission, uint32_t connection);
 
 /* Counts and logs a frame of any channel that is malformed after its envelope. On a bound
  * connection this is a violation. */

@@ -155,7 +155,17 @@ static uint32_t node_at(struct span address)
 /* Makes a connection's number at the other end, which says what dialled: node, link, channel. */
 static uint32_t connection_of(uint32_t node, uint32_t link, enum channel channel)
 {
-    return (node + 1) << 16 | link << 4 | (uint32_t)channel;
+    uint32_t reconnections = channel == CHANNEL_FORWARD ? cluster_nodes[node].reconnections : 0;
+    return (node + 1) << 16 | reconnections << 10 | link << 4 | (uint32_t)channel;
+}
+
+uint32_t cluster_forward_connection(uint32_t from, uint32_t to)
+{
+    const struct cluster_link *links = cluster_nodes[from].links;
+    uint32_t link = 0;
+    while (!links[link].is_open[CHANNEL_FORWARD] || links[link].to[CHANNEL_FORWARD] != to)
+        cr_assert_lt(++link, CLUSTER_LINKS);
+    return connection_of(from, link, CHANNEL_FORWARD);
 }
 
 static bool is_connected(uint32_t from, uint32_t to)

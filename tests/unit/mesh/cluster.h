@@ -52,6 +52,7 @@ struct cluster_node {
     uint64_t stood_since_ns;
     bool stops_before_pull;          /* it stops when it has taken the next input */
     uint8_t waits_to[CLUSTER_NODES]; /* bits of channels: see cluster_hold */
+    uint8_t reconnections; /* raise it to give its forward connections later numbers; below 64 */
 };
 
 /* A password or token that a node asked to have checked. */
@@ -104,6 +105,9 @@ void cluster_crash(uint32_t node);
 /* Break the forward link from one node to another, and bring it up again. */
 void cluster_break_forward(uint32_t from, uint32_t to);
 void cluster_mend_forward(uint32_t from, uint32_t to);
+
+/* Returns the number under which `to` receives the forward frames of `from`. */
+uint32_t cluster_forward_connection(uint32_t from, uint32_t to);
 
 /* Lets the forward link take nothing until it has broken and is up again: what is sent waits. */
 void cluster_clog_forward(uint32_t from, uint32_t to);

@@ -200,7 +200,7 @@ static void claim_session_of_node_0(struct session_id session)
     writer_span(&writer, entries);
     struct mesh_input input = {.type = MESH_FRAME,
                                .channel = CHANNEL_FORWARD,
-                               .connection = 4711,
+                               .connection = cluster_forward_connection(1, 0),
                                .now_ns = cluster_now_ns,
                                .bytes = span_of(frame, sizeof frame - writer.left),
                                .address = span_text("h:21")};

@@ -235,6 +235,26 @@ Test(admission, strikes_a_connection_and_not_the_member_it_names)
     cr_assert_eq(judge_sender(1, STRANGER), ADMISSION_ACCEPTED, "the number came back, clean");
 }
 
+Test(admission, supersedes_all_forward_connections_of_a_sender_but_the_latest)
+{
+    const struct envelope gossip = envelope_of(CHANNEL_GOSSIP, PEER);
+    cr_assert_eq(judge(7, &gossip), ADMISSION_ACCEPTED);
+    cr_assert_eq(judge_sender(5, STRANGER), ADMISSION_ACCEPTED);
+    cr_assert_eq(judge_sender(UINT32_MAX, PEER), ADMISSION_ACCEPTED);
+    cr_assert_eq(judge_sender(2, PEER), ADMISSION_RECONNECTED, "the numbers have wrapped");
+    cr_assert_eq(judge_sender(1, PEER), ADMISSION_RECONNECTED);
+    cr_assert_eq(judge_sender(UINT32_MAX, PEER), ADMISSION_ACCEPTED, "until the caller decides");
+    admission_supersede(admission, PEER);
+    cr_assert_eq(judge_sender(2, PEER), ADMISSION_ACCEPTED);
+    cr_assert_eq(judge_sender(5, STRANGER), ADMISSION_ACCEPTED);
+    cr_assert_eq(judge(7, &gossip), ADMISSION_ACCEPTED);
+    admission_connection_lost(admission, CHANNEL_FORWARD, 2);
+    cr_assert_eq(judge_sender(UINT32_MAX, PEER), ADMISSION_SUPERSEDED);
+    cr_assert(admission_drop_if_superseded(admission, 1));
+    cr_assert_eq(counted(COUNTER_frames_superseded), 2);
+    cr_assert_eq(counted(COUNTER_peer_frames_struck), 0);
+}
+
 Test(admission, counts_a_strike_of_somebody_unknown)
 {
     admission_record_violation(admission, CHANNEL_GOSSIP, 12345);

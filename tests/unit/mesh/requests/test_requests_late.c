@@ -185,6 +185,68 @@ Test(requests_late,
     cr_assert_eq(cluster_letters(handler, KIND_REQUEST), 1, "the new one alone");
 }
 
+/* Replaces the forward connection of node 0. What the old one holds is not released yet. */
+static void reconnect(void)
+{
+    cluster_break_forward(0, 1);
+    cluster_nodes[0].waits_to[1] = 0;
+    cluster_nodes[0].reconnections++;
+    cluster_mend_forward(0, 1);
+}
+
+Test(requests_late, a_request_of_an_old_connection_does_not_follow_a_later_one)
+{
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    ask(caller, 1, 10000);
+    reconnect();
+    cr_assert_eq(cluster_outcome(caller, 1), ERROR_HANDLER_LOST);
+    ask(caller, 2, 5000);
+    cluster_release();
+    cr_assert(left_ms() > 0 && left_ms() <= 5000, "the later one alone");
+    cr_assert_eq(cluster_count(1, COUNTER_frames_superseded), 1);
+}
+
+Test(requests_late, nor_does_one_whose_connection_has_delivered_no_frame_before)
+{
+    cluster_nodes[0].reconnections++;
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    ask(caller, 1, 10000);
+    reconnect();
+    ask(caller, 2, 5000);
+    cluster_release();
+    cr_assert(left_ms() > 0 && left_ms() <= 5000, "the later one alone");
+    ask(caller, 3, 5000);
+    cr_assert_eq(cluster_letters(handler, KIND_REQUEST), 2, "the new connection works");
+}
+
+Test(requests_late, nor_does_the_rest_of_a_frame_in_the_backlog)
+{
+    enum { ASKED = 40 };
+    uint8_t frame[4096];
+    struct writer writer;
+    struct envelope envelope = {.version = WIRE_VERSION_MAX, .channel = CHANNEL_CLIENT};
+    struct request request = {.path = span_text("work"), .type = VALUE_STRING};
+    writer_init(&writer, frame, sizeof frame);
+    envelope_encode(&envelope, &writer);
+    for (uint32_t i = 0; i < ASKED; i++) {
+        request.timeout_ms = 10000 + 100 * i; /* equal requests would form one pack */
+        message_encode(&request_schema, &request, KIND_REQUEST, MESSAGE_WANTS_ANSWER, 1 + i, 0,
+                       &writer);
+    }
+    struct mesh_config *config = &cluster_nodes[1].config;
+    uint32_t budget = config->work_budget;
+    config->work_budget = 300;
+    cluster_say_bytes(caller, frame, sizeof frame - writer.left);
+    config->work_budget = budget;
+    uint64_t handed = cluster_count(1, COUNTER_requests_handed_over);
+    cr_assert(handed > 0 && handed < ASKED);
+    reconnect();
+    ask(caller, 100, 5000);
+    cr_assert_eq(cluster_count(1, COUNTER_requests_handed_over), handed + 1);
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_count(1, COUNTER_requests_handed_over), handed + 1);
+}
+
 /* Returns the answer to a command. The test cluster must have run long enough. */
 static struct result result_of(uint32_t client, uint64_t number)
 {
@@ -256,6 +318,62 @@ Test(requests_late, order_11_a_change_of_many_sessions_ends_where_its_time_is_ov
     cluster_go_on(1, true);
     cluster_wait_ms(5000);
     cr_assert_eq(cluster_count(1, COUNTER_commands_applied), applied);
+}
+
+/* Makes the caller close itself and the handler by filter, while node 1's reply is held. */
+static void close_all_without_reply(void)
+{
+    struct command command = {
+        .verb = COMMAND_CLOSE, .filter = span_text("all"), .timeout_ms = 1000};
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_say(caller, KIND_COMMAND, 5, &command_schema, &command, (struct span){0});
+    cr_assert_not(cluster_clients[caller].is_cut);
+}
+
+Test(requests_late, a_requester_closes_itself_at_the_deadline_if_a_node_is_silent)
+{
+    close_all_without_reply();
+    cluster_wait_ms(1100);
+    cr_assert_eq(result_of(caller, 5).applied, 1);
+    cr_assert(cluster_clients[caller].is_cut);
+}
+
+Test(requests_late, a_requester_whose_node_stalls_beyond_the_deadline_stays_open)
+{
+    struct node_answer answers[3];
+    uint32_t near = cluster_open(0, NULL, NULL);
+    close_all_without_reply();
+    cluster_stop(0);
+    cluster_wait_ms(2100);
+    cluster_go_on(0, true);
+    cr_assert(cluster_clients[near].is_cut);
+    cr_assert_not(cluster_clients[caller].is_cut);
+    struct result result = result_of(caller, 5);
+    cr_assert(result.matched == 2 && result.applied == 1 && result.failed == 1);
+    cr_assert_eq(result.nodes_answered, 1);
+    cr_assert_eq(cluster_answers(caller, 5, answers, 3), 2);
+    cr_assert(span_equal(answers[0].node, span_text("b")));
+    cr_assert_eq(answers[0].code, ERROR_CLUSTER_ROUTING);
+    cr_assert(span_equal(answers[1].node, span_text("a")));
+    cr_assert(answers[1].matched == 2 && answers[1].applied == 1 && answers[1].failed == 1);
+}
+
+Test(requests_late, a_requester_in_the_first_slice_stays_open_if_the_next_slice_is_too_late)
+{
+    enum { MANY = 300 }; /* more than two slices */
+    for (uint32_t i = 0; i < MANY; i++)
+        cluster_open(0, NULL, NULL);
+    struct command command = {
+        .verb = COMMAND_CLOSE, .filter = span_text("all"), .timeout_ms = 1000};
+    cluster_nodes[0].stops_before_pull = true; /* after the first slice */
+    cluster_say(caller, KIND_COMMAND, 5, &command_schema, &command, (struct span){0});
+    uint64_t applied = cluster_count(0, COUNTER_commands_applied);
+    cr_assert_eq(applied, 127, "a slice of 128 that includes the requester");
+    cluster_wait_ms(1200);
+    cluster_go_on(0, true);
+    cr_assert_not(cluster_clients[caller].is_cut);
+    cr_assert_eq(result_of(caller, 5).applied, applied);
+    cr_assert_eq(result_of(caller, 5).failed, MANY + 1 - applied);
 }
 
 /* The clock of node 0 stood still, and that of node 1 did not: by node 1's clock, what node 0 sends

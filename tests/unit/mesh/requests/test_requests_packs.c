@@ -429,7 +429,7 @@ static void say_moved_badly(uint64_t number)
     message_encode(&response_schema, &response, KIND_RESPONSE, 0, number, 0, &writer);
     const struct mesh_input input = {.type = MESH_FRAME,
                                      .channel = CHANNEL_FORWARD,
-                                     .connection = 4711,
+                                     .connection = cluster_forward_connection(1, 0),
                                      .now_ns = cluster_now_ns,
                                      .bytes = span_of(frame, sizeof frame - writer.left),
                                      .address = span_text("h:21")};
