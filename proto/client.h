@@ -29,6 +29,9 @@ enum {
 /* `environment` of the sessions that a node uses for its HTTP API. */
 #define ENVIRONMENT_OF_CALLS "HTTP API"
 
+/* `environment` of the only MQTT version in which a node can refuse a publish. */
+#define ENVIRONMENT_OF_MQTT_5 "MQTT 5.0"
+
 /* KIND_HELLO, the first message on a connection. Opens a session, or resumes the one that `session`
  * and `token` name. Body: groups of struct property that the client offers. */
 struct client_hello {

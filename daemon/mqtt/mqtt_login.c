@@ -11,7 +11,7 @@
 enum { ASSIGNED_ID_BYTES = 40, CONNACK_PROPERTIES_BYTES_MAX = 32 + ASSIGNED_ID_BYTES };
 
 static const char *const environments[] = {
-    [MQTT_V31] = "MQTT 3.1", [MQTT_V311] = "MQTT 3.1.1", [MQTT_V5] = "MQTT 5.0"};
+    [MQTT_V31] = "MQTT 3.1", [MQTT_V311] = "MQTT 3.1.1", [MQTT_V5] = ENVIRONMENT_OF_MQTT_5};
 
 static struct span assigned_id(const struct mqtt_session *session, char text[ASSIGNED_ID_BYTES])
 {

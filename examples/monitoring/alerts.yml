@@ -168,7 +168,10 @@ groups:
           todo: "Restore its peers or the network. Set writes.min_members to refuse such writes instead."
 
       - alert: WeftSessionsUnreplicated
-        expr: weft_sessions_unreplicated > 0 and weft_members_expected > 1
+        # A single node has no replicas. A cluster may leave `expect` at 1.
+        expr: >
+          weft_sessions_unreplicated > 0 and on (job, instance)
+          (weft_members_expected > 1 or sum by (job, instance) (weft_members) > 1)
         for: 1m
         labels: { severity: page }
         annotations:

@@ -336,8 +336,10 @@ void durable_observe_time(struct durable *durable)
     /* The tick is set while there are sessions, so a running node has input more often. */
     if (now_ns - durable->sync.seen_ns >= STALL_MS * MS_NS && durable->named.count > 0)
         durable_held_dead(durable);
-    if (now_ns - durable->sync.seen_ns >= ABANDON_MS * MS_NS && durable->named.count > 0 &&
-        durable->stage != DURABLE_STARTING)
+    /* A node without sessions may just have been idle, but then no timer is overdue. */
+    if (now_ns - durable->sync.seen_ns >= ABANDON_MS * MS_NS &&
+        durable->stage != DURABLE_STARTING &&
+        timer_wheel_earliest_ns(durable->env.context->deadlines) <= now_ns - STALL_MS * MS_NS)
         durable->sync.stale_ns = now_ns + BACKLOG_MS * MS_NS;
     durable->sync.seen_ns = now_ns;
 }

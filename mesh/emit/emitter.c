@@ -223,8 +223,10 @@ bool emitter_reports_rejection(struct emitter *emitter, struct session *session,
     if (message->kind != KIND_EMIT)
         return true;
     count(emitter->env.context, COUNTER_emit_refused);
-    return (message->flags & MESSAGE_WANTS_ANSWER) != 0 ||
-           schema_decode(&emit_schema, message->fields, &emit) != ERROR_OK || emit.delivery > 0 ||
+    if (schema_decode(&emit_schema, message->fields, &emit) != ERROR_OK)
+        return true;
+    publish_fence(emitter, session, &emit, ERROR_LIMIT_REACHED);
+    return (message->flags & MESSAGE_WANTS_ANSWER) != 0 || emit.delivery > 0 ||
            window_may_report(emitter, recipient_get(emitter, session));
 }
 

@@ -24,8 +24,8 @@ enum error emitter_from_session(struct emitter *emitter, struct session *session
 bool emitter_must_wait(struct emitter *emitter, const struct session *session,
                        const struct message *message, uint64_t waited_ns);
 
-/* Returns whether a message over the session's rate limit gets its ERROR. A level 0 EMIT that wants
- * no answer gets one per second. */
+/* Records that a message is over the session's rate limit, and returns whether it gets its ERROR. A
+ * level 0 EMIT that wants no answer gets one per second. */
 bool emitter_reports_rejection(struct emitter *emitter, struct session *session,
                                const struct message *message);
 

@@ -8,6 +8,7 @@
 #include "mesh/queue/outbox.h"
 #include "mesh/topics/topics.h"
 #include "mesh/write_timeouts.h"
+#include "proto/client.h"
 #include "proto/path.h"
 #include "proto/request.h"
 #include "proto/selector.h"
@@ -308,13 +309,29 @@ static enum error publish(struct emitter *emitter, struct session *session,
     return ERROR_OK;
 }
 
-/* The MQTT front end disconnects after these errors, and its client resends from the failed message
- * on. So does the client of a durable session that misses the error. Those that were queued behind
- * the message must not overtake it. */
-static void fence_session(struct emitter *emitter, struct session *session, enum error code)
+static bool is_mqtt_5(const struct session *session)
 {
-    if ((session->transport != MESH_TRANSPORT_MQTT && !session->is_durable) ||
-        (code != ERROR_CLUSTER_ROUTING && code != ERROR_CLUSTER_REPARTITION))
+    struct span environment = {0};
+    (void)properties_find(&session->properties, span_text("$Environment"), &environment);
+    return span_equal(environment, span_text(ENVIRONMENT_OF_MQTT_5));
+}
+
+/* Returns whether the client may resend a message of level 1 or 2 after this refusal. The MQTT
+ * front end then disconnects without an acknowledgment (mqtt_inbound_on_answer). The client of a
+ * durable session resends if it misses the error. */
+static bool may_be_resent(const struct session *session, enum error code)
+{
+    bool is_mqtt = session->transport == MESH_TRANSPORT_MQTT;
+    if (code == ERROR_CLUSTER_ROUTING || code == ERROR_CLUSTER_REPARTITION)
+        return is_mqtt || session->is_durable;
+    return is_mqtt &&
+           (code == ERROR_OUTCOME_UNKNOWN || (code == ERROR_LIMIT_REACHED && !is_mqtt_5(session)));
+}
+
+void publish_fence(struct emitter *emitter, struct session *session, const struct emit *refused,
+                   enum error code)
+{
+    if (refused->delivery == 0 || !may_be_resent(session, code))
         return;
     struct recipient *recipient = recipient_get(emitter, session);
     if (recipient == NULL)
@@ -339,7 +356,7 @@ enum error publish_from_session(struct emitter *emitter, struct session *session
     if (is_awaited(message, &emit) || window_may_report(emitter, recipient_get(emitter, session)))
         sessions_send_error(emitter->env.sessions, session, message->correlation, code,
                             strbuf_span(&text));
-    fence_session(emitter, session, code);
+    publish_fence(emitter, session, &emit, code);
     return ERROR_OK;
 }
 

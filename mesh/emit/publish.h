@@ -8,6 +8,11 @@
 enum error publish_from_session(struct emitter *emitter, struct session *session,
                                 const struct message *message);
 
+/* Records the refusal of a message. If its client may resend it, those that were queued behind it
+ * are refused too, so that they cannot overtake it. */
+void publish_fence(struct emitter *emitter, struct session *session, const struct emit *refused,
+                   enum error code);
+
 /* Returns whether an EMIT should stay in the backlog after waited_ns. */
 bool publish_must_wait(struct emitter *emitter, const struct message *message, uint64_t waited_ns);
 

@@ -107,13 +107,18 @@ ILL = {
     "WeftClientsRefused": at_a(sessions_refused_address_total="0+3x80"),
 }
 
+# Neither node knows of another member.
+ALONE = {f'weft_members{{job="weft",instance="{name}",state="alive"}}': "1x80" for name in "ab"}
+
 # The other halves of sums, and conditions that alone are harmless.
 FURTHER = [
     (at_a(history_paths_forgotten_total="0x70 1x10"), ["WeftHistoryEvicted"]),
     (at_a(grant_writes_refused_total="0+1x80"), ["WeftGrantWritesFail"]),
     (at_a(sessions_refused_rate_total="0+3x80"), ["WeftClientsRefused"]),
     (at_a(writes_unreplicated_total="0+1x80", members_expected="1x80"), []),  # a single node
-    (at_a(sessions_unreplicated="3x80", members_expected="1x80"), []),
+    (at_a(sessions_unreplicated="3x80", members_expected="1x80"), ["WeftSessionsUnreplicated"]),
+    (at_a(sessions_unreplicated="3x80", members_expected="1x80") | ALONE, []),
+    (at_a(sessions_unreplicated="3x80") | ALONE, ["WeftSessionsUnreplicated"]),
     (at_a(sessions_unreplicated="0x75 3 0x5"), []),  # replicas are rebuilt after a failover
     (at_a(tokens_deferred_total="0+1x80"), []),  # tokens with unknown key ids
     (at_a(jwks_fetches_failed_total="0+1x80"), []),  # the cached keys suffice

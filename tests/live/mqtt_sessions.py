@@ -339,6 +339,34 @@ def a_new_subscriber_receives_100000_retained_messages(mesh: Mesh) -> None:
     expect_messages(reader, writer, [])
 
 
+def a_slow_subscriber_receives_the_latest_of_20000_retained_messages(mesh: Mesh) -> None:
+    a, b = cluster(mesh, 2)
+    writer, reader = connect(a), connect(b)
+    latest: dict[str, bytes] = {}
+    found: dict[str, bytes] = {}
+
+    def retain(numbers: range, version: int) -> None:
+        values = {f"r/{number}": b"%02d" % version + b"." * 500 for number in numbers}
+        latest.update(values)
+        writer.send(b"".join(publish_packet(V5, *item, retain=True) for item in values.items()))
+        writer.publish("r/plain")
+
+    def read() -> None:
+        if (got := reader.message()).topic != "r/plain":
+            check(got.payload > found.get(got.topic, b""), f"{got.topic} only becomes newer")
+            found[got.topic] = got.payload
+
+    retain(range(20000), 0)
+    reader.subscribe("r/#", 0)
+    for version in range(1, 21):  # the replay exceeds the socket buffers, so it waits meanwhile
+        retain(range(version, 20000, 200), version)
+        for _ in range(500):
+            read()
+    for topic, payload in latest.items():
+        while found.get(topic) != payload:
+            read()
+
+
 run_tests([passwords_and_tokens_authenticate, tls_carries_mqtt_and_client_certificates,
            websockets_carry_packets_in_any_framing,
            permissions_apply_to_publishing_subscribing_and_wills,
@@ -346,4 +374,5 @@ run_tests([passwords_and_tokens_authenticate, tls_carries_mqtt_and_client_certif
            a_rate_limit_slows_a_publisher_and_loses_nothing_acknowledged,
            operators_list_and_close_clients_on_all_nodes, topics_are_shared_with_native_clients,
            a_single_node_restarts_from_its_file, limits_affect_only_the_client_that_exceeds_them],
-          loads=[a_new_subscriber_receives_100000_retained_messages])
+          loads=[a_new_subscriber_receives_100000_retained_messages,
+                 a_slow_subscriber_receives_the_latest_of_20000_retained_messages])

@@ -35,6 +35,7 @@ def only_new_nodes_hold_replicas(mesh: Mesh, release: Any) -> None:
     counters = mesh.counters(old)
     check(counters["log_rejected"] + counters.get("kinds_unknown", 0) == 0 and
           "invalid" not in old.log(), "the old node has rejected nothing")
+    check(counters["peer_strikes"] + mesh.counters(b)["peer_strikes"] == 0, "no node has a strike")
 
 
 run_with_releases([only_new_nodes_hold_replicas])

@@ -36,8 +36,8 @@ def an_old_node_joins_and_sees_only_retained_values(mesh: Mesh, release: Any) ->
     check(heard == expected, f"it sees each retained value once, and nothing else: {heard}")
     for node in (a, b, old):
         counters = mesh.counters(node)
-        check(counters["log_rejected"] == 0 and "invalid" not in node.log(),
-              f"{node.node_name} has rejected nothing")
+        check(counters["log_rejected"] + counters["peer_strikes"] == 0 and
+              "invalid" not in node.log(), f"{node.node_name} has rejected nothing")
     check(mesh.counters(a)["emit_barrier_timeouts"] + mesh.counters(b)["emit_barrier_timeouts"]
           == 0, "no barrier waits for the old node")
 

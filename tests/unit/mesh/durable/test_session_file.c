@@ -178,3 +178,37 @@ Test(session_file, rejects_a_malformed_block)
     cr_assert(!mesh_restore_sessions(mesh, &clocks, span_text("a block with no operations")));
     mesh_destroy(&mesh);
 }
+
+static void lose_power_with_a_will(void)
+{
+    devices_start(2);
+    (void)devices_open(1, (struct device){.is_fresh = true, .has_will = true});
+    for (uint32_t node = 0; node < 2; node++)
+        save(node);
+    for (uint32_t node = 0; node < 2; node++)
+        cluster_crash(node);
+    for (uint32_t node = 0; node < 2; node++)
+        restore(node);
+    devices_await_adoption(1);
+}
+
+Test(session_file, a_client_that_returns_with_another_name_and_the_same_will_causes_none)
+{
+    char value[64];
+    lose_power_with_a_will();
+    uint32_t device = devices_open(0, (struct device){.name = "pump-2", .has_will = true});
+    EMIT(device, "status", "online", .delivery = 1, .retain = true);
+    cluster_wait_ms(3 * DEVICES_GRACE_MS);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+    cr_assert_eq(pubsub_fetch(device, "status", value), 1);
+    cr_assert_str_eq(value, "online");
+}
+
+Test(session_file, one_that_stays_away_causes_its_will_once)
+{
+    lose_power_with_a_will();
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    cluster_wait_ms(3 * DEVICES_GRACE_MS);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
+}
