@@ -347,6 +347,20 @@ void emit_subscriptions_remove_all(struct emitter *emitter, struct recipient *re
     replay_clear(emitter, recipient);
 }
 
+void emit_subscriptions_reset(struct emitter *emitter, struct recipient *recipient,
+                              struct span restored)
+{
+    struct subscription fields;
+    enum error error;
+    while (schema_group_next(&subscription_schema, &restored, &fields, &error)) {
+        struct emit_subscription *subscription = emit_subscription_of(
+            emitter, recipient, interest_index_id(fields.group, fields.selector));
+        if (subscription != NULL)
+            remove_subscription(emitter, subscription, true);
+    }
+    emit_subscriptions_remove_all(emitter, recipient, false);
+}
+
 /* Returns false if the session has no such subscription. */
 static bool unsubscribe(struct emitter *emitter, struct session *session,
                         const struct subscription *fields, uint64_t correlation)

@@ -35,6 +35,11 @@ enum error emit_subscriptions_restore(struct emitter *emitter, struct session *s
 void emit_subscriptions_remove_all(struct emitter *emitter, struct recipient *recipient,
                                    bool keeps_interest);
 
+/* Removes all of a session's subscriptions before these (groups of struct subscription) are
+ * restored. Their session interest stays in the directory meanwhile. */
+void emit_subscriptions_reset(struct emitter *emitter, struct recipient *recipient,
+                              struct span restored);
+
 /* Suspends and resumes the session's memberships in groups, after its permissions have changed. */
 void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recipient);
 

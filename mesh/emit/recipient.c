@@ -477,7 +477,8 @@ static void reassign_from(struct emitter *emitter, struct recipient *recipient, 
         }
         struct window_entry *reassigned =
             window_reassign(emitter, entry->message, entry->group, entry->level, query.sender);
-        if (how != REASSIGN_ALL) {
+        /* The window has no replica, so the entry must outlive this node until it is passed on. */
+        if (how != REASSIGN_ALL || (recipient->is_tracked && !is_in_flight)) {
             recipient->reassigning++;
             reassigned->owner = emit_ref_of(recipient);
             reassigned->position = at;

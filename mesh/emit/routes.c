@@ -9,7 +9,8 @@
 #include "mesh/emit/transfers.h"
 #include "mesh/emit/window.h"
 
-#define PARKED_NS (10000 * MS_NS) /* longer than a handover or an adoption may take */
+#define PARKED_NS (10000 * MS_NS)  /* longer than a handover or an adoption may take */
+#define REFUSED_NS (70000 * MS_NS) /* longer than a former host lists a session that has moved */
 #define RESCAN_NS (250 * MS_NS)
 
 enum {
@@ -166,17 +167,22 @@ static void reassign_target(struct emitter *emitter, const struct target *target
                                                       entry->level, target->route->session);
     reassigned->hops = (uint8_t)(entry->hops + 1);
     reassigned->parent = entry;
-    reassigned->is_after_overflow = target->refusal == ERROR_LIMIT_REACHED;
+    reassigned->is_after_overflow =
+        entry->is_after_overflow || target->refusal == ERROR_LIMIT_REACHED;
     entry->pending++;
 }
 
-/* Ends all targets of a route whose session has ended or (is_unreached) has no host. */
-static void give_up(struct emitter *emitter, struct route *route, bool is_unreached)
+/* Ends the targets of a route whose session has ended or (is_unreached) has not accepted them. With
+ * may_wait, it ends only those that another member can take. */
+static void give_up(struct emitter *emitter, struct route *route, bool is_unreached, bool may_wait)
 {
-    for (unsigned left = route->targets.count; left > 0; left--) {
-        struct target *target = first_target(route);
+    struct target *next;
+    for (struct target *target = first_target(route); target != NULL; target = next) {
+        next = next_target(target);
         if (target->group != 0 && (target->level < EMIT_EXACTLY_ONCE || !target->may_have_arrived))
             reassign_target(emitter, target);
+        else if (may_wait)
+            continue;
         else if (is_unreached || target->group != 0)
             count(emitter->env.context, COUNTER_emit_unreached);
         end_target(emitter, target);
@@ -267,7 +273,8 @@ static struct emit_peer *dispatch_route(struct emitter *emitter, struct route *r
     uint64_t since_ns = at.is_host_down ? at.lost_ns : route->parked_ns;
     bool has_ended = routes_has_ended(emitter, route->session);
     if (has_ended || emit_now_ns(emitter) >= since_ns + PARKED_NS)
-        give_up(emitter, route, !has_ended);
+        give_up(emitter, route, !has_ended,
+                peer != NULL && emit_now_ns(emitter) < since_ns + REFUSED_NS);
     return NULL;
 }
 

@@ -2,7 +2,7 @@
  * follows the session through the directory:
  *
  *     flowing --refused, or the host is lost--> parked --another host or epoch--> flowing, resent
- *                                                      --ended, or 10 s--> given up
+ *                                                      --ended, or no host for 10 s--> given up
  *
  * Memory: the pool of emit_message.h; targets count toward the bytes of the window. */
 #ifndef WEFT_MESH_EMIT_ROUTES_H

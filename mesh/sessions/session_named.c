@@ -98,7 +98,7 @@ bool session_named_resume(struct sessions *sessions, struct session *session, st
     return true;
 }
 
-static bool restore_properties(struct sessions *sessions, struct session *session,
+static bool restore_properties(struct sessions *sessions, struct properties *properties,
                                struct span groups)
 {
     const struct session_record record = {.properties = groups};
@@ -109,7 +109,7 @@ static bool restore_properties(struct sessions *sessions, struct session *sessio
         if (subject_key_of(set.items[i].key) == KEY_SERVER_NAME)
             set.items[i].value = span_text(sessions->context->config->name);
     }
-    return properties_store(&session->properties, &sessions->context->memory, &set) == ERROR_OK;
+    return properties_store(properties, &sessions->context->memory, &set) == ERROR_OK;
 }
 
 struct session *session_named_restore(struct sessions *sessions, struct session_id id,
@@ -121,7 +121,7 @@ struct session *session_named_restore(struct sessions *sessions, struct session_
     struct session *session = session_table_allocate_offline(sessions);
     if (session == NULL)
         return NULL;
-    if (!restore_properties(sessions, session, properties) ||
+    if (!restore_properties(sessions, &session->properties, properties) ||
         !session_terms_set(sessions, session, terms) ||
         !hashmap_put(&sessions->by_id, key, session->slot)) {
         session_table_release(sessions, session, false);
@@ -132,6 +132,27 @@ struct session *session_named_restore(struct sessions *sessions, struct session_
     session_table_update_permissions(sessions, session);
     open_offline(sessions, session);
     return session;
+}
+
+bool session_named_update(struct sessions *sessions, struct session *session,
+                          struct span properties, const struct client_hello *terms)
+{
+    struct memory *memory = &sessions->context->memory;
+    struct session_terms *former = session->terms;
+    struct properties restored = {0};
+    require(session->phase == SESSION_PHASE_OPEN && session->is_connection_lost);
+    if (!restore_properties(sessions, &restored, properties) ||
+        !session_terms_set(sessions, session, terms)) {
+        properties_clear(&restored, memory);
+        return false;
+    }
+    session_table_free_terms(sessions, former);
+    session_table_principals_remove(sessions, session);
+    properties_clear(&session->properties, memory);
+    session->properties = restored;
+    session_table_principals_add(sessions, session);
+    session_table_update_permissions(sessions, session);
+    return true;
 }
 
 void session_named_discard(struct sessions *sessions, struct session *session)

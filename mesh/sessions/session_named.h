@@ -28,4 +28,9 @@ struct session *session_named_restore(struct sessions *sessions, struct session_
                                       struct span properties, const struct client_hello *terms);
 void session_named_discard(struct sessions *sessions, struct session *session);
 
+/* Replaces the properties and terms of an offline session by those of a newer record. Returns
+ * false, and changes nothing, if the properties are invalid or memory is full. */
+bool session_named_update(struct sessions *sessions, struct session *session,
+                          struct span properties, const struct client_hello *terms);
+
 #endif

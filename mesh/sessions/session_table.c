@@ -108,6 +108,13 @@ void session_table_free_renewal(struct sessions *sessions, struct renewal **rene
                 sizeof *self + self->count * sizeof self->given[0]);
 }
 
+void session_table_free_terms(struct sessions *sessions, struct session_terms *terms)
+{
+    if (terms != NULL)
+        memory_free(&sessions->context->memory, MEMORY_PROPERTIES, terms,
+                    sizeof *terms + terms->will.bytes + terms->will_value.bytes);
+}
+
 void session_table_release(struct sessions *sessions, struct session *session, bool is_closing)
 {
     uint32_t connection = session->connection;
@@ -116,10 +123,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
     properties_clear(&session->properties, &sessions->context->memory);
     permissions_set_clear(&session->permissions);
     session_table_free_renewal(sessions, &session->renewal);
-    if (session->terms != NULL)
-        memory_free(&sessions->context->memory, MEMORY_PROPERTIES, session->terms,
-                    sizeof *session->terms + session->terms->will.bytes +
-                        session->terms->will_value.bytes);
+    session_table_free_terms(sessions, session->terms);
     session->terms = NULL;
     if (!session->is_connection_lost)
         hashmap_remove(&sessions->by_connection, connection_key(connection));
