@@ -28,18 +28,22 @@ enum {
 
 /* ---- hosting a replica ---- */
 
+static struct client_hello terms_of(const struct durable_record *record)
+{
+    return (struct client_hello){.expiry_s = record->expiry_s,
+                                 .will = record->will,
+                                 .will_value = record->will_value,
+                                 .will_delay_s = record->will_delay_s};
+}
+
 static struct session *restore_session(struct durable *durable, const struct durable_record *record)
 {
     struct sessions *sessions = durable->env.sessions;
-    const struct client_hello terms = {.expiry_s = record->expiry_s,
-                                       .will = record->will,
-                                       .will_value = record->will_value,
-                                       .will_delay_s = record->will_delay_s};
+    const struct client_hello terms = terms_of(record);
     struct session *session =
         session_named_restore(sessions, record->session, record->properties, &terms);
     if (session == NULL)
         return NULL;
-    session->window = record->window;
     struct recipient *recipient = recipient_get(durable->emitter, session);
     if (recipient != NULL && handover_claim(durable, session, record->epoch))
         return session;
@@ -47,6 +51,41 @@ static struct session *restore_session(struct durable *durable, const struct dur
         recipient_free(durable->emitter, recipient);
     session_named_discard(sessions, session);
     return NULL;
+}
+
+/* Like restore_session, for one that is still here, frozen, and has come back in a later epoch. It
+ * stays in the directory throughout: other nodes may apply any prefix of this node's log, and would
+ * drop their messages for a session that had closed. */
+static struct session *reuse_session(struct durable *durable, struct named *frozen,
+                                     const struct durable_record *record)
+{
+    struct emitter *emitter = durable->emitter;
+    struct session *session = frozen->session;
+    struct recipient *recipient = named_recipient(durable, frozen);
+    const struct client_hello terms = terms_of(record);
+    if (!handover_claim(durable, session, record->epoch) ||
+        !session_named_update(durable->env.sessions, session, record->properties, &terms))
+        return NULL;
+    replicator_forget(durable, frozen);
+    named_destroy(durable, frozen);
+    emit_subscriptions_reset(emitter, recipient,
+                             session->is_durable ? record->subscriptions : (struct span){0});
+    recipient_free(emitter, recipient);
+    require_memory(recipient_get(emitter, session));
+    return session;
+}
+
+/* Returns whether the replica continues a session that this node has handed over. */
+static bool continues(const struct durable *durable, const struct named *named,
+                      const struct named *hosted)
+{
+    const struct hosted_part *host = &hosted->host;
+    const struct durable_peer *source = named->replica.source;
+    return source != NULL && session_id_equal(hosted->id, named->id) &&
+           hosted->session->phase == SESSION_PHASE_OPEN &&
+           (host->transfer.is_released || (host->transfer.instance == source->instance &&
+                                           host->transfer.kind == DURABLE_HANDOVER)) &&
+           state_codec_record(durable, named).epoch > hosted->session->epoch;
 }
 
 /* Returns whether the session was a member of a group. */
@@ -99,13 +138,17 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         host->grace_ns = now_ns + (is_handover ? record->grace_ms : config->will_grace_ms) * MS_NS;
 }
 
-/* Hosts a replica as an offline session. Returns false, and keeps the replica, at a limit. */
+/* Hosts a replica as an offline session, in place of one that it continues. Returns false, and
+ * keeps the replica, at a limit. */
 static bool adopt(struct durable *durable, struct named *named, bool is_handover)
 {
     struct durable_record record = state_codec_record(durable, named);
-    struct session *session = restore_session(durable, &record);
+    struct named *frozen = named_find_key(durable, &named->key);
+    struct session *session = frozen == NULL ? restore_session(durable, &record)
+                                             : reuse_session(durable, frozen, &record);
     if (session == NULL)
         return false;
+    session->window = record.window;
     struct recipient *recipient = recipient_find(durable->emitter, session);
     const struct durable_peer *source = named->replica.source;
     state_codec_restore_intents(durable, recipient, named->replica.intents);
@@ -209,8 +252,8 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
                                                       .handle = named->replica.source_handle,
                                                       .version = named->version}};
     bool is_able = durable->stage < DURABLE_STOPPING && !durable->sync.lacks_members;
-    if (is_able && kind == DURABLE_HANDOVER && hosted != NULL &&
-        hosted->host.transfer.is_released) {
+    bool is_vacant = hosted == NULL || continues(durable, named, hosted);
+    if (is_able && kind == DURABLE_HANDOVER && !is_vacant && hosted->host.transfer.is_released) {
         handover_close(durable, hosted, CLOSE_REASON_MOVED);
         if (!list_has(&durable->returning, &named->replica.in_returning))
             list_append(&durable->returning, &named->replica.in_returning);
@@ -220,8 +263,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
     if (is_able && kind == DURABLE_MERGE && hosted != NULL && hosted->host.transfer.instance == 0 &&
         !hosted->host.is_over) {
         merge(durable, hosted, named);
-    } else if (is_able && kind == DURABLE_HANDOVER && hosted == NULL &&
-               adopt(durable, named, true)) {
+    } else if (is_able && kind == DURABLE_HANDOVER && is_vacant && adopt(durable, named, true)) {
         hosted = named;
         count(durable->env.context, COUNTER_sessions_taken);
     } else {
@@ -401,18 +443,12 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
 {
     struct named *hosted = named_find_key(durable, &named->key);
     struct durable_peer *source = named->replica.source;
-    if (hosted == NULL) {
+    /* The receiver of a handover may have served the client before it could answer. */
+    if (hosted == NULL || continues(durable, named, hosted)) {
         if (!adopt(durable, named, false))
             return false;
         count(durable->env.context, COUNTER_sessions_adopted);
     } else if (hosted->host.transfer.instance != 0 || hosted->host.is_over) {
-        /* The receiver of a handover may have served the client before it could answer. */
-        if (source != NULL && source->instance == hosted->host.transfer.instance &&
-            session_id_equal(hosted->id, named->id) &&
-            hosted->host.transfer.kind == DURABLE_HANDOVER && !hosted->host.is_over) {
-            handover_close(durable, hosted, CLOSE_REASON_MOVED);
-            durable->orphans_ns = 0; /* it must be back in the directory within this input */
-        }
         return false;
     } else if (replaces(durable, named, hosted)) {
         end_replaced(durable, hosted);
@@ -449,7 +485,7 @@ void adoption_update(struct durable *durable)
                 named->replica.source->in.is_broken = true;
             named_destroy(durable, named);
         }
-        if (left == 0 && durable->orphans_ns != 0)
+        if (left == 0)
             durable->orphans_ns = now_ns + 1;
     }
     if (durable->orphans.count > 0)

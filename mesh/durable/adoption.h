@@ -19,7 +19,7 @@ void adoption_name_seen(struct durable *durable, const struct name_key *key,
 /* Adopts or drops the orphans that are due, within a budget. */
 void adoption_update(struct durable *durable);
 
-/* Accepts the handovers that had to wait for the end of the same session's earlier stay here. */
+/* Accepts the handovers that had to wait for the end of a released session of their name. */
 void adoption_accept_returning(struct durable *durable);
 
 #endif

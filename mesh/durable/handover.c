@@ -18,7 +18,7 @@
 enum {
     TRANSFER_MS = 6000,  /* publishers' nodes keep refused messages for 10 s */
     ADOPTION_MS = 2000,  /* a lost receiver's replica may have a newer state, and goes first */
-    RELEASED_MS = 60000, /* the limit of (H2); routes give up on a session much earlier */
+    RELEASED_MS = 60000, /* the limit of (H2); routes wait a little longer */
     BROKEN_MS = 15000,   /* the limit if the last RELEASE may have been lost with its stream */
     MERGE_MS = 1000,     /* for RELEASE, after the winner's name has disappeared */
 };
@@ -181,7 +181,9 @@ static void review_released(struct durable *durable, struct named *named)
     uint64_t now_ns = durable_now_ns(durable);
     bool has_ended =
         directory_locate(durable->env.directory, named->id).epoch == named->session->epoch;
-    if (peer == NULL || !peer->is_member || (has_ended && peer_sync_is_current(durable, peer)) ||
+    /* Members that have never seen a lost receiver's entries must see its adopter's first. */
+    if (peer == NULL || (!peer->is_member && now_ns - peer->lost_ns >= ADOPTION_MS * MS_NS) ||
+        (has_ended && peer_sync_is_current(durable, peer)) ||
         now_ns - named->host.transfer.sent_ns >=
             (peer->in.stream == named->host.transfer.stream ? RELEASED_MS : BROKEN_MS) * MS_NS)
         handover_close(durable, named, CLOSE_REASON_MOVED);

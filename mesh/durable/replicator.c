@@ -197,7 +197,9 @@ void replicator_transfer(struct durable *durable, struct named *named, struct du
     struct hosted_part *host = &named->host;
     uint32_t at = find_holder(named, peer);
     struct state_cursor since = nothing;
-    if (at < host->holder_count) {
+    /* Its last changes reach a holder only in the transfer, so they commit with that. */
+    bool was_holder = at < host->holder_count;
+    if (was_holder) {
         since = host->replicated;
         remove_holder(named, at);
         named_update_gauge(durable, named);
@@ -205,7 +207,8 @@ void replicator_transfer(struct durable *durable, struct named *named, struct du
     named->record_count++; /* the receiver needs the times that are left now */
     host->must_place = false;
     write_changes(durable, named);
-    state_codec_write(durable, named, peer_stream_writer(durable, peer, false), &since, 0, kind);
+    state_codec_write(durable, named, peer_stream_writer(durable, peer, was_holder), &since, 0,
+                      kind);
 }
 
 static bool has_backlog(const struct durable *durable, const struct named *named)
