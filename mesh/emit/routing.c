@@ -159,10 +159,12 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
                            struct interest_group *group)
 {
     bool is_reassigned = entry->group != 0;
+    /* A member that has just refused another message is tried only if this one would be lost. */
+    bool spares_refusing = entry->is_after_overflow || entry->position != 0;
     const struct member_query query = {
         .sender = entry->sender,
         .omits_sender = is_reassigned,
-        .rank_min = is_reassigned ? MEMBER_ORPHANED : MEMBER_REFUSING,
+        .rank_min = spares_refusing ? MEMBER_ORPHANED : MEMBER_REFUSING,
     };
     const struct interest *member = group == NULL ? NULL : groups_choose(emitter, group, &query);
     if (member != NULL) {
