@@ -143,6 +143,13 @@ void replicator_confirm(struct durable *durable, struct named *named)
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
 }
 
+/* Returns whether the session was sent to a member, whose stream must not carry it again. */
+static bool is_in_transfer(const struct durable *durable, const struct named *named)
+{
+    const struct durable_peer *receiver = durable_peer_of(durable, named->host.transfer.instance);
+    return receiver != NULL && receiver->is_member;
+}
+
 /* Moves the targets to the front of the holders. The record lists them, so it changes. */
 static void place(struct durable *durable, struct named *named)
 {
@@ -150,7 +157,7 @@ static void place(struct durable *durable, struct named *named)
     uint32_t bucket = named_bucket(named);
     list_remove(&durable->placing, &host->in_placing);
     host->must_place = false;
-    if (host->transfer.instance != 0 || is_placed(durable, named))
+    if (is_in_transfer(durable, named) || is_placed(durable, named))
         return;
     for (uint32_t rank = 0; rank < durable->targets[bucket].count; rank++) {
         struct holder holder = {.peer = durable->targets[bucket].peers[rank]};

@@ -203,3 +203,38 @@ Test(handover, an_overflow_is_reported_although_an_ended_member_was_tried_next)
     EXPECT(publisher, "ok-1");
     cr_assert_eq(cluster_count(0, COUNTER_emit_dropped_inbox), 1);
 }
+
+Test(handover, a_member_that_was_full_a_moment_ago_takes_the_messages_of_one_that_ends)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.inbox_messages = 1;
+    devices_start(1);
+    uint32_t publisher = emitters_open(0), full = emitters_open(0), ending = emitters_open(0);
+    JOIN(full);
+    devices_emit(publisher, 1, "1");
+    JOIN(ending);
+    devices_emit(publisher, 1, "2");
+    cr_assert_eq(cluster_count(0, COUNTER_emit_reassigned), 1);
+    emitters_ack(full, (struct emit_ack){.position = 1});
+    devices_goodbye(ending, (struct client_goodbye){0});
+    EXPECT_VALUES(full, "1 2");
+}
+
+/* A rolling restart waits only for readiness, so the next node may stop at once. */
+Test(handover, a_frozen_session_is_replicated_again_when_its_receiver_is_lost)
+{
+    devices_start(2);
+    cluster_disconnect(devices_subscriber(0, 1));
+    devices_emit(emitters_open(0), 1, "1");
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    (void)devices_hello(1, DURABLE());
+    cluster_crash(1);
+    release_all();
+    devices_restart(1, 0);
+    const struct mesh_input drain = {.type = MESH_DRAIN,
+                                     .now_ns = cluster_now_ns,
+                                     .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS};
+    mesh_receive(cluster_nodes[0].mesh, &drain);
+    devices_await_adoption(1);
+    EXPECT_VALUES(devices_resume(1, DURABLE()), "1");
+}
