@@ -285,6 +285,19 @@ def read_exactly(sock, count):
     return data
 
 
+def is_closed(sock, limit_s=20):
+    """True when the other side ends the connection."""
+    sock.settimeout(limit_s)
+    try:
+        while sock.recv(65536):
+            pass
+        return True
+    except ConnectionError:
+        return True
+    except socket.timeout:
+        return False
+
+
 def resident_bytes(pid):
     with open(f"/proc/{pid}/statm") as file:
         return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")

@@ -3,13 +3,12 @@
 import os
 import random
 import signal
-import socket
 import struct
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import (BIN, check, raw_connect, resident_bytes, run_tests, wait_until,  # noqa: E402
-                   zmtp_handshake)
+from _mesh import (BIN, check, is_closed, raw_connect, resident_bytes, run_tests,  # noqa: E402
+                   wait_until, zmtp_handshake)
 
 MIB = 1 << 20
 
@@ -18,19 +17,6 @@ def zmtp_frame(data, more=False):
     if len(data) < 256:
         return bytes([1 if more else 0, len(data)]) + data
     return bytes([3 if more else 2]) + struct.pack(">Q", len(data)) + data
-
-
-def is_closed(sock, limit_s=20):
-    """True when the other side ends the connection."""
-    sock.settimeout(limit_s)
-    try:
-        while sock.recv(65536):
-            pass
-        return True
-    except ConnectionError:
-        return True
-    except socket.timeout:
-        return False
 
 
 def still_serves(mesh, node):

@@ -10,8 +10,8 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import (SOURCE, Failed, check, raw_connect, run_tests, wait_until,  # noqa: E402
-                   zmtp_handshake)
+from _mesh import (SOURCE, Failed, check, is_closed, raw_connect, run_tests,  # noqa: E402
+                   wait_until, zmtp_handshake)
 from _web import (ask, headers_of, metrics, need_port, request, start,  # noqa: E402
                   wait_metric)
 
@@ -39,7 +39,8 @@ def a_node_without_descriptors_is_not_ready(mesh):
         while len(socks) < 128:
             socks.append(raw_connect(a, "clients"))
             zmtp_handshake(socks[-1])
-    check(len(socks) < 128, "a client is refused")
+    # libzmq may complete a handshake before the node has seen and refused the connection.
+    check(is_closed(socks[-1]), "a client is refused")
     wait_until(lambda: ask(a, "/readyz")[0] == 503, "load balancers send clients elsewhere")
     check(ask(a, "/healthz")[0] == 200, "the node is still healthy")
     for sock in socks:
