@@ -124,10 +124,13 @@ static void handle_ack(struct mqtt_session *session, const struct mqtt_packet *p
 static void handle_ping(struct mqtt_session *session, const struct mqtt_packet *packet)
 {
     static const uint8_t response[] = {MQTT_PINGRESP << 4, 0};
-    if (packet->body.bytes > 0)
+    if (packet->body.bytes > 0) {
         mqtt_output_fail(session, MQTT_MALFORMED_PACKET, "invalid PINGREQ");
-    else
-        bytebuf_append(&session->context->to_client, response, sizeof(response));
+        return;
+    }
+    bytebuf_append(&session->context->to_client, response, sizeof(response));
+    /* An empty ACK tells the core that clients can reach it; see mesh/durable/isolation.h. */
+    (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_ACK});
 }
 
 static void handle_packet(struct mqtt_session *session, const struct mqtt_packet *packet)

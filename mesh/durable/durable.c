@@ -4,6 +4,7 @@
 #include "mesh/durable/adoption.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/hosting.h"
+#include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/named_login.h"
@@ -178,6 +179,7 @@ void durable_set_hooks(struct durable *durable, struct durable_hooks hooks)
 
 void durable_login(struct durable *durable, struct session *session)
 {
+    durable->emitter->heard_ns = durable_now_ns(durable);
     named_login_begin(durable, session);
 }
 
@@ -225,6 +227,18 @@ void durable_describe(const struct durable *durable, const struct session *sessi
 
 /* ---- members ---- */
 
+/* A silent member may mean that this node is cut off. With writes.min_members, nothing commits
+ * until that many have answered. */
+static void doubt_network(struct durable *durable)
+{
+    if (durable->env.context->config->min_members <= 1) {
+        isolation_suspect(durable);
+    } else if (!durable->sync.lacks_answers) {
+        durable->sync.lacks_answers = true;
+        peer_sync_probe_members(durable);
+    }
+}
+
 /* Learns which members support named sessions, and forgets those that were lost long ago. */
 static void review_peers(struct durable *durable)
 {
@@ -242,7 +256,7 @@ static void review_peers(struct durable *durable)
         } else if (durable->sync.phase != SYNC_PROBING &&
                    peer_stream_has_timed_out(durable, peer)) {
             replicator_drop_peer(durable, peer, 0);
-            peer_sync_doubt_members(durable);
+            doubt_network(durable);
         }
     }
 }
@@ -310,7 +324,7 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     op_stream_reader_clear(&peer->in.ops);
     replicator_drop_peer(durable, peer, 0);
     if (!is_permanent)
-        peer_sync_doubt_members(durable);
+        doubt_network(durable);
     adoption_mark_orphans(durable, peer);
 }
 
@@ -322,6 +336,11 @@ void durable_link_up(struct durable *durable, uint64_t instance)
     peer->in.must_acknowledge = peer->in.stream != 0;
     peer->out.ping_ns = 0;
     peer_stream_rewind(durable, peer);
+}
+
+void durable_link_refused(struct durable *durable)
+{
+    durable->emitter->heard_ns = durable_now_ns(durable);
 }
 
 void durable_held_dead(struct durable *durable)
@@ -404,6 +423,8 @@ static void update_node(struct durable *durable)
     adoption_accept_returning(durable);
     if (durable->sync.lacks_answers)
         peer_sync_count_answers(durable);
+    if (isolation_is_suspected(durable))
+        isolation_update(durable);
     if (durable->has_new_peers)
         replicator_choose_targets(durable);
     if (durable->orphans.count > 0)

@@ -47,6 +47,9 @@ void durable_node_joined(struct durable *durable, uint64_t instance);
 void durable_node_gone(struct durable *durable, uint64_t instance, bool is_permanent);
 void durable_link_up(struct durable *durable, uint64_t instance);
 
+/* A host has refused a connection, which shows that the network works. */
+void durable_link_refused(struct durable *durable);
+
 /* Records that other members may have declared this node dead. */
 void durable_held_dead(struct durable *durable);
 

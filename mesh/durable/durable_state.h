@@ -192,6 +192,14 @@ struct settlement {
     } release;
 };
 
+/* The suspicion that this node is cut off; see isolation.h. */
+struct isolation {
+    uint64_t since_ns; /* 0: there is none */
+    uint64_t until_ns; /* it outlasts the contact until then */
+    uint64_t poll_ns;
+    bool lacks_contact, has_pinged;
+};
+
 enum sync_phase { SYNC_DONE, SYNC_PROBING, SYNC_SETTLING };
 
 enum durable_stage {
@@ -264,6 +272,8 @@ struct durable {
         bool lacks_members;          /* of writes.min_members */
         bool lacks_answers;          /* from that many, since a replica fell silent */
     } sync;
+
+    struct isolation isolation;
 
     struct {
         struct list unsaved;

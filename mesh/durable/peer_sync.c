@@ -67,12 +67,9 @@ bool peer_sync_is_current(const struct durable *durable, const struct durable_pe
            directory_has_log(durable->env.directory, peer->instance, peer->sync.head);
 }
 
-void peer_sync_doubt_members(struct durable *durable)
+void peer_sync_probe_members(struct durable *durable)
 {
     struct durable_peer *peer;
-    if (durable->env.context->config->min_members <= 1 || durable->sync.lacks_answers)
-        return;
-    durable->sync.lacks_answers = true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (peer->is_member && peer->is_current)
             peer_sync_probe(durable, peer);

@@ -30,9 +30,8 @@ void peer_sync_update(struct durable *durable);
  * not returned yet, since they may have adopted its sessions. */
 void peer_sync_rejoin(struct durable *durable);
 
-/* With writes.min_members, a silent replica may mean that this node is isolated. Nothing commits
- * until peer_sync_count_answers has found that enough members have answered since. */
-void peer_sync_doubt_members(struct durable *durable);
+/* Clears `lacks_answers` if writes.min_members have answered peer_sync_probe_members. */
+void peer_sync_probe_members(struct durable *durable);
 void peer_sync_count_answers(struct durable *durable);
 
 #endif

@@ -1,6 +1,7 @@
 /* will.c - permissions are checked when the will is emitted, not when it is registered. */
 #include "mesh/durable/will.h"
 
+#include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
@@ -80,11 +81,11 @@ static void emit_will(struct durable *durable, struct named *named)
     }
 }
 
-/* With writes.min_members, a will waits until this node knows that it is not isolated. */
+/* A will waits until this node knows that it is not cut off. A takeover shows that, too. */
 static bool may_be_isolated(const struct durable *durable, const struct named *named)
 {
-    return durable->env.context->config->min_members > 1 &&
-           (durable->sync.lacks_answers ||
+    return durable->sync.lacks_answers || isolation_is_suspected(durable) ||
+           (named->host.taker.instance == 0 &&
             named_recipient(durable, named)->ticket > durable->emitter->committed);
 }
 

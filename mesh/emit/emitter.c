@@ -191,6 +191,7 @@ static enum error handle_ack(struct emitter *emitter, struct session *session,
 enum error emitter_from_session(struct emitter *emitter, struct session *session,
                                 const struct message *message)
 {
+    emitter->heard_ns = emit_now_ns(emitter);
     if (message->kind == KIND_EMIT)
         return publish_from_session(emitter, session, message);
     if (message->kind == KIND_ACK)

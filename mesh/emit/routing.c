@@ -297,7 +297,8 @@ void routing_update(struct emitter *emitter)
             finish_transfer(emitter, self);
         struct window_entry *entry =
             EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
-        if (entry == NULL || entry->ticket > emitter->committed)
+        if (entry == NULL || entry->ticket > emitter->committed ||
+            (entry->ticket != 0 && entry->seq <= emitter->held_seq))
             return;
         list_remove(&emitter->window.unrouted, &entry->queued);
         route_entry(emitter, entry);

@@ -268,6 +268,8 @@ struct emitter {
     /* The commit gate. Whoever replicates a session gives its recipient ascending tickets.
      * Deliveries, acknowledgements and replies wait until emitter_committed has passed them. */
     uint64_t committed;
+    uint64_t held_seq; /* entries up to it that have an intent are not routed yet */
+    uint64_t heard_ns; /* when a client was last known to be reachable */
 
     /* Reports the outcome of publish_internal. It must not call into mesh/emit. */
     void (*on_finished)(void *owner, uint64_t token, enum error code);

@@ -131,6 +131,7 @@ Test(wills, of_a_partition_make_the_client_reconnect_after_it)
     report_online(device);
     cluster_cut_off(1);
     devices_await_adoption(1);
+    emitters_ack(witness, (struct emit_ack){0}); /* this side has a client, too */
     cluster_wait_ms(DEVICES_GRACE_MS + 100);
     EXPECT_VALUES(witness, "online offline");
     cluster_heal(1);

@@ -1,0 +1,107 @@
+/* isolation.c - front ends answer the core's pings themselves, so only native sessions can be
+ * probed. MQTT clients show themselves by their own packets, which set emitter.heard_ns. */
+#include "mesh/durable/isolation.h"
+
+#include "mesh/durable/peer_sync.h"
+#include "mesh/sessions/session_table.h"
+
+enum {
+    RECENT_MS = 500,  /* noticing silence takes longer, so such a contact came after it began */
+    REJOIN_MS = 5000, /* clients may return this long before the members do */
+    PING_MS = 100,    /* members answer sooner, which saves pinging all clients */
+};
+
+static bool is_native(const struct session *session)
+{
+    return session->transport == MESH_TRANSPORT_ZMQ ||
+           session->transport == MESH_TRANSPORT_WEBSOCKET;
+}
+
+/* Returns the next connected session that uses emitted messages, or NULL. */
+static struct session *next_client(const struct durable *durable, uint32_t *slot)
+{
+    while (*slot < sessions_used(durable->env.sessions)) {
+        const struct recipient *recipient = durable->emitter->recipients[(*slot)++];
+        if (recipient != NULL && recipient->session->phase == SESSION_PHASE_OPEN &&
+            !recipient->session->is_connection_lost)
+            return recipient->session;
+    }
+    return NULL;
+}
+
+static bool is_recent(const struct durable *durable, uint64_t at_ns)
+{
+    return at_ns + RECENT_MS * MS_NS >= durable->isolation.since_ns;
+}
+
+static bool has_contact(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    const struct session *session;
+    /* An event stream sends nothing, but a broken connection would have timed out by now. */
+    bool is_late =
+        durable_now_ns(durable) - durable->isolation.since_ns > SESSION_IDLE_TIMEOUT_NS;
+    if (is_recent(durable, durable->emitter->heard_ns))
+        return true;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->is_member && peer->is_current && peer->sync.answered == peer->sync.probe)
+            return true;
+    }
+    for (uint32_t slot = 0; (session = next_client(durable, &slot)) != NULL;) {
+        if (is_late || (is_native(session) && is_recent(durable, session->last_seen_ns)))
+            return true;
+    }
+    return false;
+}
+
+static void ping_clients(struct durable *durable)
+{
+    struct session *session;
+    for (uint32_t slot = 0; (session = next_client(durable, &slot)) != NULL;) {
+        if (is_native(session))
+            sessions_send(durable->env.sessions, session, &(struct outgoing){.kind = KIND_PING});
+    }
+}
+
+void isolation_suspect(struct durable *durable)
+{
+    struct isolation *isolation = &durable->isolation;
+    if (durable->named.count == 0 || isolation->lacks_contact)
+        return;
+    *isolation = (struct isolation){.since_ns = durable_now_ns(durable),
+                                    .until_ns = isolation->until_ns,
+                                    .lacks_contact = true};
+    durable->emitter->held_seq = durable->emitter->seq;
+    durable->has_work = true;
+    if (!is_recent(durable, durable->emitter->heard_ns))
+        peer_sync_probe_members(durable);
+}
+
+static void look_for_contact(struct durable *durable)
+{
+    struct isolation *isolation = &durable->isolation;
+    uint64_t now_ns = durable_now_ns(durable), waited_ns = now_ns - isolation->since_ns;
+    isolation->poll_ns = durable_poll_ns(durable, isolation->since_ns);
+    if (has_contact(durable)) {
+        /* The longer it has lasted, the more likely others have acted for this node's sessions. */
+        uint64_t until_ns = now_ns + (waited_ns < REJOIN_MS * MS_NS ? waited_ns : REJOIN_MS * MS_NS);
+        isolation->until_ns = until_ns > isolation->until_ns ? until_ns : isolation->until_ns;
+        isolation->lacks_contact = false;
+    } else if (waited_ns >= PING_MS * MS_NS && !isolation->has_pinged) {
+        isolation->has_pinged = true;
+        ping_clients(durable);
+    }
+}
+
+void isolation_update(struct durable *durable)
+{
+    struct isolation *isolation = &durable->isolation;
+    if (isolation->lacks_contact && durable_now_ns(durable) >= isolation->poll_ns)
+        look_for_contact(durable);
+    if (isolation->lacks_contact)
+        durable_arm(durable, &durable->tick, isolation->poll_ns);
+    else if (durable_now_ns(durable) < isolation->until_ns)
+        durable_arm(durable, &durable->tick, isolation->until_ns);
+    else
+        isolation->since_ns = durable->emitter->held_seq = 0;
+}

@@ -1,0 +1,99 @@
+/* test_isolation.c - a node without writes.min_members that loses its peers silently. */
+#include "tests/unit/mesh/durable/devices.h"
+
+TestSuite(isolation, .init = devices_begin, .fini = cluster_end);
+
+static void fall_silent(void)
+{
+    for (enum channel channel = CHANNEL_GOSSIP; channel <= CHANNEL_FORWARD; channel++) {
+        cluster_hold(0, 1, channel);
+        cluster_hold(1, 0, channel);
+    }
+}
+
+Test(isolation, a_node_that_hears_nobody_emits_no_wills)
+{
+    devices_start(2);
+    const struct device near = DURABLE(.name = "near", .has_will = true);
+    uint32_t watcher = devices_open(1, DURABLE(.name = "watcher")), old = devices_open(1, near);
+    SUBSCRIBE(watcher, "status", .delivery = 1);
+    (void)devices_open(0, DURABLE(.name = "far", .has_will = true));
+    cluster_wait_ms(1000);
+    cluster_cut_off(1);
+    cluster_wait_ms(1000);
+    cluster_disconnect(old);
+    cluster_disconnect(watcher);
+    (void)devices_resume(0, near);
+    watcher = devices_resume(0, DURABLE(.name = "watcher"));
+    cluster_wait_ms(3 * DEVICES_GRACE_MS);
+    cluster_heal(1);
+    cluster_wait_ms(10000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    EXPECT_VALUES(watcher, "");
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+}
+
+Test(isolation, does_not_repeat_what_its_publisher_has_retried)
+{
+    devices_start(2);
+    const struct device source = DURABLE(.name = "source");
+    uint32_t device = devices_subscriber(0, 2), publisher = devices_open(1, source);
+    fall_silent();
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_wait_ms(8000);
+    cluster_disconnect(publisher);
+    publisher = devices_resume(0, source);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    memset(cluster_nodes[0].waits_to, 0, sizeof cluster_nodes[0].waits_to);
+    memset(cluster_nodes[1].waits_to, 0, sizeof cluster_nodes[1].waits_to);
+    cluster_release();
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(device, "1");
+}
+
+Test(isolation, ends_when_an_idle_client_answers_a_ping)
+{
+    devices_start(2);
+    uint32_t witness = devices_witness(0);
+    (void)devices_open(1, DURABLE(.has_will = true));
+    cluster_stop(1);
+    devices_await_adoption(1);
+    cluster_wait_ms(2 * DEVICES_GRACE_MS);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    cr_assert_eq(cluster_letters(witness, KIND_PING), 1);
+    cluster_forget(witness);
+    cluster_say(witness, KIND_PONG, 0, NULL, NULL, (struct span){0});
+    cluster_wait_ms(5500);
+    EXPECT_VALUES(witness, "offline");
+}
+
+Test(isolation, is_ruled_out_by_refused_connections)
+{
+    devices_start(2);
+    uint32_t witness = devices_witness(0);
+    (void)devices_open(1, DURABLE(.has_will = true));
+    cluster_wait_ms(2000);
+    cluster_crash(1);
+    for (int i = 0; i < 150 && devices_total(COUNTER_sessions_adopted) == 0; i++) {
+        const struct mesh_input refused = {.type = MESH_LINK_REFUSED,
+                                           .link = MESH_LINK_NONE,
+                                           .now_ns = cluster_now_ns,
+                                           .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS};
+        mesh_receive(cluster_nodes[0].mesh, &refused);
+        cluster_wait_ms(100);
+    }
+    cluster_wait_ms(DEVICES_GRACE_MS + 100);
+    EXPECT_VALUES(witness, "offline");
+}
+
+Test(isolation, is_no_reason_to_skip_the_will_of_a_takeover_with_min_members)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    devices_start(3);
+    uint32_t witness = devices_witness(2);
+    (void)devices_open(0, DURABLE(.has_will = true));
+    (void)devices_resume(1, DURABLE());
+    EXPECT_VALUES(witness, "offline");
+}
