@@ -246,10 +246,8 @@ enum error emitter_from_node(struct emitter *emitter, const struct node *node,
 
 static bool has_routing_work(const struct emitter *emitter)
 {
-    const struct window_entry *entry =
-        EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
     const struct transfer *transfer = transfers_first(emitter->peers);
-    return (entry != NULL && entry->ticket <= emitter->committed) ||
+    return window_next_routable(emitter) != NULL ||
            (transfer != NULL && transfer->ticket <= emitter->committed) ||
            emitter->routes.touched.first != NULL;
 }

@@ -295,10 +295,8 @@ void routing_update(struct emitter *emitter)
     for (;;) {
         while (transfers_first(self) != NULL && transfers_first(self)->ticket <= emitter->committed)
             finish_transfer(emitter, self);
-        struct window_entry *entry =
-            EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
-        if (entry == NULL || entry->ticket > emitter->committed ||
-            (entry->ticket != 0 && entry->seq <= emitter->held_seq))
+        struct window_entry *entry = window_next_routable(emitter);
+        if (entry == NULL)
             return;
         list_remove(&emitter->window.unrouted, &entry->queued);
         route_entry(emitter, entry);

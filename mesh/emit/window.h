@@ -75,6 +75,15 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient);
  * later ones. O(pending writes). */
 void window_withdraw(struct emitter *emitter, struct session_id sender);
 
+/* Returns the oldest unrouted entry, or NULL if there is none or its intent must wait. */
+static inline struct window_entry *window_next_routable(const struct emitter *emitter)
+{
+    struct window_entry *entry = EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
+    if (entry == NULL || entry->ticket == 0)
+        return entry;
+    return entry->ticket <= emitter->committed && entry->seq > emitter->held_seq ? entry : NULL;
+}
+
 /* Answers the entries that have reached emit.timeout with OUTCOME_UNKNOWN. They stay. */
 void window_due(struct emitter *emitter);
 

@@ -1,9 +1,9 @@
 """_mqtt_checker.py - checks what MQTT clients observed against the guarantees under failure.
 
-It knows nothing of the nodes except when they were partitioned. For partitions, weft promises
-neither exactly-once delivery, nor order, nor correct wills. Such findings are therefore counted as
-`excluded` if the message was under way, or the will was due or arrived, during a partition. Lost
-messages and lost sessions are never excluded."""
+It knows nothing of the nodes except when there was a partition with clients on both sides. For
+those, weft promises neither exactly-once delivery, nor order, nor correct wills. Such findings are
+therefore counted as `excluded` if the message was under way, or the will was due or arrived, during
+one. Lost messages and lost sessions are never excluded."""
 
 import collections
 import dataclasses

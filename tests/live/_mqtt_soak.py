@@ -4,7 +4,7 @@
     drain     SIGTERM, then a restart
     freeze    SIGSTOP until the node is declared dead and its clients have moved, then SIGCONT
     stall     SIGSTOP for less time than failure detection takes
-    isolate   a partition in which the node reaches neither its peers nor HAProxy
+    isolate   the node reaches neither its peers nor HAProxy
     split     a partition in which clients reach both sides
 
 With three or more nodes, writes.min_members is a majority, as in the Helm chart. The clients run in
@@ -37,7 +37,7 @@ from _mesh import Mesh, Node, check, wait_until
 from _mqtt_checker import Finding, History, Life, Message, find
 from _mqtt_nodes import PORT, Nodes
 
-FAULTS = ("kill", "drain", "freeze", "stall", "isolate", "split")
+NODE_FAULTS = ("kill", "drain", "freeze", "stall", "isolate")
 BALANCER = types.SimpleNamespace(host="127.0.0.9")
 # Clients notice a silent node within two intervals, which is less than sessions.will_grace.
 KEEPALIVE_S = 6
@@ -277,7 +277,8 @@ def inflict(fault: str, node: Node, nodes: Nodes, clients: Clients) -> None:
         outlast_detection() if fault == "freeze" else time.sleep(clients.chance.uniform(0.3, 1.5))
         node.signal(signal.SIGCONT)
     else:
-        clients.history.partitions.append((clients.now(), math.inf))
+        if fault == "split":
+            clients.history.partitions.append((clients.now(), math.inf))
         _partitions.cut([node], nodes.others(node) + [BALANCER] * (fault == "isolate"))
         outlast_detection()
         _partitions.heal()
@@ -309,7 +310,7 @@ def soak(mesh: Mesh, count: int, seconds: float, faults: list[str], mqttjs: str)
             fault, node, begun = plan.pop(), chance.choice(nodes), clients.now()
             print(f"  {begun:7.1f} s, {time.strftime('%T')}: {fault} {node.name}", flush=True)
             inflict(fault, node, nodes, clients)
-            if fault in ("isolate", "split"):
+            if fault == "split":
                 history.partitions[-1] = history.partitions[-1][0], clients.now()
             clients.end_lives(begun)
             done[fault] += 1
