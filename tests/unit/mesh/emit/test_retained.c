@@ -250,3 +250,20 @@ Test(retained, a_silent_member_delays_subscriptions_once)
     cluster_wait_ms(500);
     EXPECT(reader, "");
 }
+
+Test(retained, a_retry_after_a_failed_write_does_not_reach_a_group_again)
+{
+    uint32_t member = emitters_open(1);
+    SUBSCRIBE(member, path, .group = span_text("workers"), .delivery = 2);
+    cluster_nodes[0].config.emit_timeout_ms = 1000;
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "1", .delivery = 2, .key = 7, .retain = true);
+    cluster_wait_ms(12000);
+    EXPECT(publisher, "OUTCOME_UNKNOWN");
+    cr_assert_eq(cluster_count(0, COUNTER_emit_retain_failed), 1);
+    stop_holding(0, 2);
+    EMIT(publisher, path, "1", .delivery = 2, .key = 7, .retain = true);
+    cluster_wait_ms(100);
+    EXPECT(publisher, "ok");
+    EXPECT(member, at_path("=1/2@1+group+retained", NULL));
+}
