@@ -1,4 +1,4 @@
-/* test_duplicates.c - no message arrives twice because a session moved while a link was slow. */
+/* test_hosting.c - no message arrives twice because a session moved while a link was slow. */
 #include "tests/unit/mesh/durable/devices.h"
 
 #define JOIN(client) SUBSCRIBE(client, "jobs/+", .group = span_text("workers"), .delivery = 2)
@@ -13,7 +13,7 @@ static void set_up(void)
     devices_start(3);
 }
 
-TestSuite(duplicates, .init = set_up, .fini = cluster_end);
+TestSuite(hosting, .init = set_up, .fini = cluster_end);
 
 static void release_all(void)
 {
@@ -42,7 +42,7 @@ static void move_while_reassigning(void)
     EXPECT_VALUES(moved, "sent");
 }
 
-Test(duplicates, a_member_moves_without_what_it_is_passing_to_another)
+Test(hosting, a_member_moves_without_what_it_is_passing_to_another)
 {
     move_while_reassigning();
     release_all();
@@ -50,7 +50,7 @@ Test(duplicates, a_member_moves_without_what_it_is_passing_to_another)
     EXPECT_VALUES(moved, "");
 }
 
-Test(duplicates, that_message_follows_it_if_no_other_member_takes_it)
+Test(hosting, that_message_follows_it_if_no_other_member_takes_it)
 {
     move_while_reassigning();
     devices_goodbye(other, (struct client_goodbye){0});
@@ -58,7 +58,7 @@ Test(duplicates, that_message_follows_it_if_no_other_member_takes_it)
     EXPECT_VALUES(moved, "unsent");
 }
 
-Test(duplicates, a_drain_waits_for_that_message)
+Test(hosting, a_drain_waits_for_that_message)
 {
     cluster_nodes[1].config.drain_limit_ms = 30000;
     move_while_reassigning();
@@ -74,7 +74,7 @@ Test(duplicates, a_drain_waits_for_that_message)
     cr_assert(cluster_nodes[1].is_stopped);
 }
 
-Test(duplicates, a_refused_message_is_no_duplicate_after_its_member_has_moved)
+Test(hosting, a_refused_message_is_no_duplicate_after_its_member_has_moved)
 {
     uint32_t member = devices_open(1, DURABLE()), publisher = emitters_open(0);
     JOIN(member);
@@ -112,7 +112,7 @@ static void retry(uint32_t publisher)
     devices_await(publisher, KIND_EMITTED);
 }
 
-Test(duplicates, a_retry_leaves_groups_to_the_first_attempt)
+Test(hosting, a_retry_leaves_groups_to_the_first_attempt)
 {
     uint32_t first = emitters_open(2), second = emitters_open(2), plain = emitters_open(2);
     JOIN(first);
@@ -125,7 +125,7 @@ Test(duplicates, a_retry_leaves_groups_to_the_first_attempt)
     EXPECT_VALUES(plain, "");
 }
 
-Test(duplicates, a_retry_serves_groups_if_the_first_node_has_failed)
+Test(hosting, a_retry_serves_groups_if_the_first_node_has_failed)
 {
     uint32_t member = emitters_open(2);
     JOIN(member);
@@ -146,7 +146,7 @@ static void lower_level(uint32_t device)
     EXPECT(device, "done");
 }
 
-Test(duplicates, a_late_first_attempt_does_not_repeat_a_retry_at_level_0)
+Test(hosting, a_late_first_attempt_does_not_repeat_a_retry_at_level_0)
 {
     uint32_t device = devices_subscriber(2, 2), publisher = move_while_emitting(1, 2);
     lower_level(device);
@@ -155,7 +155,7 @@ Test(duplicates, a_late_first_attempt_does_not_repeat_a_retry_at_level_0)
     EXPECT(device, "jobs/a=1");
 }
 
-Test(duplicates, a_retry_does_not_repeat_a_queued_message_at_level_0)
+Test(hosting, a_retry_does_not_repeat_a_queued_message_at_level_0)
 {
     uint32_t device = devices_subscriber(2, 2), publisher = move_while_emitting(2, 1);
     EXPECT(device, "jobs/a=1/2@1");
@@ -165,7 +165,7 @@ Test(duplicates, a_retry_does_not_repeat_a_queued_message_at_level_0)
     EXPECT(device, "");
 }
 
-Test(duplicates, a_message_that_follows_its_session_does_not_repeat_at_level_0)
+Test(hosting, a_message_that_follows_its_session_does_not_repeat_at_level_0)
 {
     uint32_t device = devices_subscriber(1, 0), publisher = emitters_open(0);
     SUBSCRIBE(device, "jobs/a", .delivery = 1);
