@@ -43,7 +43,8 @@ enum durable_op_type {
     DURABLE_FORGET = 2,  /* no later entry refers to the messages defined so far */
     DURABLE_STATE = 3,   /* the session `handle`, or its changes */
     DURABLE_DROP = 4,    /* the receiver drops its replica of the session `handle` */
-    DURABLE_SWEEP = 5,   /* the receiver drops the sender's stale replicas */
+    DURABLE_SWEEP = 5,   /* the receiver drops the sender's stale replicas; it has the buckets
+                            whose bits are in `number`, as of the ticket `version` */
     DURABLE_PIECE = 6,   /* `bytes` are the part at `offset` of an operation of `total` bytes */
     DURABLE_TAKE = 7, /* a client wants the name `bytes`, which has this `number`, at the sender */
     DURABLE_GONE = 8, /* answers TAKE: the session with that name and number has ended */
@@ -99,6 +100,7 @@ struct durable_record {
     struct span properties;                       /* groups of struct property */
     struct span subscriptions;                    /* groups of struct subscription */
     struct span nodes;                            /* u64 instances: its host and its replicas */
+    uint64_t ticket;                              /* of its host when it wrote this; it ascends */
 };
 
 /* The value of a name in the directory. Of two sessions with one name, the one that is higher in

@@ -8,6 +8,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/recipient.h"
@@ -309,18 +310,6 @@ static bool is_member(const struct durable *durable, uint64_t instance)
     return peers_find(durable->env.peers, instance) != NULL;
 }
 
-/* Returns whether a node that shared the session with the file's writer is still running, and has
- * therefore continued or ended it. */
-static bool has_survivor(const struct durable *durable, const struct durable_record *record)
-{
-    struct reader reader;
-    for (reader_init(&reader, record->nodes); reader.left > 0;) {
-        if (is_member(durable, reader_u64(&reader)))
-            return true;
-    }
-    return false;
-}
-
 static bool supersedes(const struct name_entry *host, const struct named *named,
                        const struct durable_record *record)
 {
@@ -360,7 +349,7 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
     uint64_t since_ns = replica->source == NULL ? durable->restored_ns : replica->source->lost_ns;
     uint64_t waited_ms = (durable_now_ns(durable) - since_ns) / MS_NS;
-    if ((replica->source == NULL && has_survivor(durable, &record)) ||
+    if ((replica->source == NULL && survivors_exist(durable, named, &record)) ||
         is_superseded_here(durable, named, &record))
         return ORPHAN_IS_USELESS;
     if (supersedes(&holders.live, named, &record)) {

@@ -13,6 +13,7 @@
 #include "mesh/durable/replica_store.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/session_file.h"
+#include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emitter.h"
@@ -318,6 +319,7 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
         return;
     peer->is_member = false;
     peer->lost_ns = durable_now_ns(durable);
+    survivors_register(durable, peer);
     peer->had_replicas = peer->had_replicas || peer->in.replicas > 0;
     /* If it returns, it starts another stream, so that the messages of this one can be freed. */
     peer->in.is_broken = peer->in.is_broken || peer->in.ops.defined.count > 0;

@@ -21,6 +21,7 @@
 enum {
     TARGETS_OF_BUCKET_MAX = 3, /* the upper limit of copies.number */
     HOLDERS_MAX = DURABLE_NODES_MAX - 1,
+    SURVIVED_MAX = 256,    /* lost hosts; far more than restart while one of them is down */
     DURABLE_TICK_MS = 500, /* at most between two ticks, while there are sessions */
     STRANDED_MS = 1000,    /* an offline member looks for a connected one to take its messages */
 };
@@ -56,9 +57,8 @@ struct hosted_part {
     bool has_will_key; /* the directory has `will_key` */
     bool must_place;   /* it needs replicas before anything commits */
     bool is_unreplicated;
-    bool is_member;     /* it is not durable, and has had a group at level 1 or 2 */
-    bool holds_welcome; /* its queue is blocked until its login has settled */
-    bool has_ousted;    /* `adopted_from` will be informed */
+    bool is_member;  /* it is not durable, and has had a group at level 1 or 2 */
+    bool has_ousted; /* `adopted_from` will be informed */
     struct name_key will_key;
     uint32_t settling;     /* logins and transfers that await a commit and a barrier */
     uint32_t arriving;     /* the transfers among them */
@@ -145,7 +145,8 @@ struct durable_peer {
         uint64_t progress_ns;        /* of the last acknowledgment, or the first chunk after it */
         uint64_t ping_ns, rewind_ns; /* when these may happen again */
         uint64_t pause_ns;
-        bool has_failed; /* it gets no replicas until it answers after pause_ns */
+        uint64_t buckets; /* of which it was a target at the last sweep */
+        bool has_failed;  /* it gets no replicas until it answers after pause_ns */
         bool needs_sweep;
         struct chain ousts; /* until they are acknowledged */
         bool has_new_ousts;
@@ -154,6 +155,7 @@ struct durable_peer {
     struct {
         struct op_reader ops;
         uint64_t stream, index, probe;
+        uint64_t buckets, ticket; /* of its last DURABLE_SWEEP */
         uint32_t replicas;
         bool must_acknowledge, has_gap, is_broken, is_full;
     } in;
@@ -287,6 +289,11 @@ struct durable {
         uint32_t dumping_slot;
         bool is_dump_outdated;
     } file;
+
+    struct {
+        uint64_t hosts[SURVIVED_MAX]; /* a ring; see survivors.h */
+        uint32_t count;
+    } survived;
 };
 
 static inline uint64_t durable_now_ns(const struct durable *durable)

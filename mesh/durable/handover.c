@@ -13,6 +13,8 @@
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
+#include "mesh/emit/recipient.h"
+#include "mesh/emit/replay.h"
 #include "mesh/emit/window.h"
 
 enum {
@@ -276,9 +278,12 @@ void handover_settled(struct durable *durable, const struct settlement *settleme
     struct hosted_part *host = &named->host;
     host->settling--;
     host->arriving -= settlement->release.instance != 0;
-    if (host->holds_welcome && settlement->number == host->name.number) {
-        host->holds_welcome = false;
+    struct recipient *recipient = named_recipient(durable, named);
+    if (recipient->holds_welcome && settlement->number == host->name.number) {
+        recipient->holds_welcome = false;
         send_queue_unblock(&named->session->outbound);
+        recipient_wake(durable->emitter, recipient);
+        replay_wake(durable->emitter, recipient);
     }
     named_wake(durable, named);
 }

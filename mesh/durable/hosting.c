@@ -39,7 +39,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
     send_queue_block(&session->outbound);
     host->settling++;
-    host->holds_welcome = true;
+    named_recipient(durable, named)->holds_welcome = true;
     handover_settle(durable, named, (struct settlement){.number = host->name.number});
 }
 
@@ -89,9 +89,9 @@ static void end_connection(struct durable *durable, struct named *named)
     host->will_ns = now_ns + (uint64_t)session->terms->will_delay_s * 1000 * MS_NS;
     if (session->reason == CLOSE_REASON_NODE_STOPPING)
         host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
-    if (host->holds_welcome) /* GOODBYE must not come first */
+    if (named_recipient(durable, named)->holds_welcome) /* GOODBYE must not come first */
         send_queue_unblock(&session->outbound);
-    host->holds_welcome = false;
+    named_recipient(durable, named)->holds_welcome = false;
     name_index_update_will(durable, named);
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
 }
@@ -197,7 +197,7 @@ static bool has_waited(struct durable *durable, struct named *named, uint64_t ms
 
 static void advance_connected(struct durable *durable, struct named *named)
 {
-    if (named->host.taker.instance == 0 || named->host.holds_welcome ||
+    if (named->host.taker.instance == 0 || named_recipient(durable, named)->holds_welcome ||
         (durable->hooks.has_input(durable->hooks.owner, named->session) &&
          !has_waited(durable, named, INPUT_MS)))
         return;

@@ -71,6 +71,8 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
         break;
     case DURABLE_SWEEP:
         visit_stale(durable, peer, true);
+        peer->in.buckets = op->number;
+        peer->in.ticket = op->version;
         break;
     case DURABLE_TAKE:
         named_login_take(durable, peer->instance, op);

@@ -244,17 +244,33 @@ static void place_some(struct durable *durable)
     }
 }
 
-/* Once every session is placed, the stale replicas of earlier streams are of no use. */
+/* Returns a bit for each bucket of which the peer is a target. */
+static uint64_t buckets_of(const struct durable *durable, const struct durable_peer *peer)
+{
+    uint64_t buckets = 0;
+    for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++) {
+        for (uint32_t i = 0; i < durable->targets[bucket].count; i++)
+            buckets |= (uint64_t)(durable->targets[bucket].peers[i] == peer) << bucket;
+    }
+    return buckets;
+}
+
+/* Once every session is placed, the stale replicas of earlier streams are of no use. A peer also
+ * learns of the buckets that it has gained, because the file may never list it (survivors.h). */
 static void sweep_peers(struct durable *durable)
 {
     struct durable_peer *peer;
     durable->needs_sweep = false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (!peer->out.needs_sweep || !is_usable(peer))
+        uint64_t buckets = durable->file.written_ns == 0 ? 0 : buckets_of(durable, peer);
+        bool has_gained = (buckets & ~peer->out.buckets) != 0;
+        peer->out.buckets = buckets;
+        if ((!peer->out.needs_sweep && !has_gained) || !is_usable(peer))
             continue;
         peer->out.needs_sweep = false;
         op_stream_write(peer_stream_writer(durable, peer, false),
-                        &(struct durable_op){.type = DURABLE_SWEEP});
+                        &(struct durable_op){
+                            .type = DURABLE_SWEEP, .number = buckets, .version = durable->ticket});
     }
 }
 

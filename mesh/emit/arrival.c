@@ -312,12 +312,48 @@ static void send_to_followers(struct arrival *arrival, const struct local_select
                             arrival->fields->path);
 }
 
+static void collect_all(const struct emitter *emitter, const struct list *subscriptions,
+                        struct recipient **matches)
+{
+    for (struct list_node *at = subscriptions->last; at != NULL; at = at->previous)
+        add_match(emitter, matches,
+                  CONTAINER_OF(at, struct emit_subscription, of_selector)->recipient, 0);
+}
+
+/* Handles a duplicate. If it is the retry of a retained message whose origin was lost, its value may
+ * not be stored yet, so the sessions that have subscribed since have had neither. */
+static uint32_t deliver_to_newer(struct arrival *arrival)
+{
+    struct emitter *emitter = arrival->emitter;
+    const struct emit_delivery *fields = arrival->fields;
+    struct recipient *matches = NULL;
+    uint32_t dropped = 0;
+    if (!fields->is_retained || emit_peer_of(emitter, fields->origin) != NULL ||
+        marks_have_retry(&emitter->marks, fields->origin, fields->seq) || is_expired(arrival))
+        return 0;
+    marks_add_retry(&emitter->marks, &emitter->env.context->memory, fields->origin, fields->seq);
+    emitter->stamp++;
+    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+        if (node->local != NULL) {
+            collect_listed(arrival, node->local, &matches);
+            collect_all(emitter, &node->local->following, &matches);
+        }
+    }
+    for (; matches != NULL; matches = matches->next) {
+        if (matches->number > emitter->retained.recipients_at_loss)
+            dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
+    }
+    return dropped;
+}
+
 uint32_t arrival_deliver_node(struct arrival *arrival)
 {
     struct emitter *emitter = arrival->emitter;
     struct recipient *matches = NULL;
     uint32_t dropped = 0;
-    if (is_duplicate(arrival, &emitter->marks, false, false) || is_expired(arrival))
+    if (is_duplicate(arrival, &emitter->marks, false, false))
+        return deliver_to_newer(arrival);
+    if (is_expired(arrival))
         return 0;
     emitter->stamp++;
     for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
@@ -333,14 +369,6 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
 }
 
 /* -- changes of topics -- */
-
-static void collect_all(const struct emitter *emitter, const struct list *subscriptions,
-                        struct recipient **matches)
-{
-    for (struct list_node *at = subscriptions->last; at != NULL; at = at->previous)
-        add_match(emitter, matches,
-                  CONTAINER_OF(at, struct emit_subscription, of_selector)->recipient, 0);
-}
 
 /* Delivers a retained value whose message did not reach this node. */
 static void deliver_missed(struct emitter *emitter, const struct retained_value *value)

@@ -333,6 +333,7 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
 void emitter_node_gone(struct emitter *emitter, const struct node *node)
 {
     struct emit_peer *peer = &emitter->peers[node->slot];
+    emitter->retained.recipients_at_loss = emitter->recipients_made;
     routing_peer_lost(emitter, peer);
     link_receiver_clear(emitter, peer);
     barrier_peer_lost(emitter, peer);

@@ -126,12 +126,23 @@ bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq)
            !marks_have_retry(marks, origin, seq);
 }
 
+static void open_gap(struct mark *mark)
+{
+    mark->gap_from = mark->seq;
+    mark->gap_to = 0;
+}
+
+void marks_open_gap(struct marks *marks, uint64_t origin)
+{
+    uint32_t at = find_origin(marks, origin);
+    if (at < marks->count)
+        open_gap(&marks->all[at]);
+}
+
 void marks_open_gaps(struct marks *marks)
 {
-    for (uint32_t at = 0; at < marks->count; at++) {
-        marks->all[at].gap_from = marks->all[at].seq;
-        marks->all[at].gap_to = 0;
-    }
+    for (uint32_t at = 0; at < marks->count; at++)
+        open_gap(&marks->all[at]);
 }
 
 void marks_merge(struct marks *into, struct memory *memory, const struct marks *from)

@@ -61,6 +61,9 @@ static inline bool marks_have_refusal(const struct marks *marks, uint64_t origin
 /* Returns whether a message has come neither in order nor as a retry. */
 bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq);
 
+/* Records that the origin may have omitted messages before its next one. */
+void marks_open_gap(struct marks *marks, uint64_t origin);
+
 /* Records that another host of the same session may receive the next messages of each origin. */
 void marks_open_gaps(struct marks *marks);
 

@@ -2,7 +2,8 @@
  * slow consumer.
  *
  * (R1) An entry is sent only after its ticket has committed, and in the order of positions.
- * (R2) read_topic is checked whenever a message leaves the inbox.
+ * (R2) read_topic is checked whenever a message leaves the inbox, which it does only if the client
+ *      can receive it.
  * (R3) A durable session is sent only entries that are within its window at the replicas too, which
  *      learn of acknowledgements late. They can thus tell what its client may have. */
 #include "mesh/emit/recipient.h"
@@ -391,16 +392,16 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
     return RECIPIENT_READY;
 }
 
-static bool can_send(const struct emitter *emitter, const struct recipient *recipient)
+bool recipient_can_send(const struct emitter *emitter, const struct recipient *recipient)
 {
     return sessions_state(recipient->session) == SESSION_ACTIVE && !recipient->is_frozen &&
-           !recipient_is_paused(emitter, recipient);
+           !recipient->holds_welcome && !recipient_is_paused(emitter, recipient);
 }
 
 static enum recipient_wait serve_recipient(struct emitter *emitter, struct recipient *recipient)
 {
     const struct inbox *inbox = &recipient->inbox;
-    if (!can_send(emitter, recipient))
+    if (!recipient_can_send(emitter, recipient))
         return RECIPIENT_IDLE;
     bool has_reported = report_losses(emitter, recipient);
     enum recipient_wait stubs = send_stubs(emitter, recipient, inbox->first, inbox->cursor);
@@ -442,7 +443,7 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
         }
     }
     outbox_charge(emitter->env.context->outbox, from < to ? (uint32_t)(to - from) / 8 : 0);
-    if (!had_stubs && can_send(emitter, recipient)) /* spares a scan of all that is in flight */
+    if (!had_stubs && recipient_can_send(emitter, recipient)) /* spares a scan of those in flight */
         (void)send_stubs(emitter, recipient, from, to);
     if (recipient->wait != RECIPIENT_COMMITTING &&
         (inbox->cursor < inbox->next || inbox->stubs_due > 0))

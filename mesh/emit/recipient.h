@@ -37,6 +37,9 @@ static inline bool recipient_may_read(const struct emitter *emitter,
 /* Returns whether the session's permissions are unknown, because grants are suspended. */
 bool recipient_is_paused(const struct emitter *emitter, const struct recipient *recipient);
 
+/* Returns whether the inbox and replays may be passed to the session's queue. */
+bool recipient_can_send(const struct emitter *emitter, const struct recipient *recipient);
+
 /* Queues a shared message, or drops it if the update is lossy and the queue half full. */
 void recipient_send_update(struct emitter *emitter, struct recipient *recipient,
                            const struct update *update);

@@ -103,6 +103,7 @@ struct recipient {
     struct inbox inbox;
     uint64_t ticket;      /* of its newest operation that must commit; see struct emitter */
     bool is_frozen;       /* it is moving: addressed messages are refused, and nothing is sent */
+    bool holds_welcome;   /* its queue is blocked until its login has settled */
     bool is_refusing;     /* addressed messages are refused */
     bool has_refused;     /* one was, for either reason */
     bool has_stranded;    /* entries stayed because their group had no connected member */
@@ -330,8 +331,9 @@ struct emitter {
         struct list pending;     /* window entries, by write_number */
         struct list due, failed; /* paths */
         uint64_t write_number;
-        uint64_t recent_until_ns; /* other nodes may still lack a write until then */
-        uint64_t returned_ns;     /* the latest of all peers */
+        uint64_t recent_until_ns;    /* other nodes may still lack a write until then */
+        uint64_t returned_ns;        /* the latest of all peers */
+        uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
     } retained;
 
     struct {

@@ -78,7 +78,8 @@ foreach(room "" /auth /base /commands /directory /durable
 endforeach()
 if(TARGET unit_mesh_emit)
   target_sources(unit_mesh_emit PRIVATE mesh/topics/pubsub.c)
-  target_sources(unit_mesh_durable PRIVATE mesh/topics/pubsub.c mesh/emit/emitters.c)
+  target_sources(unit_mesh_durable PRIVATE mesh/topics/pubsub.c mesh/emit/emitters.c
+                                           mesh/grants/grantees.c)
 endif()
 weft_unit(daemon LINK weft_daemon JOBS 8)
 weft_unit(client LINK weft_ctl weft_inside JOBS 8)

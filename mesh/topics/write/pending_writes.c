@@ -339,7 +339,9 @@ bool pending_writes_forward(struct topics *topics, struct pending_write *operati
     operation->ends_ns = operation->reach_by_ns = 0;
     operation->begin_by_ns = topics->context->now_ns + SET_UNBEGUN_MS * MS_NS;
     count(topics->context, COUNTER_topic_updates_forwarded);
-    set_timeout(topics, operation, SET_REPLY_MS * MS_NS);
+    /* An own write is retried as soon as that is safe, because barriers wait for it. */
+    uint64_t wait_ms = operation->session == SESSION_NONE ? SET_UNBEGUN_MS : SET_REPLY_MS;
+    set_timeout(topics, operation, wait_ms * MS_NS);
     return true;
 }
 

@@ -687,6 +687,21 @@ void writes_link_lost(struct topics *topics, uint64_t instance)
     reclaim_unsent(topics, instance, false);
 }
 
+/* The sequencer drops an attempt that a later one has overtaken, so the retry need not wait. */
+void writes_link_up(struct topics *topics, uint64_t instance)
+{
+    struct pending_write *operation;
+    uint32_t slot = 0;
+    while ((operation = pending_writes_next_forwarded(topics, instance, &slot)) != NULL) {
+        struct span path = operation->is_remove
+                               ? span_of(operation->bytes, operation->first_bytes)
+                               : span_of(operation->forwarded, operation->forwarded_bytes);
+        if (operation->session == SESSION_NONE && operation->state == OPERATION_FORWARDED &&
+            sequencer_map_find(topics, topic_path_hash(path)) == instance)
+            fail_unknown(topics, operation);
+    }
+}
+
 void writes_session_ended(struct topics *topics, const struct session *session)
 {
     struct pending_write *operation;

@@ -41,6 +41,9 @@ void writes_log_advanced(struct topics *topics, struct log_writer *log_writer);
 void writes_node_lost(struct topics *topics, uint64_t instance, bool is_permanent);
 void writes_link_lost(struct topics *topics, uint64_t instance);
 
+/* Fails this node's own writes that the link may have lost, so that their observer retries them. */
+void writes_link_up(struct topics *topics, uint64_t instance);
+
 void writes_session_ended(struct topics *topics, const struct session *session);
 void writes_on_timer(struct topics *topics, uint32_t slot);
 

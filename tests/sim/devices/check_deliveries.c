@@ -239,7 +239,7 @@ void check_deliveries_received(struct fleet *fleet, struct device *device,
         return;
     }
     verify_intact(fleet, device, entry, delivery);
-    check_access_received(fleet, device, entry);
+    check_access_received(fleet, device, entry, delivery);
     if (delivery->group != 0) {
         check_groups_received(fleet, device, entry, delivery);
         return;

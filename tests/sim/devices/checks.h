@@ -50,7 +50,7 @@ void check_interest_forwarded(void *state, struct world *world, uint32_t node,
 void check_access_write(struct fleet *fleet, struct device *device, bool is_granted);
 void check_access_heard(struct fleet *fleet, const struct message *message);
 void check_access_received(struct fleet *fleet, const struct device *device,
-                           const struct entry *entry);
+                           const struct entry *entry, const struct delivery *delivery);
 
 /* Returns whether the device may have lacked permission for a message since it was sent. */
 bool check_access_may_deny(const struct fleet *fleet, const struct device *device,

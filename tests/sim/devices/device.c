@@ -179,6 +179,7 @@ void device_subscribe(struct fleet *fleet, struct device *device, uint32_t slot)
 {
     world_note(fleet->world, "d%u subscribes slot %u at level %u", device->index, slot,
                device->slots[slot].level);
+    device->slots[slot].is_repeated = device->slots[slot].state == SLOT_ASKED;
     device->slots[slot].state = SLOT_ASKED;
     device->slots[slot].asked_ns = device->changed_ns = fleet->world->now_ns;
     check_interest_note(fleet, device);
@@ -210,6 +211,10 @@ static void handle_subscribed(struct fleet *fleet, struct device *device, const 
                                : reply->id == SLOT_SECRET_GROUP && fleet->has_grants;
     if (reply->code != 0 && !may_fail)
         check_names_failed(fleet, device, "an error for a subscription", reply->code);
+    if (!is_leaving && reply->code != 0 && slot->is_repeated) {
+        device_unsubscribe(fleet, device, reply->id); /* the first request may have succeeded */
+        return;
+    }
     if (is_leaving || reply->code != 0) {
         slot->state = SLOT_NONE;
         slot->ended_ns = fleet->world->now_ns;

@@ -45,6 +45,7 @@ enum ending {
 
 struct slot {
     bool is_wanted, wants_replay;
+    bool is_repeated; /* the request before the current one was not answered */
     uint8_t level;
     enum slot_state state;
     uint32_t visit;   /* in which it was confirmed */

@@ -170,6 +170,59 @@ Test(session_file, does_not_revive_a_session_that_has_ended_on_a_survivor)
     (void)devices_open(1, DURABLE());
 }
 
+/* Leaves a session on node 0, whose file predates the replica on node 1. */
+static uint32_t replicate_after_saving(void)
+{
+    devices_start(1);
+    uint32_t device = devices_subscriber(0, 1);
+    devices_emit(emitters_open(0), 1, "old");
+    save(0);
+    devices_restart(1, 0);
+    devices_await_replicas();
+    return device;
+}
+
+static void restore_beside_node_1(void)
+{
+    cluster_nodes[0].config.seeds = 1;
+    cluster_nodes[0].seed = 1;
+    restore(0);
+    cluster_wait_ms(5000);
+}
+
+Test(session_file, does_not_revive_a_session_that_has_ended_on_a_replica_unknown_to_the_file)
+{
+    (void)replicate_after_saving();
+    cluster_crash(0);
+    devices_goodbye(devices_resume(1, DURABLE()), (struct client_goodbye){0});
+    cluster_wait_ms(120000);
+    restore_beside_node_1();
+    (void)devices_open(0, DURABLE());
+}
+
+Test(session_file, does_not_merge_a_discarded_session_into_the_next_one)
+{
+    cluster_disconnect(replicate_after_saving());
+    devices_goodbye(devices_open(0, (struct device){.is_fresh = true}), (struct client_goodbye){0});
+    cluster_crash(0);
+    uint32_t device = devices_open(1, DURABLE());
+    restore_beside_node_1();
+    EXPECT_VALUES(device, "");
+}
+
+Test(session_file, keeps_a_session_that_is_newer_than_what_the_survivor_has_had)
+{
+    (void)replicate_after_saving();
+    cluster_cut_off(1);
+    cluster_wait_ms(10000);
+    (void)devices_open(0, DURABLE(.name = "valve"));
+    save(0);
+    cluster_crash(0);
+    cluster_heal(1);
+    restore_beside_node_1();
+    (void)devices_resume(1, DURABLE(.name = "valve"));
+}
+
 Test(session_file, rejects_a_malformed_block)
 {
     const struct mesh_input clocks = {.now_ns = cluster_now_ns};

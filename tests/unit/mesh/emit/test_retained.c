@@ -182,6 +182,41 @@ Test(retained, writes_outlive_their_session_and_their_sequencer)
     cr_assert_eq(cluster_count(0, COUNTER_emit_retain_failed), 0);
 }
 
+/* Returns the stored value at `path`, or "". */
+static const char *stored(void)
+{
+    static char value[64];
+    return pubsub_fetch(reader, path, value) == 1 ? value : "";
+}
+
+Test(retained, a_write_that_a_broken_link_has_lost_is_repeated_when_the_link_is_up)
+{
+    EMIT(publisher, path, "old", .retain = true);
+    for (int clears = 1; clears >= 0; clears--) {
+        cluster_hold(0, 2, CHANNEL_FORWARD);
+        EMIT(publisher, path, clears ? "" : "new", .retain = true, .clears = clears);
+        cluster_break_forward(0, 2);
+        cluster_nodes[0].waits_to[2] = 0;
+        cluster_mend_forward(0, 2);
+        cluster_wait_ms(100);
+        cr_assert_str_eq(stored(), clears ? "" : "new");
+    }
+    EMIT(publisher, path, "last", .retain = true);
+    cluster_release(); /* the first attempts come late */
+    cluster_wait_ms(100);
+    cr_assert_str_eq(stored(), "last");
+}
+
+Test(retained, a_write_whose_reply_is_lost_is_repeated_once_it_can_no_longer_begin)
+{
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    EMIT(publisher, path, "first", .retain = true);
+    cluster_nodes[2].waits_to[0] = 0;
+    EMIT(publisher, path, "second", .retain = true);
+    cluster_wait_ms(5700);
+    cr_assert_str_eq(stored(), "second");
+}
+
 Test(retained, a_path_with_history_is_refused_before_delivery)
 {
     cr_assert_eq(pubsub_publish(publisher, "chat", "1").code, ERROR_OK);

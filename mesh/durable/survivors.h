@@ -1,0 +1,19 @@
+/* survivors.h - decides whether a running node has continued or ended a session from the file.
+ *
+ * A record lists the nodes that shared the session, but the file may lack a replica that was placed
+ * later. A host therefore reports in DURABLE_SWEEP which buckets it has placed on a member, and the
+ * member registers that in the directory when the host is lost.
+ * Memory: a directory entry for each of the last SURVIVED_MAX such hosts. */
+#ifndef WEFT_MESH_DURABLE_SURVIVORS_H
+#define WEFT_MESH_DURABLE_SURVIVORS_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Registers the buckets of a lost member that this node has replicated. */
+void survivors_register(struct durable *durable, const struct durable_peer *host);
+
+/* Returns whether a member has shared the session with the record's writer. O(members). */
+bool survivors_exist(const struct durable *durable, const struct named *named,
+                     const struct durable_record *record);
+
+#endif
