@@ -277,8 +277,7 @@ static void end_replay(struct emitter *emitter, struct recipient *recipient)
 static void serve_replay(struct emitter *emitter, struct replay *replay)
 {
     struct recipient *recipient = replay->recipient;
-    if (sessions_state(recipient->session) != SESSION_ACTIVE || recipient->is_frozen ||
-        recipient_is_paused(emitter, recipient)) {
+    if (!recipient_can_send(emitter, recipient)) {
         move_replay(replay, NULL);
         return;
     }

@@ -62,14 +62,19 @@ bool check_access_may_deny(const struct fleet *fleet, const struct device *devic
 }
 
 void check_access_received(struct fleet *fleet, const struct device *device,
-                           const struct entry *entry)
+                           const struct entry *entry, const struct delivery *delivery)
 {
     uint64_t revoked_ns = device->grant_acked_ns;
     if (!fleet->has_grants || !ledger_is_secret(entry))
         return;
+    /* Level 0 has no inbox, so it waits in the queue behind a WELCOME that is held. */
+    uint64_t released_ns =
+        delivery->level == 0 && !delivery->is_replay && device->opened_ns > revoked_ns
+            ? device->opened_ns
+            : revoked_ns;
     bool may_be_queued =
         entry->sent_ns < revoked_ns &&
-        (fleet->world->now_ns < revoked_ns + IN_TRANSIT_MS * MS_NS ||
+        (fleet->world->now_ns < released_ns + IN_TRANSIT_MS * MS_NS ||
          device->slow_ns >= revoked_ns ||
          incidents_any_impaired(&fleet->incidents, NODE_BIT(device->node), revoked_ns));
     fleet_verify(fleet, PROMISE_ACCESS, device->is_granted || revoked_ns == 0 || may_be_queued,

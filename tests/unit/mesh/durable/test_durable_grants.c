@@ -1,0 +1,51 @@
+/* test_durable_grants.c - grants that are revoked while messages wait in a durable inbox. */
+#include "tests/unit/mesh/durable/devices.h"
+#include "tests/unit/mesh/grants/grantees.h"
+
+static uint32_t log_in(uint32_t node)
+{
+    const struct client_hello hello = {.version_min = 1,
+                                       .version_max = 1,
+                                       .principal = span_text("ada"),
+                                       .name = span_text("pump"),
+                                       .expiry_s = DEVICES_HOUR_S};
+    uint32_t client = cluster_connect(node);
+    cluster_say(client, KIND_HELLO, 1, &client_hello_schema, &hello, (struct span){0});
+    return client;
+}
+
+static void set_up(void)
+{
+    grantees_begin(0);
+    grantees_start();
+    grantees_set(0, "ada 1 channel=7,9");
+}
+
+TestSuite(revocation, .init = set_up, .fini = cluster_end);
+
+Test(revocation, applies_to_the_inbox_and_the_replay_of_a_login_that_awaits_its_welcome)
+{
+    uint32_t device = log_in(1), backend = grantees_backends[0];
+    cr_assert_str_eq(devices_answer(device), "new");
+    EMIT(backend, "ch/7", "stored", .retain = true);
+    SUBSCRIBE(device, "ch/+", .delivery = 1, .replay = TOPIC_REPLAY_NEVER);
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    emitters_request(device, KIND_SUBSCRIBE, (struct subscription){.selector = span_text("ch/7")});
+    cluster_disconnect(device);
+    cluster_nodes[2].waits_to[1] = 0;
+    cluster_release();
+    EMIT(backend, "ch/7", "revoked", .delivery = 1);
+    EMIT(backend, "ch/9", "granted", .delivery = 1);
+    cluster_wait_ms(100);
+
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    device = log_in(1);
+    cluster_wait_ms(20);
+    grantees_set(0, "ada 2 channel=9");
+    cr_assert_eq(cluster_letters(device, KIND_WELCOME), 0);
+    cluster_nodes[2].waits_to[1] = 0;
+    cluster_release();
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    cluster_wait_ms(20);
+    EXPECT_VALUES(device, "granted");
+}
