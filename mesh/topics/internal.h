@@ -59,6 +59,7 @@ struct log_writer {
     uint64_t lost_ns;             /* 0: it will never return */
     uint64_t lost_era, lost_head; /* of this node, when it last declared the writer dead */
     uint64_t returned_ns; /* when it, or this node, last came back from the dead; 0: never */
+    uint64_t pushed_ns;   /* when a push was last applied, other than just after a return */
     enum collect_state collect;
     bool is_retired;     /* is leaving and no longer sequences: sequencer_handover.h */
     bool is_new;         /* joined since this node serves, and may have served without it */

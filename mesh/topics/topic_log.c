@@ -64,14 +64,15 @@ static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, 
 }
 
 /* Returns whether entries may date from a time when this node was apart from their publisher's.
- * Pushed ones are new, but the members do not all learn of a return at once. */
+ * Pushed ones are new, but the members do not all learn of a return at once. A later push follows
+ * on all that was missed. */
 static bool is_catching_up(const struct topics *topics, const struct log_writer *log_writer,
                            bool is_pulled)
 {
     enum { PULLED_MS = 30000, PUSHED_MS = 2000 };
     uint64_t own_ns = topics->own.returned_ns;
     uint64_t returned_ns = log_writer->returned_ns > own_ns ? log_writer->returned_ns : own_ns;
-    return returned_ns != 0 &&
+    return returned_ns != 0 && returned_ns >= log_writer->pushed_ns &&
            topics->context->now_ns - returned_ns < (is_pulled ? PULLED_MS : PUSHED_MS) * MS_NS;
 }
 
@@ -128,7 +129,7 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
     topics->is_catching_up =
         is_catching_up(topics, log_writers_of(replica), message->correlation != 0);
     if (message->correlation == 0 && !topics->is_catching_up)
-        log_writers_of(replica)->returned_ns = 0; /* a push follows on all that was missed */
+        log_writers_of(replica)->pushed_ns = topics->context->now_ns;
     run_apply(topics, log_writers_of(replica), message->body, &entries, skip);
     topics->is_catching_up = false;
     return ERROR_OK;

@@ -204,7 +204,7 @@ static void receive_live(struct fleet *fleet, struct device *device, struct entr
     if (may_be_merged(fleet, entry, delivery)) {
         fleet_verify(fleet, PROMISE_ONCE, !is_repeat, WAIVER_PARTITION,
                      "d%u receives the retained m%u again", device->index, entry->number);
-        if (entry->will != 0)
+        if (entry->will != 0 && !receipt->is_merged) /* only its first copy has an order */
             check_wills_received(fleet, device, entry, false);
         receipt->is_merged = true;
         return;

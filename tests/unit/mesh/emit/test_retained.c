@@ -266,6 +266,26 @@ Test(retained, a_value_that_is_merged_after_a_partition_does_not_hide_the_next)
     EXPECT(reader, at_path("=second+replay+retained", NULL));
 }
 
+Test(retained, a_node_that_has_caught_up_after_its_absence_repeats_no_pulled_value)
+{
+    SUBSCRIBE(reader, path, .delivery = 0);
+    cluster_cut_off(1);
+    cluster_wait_ms(15000);
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    EMIT(publisher, path, "pushed", .retain = true);
+    cluster_wait_ms(100);
+    cluster_break_forward(2, 1);
+    EMIT(publisher, path, "pulled", .retain = true);
+    cluster_wait_ms(100);
+    cluster_hold(2, 1, CHANNEL_FORWARD); /* which loses the push */
+    cluster_mend_forward(2, 1);
+    cluster_nodes[2].waits_to[1] = 0;
+    cluster_wait_ms(5000);
+    EXPECT(reader, at_path("=pushed+retained", "=pulled+retained"));
+    cr_assert_str_eq(stored(), "pulled");
+}
+
 Test(retained, a_silent_member_delays_subscriptions_once)
 {
     cluster_hold(1, 2, CHANNEL_FORWARD);
