@@ -138,10 +138,13 @@ static void verify_order(struct fleet *fleet, const struct device *device,
     if (newest == 0)
         return;
     const struct entry *other = fleet_entry(fleet, newest);
+    /* `visit` is that of its first attempt, but it may have come by another node's connection. */
+    bool has_moved = !spans_connections && (other->nodes & ~entry->nodes) != 0;
     if (spans_connections ? other->session == entry->session : other->visit == entry->visit)
         fleet_verify(fleet, PROMISE_ORDER, newest < entry->number,
-                     order_waiver(fleet, device, entry), "d%u receives m%u of d%u after m%u",
-                     device->index, entry->number, entry->device, newest);
+                     has_moved ? WAIVER_RETRIED : order_waiver(fleet, device, entry),
+                     "d%u receives m%u of d%u after m%u", device->index, entry->number,
+                     entry->device, newest);
 }
 
 static void raise_to(uint32_t *newest, uint32_t number)
