@@ -14,8 +14,10 @@
 #define RESCAN_NS (250 * MS_NS)
 
 enum {
-    POLL_MS = 5,  /* how often parked routes compare the directory's hash */
-    HOPS_MAX = 8, /* members that may refuse a message before it is dropped */
+    POLL_MS = 5,      /* how often parked routes compare the directory's hash */
+    TICK_MS = 100,    /* the unit of continued_sessions.ticks */
+    VERDICT_MS = 500, /* an adopter learns of a node's death at most this much earlier */
+    HOPS_MAX = 8,     /* members that may refuse a message before it is dropped */
 };
 
 void routes_init(struct emitter *emitter)
@@ -24,9 +26,18 @@ void routes_init(struct emitter *emitter)
     slots_init(&emitter->routes.slots, &context->memory);
     hashmap_init_trusted(&emitter->routes.by_session, &context->memory, MEMORY_INBOXES,
                          random_u64(&context->random));
-    for (int i = 0; i < 2; i++)
-        hashmap_init_trusted(&emitter->routes.continued[i], &context->memory, MEMORY_TABLES,
-                             emitter->routes.by_session.salt);
+    for (int i = 0; i < 2; i++) {
+        struct continued_sessions *continued = &emitter->routes.continued[i];
+        uint64_t salt = emitter->routes.by_session.salt;
+        hashmap_init_trusted(&continued->epochs, &context->memory, MEMORY_TABLES, salt);
+        hashmap_init_trusted(&continued->ticks, &context->memory, MEMORY_TABLES, salt);
+    }
+}
+
+static void forget_continued(struct continued_sessions *continued)
+{
+    hashmap_clear(&continued->epochs);
+    hashmap_clear(&continued->ticks);
 }
 
 static struct hashmap_key key_of(struct session_id session)
@@ -98,8 +109,8 @@ void routes_clear(struct emitter *emitter)
     }
     slots_clear(&emitter->routes.slots);
     hashmap_clear(&emitter->routes.by_session);
-    hashmap_clear(&emitter->routes.continued[0]);
-    hashmap_clear(&emitter->routes.continued[1]);
+    forget_continued(&emitter->routes.continued[0]);
+    forget_continued(&emitter->routes.continued[1]);
 }
 
 static struct route *get_route(struct emitter *emitter, struct session_id session)
@@ -226,26 +237,36 @@ static void send_targets(struct emitter *emitter, struct route *route, struct em
     }
 }
 
+/* Returns a time as a hashmap value, which wraps after 13 years. */
+static uint32_t tick_of(uint64_t ns)
+{
+    return (uint32_t)(ns / (TICK_MS * MS_NS) % HASHMAP_NONE);
+}
+
 void routes_note_continued(struct emitter *emitter, struct session_id session, uint32_t epoch)
 {
-    struct hashmap *maps = emitter->routes.continued;
+    struct continued_sessions *maps = emitter->routes.continued;
     if (emit_now_ns(emitter) >= emitter->routes.continued_ns) {
-        const struct hashmap newer = maps[0];
-        hashmap_clear(&maps[1]);
+        const struct continued_sessions newer = maps[0];
+        forget_continued(&maps[1]);
         maps[0] = maps[1];
         maps[1] = newer;
         emitter->routes.continued_ns = emit_now_ns(emitter) + PARKED_NS;
     }
-    if (epoch != HASHMAP_NONE)
-        (void)hashmap_put(&maps[0], key_of(session), epoch); /* otherwise its routes wait */
+    /* Without memory, its routes wait. */
+    if (epoch != HASHMAP_NONE && hashmap_put(&maps[0].epochs, key_of(session), epoch))
+        (void)hashmap_put(&maps[0].ticks, key_of(session), tick_of(emit_now_ns(emitter)));
 }
 
 bool routes_has_ended(const struct emitter *emitter, struct session_id session)
 {
     struct session_location at = directory_locate(emitter->env.directory, session);
     for (int i = 0; i < 2 && at.is_host_down; i++) {
-        uint32_t epoch = hashmap_get(&emitter->routes.continued[i], key_of(session));
-        if (epoch != HASHMAP_NONE && epoch >= at.epoch)
+        const struct continued_sessions *continued = &emitter->routes.continued[i];
+        uint32_t tick = hashmap_get(&continued->ticks, key_of(session));
+        /* An adoption before this loss happened in a partition, which the host has outlived. */
+        if (tick != HASHMAP_NONE && (uint64_t)tick + VERDICT_MS / TICK_MS >= tick_of(at.lost_ns) &&
+            hashmap_get(&continued->epochs, key_of(session)) >= at.epoch)
             return true;
     }
     return at.instance == 0;

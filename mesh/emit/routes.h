@@ -32,8 +32,8 @@ void routes_lost(struct emitter *emitter, struct transfer *transfer);
 /* Reviews the parked routes, before routes_dispatch. Handles EMIT_TIMER_ROUTES. */
 void routes_due(struct emitter *emitter);
 
-/* Records that another node has continued a session from that epoch. If only the lost host of that
- * epoch lists it later, it has ended, and nothing needs to wait for its adoption. */
+/* Records that another node has continued a session from that epoch. If the host of that epoch is
+ * lost by then, and later only that lists the session, it has ended and needs no adoption. */
 void routes_note_continued(struct emitter *emitter, struct session_id session, uint32_t epoch);
 bool routes_has_ended(const struct emitter *emitter, struct session_id session);
 

@@ -212,6 +212,11 @@ struct route {
     bool is_touched;
 };
 
+/* Sessions that another node has continued: from which epoch, and when this node learned that. */
+struct continued_sessions {
+    struct hashmap epochs, ticks;
+};
+
 /* What this node knows of a member, or of itself. */
 struct emit_peer {
     uint64_t instance;      /* 0: the slot is free */
@@ -311,9 +316,9 @@ struct emitter {
         struct slots slots;
         struct hashmap by_session;
         struct list touched, parked;
-        uint64_t directory_hash, scanned_ns; /* at the last scan of the parked ones */
-        struct hashmap continued[2];         /* from session to epoch; the newer one first */
-        uint64_t continued_ns;               /* when the older is dropped */
+        uint64_t directory_hash, scanned_ns;    /* at the last scan of the parked ones */
+        struct continued_sessions continued[2]; /* the newer one first */
+        uint64_t continued_ns;                  /* when the older is dropped */
     } routes;
 
     struct {

@@ -336,3 +336,38 @@ Test(adoption, a_newer_replica_does_not_revive_a_session_that_has_expired_on_nod
 {
     adopt_with_an_older_replica_at(2);
 }
+
+/* The copy on the other side of a partition has expired, while the session itself continued. Each
+ * of the two replicas is the first to adopt in one test. */
+static void fail_after_a_copy_has_expired_at(uint32_t node)
+{
+    const struct device terms = {.expiry_s = 1};
+    cluster_nodes[1].config.copies_number = 2;
+    devices_start(3);
+    uint32_t device = devices_open(1, terms), publisher = emitters_open(2 - node);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_cut_off(node);
+    devices_await_adoption(1);
+    cluster_wait_ms(1500);
+    cluster_heal(node);
+    cluster_wait_ms(4000);
+    cr_assert_eq(devices_closed(device), 0);
+    cluster_hold(node, 2 - node, CHANNEL_FORWARD);
+    cluster_crash(1);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    devices_await_adoption(2);
+    cluster_wait_ms(300);
+    release_all();
+    devices_await(publisher, KIND_EMITTED);
+    EXPECT_VALUES(devices_resume(node, terms), "1");
+}
+
+Test(adoption, a_copy_that_expired_on_node_0_in_a_partition_does_not_end_the_session)
+{
+    fail_after_a_copy_has_expired_at(0);
+}
+
+Test(adoption, a_copy_that_expired_on_node_2_in_a_partition_does_not_end_the_session)
+{
+    fail_after_a_copy_has_expired_at(2);
+}
