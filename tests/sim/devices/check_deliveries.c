@@ -93,7 +93,6 @@ static void verify_wanted(struct fleet *fleet, const struct device *device,
 {
     const struct receipt *receipt = &entry->receipts[device->index];
     uint64_t now_ns = fleet->world->now_ns;
-    enum waiver trouble = fleet_trouble_since(fleet, UINT32_MAX, entry->sent_ns);
     bool has_moved = delivery->level == 0 && (entry->nodes & ~NODE_BIT(device->node)) != 0;
     if (is_skipped_own(device, entry) && entry->session == device->session && entry->will == 0)
         fleet_verify(fleet, PROMISE_WANTED, false,
@@ -112,7 +111,8 @@ static void verify_wanted(struct fleet *fleet, const struct device *device,
     if (entry->ttl_ms != 0 && entry->acked_ns != 0 && !delivery->is_redelivery &&
         device->slow_ns < entry->sent_ns)
         fleet_verify(fleet, PROMISE_WANTED,
-                     now_ns < entry->acked_ns + (entry->ttl_ms + TTL_MARGIN_MS) * MS_NS, trouble,
+                     now_ns < entry->acked_ns + (entry->ttl_ms + TTL_MARGIN_MS) * MS_NS,
+                     fleet_impairment_since(fleet, entry->sent_ns),
                      "d%u receives m%u after its ttl of %u ms", device->index, entry->number,
                      entry->ttl_ms);
 }
@@ -274,7 +274,8 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
     const struct device *publisher = &fleet->devices[entry->device];
     /* A copy of the publisher's session may still have the identifier of an earlier message. */
     if (entry->level == 2 && publisher->reuses_ids && publisher->expiry_s > 0 &&
-        incidents->partition_ns >= since_ns && publisher->opened_ns >= incidents->onset_ns)
+        incidents->partition_ns >= since_ns && publisher->opened_ns >= incidents->onset_ns &&
+        entry->acked_ns >= incidents->onset_ns)
         return WAIVER_PARTITION;
     if (!device->is_durable)
         return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;

@@ -74,7 +74,7 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
 }
 
 struct roll {
-    bool has_anchor, has_absent, may_deny, has_forfeited;
+    bool has_anchor, has_absent, has_laggard, may_deny, has_forfeited;
 };
 
 static struct roll call_roll(const struct fleet *fleet, uint32_t slot, const struct entry *entry)
@@ -89,6 +89,8 @@ static struct roll call_roll(const struct fleet *fleet, uint32_t slot, const str
         roll.may_deny |= may_deny;
         roll.has_forfeited |= device->forfeited_ns >= since_ns;
         roll.has_absent |= device->state != DEVICE_OPEN && device->slots[slot].state != SLOT_NONE;
+        roll.has_laggard |= device->state != DEVICE_OPEN || device->opened_ns >= since_ns ||
+                            device->slow_ns >= since_ns || device->lazy_ns >= since_ns;
         roll.has_anchor |=
             is_member(device, slot) && device->state == DEVICE_OPEN && !may_deny &&
             device->opened_ns < since_ns && device->slots[slot].confirmed_ns < since_ns &&
@@ -113,7 +115,7 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
         return WAIVER_NODE_LOST; /* a member without a name has no replica */
     if (fleet->drop_ns >= since_ns)
         return WAIVER_INBOX_FULL;
-    if (entry->ttl_ms != 0)
+    if (entry->ttl_ms != 0 && (roll.has_laggard || fleet->incidents.disturbed_ns >= since_ns))
         return WAIVER_EXPIRED;
     if (roll.may_deny && !roll.has_anchor)
         return WAIVER_REVOKED;

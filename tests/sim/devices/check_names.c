@@ -101,10 +101,11 @@ void check_names_replaced(struct fleet *fleet, const struct device *device)
     bool are_both_gone = twin->state == DEVICE_AWAY && twin->ending == ENDING_REPLACED &&
                          twin->ended_ns >= device->attempt_ns &&
                          twin->opened_ns >= twin->attempt_ns && device->state == DEVICE_OPEN;
-    fleet_verify(fleet, PROMISE_UNIQUE, !are_both_gone,
-                 fleet_trouble_since(fleet, UINT32_MAX, device->attempt_ns),
-                 "d%u and d%u have one name, and both connections are closed", device->index,
-                 twin->index);
+    if (fleet_has_node_failed(fleet, device->node, device->life))
+        return;
+    fleet_verify(
+        fleet, PROMISE_UNIQUE, !are_both_gone, fleet_impairment_since(fleet, device->attempt_ns),
+        "d%u and d%u have one name, and both connections are closed", device->index, twin->index);
 }
 
 /* ---- when a period ends ----------------------------------------------------------------------*/

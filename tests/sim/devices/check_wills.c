@@ -136,8 +136,10 @@ static enum waiver will_waiver(const struct fleet *fleet, const struct will *wil
     uint32_t nodes = will->successors | (will->is_orphaned ? 0 : NODE_BIT(will->node));
     if (waiver != WAIVER_NONE)
         return waiver;
-    if (incidents_any_impaired(&fleet->incidents, nodes, entry->sent_ns))
-        return WAIVER_IMPAIRED; /* a login may not reach the owner, or be late */
+    /* A login may not reach the owner, or be late. A link may lose a will of level 0. */
+    if ((will->successors != 0 || entry->level == 0) &&
+        incidents_any_impaired(&fleet->incidents, nodes, entry->sent_ns))
+        return WAIVER_IMPAIRED;
     return fleet->devices[entry->device].stale_ns >= entry->sent_ns ? WAIVER_RETRIED : WAIVER_NONE;
 }
 

@@ -243,8 +243,8 @@ static void acknowledge(struct fleet *fleet, struct device *device, uint64_t pos
     for (uint32_t i = 0; i < device->held_count; i++)
         deliveries += device->held[i].kind != ACK_COMPLETE;
     fleet_verify(fleet, PROMISE_WINDOW, device->window == 0 || deliveries <= device->window,
-                 fleet_split_since(fleet, device->opened_ns),
-                 "d%u has more than %u unacknowledged deliveries", device->index, device->window);
+                 WAIVER_NONE, "d%u has more than %u unacknowledged deliveries", device->index,
+                 device->window);
 }
 
 void device_stall(struct fleet *fleet, struct device *device, uint32_t ms, bool withholds_credit)

@@ -52,6 +52,12 @@ enum waiver fleet_split_since(const struct fleet *fleet, uint64_t since_ns)
     return fleet->incidents.partition_ns >= since_ns ? WAIVER_PARTITION : WAIVER_NONE;
 }
 
+enum waiver fleet_impairment_since(const struct fleet *fleet, uint64_t since_ns)
+{
+    enum waiver waiver = fleet_trouble_since(fleet, UINT32_MAX, since_ns);
+    return waiver == WAIVER_NODE_LOST ? WAIVER_NONE : waiver;
+}
+
 enum waiver fleet_trouble_since(const struct fleet *fleet, uint32_t nodes, uint64_t since_ns)
 {
     if (fleet->incidents.disturbed_ns < since_ns)

@@ -220,6 +220,9 @@ void fleet_verify(struct fleet *fleet, enum promise promise, bool is_kept, enum 
 /* Returns the waiver for several failures or a partition since then, or WAIVER_NONE. */
 enum waiver fleet_split_since(const struct fleet *fleet, uint64_t since_ns);
 
+/* Returns that, or the waiver for an impairment of any node. A single loss has none. */
+enum waiver fleet_impairment_since(const struct fleet *fleet, uint64_t since_ns);
+
 /* Returns the waiver for anything that happened to these nodes since then, or WAIVER_NONE. */
 enum waiver fleet_trouble_since(const struct fleet *fleet, uint32_t nodes, uint64_t since_ns);
 
