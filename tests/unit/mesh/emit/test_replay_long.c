@@ -1,4 +1,4 @@
-/* test_long_replay.c - a slow subscriber, many retained messages, and live traffic meanwhile. */
+/* test_replay_long.c - a slow subscriber, many retained messages, and live traffic meanwhile. */
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-/* test_refusals.c - the order of an MQTT publisher's messages when one of them is refused. */
+/* test_durable_refusals.c - the order of an MQTT publisher's messages after a refusal. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(refusals, .init = devices_begin, .fini = cluster_end);
@@ -74,6 +74,32 @@ Test(refusals, nothing_overtakes_a_message_beyond_the_window_that_mqtt_3_will_re
     cluster_release();
     cluster_wait_ms(1000);
     EXPECT_VALUES(reader, "1 2");
+}
+
+Test(refusals, nothing_overtakes_a_retry_that_the_window_of_the_next_node_cannot_take)
+{
+    cluster_nodes[0].config.emit_window = 4;
+    cluster_nodes[1].config.copies_number = 2;
+    devices_start(3);
+    uint32_t reader = emitters_open(2), other = emitters_open(0);
+    uint32_t publisher = open_mqtt(1, "MQTT 5.0");
+    SUBSCRIBE(reader, "jobs/+", .delivery = 2);
+    cluster_hold(0, 1, CHANNEL_FORWARD); /* the replicas get the intent, and nothing is routed */
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_crash(1);
+    publisher = open_mqtt(0, "MQTT 5.0");
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(other, "jobs/a", "a", .delivery = 1);
+    EMIT(other, "jobs/a", "b", .delivery = 1);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_wait_ms(4000);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(1100);
+    EXPECT(publisher, "OUTCOME_UNKNOWN");
+    cluster_nodes[0].waits_to[2] = 0;
+    cluster_release();
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(reader, "a b");
 }
 
 Test(refusals, a_refusal_at_qos_0_does_not_silence_a_connection_that_stays_open)

@@ -1,4 +1,4 @@
-/* test_one_failure.c - what publishers and new clients see while one node or link is impaired. */
+/* test_durable_one_failure.c - publishers and new clients while one node or link is impaired. */
 #include <stdio.h>
 
 #include "tests/unit/mesh/durable/devices.h"
