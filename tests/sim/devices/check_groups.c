@@ -30,21 +30,40 @@ void check_groups_sent(struct fleet *fleet, struct entry *entry, uint32_t node)
     }
 }
 
-void check_groups_left(struct fleet *fleet, const struct device *device, bool ends_session)
+static void note_leaving(const struct fleet *fleet, struct group *group, bool ends_session)
 {
     uint64_t now_ns = fleet->world->now_ns;
+    group->churn_ns = now_ns + LINGER_MS * MS_NS;
+    if (!ends_session)
+        return;
+    bool is_adopted = fleet->incidents.disturbed_ns == UINT64_MAX;
+    uint64_t ghost_ns = now_ns + (is_adopted ? FLEET_GRACE_MS + ADOPTION_MS : LINGER_MS) * MS_NS;
+    group->left_ns = group->churn_ns;
+    group->ghost_ns = ghost_ns > group->ghost_ns ? ghost_ns : group->ghost_ns;
+}
+
+void check_groups_left(struct fleet *fleet, const struct device *device, bool ends_session)
+{
+    uint32_t bit = UINT32_C(1) << device->index;
     for (uint32_t slot = SLOT_GROUP; slot < SLOTS; slot++) {
         struct group *group = &fleet->groups[slot - SLOT_GROUP];
+        if (!ends_session) /* a connection ends, so an earlier line is no longer of interest */
+            group->unread &= ~bit;
         if (device->slots[slot].state == SLOT_NONE)
             continue;
-        group->churn_ns = now_ns + LINGER_MS * MS_NS;
-        if (!ends_session)
-            continue;
-        bool is_adopted = fleet->incidents.disturbed_ns == UINT64_MAX;
-        uint64_t ghost_ns =
-            now_ns + (is_adopted ? FLEET_GRACE_MS + ADOPTION_MS : LINGER_MS) * MS_NS;
-        group->left_ns = group->churn_ns;
-        group->ghost_ns = ghost_ns > group->ghost_ns ? ghost_ns : group->ghost_ns;
+        note_leaving(fleet, group, ends_session);
+        if (ends_session && device->ending == ENDING_TAKEOVER)
+            group->unread |= bit;
+    }
+}
+
+void check_groups_hung_up(struct fleet *fleet, const struct device *device)
+{
+    uint32_t bit = UINT32_C(1) << device->index;
+    for (uint32_t i = 0; i < SLOTS - SLOT_GROUP; i++) {
+        if ((fleet->groups[i].unread & bit) != 0)
+            note_leaving(fleet, &fleet->groups[i], true);
+        fleet->groups[i].unread &= ~bit;
     }
 }
 

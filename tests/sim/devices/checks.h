@@ -27,6 +27,9 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
 /* Notes that a device's connection ends, and perhaps its session. */
 void check_groups_left(struct fleet *fleet, const struct device *device, bool ends_session);
 
+/* Notes that a device closes the line that it had left open, so its node could not know earlier. */
+void check_groups_hung_up(struct fleet *fleet, const struct device *device);
+
 /* Returns whether the message needs no further verdict. */
 bool check_groups_settle(struct fleet *fleet, struct entry *entry);
 

@@ -431,8 +431,10 @@ static void end_attempt(struct fleet *fleet, struct device *device)
 {
     if (device->belief == BELIEF_NONE && device->is_durable)
         device->belief = BELIEF_UNSURE;
-    if (device_has_old_line(fleet, device))
-        clients_hang_up(fleet->world, line_of(fleet, device, !device->line));
+    if (!device_has_old_line(fleet, device))
+        return;
+    clients_hang_up(fleet->world, line_of(fleet, device, !device->line));
+    check_groups_hung_up(fleet, device);
 }
 
 void device_leave(struct fleet *fleet, struct device *device, enum ending ending)

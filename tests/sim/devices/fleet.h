@@ -169,6 +169,7 @@ struct group {
     uint64_t churn_ns; /* a member's connection ended, or its permission changed */
     uint64_t left_ns;  /* a member's session ended */
     uint64_t ghost_ns; /* the cluster may still have had such a session */
+    uint32_t unread;   /* devices whose session ended as a member, while its line stayed open */
 };
 
 struct fleet {
