@@ -549,8 +549,8 @@ WEFT_EXPORT enum weft_error weft_get_properties(struct weft_client *client,
 /* Lists sessions of the whole mesh: in `nodes`, each node's rows are for weft_next_session.
  *   filter  which sessions; NULL: all
  *   keys    as in weft_get_properties
- *   sort    a property key, $Lag (most lagging first) or $Calls (most calls per second first);
- *           NULL: oldest first
+ *   sort    a property key, $Lag (most lagging first), $Calls (most calls per second first) or
+ *           $Inbox (longest inbox first); NULL: oldest first
  *   limit   maximum rows per node; 0: 100 */
 WEFT_EXPORT enum weft_error weft_list_sessions(struct weft_client *client, const char *filter,
                                                const char *keys, const char *sort, uint32_t limit,

@@ -19,7 +19,8 @@ restart_by_ssh() {
     ssh "$1" sudo systemctl restart weftd
 }
 
-# Waits until all nodes are ready and agree. The asked node itself must be ready, too.
+# Waits until all nodes are ready and agree, and sessions have their replicas again. The asked node
+# itself must be ready, too.
 wait_for_all() {
     $weftctl -s "$1" -t 120s check cluster --nodes "$count"
 }

@@ -66,7 +66,7 @@
     X(sessions_merged, "Named sessions that existed on two nodes and were merged on this one.")    \
     X(sessions_offline, "Named sessions on this node that have no connection.")                    \
     X(sessions_unreplicated,                                                                       \
-      "Durable sessions, and sessions with a will, on this node that have no replica.")            \
+      "Durable sessions, and sessions with a will, that have no replica or await adoption.")       \
     X(wills_emitted, "Wills that this node emitted.")                                              \
     X(wills_denied, "Wills that were due but not permitted or not valid.")                         \
     X(drain_cut, "Requests aborted because drain.limit expired.")                                  \

@@ -493,6 +493,22 @@ static uint64_t clock_skew_s(const struct weft_result *result, uint32_t timeout_
     return apart_ms > CLOCK_SKEW_MS + timeout_ms ? apart_ms / 1000 : 0;
 }
 
+/* Appends a note if named sessions would be lost with the next node failure, although the cluster
+ * could replicate them. Returns whether there are any. */
+static bool append_named_note(const struct weft_result *result, char *text, size_t bytes)
+{
+    struct weft_rows nodes = result->nodes;
+    struct weft_node_answer answer;
+    uint64_t due = 0;
+    size_t used = strlen(text);
+    while (weft_next_node(&nodes, &answer))
+        due += answer.error == WEFT_OK ? row_of(answer.rows).named_due : 0;
+    if (due > 0)
+        (void)snprintf(text + used, bytes - used, "; %llu named sessions unreplicated",
+                       (unsigned long long)due);
+    return due > 0;
+}
+
 /* Writes notes about the replication backlog, and about nodes whose permissions differ from the
  * first node's: a session that fails over to them would get other permissions. */
 static void failover_note(const struct weft_result *result, char *text, size_t bytes)
@@ -557,6 +573,7 @@ static cJSON *status_document(const struct weft_result *result, const struct ctl
             continue;
         add_status(entry, &row);
         cJSON_AddNumberToObject(entry, "copies_due", more.copies_due);
+        cJSON_AddNumberToObject(entry, "named_due", more.named_due);
         values_add_hex(entry, "permissions_hash", more.rights_hash);
         add_config(entry, &more);
         if (answer.node.bytes == own.bytes && memcmp(answer.node.data, own.data, own.bytes) == 0)
@@ -616,13 +633,14 @@ int cmd_node_cluster_status(struct ctl *ctl)
     struct weft_status_row local = {0};
     cJSON *document = status_document(result, ctl, dead, &local);
     struct cluster_view view = cmd_node_cluster_view(result);
-    char lost[64] = "", full[80] = "", clocks[64] = "", moving[224] = "", rooms[160] = "";
-    char footer[752];
+    char lost[64] = "", full[80] = "", clocks[64] = "", moving[272] = "", rooms[160] = "";
+    char footer[800];
     uint64_t apart_s = clock_skew_s(result, ctl->timeout_ms);
     if (apart_s > 0)
         (void)snprintf(clocks, sizeof clocks, "; clocks of nodes are %llu s apart (NTP)",
                        (unsigned long long)apart_s);
     failover_note(result, moving, sizeof moving);
+    (void)append_named_note(result, moving, sizeof moving);
     everyone_note(result, rooms, sizeof rooms);
     if (dead > 0)
         (void)snprintf(lost, sizeof lost, "; %u more held dead (node ls --all)", dead);
@@ -740,7 +758,8 @@ static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text
     const char *error_text = config_error(result);
     if (error_text != NULL)
         (void)snprintf(text + used, text_bytes - used, "; %s", error_text);
-    if (due > 0 || error_text != NULL)
+    bool has_named_due = append_named_note(result, text, text_bytes);
+    if (due > 0 || error_text != NULL || has_named_due)
         return VERDICT_WARNING;
     return view.ready == expected && view.is_agreed ? VERDICT_OK : VERDICT_WARNING;
 }

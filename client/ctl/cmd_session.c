@@ -101,21 +101,24 @@ static int compare_sessions(const void *left, const void *right)
     return a->order < b->order ? -1 : a->order > b->order;
 }
 
-/* Returns the session's queue lag or peak calls per second if that is the sort key, else 0. A
- * disconnected session does not count as slow. */
+/* Returns the session's queue lag, peak calls per second or inbox length if that is the sort key,
+ * else 0. A disconnected session does not count as slow. */
 static double sort_metric(const cJSON *entry, const char *key)
 {
     const cJSON *calls = cJSON_GetObjectItemCaseSensitive(entry, "peak_calls");
     if (strcmp(key, "$Calls") == 0)
         return calls == NULL ? 0 : calls->valuedouble;
+    const cJSON *inbox = cJSON_GetObjectItemCaseSensitive(entry, "inbox_messages");
+    if (strcmp(key, "$Inbox") == 0)
+        return inbox == NULL ? 0 : inbox->valuedouble;
     const cJSON *lag = cJSON_GetObjectItemCaseSensitive(entry, "lag_ms");
     const cJSON *state = cJSON_GetObjectItemCaseSensitive(entry, "state");
     bool is_active = cJSON_IsString(state) && strcmp(state->valuestring, "active") == 0;
     return strcmp(key, "$Lag") == 0 && lag != NULL && is_active ? lag->valuedouble : 0;
 }
 
-/* Sorts the entries by the key, unless it is NULL, and keeps the first `limit`. $Lag and $Calls
- * sort in descending order, as on the nodes. */
+/* Sorts the entries by the key, unless it is NULL, and keeps the first `limit`. $Lag, $Calls and
+ * $Inbox sort in descending order, as on the nodes. */
 static void sort_and_truncate(cJSON *entries, const char *key, size_t limit)
 {
     size_t count = (size_t)cJSON_GetArraySize(entries);
@@ -192,15 +195,18 @@ static void add_peaks(struct columns *columns, const cJSON *entries)
 }
 
 /* Adds the optional columns, and returns how many. */
-static size_t add_inbox_columns(struct columns *columns)
+static size_t add_optional_columns(struct columns *columns, bool shows_name)
 {
-    if (columns->count + 2 > OUTPUT_COLUMNS_MAX)
+    size_t before = columns->count;
+    if (columns->count + 3 > OUTPUT_COLUMNS_MAX)
         return 0;
     columns->list[columns->count++] =
         (struct output_column){"inbox_messages", "INBOX", NULL, OUTPUT_NUMBER, true};
     columns->list[columns->count++] =
         (struct output_column){"expiry_ms", "EXPIRY", NULL, OUTPUT_TTL, true};
-    return 2;
+    if (shows_name)
+        add_column(columns, "$Name", false);
+    return columns->count - before;
 }
 
 static bool fill_columns(struct columns *columns, const char *keys, const cJSON *entries)
@@ -228,7 +234,7 @@ static char *keys_to_request(const char *keys, const char *sort)
 {
     char *joined = NULL;
     if (keys == NULL)
-        keys = keys_otherwise;
+        keys = CTL_DEFAULT_KEYS ",$Name";
     bool is_property = sort != NULL && strcmp(sort, "id") != 0 && strcmp(sort, "state") != 0 &&
                        strcmp(sort, "node") != 0;
     int bytes =
@@ -282,7 +288,7 @@ static bool write_sessions(struct ctl *ctl, const struct weft_result *result, ui
     struct columns columns = {.count = 0};
     struct output_view view = {.list = "sessions", .footer = footer};
     bool is_written = fill_columns(&columns, ctl_flag(ctl, FLAG_KEYS), entries);
-    view.optional_count = add_inbox_columns(&columns);
+    view.optional_count = add_optional_columns(&columns, ctl_flag(ctl, FLAG_KEYS) == NULL);
     view.columns = columns.list;
     view.columns_count = columns.count;
     is_written = is_written && output_write(&ctl->output, document, &view);
@@ -367,6 +373,22 @@ static cJSON *rows_by_key(const cJSON *entry)
     return rows;
 }
 
+/* Writes the part of the footer about a session's inbox and expiry, if it has either. */
+static void describe_inbox(struct weft_rows rows, enum weft_session_state state, char *text,
+                           size_t bytes)
+{
+    struct weft_inbox_row inbox;
+    if (!weft_next_inbox(&rows, &inbox) || (inbox.messages == 0 && inbox.expiry_s == 0))
+        return;
+    size_t used = (size_t)snprintf(text, bytes, "; inbox: %u messages, %llu bytes", inbox.messages,
+                                   (unsigned long long)inbox.bytes);
+    if (inbox.expiry_s > 0)
+        (void)snprintf(text + used, bytes - used,
+                       state == WEFT_SESSION_ACTIVE ? "; expires %u s after a disconnect"
+                                                    : "; expires in %u s",
+                       inbox.expiry_s);
+}
+
 int cmd_session_get(struct ctl *ctl)
 {
     static const struct output_column columns[] = {{"key", "KEY", NULL, OUTPUT_TEXT, false},
@@ -393,9 +415,10 @@ int cmd_session_get(struct ctl *ctl)
     if (keys == NULL)
         fill_subscriptions(entry, &subscriptions);
     cJSON *shown = rows_by_key(entry);
-    char footer[96];
-    (void)snprintf(footer, sizeof footer, "moves between nodes: %u, copies on other nodes: %u",
-                   row.epoch, row.copies);
+    char inbox[112] = "", footer[208];
+    describe_inbox(result->rows, row.state, inbox, sizeof inbox);
+    (void)snprintf(footer, sizeof footer, "moves between nodes: %u, copies on other nodes: %u%s",
+                   row.epoch, row.copies, inbox);
     const struct output_view view = {
         .rows = shown, .columns = columns, .columns_count = 2, .footer = footer};
     bool is_written = output_write(&ctl->output, entry, &view);

@@ -40,7 +40,9 @@ static const struct argp_option list_options[] = {
     {"keys", FLAG_KEYS, "K,..", 0, "show these properties; *F all fixed ones, *U all others", 0},
     {"limit", FLAG_LIMIT, "N", 0, "at most N sessions (default 100; all as csv and jsonl)", 0},
     {"sort", FLAG_SORT, "K", 0,
-     "by id, state, node or a property; $Lag: most lagging first; $Calls: busiest first", 0},
+     "by id, state, node or a property; $Lag: most lagging first; $Calls: busiest first; "
+     "$Inbox: longest inbox first",
+     0},
     {0},
 };
 
@@ -369,9 +371,9 @@ static const struct subcommand subcommands[] = {
      "  weftctl check cluster --nodes 3\n"
      "  weftctl -t 60s check cluster --nodes 3\n\n"
      "Waits at most --timeout. If --servers names one node, that node must be ready itself. Exit "
-     "codes are those of Nagios: 0 OK; 1 WARNING: all are ready but do not agree, or there are "
-     "more; 2 CRITICAL: nodes are missing or not ready; 3 UNKNOWN: the check itself failed, such "
-     "as on a wrong command line, login or permission.\n\n"
+     "codes are those of Nagios: 0 OK; 1 WARNING: all are ready but do not agree, there are "
+     "more, or sessions await replicas; 2 CRITICAL: nodes are missing or not ready; 3 UNKNOWN: the "
+     "check itself failed, such as on a wrong command line, login or permission.\n\n"
      "With --storage, unsaved topics, files set aside and history evicted within the last hour are "
      "a WARNING, and 60 s without saving are CRITICAL.\n",
      check_options, cmd_node_cluster_check},
@@ -407,7 +409,8 @@ static const struct subcommand subcommands[] = {
      "  weftctl session ls\n"
      "  weftctl session ls -f \"tier is 'trial' and not has desk\" --keys '*U'\n"
      "  weftctl session ls --keys '$Principal,tier' --sort tier --limit 1000\n"
-     "  weftctl session ls -o wide --sort '$Lag' --limit 5\n",
+     "  weftctl session ls -o wide --sort '$Lag' --limit 5\n"
+     "  weftctl session ls -o wide -f '$Name is \"pump-7\"'\n",
      list_options, cmd_session_ls},
     {"session", "get", "ID", 1, 1, SUBCOMMAND_LISTING, "show a session and its properties",
      "  weftctl session get 6731a0c19e02b7d4-99c2f3a1b2c3d4e5\n"

@@ -45,8 +45,8 @@ static const struct argp_option flags[] = {
     {"insecure", OPTION_INSECURE, NULL, 0,
      "allow a non-loopback host without keys: for private networks only", 2},
     {"web", OPTION_WEB, NULL, 0,
-     "serve WebSocket clients, the HTTP API, the dashboard, health checks and metrics on "
-     "127.0.0.1:8310 (settings web.*)",
+     "serve WebSocket clients, the dashboard, health checks and metrics on 127.0.0.1:8310 "
+     "(settings web.*); the HTTP API also needs web.api",
      2},
     {"mqtt", OPTION_MQTT, NULL, 0, "serve MQTT clients on 127.0.0.1:1883 (settings mqtt.*)", 2},
     {.doc = "Keys (CURVE), all three or none:", .group = 6},

@@ -178,6 +178,21 @@ groups:
           summary: "{{ $value }} sessions on {{ $labels.instance }} have no replica"
           todo: "Their queued messages and wills would be lost with this node. Restore its peers or the network, and check that they run 0.4.0 or later and that copies.number is not 0."
 
+      - alert: WeftInboxesNearLimit
+        expr: weft_inbox_bytes / weft_inbox_limit_bytes > 0.8
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "inboxes use {{ $value | humanizePercentage }} of memory.inboxes on {{ $labels.instance }}"
+          todo: "`weftctl session ls -o wide --sort '$Inbox'` lists the longest inboxes. Close abandoned sessions, or raise memory.inboxes. At the limit, acknowledged messages are dropped."
+
+      - alert: WeftInboxFull
+        expr: increase(weft_emit_dropped_inbox_total[15m]) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} drops acknowledged messages because an inbox is full"
+          todo: "`inbox-full` in its log names a session, and `weftctl session ls -o wide --sort '$Inbox'` lists the longest inboxes. Bring those clients back or close their sessions, or raise sessions.inbox_messages, sessions.inbox_bytes or memory.inboxes."
+
       - alert: WeftHistoryNearLimit
         expr: weft_history_bytes / weft_history_limit_bytes > 0.8
         for: 5m

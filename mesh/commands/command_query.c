@@ -240,6 +240,7 @@ static void query_status(struct commands *commands, struct command_result *reply
         .shared_is_refused = commands->env.status->shared_is_refused,
         .rights_hash = permissions_hash(config->permissions, config->permissions_count),
         .copies_due = session_replicator_waiting(commands->failover),
+        .named_due = durable_sessions_due(commands->durable),
         .wall_ms = commands->env.context->wall_ms,
         .everyone = span_text(config->rooms_everyone),
     };
@@ -413,9 +414,10 @@ enum { PAGE_MAX = 16384 };
 /* Sorting one session takes about 100 ns, as long as this many tests of a filter. */
 enum { SORT_TESTS = 24 };
 
-/* Sort keys that are not properties: the queue delay, and the peak calls per second. By lag,
- * disconnected sessions come last, because their delay does not reflect the client's speed. */
-static const char by_lag[] = "$Lag", by_calls[] = "$Calls";
+/* Sort keys that are not properties: the queue delay, the peak calls per second, and the messages
+ * in the inbox. By lag, disconnected sessions come last, because their delay does not reflect the
+ * client's speed. */
+static const char by_lag[] = "$Lag", by_calls[] = "$Calls", by_inbox[] = "$Inbox";
 
 struct candidate {
     uint32_t metric; /* 0 unless sorted by one */
@@ -483,6 +485,13 @@ static bool may_sort(struct commands *commands, const struct matching *matching)
     return filter_budget_charge(&budget, (uint64_t)matching->count * SORT_TESTS);
 }
 
+static uint32_t count_inbox(const struct commands *commands, const struct session *session)
+{
+    struct session_row row = {0};
+    durable_describe(commands->durable, session, &row);
+    return row.inbox_messages;
+}
+
 /* Puts the page's sessions to the front of `ids`, in order. Returns false if memory is used up. */
 static bool order_by(struct commands *commands, struct span key, struct matching *matching,
                      uint32_t max_rows)
@@ -494,6 +503,7 @@ static bool order_by(struct commands *commands, struct span key, struct matching
         return false;
     bool is_by_lag = span_equal(key, span_text(by_lag));
     bool is_by_calls = span_equal(key, span_text(by_calls));
+    bool is_by_inbox = span_equal(key, span_text(by_inbox));
     for (uint32_t i = 0; i < matching->count; i++) {
         const struct session *session = sessions_find(commands->env.sessions, matching->ids[i]);
         struct candidate next = {.age = i};
@@ -501,6 +511,8 @@ static bool order_by(struct commands *commands, struct span key, struct matching
             next.metric = send_queue_lag_ms(&session->outbound);
         else if (is_by_calls)
             next.metric = session->rate.peak.calls;
+        else if (is_by_inbox)
+            next.metric = count_inbox(commands, session);
         else if (!is_by_lag)
             (void)properties_find(&session->properties, key, &next.value);
         offer_candidate(heap, max_rows, &next);

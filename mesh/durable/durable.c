@@ -226,6 +226,19 @@ void durable_describe(const struct durable *durable, const struct session *sessi
         row->expiry_s = (uint32_t)((host->expires_ns - now_ns + second_ns - 1) / second_ns);
 }
 
+uint32_t durable_sessions_due(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    bool has_peer = false;
+    for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        /* is_current follows a new member only with the next tick. */
+        has_peer = peer->is_member && (peer->is_current ||
+                                       topics_peer_is_current(durable->env.topics, peer->instance));
+    }
+    bool can_replicate = has_peer && durable->env.context->config->copies_number > 0;
+    return durable->unhosted + (can_replicate ? durable->unreplicated : 0);
+}
+
 /* ---- members ---- */
 
 /* A silent member may mean that this node is cut off. With writes.min_members, nothing commits

@@ -39,6 +39,10 @@ bool durable_holds_input(const struct durable *durable);
 void durable_describe(const struct durable *durable, const struct session *session,
                       struct session_row *row);
 
+/* Returns sessions_unreplicated, without the sessions for which waiting would not help because
+ * copies.number is 0 or no member supports their replicas. */
+uint32_t durable_sessions_due(const struct durable *durable);
+
 /* Handles REPLICATE or REPLICATED from a member. An error is a protocol violation. */
 enum error durable_from_node(struct durable *durable, uint64_t instance,
                              const struct message *message);

@@ -225,11 +225,13 @@ static bool may_expire(struct sessions *sessions)
 static void expire_session(struct sessions *sessions, struct session *session, bool is_revoked)
 {
     count(sessions->context, is_revoked ? COUNTER_sessions_revoked : COUNTER_sessions_expired);
-    drop_connection(sessions,
-                    session); /* released JavaScript clients do not reconnect after GOODBYE */
+    struct span text = {0};
+    if (transport_traits_of(session->transport)->receives_login_end)
+        text = span_text(is_revoked ? "the credentials were revoked" : "the login has expired");
+    else
+        drop_connection(sessions, session);
     sessions_close(sessions, session,
-                   is_revoked ? CLOSE_REASON_ACCESS_DENIED : CLOSE_REASON_EXPIRED,
-                   (struct span){0});
+                   is_revoked ? CLOSE_REASON_ACCESS_DENIED : CLOSE_REASON_EXPIRED, text);
 }
 
 void reauth_revoke(struct sessions *sessions, struct session *session, uint32_t delay_ms)

@@ -40,6 +40,7 @@ static const struct transport_traits traits[] = {
             .has_descending_connections = true,
             .joins_everyone = true,
             .has_default_credentials = true,
+            .receives_login_end = true,
             .has_certificates = true,
         },
 };

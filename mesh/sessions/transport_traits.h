@@ -23,6 +23,9 @@ struct transport_traits {
     /* If the chain is just `anonymous`, a principal and credentials are ignored. Devices such as
      * Tasmota's send default ones. */
     bool has_default_credentials;
+    /* It gets GOODBYE when its login expires or is revoked. Other connections are only closed,
+     * because released JavaScript clients do not reconnect after GOODBYE. */
+    bool receives_login_end;
     bool has_certificates; /* a frame's `owner` comes from a TLS certificate, not a CURVE key */
 };
 

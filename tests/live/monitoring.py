@@ -64,7 +64,8 @@ HEALTHY |= at_a(
     grants_suspended="0x80", grant_bytes="10x80", grant_limit_bytes="100x80",
     grant_writes_unconfirmed_total="0x70 1x10", grant_writes_refused_total="0x80",
     room_calls_refused_total="0+1x80", calls_over_limit_total="0+1x80",
-    sessions_refused_address_total="0+1x80", sessions_refused_rate_total="0x80")
+    sessions_refused_address_total="0+1x80", sessions_refused_rate_total="0x80",
+    inbox_bytes="80x80", inbox_limit_bytes="100x80", emit_dropped_inbox_total="5x80")
 
 # What is different when an alert must fire.
 ILL = {
@@ -94,6 +95,8 @@ ILL = {
     "WeftTopicsFileSetAside": at_a(topics_file_copies="1x80"),
     "WeftWritesUnreplicated": at_a(writes_unreplicated_total="0+1x80"),
     "WeftSessionsUnreplicated": at_a(sessions_unreplicated="3x80"),
+    "WeftInboxesNearLimit": at_a(inbox_bytes="81x80"),
+    "WeftInboxFull": at_a(emit_dropped_inbox_total="0x70 1x10"),
     "WeftHistoryNearLimit": at_a(history_bytes="81x80"),
     "WeftHistoryEvicted": at_a(history_evicted_total="0x70 1x10"),
     "WeftJwksStale": at_a(jwks_age_seconds="3000+15x80"),
@@ -120,6 +123,7 @@ FURTHER = [
     (at_a(sessions_unreplicated="3x80", members_expected="1x80") | ALONE, []),
     (at_a(sessions_unreplicated="3x80") | ALONE, ["WeftSessionsUnreplicated"]),
     (at_a(sessions_unreplicated="0x75 3 0x5"), []),  # replicas are rebuilt after a failover
+    (at_a(inbox_bytes="10x70 99x4 10x6"), []),  # a burst that subscribers catch up with
     (at_a(tokens_deferred_total="0+1x80"), []),  # tokens with unknown key ids
     (at_a(jwks_fetches_failed_total="0+1x80"), []),  # the cached keys suffice
 ]

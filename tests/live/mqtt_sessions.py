@@ -15,10 +15,10 @@ sys.path.insert(0, os.path.dirname(__file__))
 from _http import api_key  # noqa: E402
 from _identity import Key, key_set, write  # noqa: E402
 from _mesh import BIN, LIMIT_S, Mesh, Node, check, run_tests, wait_until  # noqa: E402
-from _mqtt import (BAD_LOGIN, CONNACK, NOT_AUTHORIZED, PINGREQ, PINGRESP, PUBACK,  # noqa: E402
-                   PUBREC, SHUTTING_DOWN, TOO_LARGE, V3, V5, Client, WebSocketStream, Will, cluster,
-                   connect, connect_packet, expect_messages, packet, publish_packet,
-                   remaining_messages, resume, settings, start)
+from _mqtt import (BAD_LOGIN, CONNACK, DISCONNECT, NOT_AUTHORIZED, PINGREQ,  # noqa: E402
+                   PINGRESP, PUBACK, PUBREC, SHUTTING_DOWN, TOO_LARGE, V3, V5, Client,
+                   WebSocketStream, Will, cluster, connect, connect_packet, expect_messages, packet,
+                   publish_packet, remaining_messages, resume, settings, start)
 from _python import until, weft  # noqa: E402
 from _tls import ECDSA, Pair, openssl  # noqa: E402
 from _web import metrics  # noqa: E402
@@ -77,8 +77,54 @@ def passwords_and_tokens_authenticate(mesh: Mesh) -> None:
     write(mesh, "users", "")
     a.signal(signal.SIGHUP)
     for revoked in (meter, clients[0]):
-        revoked.wait_closed()
+        revoked.expect_closed(NOT_AUTHORIZED)
     clients[2].ping()
+
+
+def expect_reason(client: Client, code: int, text: str) -> None:
+    """Requires a DISCONNECT with this reason, after any deliveries."""
+    client.acknowledges = False
+    got = client.expect(DISCONNECT)
+    check(got.code == code and text in got.properties.get("reason", ""), f"{code:#x} {text}: {got}")
+    check(client.wait_closed() is None, "the connection ends")
+
+
+def disconnect_gives_the_reason(mesh: Mesh) -> None:
+    key = Key("one")
+    [a] = cluster(mesh, 1, *configure(mesh, ["jwt", "anonymous"], {"member": ["*"]}, **{
+        "auth.grace": "1s", "shared.file": os.path.join(mesh.folder, "shared"),
+        "sessions.queue_bytes": "2MiB",
+        "jwt": {"keys": write(mesh, "keys", key_set(key.jwk())), "audience": "live",
+                "default_roles": "member"}}))
+    watcher = connect(a, "watcher")
+    watcher.subscribe("status")
+
+    def log_in_briefly() -> Client | None:  # on a slow machine, the token can expire on its way
+        client = Client(a)
+        code = client.login("brief", session_expiry=3600, will=Will("status"),
+                            password=key.token(exp=int(time.time()) + 1)).code
+        return client if code == 0 else None
+
+    expect_reason(wait_until(log_in_briefly, "a login"), NOT_AUTHORIZED, "expired")
+    expect_messages(watcher, watcher, [b"offline"])
+    device = resume(a, "brief", password=key.token())
+    mesh.ctl(a, "config", "set", "user ada")
+    expect_reason(device, NOT_AUTHORIZED, "denies this principal")
+
+    device = connect(a, "closed")
+    mesh.ctl(a, "session", "close", "-f", "$Name is 'closed'", "--reason", "maintenance")
+    expect_reason(device, 0x98, "maintenance")
+
+    device = connect(a, "slow")
+    device.subscribe("big/#", 0)
+
+    def overflows() -> bool:
+        for _ in range(8):  # distinct topics, so that conflation does not help
+            watcher.publish(f"big/{watcher.last_id}", b"x" * 200000, retain=True)
+        return bool(mesh.counters(a)["clients_too_slow"])
+
+    wait_until(overflows, "the client that does not read is closed")
+    expect_reason(device, 0x97, "queue is full")
 
 
 def certify(mesh: Mesh, name: str, authority: Pair, server: Pair) -> ssl.SSLContext:
@@ -367,8 +413,8 @@ def a_slow_subscriber_receives_the_latest_of_20000_retained_messages(mesh: Mesh)
             read()
 
 
-run_tests([passwords_and_tokens_authenticate, tls_carries_mqtt_and_client_certificates,
-           websockets_carry_packets_in_any_framing,
+run_tests([passwords_and_tokens_authenticate, disconnect_gives_the_reason,
+           tls_carries_mqtt_and_client_certificates, websockets_carry_packets_in_any_framing,
            permissions_apply_to_publishing_subscribing_and_wills,
            a_revoked_grant_withholds_queued_messages,
            a_rate_limit_slows_a_publisher_and_loses_nothing_acknowledged,

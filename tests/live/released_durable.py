@@ -6,7 +6,7 @@ from typing import Any
 
 sys.path.insert(0, os.path.dirname(__file__))
 import _mqtt  # noqa: E402
-from _mesh import Mesh, check, wait_until  # noqa: E402
+from _mesh import Mesh, check  # noqa: E402
 from _releases import for_releases, run_with_releases, start  # noqa: E402
 
 
@@ -22,10 +22,13 @@ def only_new_nodes_hold_replicas(mesh: Mesh, release: Any) -> None:
         device.disconnect()
     _mqtt.connect(a).publish("data", b"before", 1)
     check(mesh.counters(a)["sessions_unreplicated"] == len(names), "the old node holds no replica")
+    mesh.wait_agreed(old, a)  # `check cluster` does not wait for what cannot happen
+    listed = mesh.ctl(old, "session", "ls")[0]
+    check(all(name in listed for name in names), f"the old node accepts the key $Name: {listed}")
 
     b = _mqtt.start(mesh, "b", seeds=[old])
     mesh.wait_agreed(old, a, b)
-    wait_until(lambda: mesh.counters(a)["sessions_unreplicated"] == 0, "a new node holds them all")
+    check(mesh.counters(a)["sessions_unreplicated"] == 0, "after OK, a new node holds them all")
     a.kill()
     writer = _mqtt.connect(b)
     writer.publish("data", b"after", 1)
