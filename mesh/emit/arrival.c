@@ -6,6 +6,7 @@
  *      addresses it too, and then the copy that comes second is dropped. */
 #include "mesh/emit/arrival.h"
 
+#include "mesh/emit/downgrades.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
 #include "mesh/queue/outbox.h"
@@ -190,6 +191,8 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
         count(arrival->emitter->env.context, COUNTER_emit_deduplicated); /* (A3) */
         return ERROR_OK;
     }
+    if (level == 0)
+        level = downgrades_level(arrival->emitter, recipient, arrival->fields->path);
     return deliver(arrival, recipient, emit_lower_level(target->delivery, (uint8_t)level), NULL);
 }
 

@@ -6,6 +6,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 
 #include "mesh/emit/barrier.h"
+#include "mesh/emit/downgrades.h"
 #include "mesh/emit/following.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
@@ -296,6 +297,7 @@ static bool subscribe(struct emitter *emitter, struct session *session,
     uint64_t id = interest_index_id(fields->group, fields->selector);
     struct emit_subscription *subscription = emit_subscription_of(emitter, recipient, id);
     bool is_new = subscription == NULL;
+    uint8_t former_level = is_new ? 0 : subscription->level;
     bool replays = fields->group.bytes == 0 && (fields->replay == TOPIC_REPLAY_ALWAYS ||
                                                 (fields->replay == TOPIC_REPLAY_IF_NEW && is_new));
     if (replays && !replay_reserve(emitter, recipient))
@@ -310,6 +312,8 @@ static bool subscribe(struct emitter *emitter, struct session *session,
             replay_expect(emitter, subscription);
         sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);
         emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
+        if (fields->group.bytes == 0 && fields->delivery == 0)
+            downgrades_add(emitter, recipient, fields->selector, former_level);
         reply.barrier = barrier_request(emitter);
         if (is_new && !reply.is_silent)
             subscription->unknown_until = reply.barrier;
@@ -371,12 +375,15 @@ static bool unsubscribe(struct emitter *emitter, struct session *session,
         recipient == NULL ? NULL : emit_subscription_of(emitter, recipient, id);
     if (subscription == NULL)
         return false;
+    uint8_t former_level = subscription->level;
     remove_subscription(emitter, subscription, false);
     if (fields->group.bytes > 0)
         recipient_reassign(emitter, recipient, id, REASSIGN_ALL);
     following_update(emitter, recipient);
     sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
+    if (fields->group.bytes == 0)
+        downgrades_add(emitter, recipient, fields->selector, former_level);
     /* It follows the replies to earlier SUBSCRIBEs, but needs no barrier of its own. */
     uint64_t barrier = recipient->unanswered > 0 ? emitter->barrier.wanted : 0;
     replies_add(emitter, recipient, (struct reply){.correlation = correlation, .barrier = barrier});

@@ -8,6 +8,7 @@
  *      learn of acknowledgements late. They can thus tell what its client may have. */
 #include "mesh/emit/recipient.h"
 
+#include "mesh/emit/downgrades.h"
 #include "mesh/emit/groups.h"
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
@@ -77,6 +78,7 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
     list_remove(&emitter->shrinking, &recipient->shrinking);
     inbox_clear(&emitter->store, &recipient->inbox);
     forget_losses(emitter, recipient);
+    downgrades_forget(emitter, recipient, UINT64_MAX);
     while (recipient->keys.first != NULL)
         window_remove_key(emitter, recipient,
                           EMIT_ITEM(recipient->keys.first, window_key, of_recipient));

@@ -2,6 +2,7 @@
 #include "mesh/emit/replies.h"
 
 #include "mesh/emit/barrier.h"
+#include "mesh/emit/downgrades.h"
 #include "mesh/emit/replay.h"
 
 enum { AWAITS_BARRIER, AWAITS_COMMIT };
@@ -18,6 +19,7 @@ static void send_reply(struct emitter *emitter, const struct reply *reply)
     struct recipient *recipient = emit_deref(emitter, reply->recipient);
     if (recipient == NULL)
         return;
+    downgrades_forget(emitter, recipient, emitter->committed);
     bool is_awaited = !reply->is_silent && recipient->connection == reply->recipient.connection;
     if (is_awaited) {
         recipient->unanswered--;

@@ -98,6 +98,7 @@ struct recipient {
     struct session *session;
     uint64_t number; /* never reused; references from the window name it */
     struct list subscriptions;
+    struct list downgrades; /* see downgrades.h */
     uint32_t subscriptions_bytes;
     uint32_t subscribes; /* counts its SUBSCRIBEs */
     struct inbox inbox;
