@@ -179,3 +179,31 @@ Test(hosting, a_message_that_follows_its_session_does_not_repeat_at_level_0)
     EXPECT(publisher, "ok");
     EXPECT_VALUES(device, "1");
 }
+
+/* Lowers the level for jobs/a on a node that fails before its replica has the change. */
+static void fail_while_lowering(enum kind kind)
+{
+    devices_begin();
+    devices_start(2);
+    uint32_t device = devices_subscriber(1, 0), publisher = emitters_open(0);
+    SUBSCRIBE(device, "jobs/a", .delivery = 2);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    emitters_request(device, kind, (struct subscription){.selector = span_text("jobs/a")});
+    EMIT(publisher, "jobs/a", "1", .delivery = 2);
+    EMIT(publisher, "jobs/b", "2", .delivery = 2);
+    cluster_wait_ms(5);
+    EXPECT(device, "jobs/b=2");
+    cluster_crash(1);
+    devices_await(publisher, KIND_EMITTED);
+    EXPECT_VALUES(devices_resume(0, DURABLE()), "1");
+}
+
+Test(lowering, a_level_applies_until_its_removal_is_replicated, .fini = cluster_end)
+{
+    fail_while_lowering(KIND_UNSUBSCRIBE);
+}
+
+Test(lowering, a_level_applies_until_its_replacement_is_replicated, .fini = cluster_end)
+{
+    fail_while_lowering(KIND_SUBSCRIBE);
+}
