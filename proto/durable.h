@@ -44,13 +44,15 @@ enum durable_op_type {
     DURABLE_STATE = 3,   /* the session `handle`, or its changes */
     DURABLE_DROP = 4,    /* the receiver drops its replica of the session `handle` */
     DURABLE_SWEEP = 5,   /* the receiver drops the sender's stale replicas; it has the buckets
-                            whose bits are in `number`, as of the ticket `version` */
+                            whose bits are in `number`, as of the placement `version` */
     DURABLE_PIECE = 6,   /* `bytes` are the part at `offset` of an operation of `total` bytes */
     DURABLE_TAKE = 7, /* a client wants the name `bytes`, which has this `number`, at the sender */
     DURABLE_GONE = 8, /* answers TAKE: the session with that name and number has ended */
-    DURABLE_RELEASE = 9, /* answers a transfer: the session `handle` is safe at the sender */
-    DURABLE_OUSTED = 10, /* the sender adopted that name, number and version while the receiver
+    DURABLE_RELEASE = 9,   /* answers a transfer: the session `handle` is safe at the sender */
+    DURABLE_OUSTED = 10,   /* the sender adopted that name, number and version while the receiver
                             was considered dead, and has emitted the will or served the client */
+    DURABLE_SURVIVED = 11, /* these buckets of the lost host `handle`, as in its SWEEP, have been
+                              continued and replicated again */
 };
 
 /* Why a STATE transfers the session to its receiver. */
@@ -100,7 +102,7 @@ struct durable_record {
     struct span properties;                       /* groups of struct property */
     struct span subscriptions;                    /* groups of struct subscription */
     struct span nodes;                            /* u64 instances: its host and its replicas */
-    uint64_t ticket;                              /* of its host when it wrote this; it ascends */
+    uint64_t placement; /* counts the changes of its host's replica targets */
 };
 
 /* The value of a name in the directory. Of two sessions with one name, the one that is higher in

@@ -321,11 +321,11 @@ static bool supersedes(const struct name_entry *host, const struct named *named,
 void adoption_name_seen(struct durable *durable, const struct name_key *key,
                         const struct name_entry *entry)
 {
-    struct named *named = named_find_orphan(durable, key);
-    if (named == NULL)
-        return;
-    const struct durable_record record = state_codec_record(durable, named);
-    if (supersedes(entry, named, &record)) {
+    for (struct named *named = named_find_orphan(durable, key); named != NULL;
+         named = named->replica.next_orphan) {
+        const struct durable_record record = state_codec_record(durable, named);
+        if (!supersedes(entry, named, &record))
+            continue;
         named->replica.successor = entry->instance;
         named_set_orphan(durable, named, true, entry->instance);
     }

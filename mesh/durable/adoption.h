@@ -12,7 +12,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
 /* Makes a peer's replicas orphans, or ordinary replicas again. O(sessions). */
 void adoption_mark_orphans(struct durable *durable, const struct durable_peer *peer);
 
-/* Notes another node's new directory entry of a name, which may be gone before the next review. */
+/* Notes any node's new directory entry of a name, which may be gone before the next review. */
 void adoption_name_seen(struct durable *durable, const struct name_key *key,
                         const struct name_entry *entry);
 

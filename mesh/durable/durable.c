@@ -83,13 +83,13 @@ static void on_name_registered(void *self, const struct handler *handler)
         return;
     if (!entry.name.is_served && handler->shard->visibility == SHARD_LIVE)
         routes_note_continued(durable->emitter, entry.session, entry.name.base_epoch);
+    adoption_name_seen(durable, &key, &entry);
     if (entry.instance == durable->env.context->instance)
         return;
     struct named *named = named_find_key(durable, &key);
     if (named != NULL)
         named_wake(durable, named);
     named_wake_login(durable, &key);
-    adoption_name_seen(durable, &key, &entry);
 }
 
 /* ---- lifecycle ---- */

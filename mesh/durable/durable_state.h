@@ -99,6 +99,7 @@ struct replica_part {
     uint8_t rank;
     bool is_stale; /* its source has restarted the stream, and may have changed it since */
     struct list_node in_orphans;
+    struct named *next_orphan; /* with the same name */
     struct list_node in_returning;
 };
 
@@ -126,6 +127,11 @@ struct oust {
     uint64_t number, version;
 };
 
+/* The buckets of a lost host that this node or its predecessors have continued. */
+struct survived_host {
+    uint64_t instance, buckets, placement;
+};
+
 /* A member, or a former one. */
 struct durable_peer {
     uint64_t instance;
@@ -145,8 +151,8 @@ struct durable_peer {
         uint64_t progress_ns;        /* of the last acknowledgment, or the first chunk after it */
         uint64_t ping_ns, rewind_ns; /* when these may happen again */
         uint64_t pause_ns;
-        uint64_t buckets; /* of which it was a target at the last sweep */
-        bool has_failed;  /* it gets no replicas until it answers after pause_ns */
+        uint64_t placement; /* of the last DURABLE_SWEEP */
+        bool has_failed;    /* it gets no replicas until it answers after pause_ns */
         bool needs_sweep;
         struct chain ousts; /* until they are acknowledged */
         bool has_new_ousts;
@@ -155,7 +161,8 @@ struct durable_peer {
     struct {
         struct op_reader ops;
         uint64_t stream, index, probe;
-        uint64_t buckets, ticket; /* of its last DURABLE_SWEEP */
+        bool has_stale;
+        uint64_t buckets, placement; /* of its last DURABLE_SWEEP */
         uint32_t replicas;
         bool must_acknowledge, has_gap, is_broken, is_full;
     } in;
@@ -243,6 +250,8 @@ struct durable {
         uint32_t count;
         struct durable_peer *peers[TARGETS_OF_BUCKET_MAX];
     } targets[RECORD_BUCKETS];
+    uint64_t placement;   /* counts their changes */
+    bool reports_buckets; /* it has a file, and has had a session */
 
     uint64_t ticket;     /* covers the changes since the last flush */
     struct list urgent;  /* sessions with changes that something waits for */
@@ -258,7 +267,7 @@ struct durable {
     uint64_t stop_ticket;
 
     struct list orphans;           /* replicas whose source is lost */
-    struct hashmap orphans_by_key; /* one of each name */
+    struct hashmap orphans_by_key; /* the first of each name */
     uint32_t unhosted;             /* of these, those that no live node is known to host */
     uint64_t orphans_ns;           /* when they are reviewed next */
     uint64_t restored_ns;          /* since when those from the file may be adopted; 0: not yet */
@@ -291,8 +300,9 @@ struct durable {
     } file;
 
     struct {
-        uint64_t hosts[SURVIVED_MAX]; /* a ring; see survivors.h */
+        struct survived_host hosts[SURVIVED_MAX]; /* a ring; see survivors.h */
         uint32_t count;
+        bool is_due; /* the targets may lack some */
     } survived;
 };
 

@@ -256,6 +256,31 @@ static void publish_gauge(struct durable *durable)
         (uint64_t)durable->unreplicated + durable->unhosted;
 }
 
+/* Without memory, an orphan is in no chain, and only its reviews see other hosts. */
+static void link_orphan(struct durable *durable, struct named *named)
+{
+    struct named *first = named_find_orphan(durable, &named->key);
+    if (hashmap_put(&durable->orphans_by_key, name_index_hash(&named->key), named->slot))
+        named->replica.next_orphan = first;
+}
+
+static void unlink_orphan(struct durable *durable, struct named *named)
+{
+    struct named *at = named_find_orphan(durable, &named->key), *next = named->replica.next_orphan;
+    named->replica.next_orphan = NULL;
+    if (at == named) {
+        hashmap_remove(&durable->orphans_by_key, name_index_hash(&named->key));
+        if (next != NULL &&
+            !hashmap_put(&durable->orphans_by_key, name_index_hash(&named->key), next->slot))
+            require_memory_failed();
+        return;
+    }
+    while (at != NULL && at->replica.next_orphan != named)
+        at = at->replica.next_orphan;
+    if (at != NULL)
+        at->replica.next_orphan = next;
+}
+
 void named_set_orphan(struct durable *durable, struct named *named, bool is_orphan,
                       uint64_t seen_at)
 {
@@ -264,11 +289,10 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
     durable->unhosted -= was_orphan && replica->seen_at == 0;
     if (is_orphan && !was_orphan) {
         list_append(&durable->orphans, &replica->in_orphans);
-        (void)hashmap_put(&durable->orphans_by_key, name_index_hash(&named->key), named->slot);
+        link_orphan(durable, named);
     } else if (!is_orphan && was_orphan) {
         list_remove(&durable->orphans, &replica->in_orphans);
-        if (named_find_orphan(durable, &named->key) == named)
-            hashmap_remove(&durable->orphans_by_key, name_index_hash(&named->key));
+        unlink_orphan(durable, named);
     }
     /* After a restart, nothing would tell that its successor has ended it. */
     if (seen_at != 0)

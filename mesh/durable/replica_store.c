@@ -10,6 +10,7 @@
 #include "mesh/durable/named_login.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/durable/survivors.h"
 
 /* Marks all replicas of the peer as stale, or drops those that still are. O(sessions). */
 static void visit_stale(struct durable *durable, const struct durable_peer *peer, bool drops)
@@ -70,9 +71,14 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
             named_destroy(durable, named);
         break;
     case DURABLE_SWEEP:
-        visit_stale(durable, peer, true);
+        if (peer->in.has_stale)
+            visit_stale(durable, peer, true);
+        peer->in.has_stale = false;
         peer->in.buckets = op->number;
-        peer->in.ticket = op->version;
+        peer->in.placement = op->version;
+        break;
+    case DURABLE_SURVIVED:
+        survivors_add(durable, (struct survived_host){op->handle, op->number, op->version});
         break;
     case DURABLE_TAKE:
         named_login_take(durable, peer->instance, op);
@@ -98,6 +104,7 @@ static void begin_stream(struct durable *durable, struct durable_peer *peer, uin
     peer->in.is_broken = peer->in.is_full = false;
     op_stream_reader_clear(&peer->in.ops);
     visit_stale(durable, peer, false);
+    peer->in.has_stale = true;
 }
 
 enum error replica_store_receive(struct durable *durable, struct durable_peer *peer,

@@ -4,6 +4,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/durable/survivors.h"
 
 enum {
     PLACED_AT_ONCE = 256,            /* about a millisecond of work */
@@ -74,6 +75,8 @@ void replicator_choose_targets(struct durable *durable)
     durable->needs_sweep = true;
     for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++)
         has_changed = rank_bucket(durable, (uint8_t)bucket) || has_changed;
+    durable->placement += has_changed;
+    durable->survived.is_due = durable->survived.count > 0;
     for (uint32_t slot = 0; has_changed && (named = slots_next(&durable->named, &slot)) != NULL;) {
         if (named->session != NULL)
             replicator_place_later(durable, named);
@@ -256,21 +259,33 @@ static uint64_t buckets_of(const struct durable *durable, const struct durable_p
 }
 
 /* Once every session is placed, the stale replicas of earlier streams are of no use. A peer also
- * learns of the buckets that it has gained, because the file may never list it (survivors.h). */
+ * learns which buckets it has, because the file may never list it (survivors.h). */
 static void sweep_peers(struct durable *durable)
 {
     struct durable_peer *peer;
     durable->needs_sweep = false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        uint64_t buckets = durable->file.written_ns == 0 ? 0 : buckets_of(durable, peer);
-        bool has_gained = (buckets & ~peer->out.buckets) != 0;
-        peer->out.buckets = buckets;
-        if ((!peer->out.needs_sweep && !has_gained) || !is_usable(peer))
+        uint64_t buckets = durable->reports_buckets ? buckets_of(durable, peer) : 0;
+        bool is_outdated = buckets != 0 && peer->out.placement != durable->placement;
+        if ((!peer->out.needs_sweep && !is_outdated) || !is_usable(peer))
             continue;
+        peer->out.placement = buckets != 0 ? durable->placement : 0;
         peer->out.needs_sweep = false;
         op_stream_write(peer_stream_writer(durable, peer, false),
-                        &(struct durable_op){
-                            .type = DURABLE_SWEEP, .number = buckets, .version = durable->ticket});
+                        &(struct durable_op){.type = DURABLE_SWEEP,
+                                             .number = buckets,
+                                             .version = durable->placement});
+    }
+}
+
+/* Lets the targets answer for the hosts that this node has survived, should it be lost too. */
+static void pass_on_survived(struct durable *durable)
+{
+    struct durable_peer *peer;
+    durable->survived.is_due = false;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (is_usable(peer) && buckets_of(durable, peer) != 0)
+            survivors_write(durable, peer_stream_writer(durable, peer, false));
     }
 }
 
@@ -288,7 +303,12 @@ void replicator_flush(struct durable *durable)
     else if (durable->lazy.count > 0)
         durable_arm(durable, &durable->tick, durable->lazy_ns);
     place_some(durable);
+    if (!durable->reports_buckets && durable->named.count > 0 &&
+        durable->env.context->config->persists_topics)
+        durable->reports_buckets = durable->needs_sweep = true;
     if (durable->needs_sweep && durable->placing.count == 0)
         sweep_peers(durable);
+    if (durable->survived.is_due && durable->placing.count == 0 && durable->unhosted == 0)
+        pass_on_survived(durable);
     durable->ticket++;
 }

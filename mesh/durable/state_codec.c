@@ -59,7 +59,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .expires_in_ms = left_ms(durable, host->expires_ns),
         .will_in_ms = left_ms(durable, host->will_ns),
         .grace_ms = left_ms(durable, host->grace_ns),
-        .ticket = durable->ticket,
+        .placement = durable->placement,
     };
 }
 

@@ -1,5 +1,5 @@
-/* survivors.c - an entry has the kind of names. Its path is a letter and the host's instance, and its
- * value the buckets and the ticket of DURABLE_SWEEP. */
+/* survivors.c - an entry has the kind of names. Its path is a letter and the host's instance, and
+ * its value the buckets and the placement of DURABLE_SWEEP. */
 #include "mesh/durable/survivors.h"
 
 #include "mesh/durable/named.h"
@@ -21,38 +21,65 @@ static struct directory_entry entry_of(const struct durable *durable, uint64_t h
         .path = span_of(path, PATH_BYTES)};
 }
 
-/* Adds the host to the ring, and withdraws the entry of the oldest one if that is full. */
-static void remember_host(struct durable *durable, uint64_t host)
+static uint32_t count_hosts(const struct durable *durable)
+{
+    return durable->survived.count < SURVIVED_MAX ? durable->survived.count : SURVIVED_MAX;
+}
+
+void survivors_add(struct durable *durable, struct survived_host host)
 {
     uint8_t path[PATH_BYTES];
-    for (uint32_t i = 0; i < SURVIVED_MAX; i++) {
-        if (durable->survived.hosts[i] == host)
-            return;
+    if (host.instance == 0 || host.buckets == 0)
+        return;
+    for (uint32_t i = 0; i < count_hosts(durable); i++) {
+        struct survived_host *known = &durable->survived.hosts[i];
+        if (known->instance != host.instance)
+            continue;
+        if (host.placement > known->placement)
+            *known = host;
+        else if (host.placement == known->placement)
+            known->buckets |= host.buckets;
+        return;
     }
-    uint64_t *oldest = &durable->survived.hosts[durable->survived.count++ % SURVIVED_MAX];
-    const struct directory_entry entry = entry_of(durable, *oldest, path);
+    struct survived_host *oldest =
+        &durable->survived.hosts[durable->survived.count++ % SURVIVED_MAX];
+    const struct directory_entry entry = entry_of(durable, oldest->instance, path);
     directory_delete(durable->env.directory, &entry);
     *oldest = host;
 }
 
-void survivors_register(struct durable *durable, const struct durable_peer *host)
+void survivors_write(const struct durable *durable, struct op_writer *writer)
+{
+    uint32_t first = durable->survived.count - count_hosts(durable);
+    for (uint32_t i = first; i < durable->survived.count; i++) {
+        const struct survived_host *host = &durable->survived.hosts[i % SURVIVED_MAX];
+        op_stream_write(writer, &(struct durable_op){.type = DURABLE_SURVIVED,
+                                                     .handle = host->instance,
+                                                     .number = host->buckets,
+                                                     .version = host->placement});
+    }
+}
+
+void survivors_register(struct durable *durable, const struct durable_peer *lost)
 {
     uint8_t path[PATH_BYTES], value[VALUE_BYTES];
     struct writer writer;
-    if (host->in.buckets == 0)
-        return;
-    remember_host(durable, host->instance);
-    writer_init(&writer, value, sizeof value);
-    writer_u64(&writer, host->in.buckets);
-    writer_u64(&writer, host->in.ticket);
-    struct directory_entry entry = entry_of(durable, host->instance, path);
-    entry.value = span_of(value, sizeof value);
-    (void)directory_put(durable->env.directory, &entry); /* without memory, the file decides */
+    survivors_add(durable,
+                  (struct survived_host){lost->instance, lost->in.buckets, lost->in.placement});
+    for (uint32_t i = 0; i < count_hosts(durable); i++) {
+        const struct survived_host *host = &durable->survived.hosts[i];
+        writer_init(&writer, value, sizeof value);
+        writer_u64(&writer, host->buckets);
+        writer_u64(&writer, host->placement);
+        struct directory_entry entry = entry_of(durable, host->instance, path);
+        entry.value = span_of(value, sizeof value);
+        (void)directory_put(durable->env.directory, &entry); /* without memory, the file decides */
+    }
 }
 
 /* A record that is newer than the entry lists its replicas correctly. */
 static bool is_registered(const struct durable *durable, uint64_t host, uint32_t bucket,
-                          uint64_t ticket)
+                          uint64_t placement)
 {
     uint8_t bytes[PATH_BYTES];
     const struct handler_path *path = directory_registered_at(
@@ -62,7 +89,7 @@ static bool is_registered(const struct durable *durable, uint64_t host, uint32_t
         reader_init(&reader, handler_index_value(path->at[i]));
         uint64_t buckets = reader_u64(&reader);
         if (path->at[i]->shard->visibility == SHARD_LIVE && (buckets >> bucket & 1) != 0 &&
-            ticket <= reader_u64(&reader))
+            placement <= reader_u64(&reader))
             return true;
     }
     return false;
@@ -77,5 +104,5 @@ bool survivors_exist(const struct durable *durable, const struct named *named,
             return true;
     }
     reader_init(&reader, record->nodes);
-    return is_registered(durable, reader_u64(&reader), named_bucket(named), record->ticket);
+    return is_registered(durable, reader_u64(&reader), named_bucket(named), record->placement);
 }

@@ -2,15 +2,22 @@
  *
  * A record lists the nodes that shared the session, but the file may lack a replica that was placed
  * later. A host therefore reports in DURABLE_SWEEP which buckets it has placed on a member, and the
- * member registers that in the directory when the host is lost.
+ * member registers that in the directory when the host is lost. Once it has adopted and replicated
+ * those sessions, it passes this knowledge to its own replicas, so that it outlasts each node.
  * Memory: a directory entry for each of the last SURVIVED_MAX such hosts. */
 #ifndef WEFT_MESH_DURABLE_SURVIVORS_H
 #define WEFT_MESH_DURABLE_SURVIVORS_H
 
 #include "mesh/durable/durable_state.h"
 
-/* Registers the buckets of a lost member that this node has replicated. */
-void survivors_register(struct durable *durable, const struct durable_peer *host);
+/* Records that buckets of a lost host have been continued. */
+void survivors_add(struct durable *durable, struct survived_host host);
+
+/* Writes DURABLE_SURVIVED for each such host. */
+void survivors_write(const struct durable *durable, struct op_writer *writer);
+
+/* Adds a lost member whose buckets this node has replicated, and registers all such hosts. */
+void survivors_register(struct durable *durable, const struct durable_peer *lost);
 
 /* Returns whether a member has shared the session with the record's writer. O(members). */
 bool survivors_exist(const struct durable *durable, const struct named *named,

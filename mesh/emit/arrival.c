@@ -323,8 +323,8 @@ static void collect_all(const struct emitter *emitter, const struct list *subscr
                   CONTAINER_OF(at, struct emit_subscription, of_selector)->recipient, 0);
 }
 
-/* Handles a duplicate. If it is the retry of a retained message whose origin was lost, its value may
- * not be stored yet, so the sessions that have subscribed since have had neither. */
+/* Handles a duplicate. If it is the retry of a retained message whose origin was lost, its value
+ * may not be stored yet, so the sessions that have subscribed since have had neither. */
 static uint32_t deliver_to_newer(struct arrival *arrival)
 {
     struct emitter *emitter = arrival->emitter;

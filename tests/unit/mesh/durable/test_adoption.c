@@ -371,3 +371,22 @@ Test(adoption, a_copy_that_expired_on_node_2_in_a_partition_does_not_end_the_ses
 {
     fail_after_a_copy_has_expired_at(2);
 }
+
+Test(adoption, an_older_replica_does_not_revive_a_session_that_its_node_has_adopted_and_ended)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = 2;
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(1, 1));
+    cluster_hold(1, 2, CHANNEL_FORWARD); /* so node 2 keeps the replica from node 1 */
+    (void)devices_resume(0, DURABLE());
+    cluster_crash(1);
+    cluster_wait_ms(1000);
+    cluster_crash(0);
+    for (int ms = 0; ms < 5000 && devices_total(COUNTER_sessions_adopted) == 0; ms++)
+        cluster_wait_ms(1);
+    cr_assert_eq(devices_total(COUNTER_sessions_adopted), 1);
+    devices_goodbye(devices_open(2, (struct device){.is_fresh = true}), (struct client_goodbye){0});
+    cluster_wait_ms(7000);
+    (void)devices_open(2, DURABLE());
+}

@@ -223,6 +223,40 @@ Test(session_file, keeps_a_session_that_is_newer_than_what_the_survivor_has_had)
     (void)devices_resume(1, DURABLE(.name = "valve"));
 }
 
+Test(session_file, does_not_revive_a_session_after_its_replicas_have_been_lost_in_turn)
+{
+    devices_start(2);
+    (void)devices_subscriber(0, 1);
+    save(0);
+    cluster_crash(0);
+    devices_goodbye(devices_resume(1, DURABLE()), (struct client_goodbye){0});
+    for (uint32_t node = 2; node > 0; node--) {
+        devices_restart(node, 3 - node);
+        cluster_wait_ms(500);
+        cluster_crash(3 - node);
+        cluster_wait_ms(1000);
+    }
+    restore_beside_node_1();
+    (void)devices_open(0, DURABLE());
+}
+
+Test(session_file, restores_a_session_whose_host_and_replica_were_lost_together)
+{
+    devices_start(3);
+    (void)devices_subscriber(0, 1);
+    save(0);
+    save(1);
+    uint32_t replica = files[1].count > 0 ? 1 : 2;
+    cluster_crash(0);
+    cluster_crash(replica);
+    cluster_wait_ms(1000);
+    cluster_nodes[0].config.seeds = 1;
+    cluster_nodes[0].seed = 3 - replica;
+    restore(0);
+    cluster_wait_ms(5000);
+    (void)devices_resume(0, DURABLE());
+}
+
 Test(session_file, rejects_a_malformed_block)
 {
     const struct mesh_input clocks = {.now_ns = cluster_now_ns};
