@@ -39,8 +39,7 @@ static bool has_contact(const struct durable *durable)
     const struct durable_peer *peer;
     const struct session *session;
     /* An event stream sends nothing, but a broken connection would have timed out by now. */
-    bool is_late =
-        durable_now_ns(durable) - durable->isolation.since_ns > SESSION_IDLE_TIMEOUT_NS;
+    bool is_late = durable_now_ns(durable) - durable->isolation.since_ns > SESSION_IDLE_TIMEOUT_NS;
     if (is_recent(durable, durable->emitter->heard_ns))
         return true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
@@ -84,7 +83,8 @@ static void look_for_contact(struct durable *durable)
     isolation->poll_ns = durable_poll_ns(durable, isolation->since_ns);
     if (has_contact(durable)) {
         /* The longer it has lasted, the more likely others have acted for this node's sessions. */
-        uint64_t until_ns = now_ns + (waited_ns < REJOIN_MS * MS_NS ? waited_ns : REJOIN_MS * MS_NS);
+        uint64_t until_ns =
+            now_ns + (waited_ns < REJOIN_MS * MS_NS ? waited_ns : REJOIN_MS * MS_NS);
         isolation->until_ns = until_ns > isolation->until_ns ? until_ns : isolation->until_ns;
         isolation->lacks_contact = false;
     } else if (waited_ns >= PING_MS * MS_NS && !isolation->has_pinged) {

@@ -81,12 +81,14 @@ static void emit_will(struct durable *durable, struct named *named)
     }
 }
 
-/* A will waits until this node knows that it is not cut off. A takeover shows that, too. */
+/* A will waits until this node knows that it is not cut off. A takeover would discard it meanwhile,
+ * and shows that the connection has really ended, unless that was on another node. */
 static bool may_be_isolated(const struct durable *durable, const struct named *named)
 {
+    if (named->host.taker.instance != 0 && named->host.adopted_from == 0)
+        return durable->sync.lacks_answers;
     return durable->sync.lacks_answers || isolation_is_suspected(durable) ||
-           (named->host.taker.instance == 0 &&
-            named_recipient(durable, named)->ticket > durable->emitter->committed);
+           named_recipient(durable, named)->ticket > durable->emitter->committed;
 }
 
 void will_update(struct durable *durable, struct named *named)

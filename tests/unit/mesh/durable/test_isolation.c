@@ -97,3 +97,15 @@ Test(isolation, is_no_reason_to_skip_the_will_of_a_takeover_with_min_members)
     (void)devices_resume(1, DURABLE());
     EXPECT_VALUES(witness, "offline");
 }
+
+Test(isolation, does_not_swallow_the_will_of_a_takeover)
+{
+    devices_start(2);
+    uint32_t witness = devices_witness(0);
+    (void)devices_open(0, DURABLE(.has_will = true));
+    cluster_stop(1);
+    cluster_wait_ms(8000);
+    cluster_forget(witness);
+    (void)devices_resume(0, DURABLE());
+    EXPECT_VALUES(witness, "offline");
+}
