@@ -13,6 +13,7 @@
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
+#include "mesh/emit/following.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
 #include "mesh/emit/window.h"
@@ -280,10 +281,11 @@ void handover_settled(struct durable *durable, const struct settlement *settleme
     host->arriving -= settlement->release.instance != 0;
     struct recipient *recipient = named_recipient(durable, named);
     if (recipient->holds_welcome && settlement->number == host->name.number) {
-        recipient->holds_welcome = false;
+        recipient->holds_welcome = recipient->skips_level_0 = false;
         send_queue_unblock(&named->session->outbound);
         recipient_wake(durable->emitter, recipient);
         replay_wake(durable->emitter, recipient);
+        following_update(durable->emitter, recipient);
     }
     named_wake(durable, named);
 }

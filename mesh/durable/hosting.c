@@ -40,6 +40,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     send_queue_block(&session->outbound);
     host->settling++;
     named_recipient(durable, named)->holds_welcome = true;
+    named_recipient(durable, named)->skips_level_0 = true;
     handover_settle(durable, named, (struct settlement){.number = host->name.number});
 }
 

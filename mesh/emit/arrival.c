@@ -135,7 +135,8 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
         return ERROR_UNHANDLED;
     }
     if (level == 0) {
-        if (!recipient_is_listening(recipient))
+        /* A group has chosen this member, so nobody else would get the message. */
+        if (!recipient_is_listening(recipient) || (recipient->skips_level_0 && member == NULL))
             return ERROR_UNHANDLED;
         send_at_most_once(arrival, recipient, member);
         return ERROR_OK;

@@ -308,6 +308,7 @@ static bool subscribe(struct emitter *emitter, struct session *session,
     bool is_applied = subscription != NULL && apply_options(emitter, subscription, fields, is_new);
     if (is_applied) {
         recipient->subscribes++;
+        recipient->skips_level_0 = false;
         if (replays)
             replay_expect(emitter, subscription);
         sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);

@@ -105,6 +105,7 @@ struct recipient {
     uint64_t ticket;      /* of its newest operation that must commit; see struct emitter */
     bool is_frozen;       /* it is moving: addressed messages are refused, and nothing is sent */
     bool holds_welcome;   /* its queue is blocked until its login has settled */
+    bool skips_level_0;   /* .. and it has not subscribed since, so it counts as offline */
     bool is_refusing;     /* addressed messages are refused */
     bool has_refused;     /* one was, for either reason */
     bool has_stranded;    /* entries stayed because their group had no connected member */

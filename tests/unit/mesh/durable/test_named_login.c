@@ -235,3 +235,20 @@ Test(names, a_session_stays_discarded_after_a_brief_fresh_login_that_could_not_r
     devices_goodbye(devices_open(0, (struct device){.is_fresh = true}), (struct client_goodbye){0});
     cr_assert_str_eq(devices_answer(devices_hello(0, DURABLE())), "new");
 }
+
+Test(names, level_0_does_not_wait_behind_welcome_unless_the_client_has_subscribed_meanwhile)
+{
+    devices_start(3);
+    uint32_t publisher = emitters_open(0);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    uint32_t device = devices_hello(0, DURABLE());
+    cluster_wait_ms(20);
+    EMIT(publisher, "jobs/a", "early", .ttl_ms = 1000);
+    emitters_request(device, KIND_SUBSCRIBE, (struct subscription){.selector = span_text("x")});
+    EMIT(publisher, "x", "subscribed", .delivery = 0);
+    cr_assert_eq(cluster_letters(device, KIND_WELCOME), 0);
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    EMIT(publisher, "jobs/a", "late", .delivery = 0);
+    EXPECT_VALUES(device, "subscribed late");
+}
