@@ -67,9 +67,9 @@ void check_access_received(struct fleet *fleet, const struct device *device,
     uint64_t revoked_ns = device->grant_acked_ns;
     if (!fleet->has_grants || !ledger_is_secret(entry))
         return;
-    /* Level 0 has no inbox, so it waits in the queue behind a WELCOME that is held. */
+    /* A group's level 0 message has no inbox, so it is queued behind a WELCOME that is held. */
     uint64_t released_ns =
-        delivery->level == 0 && !delivery->is_replay && device->opened_ns > revoked_ns
+        delivery->level == 0 && delivery->group != 0 && device->opened_ns > revoked_ns
             ? device->opened_ns
             : revoked_ns;
     bool may_be_queued =
