@@ -105,8 +105,8 @@ foreach(file postinst prerm postrm conffiles)
     "${CMAKE_CURRENT_SOURCE_DIR}/debian/${file}")
 endforeach()
 set(CPACK_COMPONENT_PROGRAMS_DESCRIPTION "clustered real-time messaging server
-weft provides pub/sub, request/reply and presence over WebSocket, MQTT, HTTP and
-ZeroMQ. Clients connect to any node. There is no leader and no database to run.
+weft provides pub/sub, request/reply and presence over WebSocket, MQTT, HTTP
+and ZeroMQ. Clients connect to any node. There is no leader and no database.
 .
 This package has the node (weftd) with its service, the command line
 (weftctl), a load generator (weftbench) and a simulator (weftsim).")
