@@ -60,6 +60,15 @@ static bool is_behind(const struct replica *replica)
     return replica->have < replica->known_head || !replica->is_complete;
 }
 
+/* A writer learns what this node supports only from its pulls, so it needs one even if its whole log
+ * has come through other peers. */
+static bool must_pull(const struct replica *replica, const struct log *log)
+{
+    return is_behind(replica) ||
+           (log->reads != 0 && replica->writer_can_reply && !replica->writer_has_answered &&
+            log_can_respond(log, replica->writer));
+}
+
 static void pull_begin(struct replica *replica, struct log *log)
 {
     replica->state = REPLICA_PULLING;
@@ -146,7 +155,7 @@ static void proceed(struct replica *replica, struct log *log, bool was_answer)
         return; /* another answer is awaited */
     if (was_answer && replica->have >= replica->known_head)
         replica->is_complete = true;
-    if (!is_behind(replica)) {
+    if (!must_pull(replica, log)) {
         timer_wheel_cancel(log->context->deadlines, &replica->retry);
         replica->state = REPLICA_CURRENT;
     } else if (was_answer && replica->attempts == 0) {
@@ -189,7 +198,7 @@ void replica_follow_dead(struct replica *replica, struct log *log, uint64_t peer
 
 void replica_unfollow(struct replica *replica, struct log *log)
 {
-    replica->writer_can_reply = false;
+    replica->writer_can_reply = replica->writer_has_answered = false;
     replica->in_snapshot = false;
     pull_end(replica, log);
     timer_wheel_cancel(log->context->deadlines, &replica->retry);
@@ -253,7 +262,7 @@ void replica_retry(struct replica *replica, struct log *log)
     if (replica->state == REPLICA_PULLING)
         replica->attempts++; /* it did not answer */
     pull_end(replica, log);
-    if (is_behind(replica))
+    if (must_pull(replica, log))
         pull(replica, log);
     else if (!timer_wheel_is_set(&replica->retry)) /* it is if the peer was lost before */
         replica->state = REPLICA_CURRENT;
@@ -293,7 +302,7 @@ static enum replica_verdict ignore_entries(struct replica *replica, struct log *
         count(log->context, COUNTER_log_gaps);
         if (replica->state != REPLICA_PULLING)
             pull(replica, log);
-    } else if (is_behind(replica) &&
+    } else if (must_pull(replica, log) &&
                (replica->state != REPLICA_PULLING || (is_stated && replica->source == peer))) {
         pull(replica, log); /* its answer to the pull before had no link */
     }
@@ -313,6 +322,7 @@ enum replica_verdict replica_check_entries(struct replica *replica, struct log *
     if (!was_answer && peer != replica->writer)
         return REPLICA_IGNORE; /* a late answer */
     replica->writer_can_reply = replica->writer_can_reply || peer == replica->writer;
+    replica->writer_has_answered |= was_answer && peer == replica->writer;
     if (peer == replica->writer)
         set_writer_head(replica, entries->head);
     else if (entries->head > replica->known_head)
@@ -350,6 +360,7 @@ enum replica_verdict replica_check_chunk(struct replica *replica, struct log *lo
         return REPLICA_REFUSE;
     if (replica == NULL || !is_answer(replica, peer, correlation))
         return REPLICA_IGNORE; /* late */
+    replica->writer_has_answered |= peer == replica->writer;
     if (snapshot->head > replica->known_head)
         replica->known_head = snapshot->head;
     if (snapshot->head <= replica->have) {

@@ -35,6 +35,7 @@ struct replica {
     enum replica_state state;
     bool is_complete;                /* was received once up to the head that was known first */
     bool writer_can_reply;           /* the writer's link to this node was up, so it can reply */
+    bool writer_has_answered;        /* a pull, since it was last followed */
     struct replica *next, *previous; /* PULLING: in the list log->pulling */
     uint64_t source, correlation;    /* peer and correlation of the last pull */
     uint32_t attempts;               /* pulls in a row that brought nothing */
