@@ -175,7 +175,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     if (schema_decode(&emit_barrier_schema, message->fields, &fields) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
     if (fields.was_absent) {
-        retained_values_note_absence(emitter->env.topics);
+        retained_values_note_absence(emitter->env.topics, peer->instance);
         return ERROR_OK;
     }
     directory_log_head(emitter->env.directory, peer->instance, fields.head);

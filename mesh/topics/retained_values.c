@@ -29,12 +29,13 @@ static bool is_current(const struct topics *topics, const struct topic *topic)
            (!expiry_index_has(topic) || topic->expires_ns > topics->context->now_ns);
 }
 
-void retained_values_note_absence(struct topics *topics)
+void retained_values_note_absence(struct topics *topics, uint64_t peer)
 {
     /* Values that were in transit arrive when the network heals. The report follows only after
      * this node has refuted its death and the links are up again, which takes seconds. */
     enum { EARLY_MS = 10000 };
     uint64_t now_ns = topics->own.returned_ns = topics->context->now_ns;
+    writes_link_up(topics, peer); /* it has dropped what came from a dead member */
     for (; topics->skipped.count > 0; topics->skipped.count--) {
         uint32_t at = (topics->skipped.next - topics->skipped.count) % SKIPPED_VALUES_MAX;
         const struct skipped_value *skipped = &topics->skipped.at[at];

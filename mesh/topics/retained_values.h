@@ -14,8 +14,9 @@ void retained_values_set_observer(struct topics *topics, struct topic_observer o
 void retained_values_observe(struct topics *topics, bool is_observed);
 
 /* Reports that a member had declared this node dead. The values that it catches up on, and up to
- * 4,096 that it has just merged, are passed to the observer as missed. */
-void retained_values_note_absence(struct topics *topics);
+ * 4,096 that it has just merged, are passed to the observer as missed. Own writes that await
+ * that member fail, so that they are retried. */
+void retained_values_note_absence(struct topics *topics, uint64_t peer);
 
 /* Returns whether an ordinary subscription of the session receives the path's changes. */
 bool retained_values_is_subscribed(struct topics *topics, const struct session *session,

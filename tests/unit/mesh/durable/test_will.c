@@ -171,3 +171,22 @@ Test(wills, and_acknowledgments_stop_without_enough_members)
     cr_assert_str_eq(devices_answer(devices_hello(1, clean)), "CLUSTER_REPARTITION");
     cr_assert_eq(cluster_count(1, COUNTER_wills_emitted), 0);
 }
+
+Test(wills, its_lost_write_is_not_repeated_after_a_login_that_could_not_wait_for_it)
+{
+    char value[64];
+    devices_start(3);
+    uint32_t device = devices_open(0, (struct device){.has_will = true});
+    uint32_t reader = emitters_open(1);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_disconnect(device);
+    device = devices_open(1, (struct device){.is_fresh = true});
+    cluster_nodes[0].waits_to[1] = cluster_nodes[0].waits_to[2] = 0;
+    EMIT(device, "status", "online", .delivery = 1, .retain = true);
+    devices_await(device, KIND_EMITTED);
+    cluster_wait_ms(7000);
+    cr_assert_eq(cluster_count(0, COUNTER_wills_emitted), 1);
+    cr_assert_eq(pubsub_fetch(reader, "status", value), 1);
+    cr_assert_str_eq(value, "online");
+}

@@ -217,6 +217,23 @@ Test(retained, a_write_whose_reply_is_lost_is_repeated_once_it_can_no_longer_beg
     cr_assert_str_eq(stored(), "second");
 }
 
+Test(retained, a_write_that_came_from_a_node_considered_dead_is_repeated_when_it_is_back)
+{
+    SUBSCRIBE(publisher, "x", .delivery = 0); /* only a node with an interest is notified */
+    cluster_stop(0);
+    cluster_wait_ms(8000);
+    cluster_hold(0, 1, CHANNEL_GOSSIP);
+    cluster_hold(0, 2, CHANNEL_GOSSIP);
+    cluster_go_on(0, false);
+    EMIT(publisher, path, "new", .retain = true);
+    cluster_wait_ms(100);
+    cr_assert_str_eq(stored(), "");
+    cluster_nodes[0].waits_to[1] = cluster_nodes[0].waits_to[2] = 0;
+    cluster_release();
+    cluster_wait_ms(2000);
+    cr_assert_str_eq(stored(), "new");
+}
+
 Test(retained, a_path_with_history_is_refused_before_delivery)
 {
     cr_assert_eq(pubsub_publish(publisher, "chat", "1").code, ERROR_OK);
