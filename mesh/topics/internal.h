@@ -100,6 +100,13 @@ enum sequencing {
     SEQUENCING_CONFIRMING, /* some members did not respond; the others are queried again */
 };
 
+enum { FORMER_SEQUENCERS_MAX = 16 }; /* a write to an older term is compared with each */
+
+struct former_sequencer {
+    uint64_t instance;
+    uint64_t term; /* the highest here when it was lost */
+};
+
 /* The set of sequencers, the state of a failover, and the cursor of the orphan sweep. */
 struct sequencers {
     uint64_t *members; /* live instances that serve */
@@ -108,6 +115,7 @@ struct sequencers {
     bool has_moved;    /* members did, and with them paths */
     uint64_t lost[64]; /* members lost since the last collection ended */
     uint32_t lost_count;
+    struct former_sequencer former[FORMER_SEQUENCERS_MAX]; /* the last lost ones, newest first */
     enum sequencing state;
     bool is_open;          /* clients are admitted */
     bool knows_age;        /* a member that admits clients has sent its term */

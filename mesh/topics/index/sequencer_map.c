@@ -59,6 +59,19 @@ uint64_t sequencer_map_find(const struct topics *topics, uint64_t path_hash)
     return highest_weight(all->members, all->count, path_hash, 0, &weight);
 }
 
+bool sequencer_map_has_regained(const struct topics *topics, struct span path, uint64_t term)
+{
+    const struct former_sequencer *former = topics->sequencers.former;
+    if (term > former->term)
+        return false;
+    uint64_t hash = topic_path_hash(path), own = topic_weight(hash, topics->own.instance);
+    for (uint32_t i = 0; i < FORMER_SEQUENCERS_MAX && term <= former[i].term; i++) {
+        if (topic_weight(hash, former[i].instance) > own)
+            return true;
+    }
+    return false;
+}
+
 bool sequencer_map_must_wait(const struct topics *topics, uint64_t path_hash)
 {
     const struct sequencers *all = &topics->sequencers;

@@ -32,6 +32,10 @@ void sequencer_map_members_changed(struct topics *topics);
 /* Returns the path's sequencer in this node's view, or 0 if there is none. O(members). */
 uint64_t sequencer_map_find(const struct topics *topics, uint64_t path_hash);
 
+/* Returns whether a member that outranked this node for the path was lost after `term` (> 0) had
+ * begun. It may have written in a higher term that never arrived here. */
+bool sequencer_map_has_regained(const struct topics *topics, struct span path, uint64_t term);
+
 /* Returns whether a write to a path of this node must wait for the collection to end, because the
  * path may have had another sequencer before. */
 bool sequencer_map_must_wait(const struct topics *topics, uint64_t path_hash);

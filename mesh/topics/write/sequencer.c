@@ -309,7 +309,9 @@ static void write_value(struct topics *topics, const struct topic *topic,
             entry.creator = set->asker;
         topic = NULL; /* a created topic begins a new term */
     }
-    topic_merge_next_version(topics, topic, &entry);
+    bool is_regained =
+        topic != NULL && sequencer_map_has_regained(topics, set->path, topic->version.term);
+    topic_merge_next_version(topics, is_regained ? NULL : topic, &entry);
     enum error error = is_append ? write_append(topics, topic, &entry, set)
                                  : write_entry(topics, &entry, set, set->ttl_ms);
     if (error != ERROR_OK) {

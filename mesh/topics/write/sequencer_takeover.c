@@ -125,6 +125,8 @@ void sequencer_takeover_member_lost(struct topics *topics, const struct log_writ
         grant_store_suspend(topics);
     if (all->state == SEQUENCING_IDLE || !served)
         return;
+    memmove(all->former + 1, all->former, sizeof all->former - sizeof all->former[0]);
+    all->former[0] = (struct former_sequencer){log_writer->instance, topics->term};
     if (all->lost_count < LOST_MAX)
         all->lost[all->lost_count++] = log_writer->instance;
     else

@@ -371,3 +371,22 @@ Test(eras, a_removal_that_was_interrupted_for_8_s_does_not_go_on)
     cr_assert_eq(code_of(clients[0], 1), ERROR_OUTCOME_UNKNOWN);
     cr_assert_gt(pubsub_fetch(clients[1], "many/**", found), 0);
 }
+
+Test(eras, a_node_that_regains_a_topic_does_not_continue_its_own_old_term)
+{
+    cut();
+    cluster_wait_ms(10000);
+    struct topic_result first = pubsub_set(clients[0], path, "first");
+    cr_assert_eq(first.code, ERROR_OK);
+    heal();
+    cluster_wait_ms(10000);
+
+    cut();
+    set_later(clients[1], "never acknowledged", 50);
+    cluster_wait_ms(10000);
+    struct topic_result last = pubsub_set(clients[0], path, "acknowledged");
+    cr_assert(last.code == ERROR_OK && last.instance == first.instance);
+    heal();
+    cluster_wait_ms(10000);
+    must_be_everywhere("acknowledged");
+}
