@@ -33,6 +33,8 @@ enum {
     OUSTED_PEER_MS = 24 * 3600 * 1000, /* one that may return and must learn what it has missed */
 };
 
+#define NUMBER_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
+
 /* ---- callbacks of mesh/emit ---- */
 
 static bool has_acknowledged_group(const struct recipient *recipient)
@@ -73,6 +75,17 @@ static void on_finished(void *self, uint64_t token, enum error code)
         will_finished(self, named);
 }
 
+static void note_number(struct durable *durable, uint64_t number)
+{
+    uint64_t now_ns = durable_now_ns(durable);
+    if (number >= NUMBER_MAX ||
+        (durable->seen.number != 0 &&
+         number <= durable->seen.number + (now_ns - durable->seen.ns) / MS_NS))
+        return;
+    durable->seen.number = number;
+    durable->seen.ns = now_ns;
+}
+
 static void on_name_registered(void *self, const struct handler *handler)
 {
     struct durable *durable = self;
@@ -86,6 +99,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     adoption_name_seen(durable, &key, &entry);
     if (entry.instance == durable->env.context->instance)
         return;
+    note_number(durable, entry.name.number);
     struct named *named = named_find_key(durable, &key);
     if (named != NULL)
         named_wake(durable, named);

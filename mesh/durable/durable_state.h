@@ -238,6 +238,10 @@ struct durable {
     struct list awake;
     uint32_t unreplicated;
 
+    struct {
+        uint64_t number, ns; /* of the name whose number was furthest ahead when it came */
+    } seen;
+
     struct slots logins;
     struct hashmap logins_by_key;
     struct list awake_logins;

@@ -104,10 +104,14 @@ void named_login_begin(struct durable *durable, struct session *session)
 
 /* ---- completing ---- */
 
-/* Numbers follow the wall clock, so the later login wins even if it knew nothing of the earlier. */
+/* Numbers follow the wall clock, so the later login wins even if it knew nothing of the earlier.
+ * They follow the fastest clock seen, because a replica can bring back a name that has ended. */
 static uint64_t next_number(const struct durable *durable, uint64_t highest)
 {
     uint64_t wall_ms = durable->env.context->wall_ms;
+    uint64_t seen_ms = durable->seen.number + (durable_now_ns(durable) - durable->seen.ns) / MS_NS;
+    if (durable->seen.number != 0 && seen_ms > highest)
+        highest = seen_ms;
     return highest >= wall_ms ? highest + 1 : wall_ms;
 }
 

@@ -252,3 +252,19 @@ Test(names, level_0_does_not_wait_behind_welcome_unless_the_client_has_subscribe
     EMIT(publisher, "jobs/a", "late", .delivery = 0);
     EXPECT_VALUES(device, "subscribed late");
 }
+
+Test(names, an_ended_session_from_a_fast_clock_does_not_replace_the_next_one)
+{
+    cluster_nodes[0].config.copies_number = 2;
+    devices_start(3);
+    cluster_wall_ms += 60000;
+    uint32_t device = devices_open(0, (struct device){.is_fresh = true, .has_will = true});
+    cluster_wall_ms -= 60000;
+    devices_await_replicas();
+    cluster_hold(0, 1, CHANNEL_FORWARD); /* so node 1 keeps its replica */
+    devices_goodbye(device, (struct client_goodbye){0});
+    device = devices_open(2, DURABLE());
+    cluster_crash(0);
+    cluster_wait_ms(6000);
+    cr_assert_eq(devices_closed(device), 0);
+}
