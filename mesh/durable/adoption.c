@@ -6,6 +6,7 @@
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
+#include "mesh/durable/peer_stream.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
@@ -246,6 +247,32 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
     named_destroy(durable, replica);
 }
 
+/* Frees the replica of a session that a new one has replaced. Its groups get their messages. */
+static void discard(struct durable *durable, struct named *named)
+{
+    const struct durable_record record = state_codec_record(durable, named);
+    struct inbox *inbox = &named->replica.inbox;
+    /* To other nodes it looks adopted and ended, so that they stop waiting for it. */
+    (void)name_index_register(durable, named,
+                              &(struct durable_name){.number = record.number,
+                                                     .base_epoch = record.epoch,
+                                                     .base_version = named->version});
+    name_index_unregister(durable, named);
+    /* If its node returns after the new session has ended, nothing else would stop the will. */
+    if (named->replica.source != NULL)
+        peer_stream_oust(
+            durable, named->replica.source->instance,
+            &(struct oust){.key = named->key, .number = record.number, .version = named->version});
+    mark_sent(inbox, &record);
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry != NULL && recipient_may_reassign(entry))
+            (void)window_reassign(durable->emitter, entry->message, entry->group, entry->level,
+                                  named->id);
+    }
+    named_destroy(durable, named);
+}
+
 void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind)
 {
     struct named *hosted = named_find_key(durable, &named->key);
@@ -263,7 +290,11 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
     }
     if (is_able && kind == DURABLE_MERGE && hosted != NULL && hosted->host.transfer.instance == 0 &&
         !hosted->host.is_over) {
-        merge(durable, hosted, named);
+        /* A source that has just returned may not know of the fresh session yet. */
+        if (hosted->host.name.is_fresh && !session_id_equal(hosted->id, named->id))
+            discard(durable, named);
+        else
+            merge(durable, hosted, named);
     } else if (is_able && kind == DURABLE_HANDOVER && is_vacant && adopt(durable, named, true)) {
         hosted = named;
         count(durable->env.context, COUNTER_sessions_taken);
@@ -379,27 +410,6 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     named_set_orphan(durable, named, true, 0);
     return waited_ms < (uint64_t)(rank < RANKS_MAX ? rank : RANKS_MAX) * RANK_MS ? ORPHAN_WAITS
                                                                                  : ORPHAN_IS_DUE;
-}
-
-/* Frees the replica of a session that a new one has replaced. Its groups get their messages. */
-static void discard(struct durable *durable, struct named *named)
-{
-    const struct durable_record record = state_codec_record(durable, named);
-    struct inbox *inbox = &named->replica.inbox;
-    /* To other nodes it looks adopted and ended, so that they stop waiting for it. */
-    (void)name_index_register(durable, named,
-                              &(struct durable_name){.number = record.number,
-                                                     .base_epoch = record.epoch,
-                                                     .base_version = named->version});
-    name_index_unregister(durable, named);
-    mark_sent(inbox, &record);
-    for (uint64_t at = inbox->first; at < inbox->next; at++) {
-        const struct inbox_entry *entry = inbox_at(inbox, at);
-        if (entry != NULL && recipient_may_reassign(entry))
-            (void)window_reassign(durable->emitter, entry->message, entry->group, entry->level,
-                                  named->id);
-    }
-    named_destroy(durable, named);
 }
 
 static bool is_resumable(const struct durable *durable, const struct named *named)

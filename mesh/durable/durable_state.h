@@ -66,6 +66,7 @@ struct hosted_part {
     uint64_t expires_ns;   /* without a connection; with is_ending, when it may close */
     uint64_t will_ns, grace_ns;
     uint64_t outlast_ns;   /* until then, it keeps its name against a session that it replaced */
+    uint64_t connected_ns; /* when its last login completed */
     uint64_t contested_ns; /* since when another node has had its name; 0: none has */
     struct {
         uint64_t instance; /* at which a client waits for it; 0: none */
@@ -203,8 +204,10 @@ struct settlement {
 
 /* The suspicion that this node is cut off; see isolation.h. */
 struct isolation {
-    uint64_t since_ns; /* 0: there is none */
-    uint64_t until_ns; /* it outlasts the contact until then */
+    uint64_t since_ns;  /* 0: there is none */
+    uint64_t until_ns;  /* it outlasts the contact until then */
+    uint64_t rejoin_ns; /* after a long silence, members are awaited until then; 0: they are not */
+    uint64_t silent_ns; /* wills wait until then while all members are silent */
     uint64_t poll_ns;
     bool lacks_contact, has_pinged;
 };

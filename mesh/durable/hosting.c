@@ -30,6 +30,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     struct session *session = named->session;
     durable->env.context->counters[COUNTER_sessions_offline]--;
     host->is_connected = true;
+    host->connected_ns = durable_now_ns(durable);
     host->is_will_out = false;
     host->adopted_from = host->expires_ns = host->will_ns = host->grace_ns = 0;
     host->taker.instance = 0;

@@ -8,6 +8,7 @@
 enum {
     RECENT_MS = 500,  /* noticing silence takes longer, so such a contact came after it began */
     REJOIN_MS = 5000, /* clients may return this long before the members do */
+    ANSWER_MS = 8000, /* TCP may resume a member's link this late; a login is refused after 10 s */
     PING_MS = 100,    /* members answer sooner, which saves pinging all clients */
 };
 
@@ -34,6 +35,14 @@ static bool is_recent(const struct durable *durable, uint64_t at_ns)
     return at_ns + RECENT_MS * MS_NS >= durable->isolation.since_ns;
 }
 
+/* The end of a login also sets last_seen_ns, although its client may have been gone for seconds. */
+static bool has_sent_recently(const struct durable *durable, const struct session *session)
+{
+    const struct named *named = durable->by_slot[session->slot];
+    return is_native(session) && is_recent(durable, session->last_seen_ns) &&
+           (named == NULL || session->last_seen_ns > named->host.connected_ns);
+}
+
 static bool has_contact(const struct durable *durable)
 {
     const struct durable_peer *peer;
@@ -47,7 +56,7 @@ static bool has_contact(const struct durable *durable)
             return true;
     }
     for (uint32_t slot = 0; (session = next_client(durable, &slot)) != NULL;) {
-        if (is_late || (is_native(session) && is_recent(durable, session->last_seen_ns)))
+        if (is_late || has_sent_recently(durable, session))
             return true;
     }
     return false;
@@ -69,6 +78,8 @@ void isolation_suspect(struct durable *durable)
         return;
     *isolation = (struct isolation){.since_ns = durable_now_ns(durable),
                                     .until_ns = isolation->until_ns,
+                                    .rejoin_ns = isolation->rejoin_ns,
+                                    .silent_ns = durable_now_ns(durable) + ANSWER_MS * MS_NS,
                                     .lacks_contact = true};
     durable->emitter->held_seq = durable->emitter->seq;
     durable->has_work = true;
@@ -87,10 +98,25 @@ static void look_for_contact(struct durable *durable)
             now_ns + (waited_ns < REJOIN_MS * MS_NS ? waited_ns : REJOIN_MS * MS_NS);
         isolation->until_ns = until_ns > isolation->until_ns ? until_ns : isolation->until_ns;
         isolation->lacks_contact = false;
+        if (waited_ns >= RECENT_MS * MS_NS)
+            isolation->rejoin_ns = now_ns + ANSWER_MS * MS_NS;
     } else if (waited_ns >= PING_MS * MS_NS && !isolation->has_pinged) {
         isolation->has_pinged = true;
         ping_clients(durable);
     }
+}
+
+/* Returns whether a member may still report what it has done for this node's sessions. */
+static bool awaits_member(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    if (durable_now_ns(durable) >= durable->isolation.rejoin_ns)
+        return false;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->is_member && peer->is_current && !peer_sync_is_current(durable, peer))
+            return true;
+    }
+    return false;
 }
 
 void isolation_update(struct durable *durable)
@@ -102,6 +128,27 @@ void isolation_update(struct durable *durable)
         durable_arm(durable, &durable->tick, isolation->poll_ns);
     else if (durable_now_ns(durable) < isolation->until_ns)
         durable_arm(durable, &durable->tick, isolation->until_ns);
+    else if (awaits_member(durable))
+        durable_arm(durable, &durable->tick, durable_poll_ns(durable, isolation->since_ns));
     else
-        isolation->since_ns = durable->emitter->held_seq = 0;
+        isolation->since_ns = isolation->rejoin_ns = durable->emitter->held_seq = 0;
+}
+
+bool isolation_holds_wills(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    bool has_member = false;
+    if (isolation_is_suspected(durable))
+        return true;
+    if (durable_now_ns(durable) >= durable->isolation.silent_ns)
+        return false;
+    /* Clients prove nothing if the network came back before this node noticed its loss. */
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (!peer->is_member || !peer->is_current)
+            continue;
+        if (!peer->out.has_failed)
+            return false;
+        has_member = true;
+    }
+    return has_member;
 }

@@ -3,7 +3,8 @@
  * A node that has lost a replica and hears from nobody may be cut off, while the others serve its
  * clients. They would later receive its wills, which are false, and the level 2 messages that their
  * publishers have retried elsewhere. So it postpones both until it has contact with a member or
- * with a client that uses emitted messages. Everything else continues. */
+ * with a client that uses emitted messages. Clients can reach it before the members do, and would
+ * resume outdated sessions, so their logins wait too. Everything else continues. */
 #ifndef WEFT_MESH_DURABLE_ISOLATION_H
 #define WEFT_MESH_DURABLE_ISOLATION_H
 
@@ -15,9 +16,21 @@ void isolation_suspect(struct durable *durable);
 /* Ends the suspicion after a contact. Polls in O(members + sessions). */
 void isolation_update(struct durable *durable);
 
+/* Returns whether wills must wait. O(members) for some seconds after a member has fallen silent. */
+bool isolation_holds_wills(const struct durable *durable);
+
 static inline bool isolation_is_suspected(const struct durable *durable)
 {
     return durable->isolation.since_ns != 0;
+}
+
+/* A login that arrives during the suspicion is itself a contact, so it cannot wait in vain. */
+static inline bool isolation_holds_login(const struct durable *durable,
+                                         const struct named_login *login)
+{
+    const struct isolation *isolation = &durable->isolation;
+    return isolation->rejoin_ns != 0 ||
+           (isolation->lacks_contact && login->began_ns > isolation->since_ns);
 }
 
 #endif

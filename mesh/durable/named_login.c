@@ -4,6 +4,7 @@
 
 #include "mesh/durable/handover.h"
 #include "mesh/durable/hosting.h"
+#include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
@@ -325,7 +326,8 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else if (durable->sync.lacks_members) {
         refuse(durable, login, ERROR_CLUSTER_REPARTITION,
                "this node sees fewer members than writes.min_members; try another node");
-    } else if (durable->sync.phase == SYNC_DONE && try_login(durable, login)) {
+    } else if (durable->sync.phase == SYNC_DONE && !isolation_holds_login(durable, login) &&
+               try_login(durable, login)) {
         return;
     } else if (durable_now_ns(durable) - login->began_ns >= LOGIN_MS * MS_NS) {
         count(durable->env.context, COUNTER_takeovers_refused);

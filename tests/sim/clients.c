@@ -17,6 +17,8 @@ enum {
     TRAVEL_SPREAD_NS = 200000,
     SILENCE_MS = 5000, /* a client gives up if its node's host is silent for so long */
     HALF_OPEN_MS = 2000,
+    TIMEOUT_LEAST_MS = 1000, /* keepalives end before or after the nodes' failure detection */
+    TIMEOUT_MOST_MS = 8000,
 };
 
 struct clients *clients_new(struct world *world, uint32_t count, struct clients_owner owner)
@@ -113,6 +115,8 @@ void clients_connect(struct world *world, uint32_t client, uint32_t node)
 {
     struct client_line *line = &world->clients->lines[client];
     const struct world_node *n = &world->nodes[node];
+    bool is_unplugged = clients_is_unplugged(world, node);
+    bool is_silent = n->has_vanished || is_unplugged;
     require(line->connection == 0);
     *line = (struct client_line){
         .connection = connections_new(
@@ -120,13 +124,12 @@ void clients_connect(struct world *world, uint32_t client, uint32_t node)
             (struct sim_dialler){.node = client, .link = node, .channel = CHANNEL_CLIENT}),
         .node = node,
         .life = n->life,
-        .is_cut = n->core == NULL,
+        .is_cut = n->core == NULL || is_unplugged,
         .there_ns = world->now_ns,
         .back_ns = world->now_ns};
-    if (n->core == NULL)
+    if (line->is_cut)
         plan_for_client(world, client,
-                        world->now_ns + (n->has_vanished ? SILENCE_MS * MS : travel_ns(world)),
-                        NULL, 0);
+                        world->now_ns + (is_silent ? SILENCE_MS * MS : travel_ns(world)), NULL, 0);
 }
 
 static bool is_up(const struct world *world, const struct client_line *line)
@@ -255,4 +258,33 @@ void clients_process_ended(struct world *world, uint32_t node, bool says_so)
             world, client,
             says_so ? arrival_ns(world, &line->back_ns) : world->now_ns + SILENCE_MS * MS, NULL, 0);
     }
+}
+
+static uint64_t timeout_ns(struct world *world, uint32_t within_ms)
+{
+    uint32_t spread_ms =
+        (within_ms < TIMEOUT_MOST_MS ? within_ms : TIMEOUT_MOST_MS) - TIMEOUT_LEAST_MS;
+    return world->now_ns +
+           (TIMEOUT_LEAST_MS + random_below(&world->random[STREAM_CLIENTS], spread_ms)) * MS;
+}
+
+void clients_unplug(struct world *world, uint32_t node, uint32_t ms)
+{
+    world_note(world, "%s is unplugged for %u ms", world->nodes[node].name, ms);
+    world->clients->unplugged = node;
+    world->clients->replugged_ns = world->now_ns + ms * MS;
+    for (uint32_t client = 0; client < world->clients->count; client++) {
+        struct client_line *line = &world->clients->lines[client];
+        if (line->node != node || !is_up(world, line))
+            continue;
+        line->is_cut = true;
+        line->there_ns = timeout_ns(world, ms);
+        plan_for_node(world, line, (struct event_queue_event){.kind = EVENT_CONNECTION_LOST});
+        plan_for_client(world, client, timeout_ns(world, ms), NULL, 0);
+    }
+}
+
+bool clients_is_unplugged(const struct world *world, uint32_t node)
+{
+    return node == world->clients->unplugged && world->now_ns < world->clients->replugged_ns;
 }

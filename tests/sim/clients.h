@@ -39,6 +39,8 @@ struct clients {
     struct clients_owner owner;
     struct clients_owner guests; /* of the lines from first_guest on */
     uint32_t count, first_guest;
+    uint32_t unplugged;    /* a node that no client reaches .. */
+    uint64_t replugged_ns; /* .. until then */
     struct client_line *lines;
     uint32_t *alarms; /* counts plans; older ones are void */
 };
@@ -88,5 +90,10 @@ void clients_delivered(struct world *world, const struct event_queue_event *even
 
 /* Ends all lines to a node whose process ended. With says_so its host closes them. */
 void clients_process_ended(struct world *world, uint32_t node, bool says_so);
+
+/* Silences all lines to a node, and new ones for `ms`, which must be above 1,000. Each end of a
+ * line times out on its own within that time. */
+void clients_unplug(struct world *world, uint32_t node, uint32_t ms);
+bool clients_is_unplugged(const struct world *world, uint32_t node);
 
 #endif

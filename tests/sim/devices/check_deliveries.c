@@ -128,7 +128,7 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
                            check_access_may_deny(fleet, device, entry);
     if (entry->sends > 1 && may_have_missed)
         return WAIVER_RETRIED;
-    return fleet_split_since(fleet, entry->sent_ns);
+    return (receipt->level > 0 ? fleet_division_since : fleet_split_since)(fleet, entry->sent_ns);
 }
 
 /* Checks a message against the newest one of a class that it must not follow. */
@@ -173,7 +173,11 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
                           const struct entry *entry, const struct delivery *delivery)
 {
     const struct receipt *receipt = &entry->receipts[device->index];
-    enum waiver waiver = fleet_split_since(fleet, entry->sent_ns);
+    /* An unplugged node holds back a level 2 message that its publisher may retry. */
+    bool is_held = delivery->level == 2 && entry->sends > 1 && receipt->position != 0 &&
+                   entry->session == fleet->devices[entry->device].session;
+    enum waiver waiver =
+        (is_held ? fleet_division_since : fleet_split_since)(fleet, entry->sent_ns);
     bool is_resumed = delivery->level == 1 && receipt->visit != device->visit &&
                       delivery->is_redelivery && delivery->position == receipt->position;
     if (entry->level == 0 && !entry->retain)
@@ -274,18 +278,18 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
     const struct device *publisher = &fleet->devices[entry->device];
     /* A copy of the publisher's session may still have the identifier of an earlier message. */
     if (entry->level == 2 && publisher->reuses_ids && publisher->expiry_s > 0 &&
-        incidents->partition_ns >= since_ns && publisher->opened_ns >= incidents->onset_ns &&
+        incidents->divided_ns >= since_ns && publisher->opened_ns >= incidents->onset_ns &&
         entry->acked_ns >= incidents->onset_ns)
         return WAIVER_PARTITION;
     if (!device->is_durable)
         return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;
     if (incidents->beyond_ns >= since_ns)
         return WAIVER_BEYOND;
-    if (incidents->partition_ns < since_ns)
+    bool is_short_lived = device->expiry_s < MERGE_MS / 1000; /* the copy without a client */
+    if ((is_short_lived ? incidents->partition_ns : incidents->divided_ns) < since_ns)
         return WAIVER_NONE;
     /* The publisher's side may have no copy, or a copy that lacks recent changes may prevail. */
     bool has_stayed = device->opened_ns < since_ns && !is_cut_off;
-    bool is_short_lived = device->expiry_s < MERGE_MS / 1000; /* the copy without a client */
     bool is_waived =
         is_short_lived ||
         (!has_stayed && incidents_any_without_copy(incidents, fleet->world, nodes, since_ns)) ||

@@ -29,8 +29,10 @@ static bool awaits_return(const struct fleet *fleet, const struct will *will,
 
 static void note_attempt(struct fleet *fleet, const struct device *device)
 {
-    const struct world_node *node = &fleet->world->nodes[device->node];
-    for (uint32_t i = fleet->wills_settled; i < fleet->wills_count && node->core != NULL; i++) {
+    if (fleet->world->nodes[device->node].core == NULL ||
+        clients_is_unplugged(fleet->world, device->node))
+        return;
+    for (uint32_t i = fleet->wills_settled; i < fleet->wills_count; i++) {
         struct will *will = &fleet->wills[i];
         if (!awaits_return(fleet, will, device))
             continue;
@@ -120,7 +122,9 @@ void check_wills_ended(struct fleet *fleet, struct device *device, enum ending e
                 fleet->wills[i].is_vague = true;
         return;
     }
-    bool is_gone = node->core == NULL || node->life != will->life;
+    if (clients_is_unplugged(fleet->world, will->node))
+        will->replugged_ns = fleet->world->clients->replugged_ns;
+    bool is_gone = node->core == NULL || node->life != will->life || will->replugged_ns != 0;
     will->is_orphaned = will->failed_ns != 0 && (is_gone || ending == ENDING_BY_NODE);
     entry->sent_ns = fleet_before(will->failed_ns != 0 ? will->failed_ns : now_ns, 100);
     device->latest[PATH_STATUS] = entry->number;
@@ -132,7 +136,7 @@ void check_wills_ended(struct fleet *fleet, struct device *device, enum ending e
 static enum waiver will_waiver(const struct fleet *fleet, const struct will *will)
 {
     const struct entry *entry = fleet_entry(fleet, will->number);
-    enum waiver waiver = fleet_split_since(fleet, entry->sent_ns);
+    enum waiver waiver = fleet_division_since(fleet, entry->sent_ns);
     uint32_t nodes = will->successors | (will->is_orphaned ? 0 : NODE_BIT(will->node));
     if (waiver != WAIVER_NONE)
         return waiver;
@@ -147,7 +151,11 @@ static uint64_t earliest_ns(const struct will *will)
 {
     uint64_t wait_ms = will->is_orphaned ? FLEET_GRACE_MS : will->delay_ms;
     uint64_t from_ns = will->is_orphaned ? will->failed_ns : will->ended_ns;
-    return fleet_before(from_ns + wait_ms * (100 - CLOCK_ERROR_PERCENT) / 100 * MS_NS, MARGIN_MS);
+    uint64_t due_ns = from_ns + wait_ms * (100 - CLOCK_ERROR_PERCENT) / 100 * MS_NS;
+    /* A node that returns before its client has seen the connection end, and grants no grace. */
+    if (will->replugged_ns != 0 && will->replugged_ns < due_ns)
+        due_ns = will->replugged_ns;
+    return fleet_before(due_ns, MARGIN_MS);
 }
 
 static uint64_t latest_ns(const struct fleet *fleet, const struct will *will)
@@ -195,6 +203,8 @@ static void verify_published(struct fleet *fleet, const struct will *will)
                  !will->is_repeated && (may_be_early || will->seen_ns >= earliest_ns(will)), waiver,
                  "the will m%u is published %s", will->number,
                  will->is_repeated ? "twice" : "early");
+    if (waiver == WAIVER_NONE) /* a node that returns delivers the retained values that it missed */
+        waiver = fleet_split_since(fleet, fleet_entry(fleet, will->number)->sent_ns);
     fleet_verify(fleet, PROMISE_ONLINE, !will->has_overtaken, waiver,
                  "the will m%u follows a message of its client's next connection", will->number);
 }
@@ -269,7 +279,7 @@ void check_wills_settle(struct fleet *fleet)
         } else if (will->verdict == WILL_OPEN) {
             enum will_verdict verdict = decide(fleet, will);
             fleet->lacks |= fleet->is_trial && verdict == WILL_OPEN &&
-                            fleet_split_since(fleet, will->ended_ns) == WAIVER_NONE;
+                            fleet_division_since(fleet, will->ended_ns) == WAIVER_NONE;
             if (verdict == WILL_REQUIRED)
                 settle_required(fleet, will);
             if (verdict != WILL_OPEN)

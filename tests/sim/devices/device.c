@@ -368,6 +368,8 @@ void device_connect(struct fleet *fleet, struct device *device, uint32_t node, b
     const struct entry *will = check_wills_attempt(fleet, device);
     uint32_t line = line_of(fleet, device, device->line);
     clients_connect(world, line, node);
+    if (!clients_is_unplugged(world, node))
+        incidents_note_login(&fleet->incidents, node);
     uint32_t connection = world->clients->lines[line].connection;
     world->connections.diallers[connection - 1].is_mqtt = device->protocol != PROTOCOL_NATIVE;
     world_note(world, "d%u connects to n%u on connection %u%s%s, will m%u", device->index, node,

@@ -52,6 +52,13 @@ enum waiver fleet_split_since(const struct fleet *fleet, uint64_t since_ns)
     return fleet->incidents.partition_ns >= since_ns ? WAIVER_PARTITION : WAIVER_NONE;
 }
 
+enum waiver fleet_division_since(const struct fleet *fleet, uint64_t since_ns)
+{
+    enum waiver waiver = fleet_split_since(fleet, since_ns);
+    return waiver == WAIVER_PARTITION && fleet->incidents.divided_ns < since_ns ? WAIVER_NONE
+                                                                                : waiver;
+}
+
 enum waiver fleet_impairment_since(const struct fleet *fleet, uint64_t since_ns)
 {
     enum waiver waiver = fleet_trouble_since(fleet, UINT32_MAX, since_ns);
@@ -80,7 +87,8 @@ bool fleet_is_unsettled(const struct fleet *fleet, const struct device *device)
 bool fleet_has_node_failed(const struct fleet *fleet, uint32_t node, uint32_t life)
 {
     const struct world_node *n = &fleet->world->nodes[node];
-    return n->core == NULL || n->life != life || n->was_told_to_stop;
+    return n->core == NULL || n->life != life || n->was_told_to_stop ||
+           clients_is_unplugged(fleet->world, node);
 }
 
 void fleet_ask(struct fleet *fleet, uint32_t observer, enum kind kind, uint32_t number,

@@ -163,6 +163,7 @@ struct will {
     enum ending ending;
     enum will_verdict verdict;
     uint64_t ended_ns, failed_ns, attempted_ns, returned_ns, seen_ns; /* 0: not yet */
+    uint64_t replugged_ns; /* when its unplugged node returns; 0: it was not unplugged */
 };
 
 struct group {
@@ -221,7 +222,10 @@ void fleet_verify(struct fleet *fleet, enum promise promise, bool is_kept, enum 
 /* Returns the waiver for several failures or a partition since then, or WAIVER_NONE. */
 enum waiver fleet_split_since(const struct fleet *fleet, uint64_t since_ns);
 
-/* Returns that, or the waiver for an impairment of any node. A single loss has none. */
+/* The same for the promises that also hold when a node is unplugged. */
+enum waiver fleet_division_since(const struct fleet *fleet, uint64_t since_ns);
+
+/* Like fleet_split_since, and also waives for an impaired node. A single loss has no waiver. */
 enum waiver fleet_impairment_since(const struct fleet *fleet, uint64_t since_ns);
 
 /* Returns the waiver for anything that happened to these nodes since then, or WAIVER_NONE. */
@@ -231,7 +235,7 @@ enum waiver fleet_trouble_since(const struct fleet *fleet, uint32_t nodes, uint6
  * which prevails may lack the change. */
 bool fleet_is_unsettled(const struct fleet *fleet, const struct device *device);
 
-/* Returns whether the node of the device's connection has ended or is stopping. */
+/* Returns whether the node of the device's connection has ended, is stopping or is unplugged. */
 bool fleet_has_node_failed(const struct fleet *fleet, uint32_t node, uint32_t life);
 
 /* Returns `ns` less some milliseconds, and at least 1, which no empty record reaches. */

@@ -140,8 +140,8 @@ static uint32_t draw_node(struct fleet *fleet)
     for (uint32_t i = 0; i < world->nodes_count; i++) {
         uint32_t node = (start + i) % world->nodes_count;
         const struct world_node *n = &world->nodes[node];
-        bool is_healthy =
-            n->core != NULL && n->is_ready && !n->was_told_to_stop && !world_is_paused(world, node);
+        bool is_healthy = n->core != NULL && n->is_ready && !n->was_told_to_stop &&
+                          !world_is_paused(world, node) && !clients_is_unplugged(world, node);
         if (node != world->spare && (is_healthy || (is_careless && n->life > 0)) &&
             (found == UINT32_MAX || found == fleet->vacant))
             found = node;

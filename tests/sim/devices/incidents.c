@@ -79,8 +79,20 @@ static void note_partitions(struct incidents *incidents, const struct world *wor
             incidents->apart_ns[by][of] = incidents->apart_ns[of][by] = UINT64_MAX;
             incidents->partition_ns = incidents->disturbed_ns = UINT64_MAX;
             incidents->split_seen_ns = world->now_ns;
+            if (incidents->unplugged == 0)
+                incidents->divided_ns = UINT64_MAX;
         }
     }
+}
+
+/* A node that has just returned may serve the client as one side of a partition. */
+void incidents_note_login(struct incidents *incidents, uint32_t node)
+{
+    if (incidents->unplugged != NODE_BIT(node))
+        return;
+    incidents->unplugged = 0;
+    if (incidents->partition_ns == UINT64_MAX)
+        incidents->divided_ns = UINT64_MAX;
 }
 
 bool incidents_are_repaired(struct world *world)
@@ -125,13 +137,14 @@ void incidents_end_period(struct incidents *incidents, struct world *world)
     uint64_t end_ns = world->now_ns - 1;
     close_record(&incidents->disturbed_ns, end_ns);
     close_record(&incidents->partition_ns, end_ns);
+    close_record(&incidents->divided_ns, end_ns);
     close_record(&incidents->beyond_ns, end_ns);
     for (uint32_t node = 0; node < INCIDENTS_NODES_MAX; node++) {
         close_record(&incidents->impaired_ns[node], end_ns);
         for (uint32_t other = 0; other < INCIDENTS_NODES_MAX; other++)
             close_record(&incidents->apart_ns[node][other], end_ns);
     }
-    incidents->impaired = incidents->unsynced = 0;
+    incidents->impaired = incidents->unsynced = incidents->unplugged = 0;
     incidents->has_loss = false;
     incidents->period_ns = world->now_ns;
 }

@@ -24,11 +24,13 @@ struct incidents {
     uint64_t loss_ns;                          /* the latest of those */
     uint64_t apart_ns[INCIDENTS_NODES_MAX][INCIDENTS_NODES_MAX]; /* both ran, one was held dead */
     uint64_t partition_ns;                                       /* any of those */
+    uint64_t divided_ns;    /* one in which clients may have reached both sides */
     uint64_t joining_ns;    /* when a node was last not ready yet; exact */
     uint64_t split_seen_ns; /* when views last showed a partition; exact */
     uint64_t beyond_ns;     /* more than one failure before replicas were rebuilt */
     uint32_t impaired;      /* a bit for each node, in this period */
     uint32_t unsynced;      /* nodes that joined while others were impaired */
+    uint32_t unplugged;     /* the node that was cut off from its clients too, as a bit */
     bool is_scripted;       /* a round injects the failures, and stays within the promise */
     bool is_exposed;        /* replicas have not been rebuilt since the last loss */
     bool has_loss;          /* in this period */
@@ -43,6 +45,9 @@ void incidents_update(struct incidents *incidents, struct world *world);
 
 /* Records that a round impairs these nodes. */
 void incidents_impair(struct incidents *incidents, const struct world *world, uint32_t nodes);
+
+/* Records a login that reaches a node. */
+void incidents_note_login(struct incidents *incidents, uint32_t node);
 
 void incidents_end_period(struct incidents *incidents, struct world *world);
 

@@ -9,6 +9,7 @@ enum {
     ROUNDS = 2,
     SILENT_MS_MOST = 1200, /* below the time in which others declare a node dead */
     SAVED_MS = 2500,       /* a power cut loses the last 2 s */
+    UNPLUGGED_MS_MOST = 25000,
     RECOVER_MS = 60000,
     STEP_MS = 20,
 };
@@ -198,11 +199,16 @@ static void cut_link(struct fleet *fleet, uint32_t node)
     cut_for(fleet, node, other, fleet_draw(fleet, 8000));
 }
 
+/* With --mqtt, the node is unplugged in about half of these rounds: it loses its clients too. */
 static void isolate(struct fleet *fleet, uint32_t node)
 {
+    uint32_t ms = 3000 + fleet_draw(fleet, fleet_chance(fleet, 70) ? 8000 : 25000);
     incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node));
-    cut_for(fleet, node, UINT32_MAX,
-            3000 + fleet_draw(fleet, fleet_chance(fleet, 70) ? 8000 : 25000));
+    if (fleet->world->subject == SUBJECT_MQTT && ms % 2 == 0 && ms <= UNPLUGGED_MS_MOST) {
+        fleet->incidents.unplugged = NODE_BIT(node);
+        clients_unplug(fleet->world, node, ms);
+    }
+    cut_for(fleet, node, UINT32_MAX, ms);
 }
 
 /* ---- the whole cluster -----------------------------------------------------------------------*/

@@ -11,6 +11,13 @@ static void fall_silent(void)
     }
 }
 
+static void end_silence(void)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        memset(cluster_nodes[node].waits_to, 0, sizeof cluster_nodes[node].waits_to);
+    cluster_release();
+}
+
 Test(isolation, a_node_that_hears_nobody_emits_no_wills)
 {
     devices_start(2);
@@ -45,9 +52,7 @@ Test(isolation, does_not_repeat_what_its_publisher_has_retried)
     publisher = devices_resume(0, source);
     EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
     devices_await(publisher, KIND_EMITTED);
-    memset(cluster_nodes[0].waits_to, 0, sizeof cluster_nodes[0].waits_to);
-    memset(cluster_nodes[1].waits_to, 0, sizeof cluster_nodes[1].waits_to);
-    cluster_release();
+    end_silence();
     cluster_wait_ms(15000);
     EXPECT_VALUES(device, "1");
 }
@@ -108,4 +113,97 @@ Test(isolation, does_not_swallow_the_will_of_a_takeover)
     cluster_forget(witness);
     (void)devices_resume(0, DURABLE());
     EXPECT_VALUES(witness, "offline");
+}
+
+Test(isolation, a_login_that_returns_before_the_members_waits_for_them)
+{
+    devices_start(2);
+    uint32_t old = devices_subscriber(1, 2), publisher = devices_open(0, DURABLE(.name = "source"));
+    devices_emit(publisher, 2, "1");
+    cluster_wait_ms(1000);
+    fall_silent();
+    cluster_wait_ms(8000);
+    cluster_disconnect(old);
+    uint32_t moved = devices_resume(0, DURABLE());
+    cluster_disconnect(moved);
+    uint32_t back = devices_hello(1, DURABLE());
+    cluster_wait_ms(1000);
+    cr_assert_eq(cluster_letters(back, KIND_WELCOME), 0);
+    end_silence();
+    cr_assert_str_eq(devices_answer(back), "resumed");
+}
+
+Test(isolation, lasts_until_a_living_member_has_answered)
+{
+    devices_start(2);
+    uint32_t old = devices_open(1, DURABLE(.has_will = true));
+    cluster_wait_ms(1000);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_disconnect(old);
+    cluster_wait_ms(3000);
+    uint32_t back = devices_hello(1, DURABLE(.name = "other", .is_fresh = true));
+    cluster_wait_ms(5000);
+    cr_assert_eq(cluster_letters(back, KIND_WELCOME), 0);
+    end_silence();
+    cr_assert_str_eq(devices_answer(back), "new");
+}
+
+Test(isolation, wills_wait_while_all_members_are_silent)
+{
+    devices_start(2);
+    uint32_t old = devices_open(1, DURABLE(.has_will = true)), witness = devices_witness(1);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_disconnect(old);
+    for (int i = 0; i < 20; i++) {
+        cluster_wait_ms(200);
+        cluster_say(witness, KIND_PONG, 0, NULL, NULL, (struct span){0});
+    }
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    cluster_wait_ms(8000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
+}
+
+Test(isolation, does_not_end_when_an_earlier_login_completes)
+{
+    devices_start(2);
+    uint32_t old = devices_open(1, DURABLE(.name = "near", .has_will = true));
+    (void)devices_open(0, DURABLE());
+    cluster_wait_ms(1000);
+    fall_silent();
+    uint32_t late = devices_hello(1, DURABLE());
+    cluster_disconnect(old);
+    cr_assert_str_eq(devices_answer(late), "resumed");
+    cluster_wait_ms(8000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+}
+
+Test(isolation, drops_the_will_of_a_session_that_a_fresh_one_has_replaced)
+{
+    devices_start(2);
+    uint32_t old = devices_open(1, DURABLE(.has_will = true)), witness = devices_witness(0);
+    cluster_wait_ms(1000);
+    fall_silent();
+    cluster_disconnect(old);
+    uint32_t fresh = devices_open(0, (struct device){.is_fresh = true});
+    cluster_wait_ms(12000);
+    devices_goodbye(fresh, (struct client_goodbye){.reason = CLOSE_REASON_CLOSED_BY_CLIENT});
+    cluster_wait_ms(1000);
+    end_silence();
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(witness, "");
+}
+
+Test(isolation, does_not_merge_a_discarded_session_into_the_fresh_one)
+{
+    devices_start(2);
+    uint32_t publisher = devices_open(0, DURABLE(.name = "source"));
+    cluster_disconnect(devices_subscriber(0, 1));
+    devices_emit(publisher, 1, "old");
+    cluster_wait_ms(1000);
+    fall_silent();
+    cluster_wait_ms(8000);
+    uint32_t fresh = devices_open(0, DURABLE(.is_fresh = true));
+    end_silence();
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(fresh, "");
 }
