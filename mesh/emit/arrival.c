@@ -262,7 +262,9 @@ static void add_match(const struct emitter *emitter, struct recipient **matches,
 static bool is_addressed_to(const struct arrival *arrival, const struct recipient *recipient)
 {
     bool is_local = arrival->origin == arrival->emitter->env.context->instance;
-    uint64_t passed = is_local ? UINT64_MAX : arrival->emitter->barrier.passed;
+    /* After a refusal, the sender withholds targets, so the lack of one proves nothing. */
+    uint64_t passed =
+        is_local || recipient->has_refused ? UINT64_MAX : arrival->emitter->barrier.passed;
     if (recipient->addressed_seq == arrival->seq && recipient->addressed_origin == arrival->origin)
         return true;
     if (has_other_attempt(arrival, &recipient->inbox.marks))
