@@ -180,6 +180,30 @@ Test(hosting, a_message_that_follows_its_session_does_not_repeat_at_level_0)
     EXPECT_VALUES(device, "1");
 }
 
+Test(hosting, a_message_that_waits_for_a_contested_session_does_not_also_come_at_level_0)
+{
+    const struct subscription exact = {.selector = span_text("jobs/a"), .delivery = 1};
+    uint32_t device = devices_subscriber(1, 0), publisher = emitters_open(2);
+    SUBSCRIBE(device, "jobs/a", .delivery = 1);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    device = devices_hello(0, DURABLE());
+    cluster_wait_ms(20);
+    cluster_nodes[1].waits_to[0] = 0;
+    cluster_hold(0, 1, CHANNEL_FORWARD); /* without RELEASE, node 1 keeps the name */
+    cluster_release();
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(20);
+    cluster_hold(0, 2, CHANNEL_FORWARD); /* the new subscription stays unconfirmed */
+    emitters_request(device, KIND_UNSUBSCRIBE, exact);
+    emitters_request(device, KIND_SUBSCRIBE, exact);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(20);
+    release_all();
+    EXPECT(publisher, "ok ok");
+    EXPECT_VALUES(device, "1 2");
+}
+
 /* Lowers the level for jobs/a on a node that fails before its replica has the change. */
 static void fail_while_lowering(enum kind kind)
 {
