@@ -40,7 +40,7 @@ static void start_barrier(struct emitter *emitter)
         if (peer->instance == 0 || !topics_peer_is_current(emitter->env.topics, peer->instance))
             continue;
         send_request(emitter, peer);
-        peer->barrier.has_answered = false;
+        peer->barrier.has_answered = peer->barrier.is_busy = false;
         if (peer->barrier.is_silent)
             emitter->barrier.is_partial = true;
         else
@@ -73,7 +73,7 @@ static bool advance_barrier(struct emitter *emitter)
         bool waits = is_awaited(emitter, peer);
         if (waits && !is_overdue)
             return false;
-        peer->barrier.is_silent = waits;
+        peer->barrier.is_silent = waits && !peer->barrier.is_busy;
         emitter->barrier.is_partial = emitter->barrier.is_partial || !peer->barrier.has_answered;
         is_complete = is_complete && !waits;
         list_remove(awaited, &peer->barrier.awaited);
@@ -149,6 +149,7 @@ static enum error receive_answer(struct emitter *emitter, struct emit_peer *peer
     struct log_head log;
     enum error error;
     peer->barrier.is_silent = false;
+    peer->barrier.is_busy = message->correlation == 0;
     if (message->correlation != emitter->barrier.started || peer->barrier.has_answered ||
         emitter->barrier.passed == emitter->barrier.started)
         return ERROR_OK;
@@ -166,6 +167,17 @@ static enum error receive_answer(struct emitter *emitter, struct emit_peer *peer
             writer->barrier.topics_head = log.have;
     }
     return error == ERROR_OK ? ERROR_OK : ERROR_INVALID_MESSAGE;
+}
+
+/* Answers a repeated request that waits only for a write, so that later barriers don't skip this
+ * node: it still routes messages, and needs their interest. */
+static void report_busy(struct emitter *emitter, const struct emit_peer *peer)
+{
+    const struct emit_barrier fields = {.head = directory_log_version(emitter->env.directory)};
+    const struct outgoing message = {
+        .kind = KIND_BARRIER_DONE, .schema = &emit_barrier_schema, .fields = &fields};
+    if (directory_has_log(emitter->env.directory, peer->instance, peer->barrier.head))
+        (void)links_send(emitter->env.context->links, peer->instance, &message);
 }
 
 enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
@@ -189,6 +201,8 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     peer->barrier.head = fields.head;
     if (!list_has(&emitter->barrier.requesting, &peer->barrier.requesting))
         list_append(&emitter->barrier.requesting, &peer->barrier.requesting);
+    else
+        report_busy(emitter, peer);
     return ERROR_OK;
 }
 

@@ -251,8 +251,9 @@ struct emit_peer {
     struct {
         struct list_node awaited, lagging, requesting;
         bool has_answered;
-        bool was_absent;         /* it was declared dead, and has not been notified of that */
-        bool is_silent;          /* it missed a barrier, and is not awaited until it answers */
+        bool was_absent; /* it was declared dead, and has not been notified of that */
+        bool is_silent;  /* it missed a barrier, and is not awaited until it answers */
+        bool is_busy;    /* it has the interest for the running barrier, but a write is pending */
         uint64_t directory_head; /* of its log, as needed here */
         uint64_t topics_head;
         uint64_t correlation, head, write_number; /* of its own request */

@@ -339,3 +339,19 @@ Test(retained, a_retry_after_a_failed_write_does_not_reach_a_group_again)
     EXPECT(publisher, "ok");
     EXPECT(member, at_path("=1/2@1+group+retained", NULL));
 }
+
+Test(retained, a_node_whose_write_is_stuck_is_not_skipped_by_later_barriers)
+{
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "stuck", .retain = true);
+    emitters_request(reader, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("first"), .emitted = true});
+    cluster_wait_ms(1500);
+    cr_assert_eq(cluster_letters(reader, KIND_DONE), 1);
+    cluster_forget(reader);
+    cluster_hold(1, 0, CHANNEL_FORWARD); /* node 0 does not learn of the next subscription */
+    emitters_request(reader, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("second"), .emitted = true});
+    cluster_wait_ms(500);
+    cr_assert_eq(cluster_letters(reader, KIND_DONE), 0);
+}
