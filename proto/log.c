@@ -56,6 +56,7 @@ FIELDS(log_collected) = {
     FIELD(log_collected, 5, term, UINT, OPTIONAL, UINT64_MAX),
     FIELD(log_collected, 6, reads, UINT, OPTIONAL, UINT8_MAX),
     FIELD(log_collected, 7, horizon_ms, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_collected, 8, has_crashed, BOOL, OPTIONAL, 0),
 };
 SCHEMA(log_collected);
 

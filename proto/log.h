@@ -74,6 +74,7 @@ struct log_collected {
     uint64_t term;       /* highest term that the sender knows; 0: it does not serve clients yet */
     uint8_t reads;       /* as in struct log_collect */
     uint64_t horizon_ms; /* these logs have all receipts of the cluster younger than this */
+    bool has_crashed;    /* the sender does not serve clients yet, and its file is from a crash */
 };
 
 /* A group: how much of one writer's log the sender has. */

@@ -119,6 +119,7 @@ struct sequencers {
     enum sequencing state;
     bool is_open;          /* clients are admitted */
     bool knows_age;        /* a member that admits clients has sent its term */
+    bool has_crashed_peer; /* one that does not admit them yet has a file from a crash */
     bool is_age_reused;    /* the file and the cluster began the same age separately */
     uint64_t founded;      /* the highest term when the last collection ended */
     bool has_newcomers;    /* members joined since the last collection began */

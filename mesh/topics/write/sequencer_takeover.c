@@ -193,7 +193,7 @@ bool sequencer_takeover_open(struct topics *topics)
         return false;
     if (!all->knows_age || all->is_age_reused)
         begin_age(topics, all->founded);
-    if (!all->knows_age && topics->context->config->has_crashed)
+    if (!all->knows_age && (all->has_crashed_peer || topics->context->config->has_crashed))
         history_merge_mark_crash(topics, eras_first_term_after(all->founded));
     all->is_open = true;
     return true;
@@ -348,6 +348,8 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
                                      .forgotten = topics->persist.forgotten,
                                      .horizon_ms = receipts_complete_ms(topics),
                                      .term = topics->sequencers.is_open ? topics->term : 0,
+                                     .has_crashed = !topics->sequencers.is_open &&
+                                                    topics->context->config->has_crashed,
                                      .reads = TOPIC_ENTRY_TYPES - 1};
     if (count > 0)
         replica_set_heads_send_collected(&topics->log, peer, message->correlation, &response, heads,
@@ -400,6 +402,7 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
                                 fields.reads);
     persist_discard_if_stale(topics, fields.forgotten);
     eras_learn_age(topics, fields.term);
+    topics->sequencers.has_crashed_peer |= fields.has_crashed;
     if (fields.horizon_ms > topics->sequencers.horizon_ms)
         topics->sequencers.horizon_ms = fields.horizon_ms;
     body = message->body;

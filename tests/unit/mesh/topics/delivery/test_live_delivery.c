@@ -188,6 +188,34 @@ Test(live_delivery_restart, a_crash_leaves_a_gap_and_reuses_no_number)
     cr_assert_str_eq(values, "125");
 }
 
+/* Either node may be the first to serve. */
+Test(live_delivery_restart, a_crash_leaves_a_gap_although_another_node_starts_empty)
+{
+    publish_at(0, path, "12");
+    size_t bytes = save();
+    for (uint32_t round = 0; round < 6; round++) {
+        for (uint32_t i = 0; i < 2; i++) {
+            struct cluster_node *node = &cluster_nodes[i];
+            if (node->mesh != NULL)
+                cluster_crash(i);
+        }
+        for (uint32_t i = 0; i < 2; i++) {
+            struct cluster_node *node = &cluster_nodes[i];
+            node->config.has_crashed = i == round % 2;
+            node->config.persists_topics = true;
+            node->config.expect = 2;
+            node->config.random_seed[1]++;
+            node->mesh = mesh_new(&node->config);
+            cr_assert(!node->config.has_crashed ||
+                      mesh_restore(node->mesh, &(struct mesh_input){.now_ns = cluster_now_ns},
+                                   span_of(file, bytes)));
+            cluster_wait_ms(100 * round);
+        }
+        cluster_wait_ms(5 * SECOND);
+        cr_assert_eq(pubsub_publish(cluster_open(0, NULL, NULL), path, "3").number, 10000003);
+    }
+}
+
 Test(live_delivery_restart, a_clean_restart_leaves_none)
 {
     uint32_t reader = open_reader(0);
