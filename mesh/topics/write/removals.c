@@ -64,10 +64,10 @@ static void finish(struct topics *topics, struct pending_write *operation, enum 
 
 /* Adds another node's topic to the batch. False: the round is for another node, or the batch is
  * full. */
-static bool batch_add(struct topics *topics, struct round *round, uint64_t target,
-                      const struct topic *topic)
+static bool batch_add(struct topics *topics, struct round *round, uint64_t target, struct span path,
+                      uint32_t key)
 {
-    struct topic_path group = {.path = topic_tree_path(topic)};
+    struct topic_path group = {.path = path};
     if (round->target == 0) {
         round->batch = arena_new(&topics->context->scratch, BATCH_BYTES);
         round->keys = arena_new(&topics->context->scratch, ROUND_LATER * sizeof round->keys[0]);
@@ -82,7 +82,7 @@ static bool batch_add(struct topics *topics, struct round *round, uint64_t targe
     if (round->target != target || round->writer.left < GROUP_BYTES)
         return false;
     schema_group_encode(&topic_path_schema, &group, &round->writer);
-    round->keys[round->count++] = topic->key;
+    round->keys[round->count++] = key;
     return true;
 }
 
@@ -99,7 +99,7 @@ static bool topic_take(struct topics *topics, struct pending_write *operation, s
         return true;
     uint64_t target = sequencer_map_find(topics, topic->path_hash);
     if (target != 0 && target != topics->own.instance)
-        return batch_add(topics, round, target, topic);
+        return batch_add(topics, round, target, path, topic->key);
     enum error error = target == 0 ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path);
     if (error == ERROR_OK) {
         operation->result.count++;
@@ -110,15 +110,27 @@ static bool topic_take(struct topics *topics, struct pending_write *operation, s
     return false;
 }
 
-/* Takes the one topic of an own removal, unless an earlier round has. */
+/* Takes the one path of an own removal, unless an earlier round has. The sequencer decides whether
+ * it has a value, because an acknowledged one may not have reached this node yet. */
 static void gather_own(struct topics *topics, struct pending_write *operation, struct round *round)
 {
     struct span path = selector_of(operation);
-    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path);
-    if (operation->cursor_bytes == 0 && topic_tree_has_value(topic) &&
-        topic_take(topics, operation, round, topic))
-        cursor_set(operation, path);
+    const struct history *history =
+        history_at(topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path));
     round->is_over = true;
+    if (operation->cursor_bytes > 0 || (history != NULL && history_exists(history)))
+        return;
+    uint64_t target = sequencer_map_find(topics, topic_path_hash(path));
+    if (target != 0 && target != topics->own.instance) {
+        if (batch_add(topics, round, target, path, 0)) /* removals_are_applied needs no key */
+            cursor_set(operation, path);
+        return;
+    }
+    enum error error = target == 0 ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path);
+    if (error == ERROR_OK)
+        operation->result.count++;
+    else if (error != ERROR_NO_SUCH_TOPIC)
+        round->code = error;
 }
 
 static void round_gather(struct topics *topics, struct pending_write *operation,
@@ -157,7 +169,10 @@ bool removals_are_applied(const struct topics *topics, const struct pending_writ
     const uint32_t *keys = (const void *)operation->forwarded;
     size_t count = operation->forwarded_bytes / sizeof keys[0];
     for (size_t i = 0; i < count; i++) {
-        const struct topic *topic = topic_tree_of_key(&topics->tree, keys[i]);
+        const struct topic *topic =
+            operation->session == SESSION_NONE
+                ? topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, selector_of(operation))
+                : topic_tree_of_key(&topics->tree, keys[i]);
         const struct history *history = history_at(topic);
         if (topic_tree_has_value(topic) && topic->version.term <= operation->term)
             return false;

@@ -4,6 +4,8 @@
  * chosen is not visible, so the waivers depend on what happened to any of them. An anchor is a
  * member that has been connected ever since: it can always take over. */
 
+#include "tests/sim/devices/device.h"
+
 enum { LINGER_MS = 3000, UNDETECTED_MS = 5000, ADOPTION_MS = 12000 };
 
 static bool is_member(const struct device *device, uint32_t slot)
@@ -45,9 +47,10 @@ static void note_leaving(const struct fleet *fleet, struct group *group, bool en
 void check_groups_left(struct fleet *fleet, const struct device *device, bool ends_session)
 {
     uint32_t bit = UINT32_C(1) << device->index;
+    bool has_earlier_line = device->ending != ENDING_TAKEOVER && device_has_old_line(fleet, device);
     for (uint32_t slot = SLOT_GROUP; slot < SLOTS; slot++) {
         struct group *group = &fleet->groups[slot - SLOT_GROUP];
-        if (!ends_session) /* a connection ends, so an earlier line is no longer of interest */
+        if (!ends_session && !has_earlier_line)
             group->unread &= ~bit;
         if (device->slots[slot].state == SLOT_NONE)
             continue;

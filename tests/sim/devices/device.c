@@ -429,14 +429,19 @@ static void handle_accepted(struct fleet *fleet, struct device *device, bool is_
                        (struct entry){.path = PATH_STATUS, .level = 1, .retain = true});
 }
 
-static void end_attempt(struct fleet *fleet, struct device *device)
+void device_close_old_line(struct fleet *fleet, const struct device *device)
 {
-    if (device->belief == BELIEF_NONE && device->is_durable)
-        device->belief = BELIEF_UNSURE;
     if (!device_has_old_line(fleet, device))
         return;
     clients_hang_up(fleet->world, line_of(fleet, device, !device->line));
     check_groups_hung_up(fleet, device);
+}
+
+static void end_attempt(struct fleet *fleet, struct device *device)
+{
+    if (device->belief == BELIEF_NONE && device->is_durable)
+        device->belief = BELIEF_UNSURE;
+    device_close_old_line(fleet, device);
 }
 
 void device_leave(struct fleet *fleet, struct device *device, enum ending ending)

@@ -32,6 +32,9 @@ void device_flush(struct fleet *fleet, struct device *device);
 /* Returns whether a connection that the device has taken over is still open. */
 bool device_has_old_line(const struct fleet *fleet, const struct device *device);
 
+/* Closes the connection that the device left open in a takeover, if its node has not done so. */
+void device_close_old_line(struct fleet *fleet, const struct device *device);
+
 /* Handle a frame, and the end of a connection; see struct clients_owner. */
 void device_on_frame(void *state, struct world *world, uint32_t line, struct span frame);
 void device_on_lost(void *state, struct world *world, uint32_t line);

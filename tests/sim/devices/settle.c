@@ -1,6 +1,7 @@
 #include "tests/sim/devices/settle.h"
 
 #include "tests/sim/devices/checks.h"
+#include "tests/sim/devices/device.h"
 #include "tests/sim/devices/habits.h"
 
 enum {
@@ -115,8 +116,15 @@ void settle_period(struct fleet *fleet, bool wakes_all)
     fleet_update(fleet);
     bool is_split = fleet_split_since(fleet, UINT64_MAX) != WAIVER_NONE;
     world_note(world, "the period settles");
-    for (uint32_t i = 0; i < fleet->count; i++)
-        fleet->devices[i].is_asleep &= !wakes_all && !is_split;
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        struct device *device = &fleet->devices[i];
+        device->is_asleep &= !wakes_all && !is_split;
+        /* Stands in for the keepalive: a login behind a cut link may have ended before it could
+         * replace the old connection, and no other login follows. */
+        if (device->state == DEVICE_AWAY && device->is_asleep &&
+            fleet->incidents.disturbed_ns >= fleet->incidents.period_ns)
+            device_close_old_line(fleet, device);
+    }
     await_calm(fleet, is_split ? MERGE_MS : CALM_MS);
     if (world_has_failed(world))
         return;

@@ -189,6 +189,30 @@ static const char *stored(void)
     return pubsub_fetch(reader, path, value) == 1 ? value : "";
 }
 
+Test(retained, a_clear_removes_a_value_that_has_not_reached_its_node_yet)
+{
+    uint32_t other = emitters_open(2);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    EMIT(other, path, "old", .retain = true, .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert_str_eq(stored(), "old");
+    EMIT(publisher, path, "", .retain = true, .clears = true, .delivery = 1);
+    cluster_wait_ms(20);
+    stop_holding(2, 0);
+    EXPECT(publisher, "ok");
+    cr_assert_str_eq(stored(), "");
+}
+
+Test(retained, a_clear_of_a_path_without_a_value_succeeds_on_every_node)
+{
+    for (uint32_t node = 0; node < 3; node++) {
+        uint32_t client = emitters_open(node);
+        EMIT(client, path, "", .retain = true, .clears = true, .delivery = 1);
+        cluster_wait_ms(20);
+        EXPECT(client, "ok");
+    }
+}
+
 Test(retained, a_write_that_a_broken_link_has_lost_is_repeated_when_the_link_is_up)
 {
     EMIT(publisher, path, "old", .retain = true);
