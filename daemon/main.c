@@ -71,8 +71,8 @@ static int raise_descriptors(void)
 }
 
 /* libzmq numbers connections from an unseeded rand(). A client that predicts the next number could
- * abort the process (see guard.c), so the seed must be random. czmq's first actor reseeds with the
- * time in seconds, so call this after the actors start and before the ports open. */
+ * abort the process (see guard.c), so the seed must be random. Call this after czmq has started,
+ * because it may reseed with the time, and before the ports open. */
 static void make_numbers_unpredictable(void)
 {
     static char state[256];

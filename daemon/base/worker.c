@@ -9,9 +9,10 @@
 enum { WORKER_NICENESS = 3 };
 
 /* Runs in the thread: receives a job's index, runs the job, and sends the index back. */
-static void worker_run(zsock_t *pipe, void *worker_in)
+static void *worker_run(void *worker_in)
 {
     struct worker *worker = worker_in;
+    zsock_t *pipe = worker->thread_pipe;
     if (worker->is_nice)
         (void)setpriority(PRIO_PROCESS, 0, WORKER_NICENESS); /* of this thread alone, on Linux */
     zsock_signal(pipe, 0);
@@ -29,22 +30,41 @@ static void worker_run(zsock_t *pipe, void *worker_in)
         }
         zsock_send(pipe, "4", number);
     }
-    atomic_store_explicit(&worker->has_ended, true, memory_order_release);
+    return NULL;
 }
 
+static void close_pipe(struct worker *worker)
+{
+    zsock_t *pipe = worker->pipe, *thread_pipe = worker->thread_pipe;
+    zsock_destroy(&pipe);
+    zsock_destroy(&thread_pipe);
+    worker->pipe = worker->thread_pipe = NULL;
+}
+
+/* A zactor would not do: its thread is detached, so the destructors of its thread-local data could
+ * race with OpenSSL's exit handler, which frees the same data. */
 bool worker_open(struct worker *worker, struct poller *poller, enum poller_source source)
 {
-    worker->actor = zactor_new(worker_run, worker);
-    return worker->actor != NULL &&
-           poller_add(poller, zsock_fd(zactor_sock(worker->actor)), source, 0);
+    zsock_t *thread_pipe = NULL;
+    worker->pipe = zsys_create_pipe(&thread_pipe);
+    worker->thread_pipe = thread_pipe;
+    if (worker->pipe == NULL)
+        return false;
+    if (pthread_create(&worker->thread, NULL, worker_run, worker) != 0) {
+        close_pipe(worker);
+        return false;
+    }
+    (void)zsock_wait(worker->pipe);
+    return poller_add(poller, zsock_fd(worker->pipe), source, 0);
 }
 
 void worker_clear(struct worker *worker)
 {
-    zactor_t *actor = worker->actor;
-    zactor_destroy(&actor);
-    worker->actor = NULL;
-    (void)atomic_load_explicit(&worker->has_ended, memory_order_acquire);
+    if (worker->pipe == NULL)
+        return;
+    (void)TEMP_FAILURE_RETRY(zstr_send(worker->pipe, "STOP"));
+    (void)pthread_join(worker->thread, NULL);
+    close_pipe(worker);
 }
 
 void *worker_idle_job(struct worker *worker)
@@ -63,15 +83,15 @@ bool worker_submit(struct worker *worker, const void *job)
 {
     uint32_t number = (uint32_t)((size_t)((const uint8_t *)job - worker->jobs) / worker->bytes);
     atomic_store_explicit(&worker->is_submitted[number], true, memory_order_release);
-    worker->is_in_progress[number] = zsock_send(worker->actor, "s4", "WORK", number) == 0;
+    worker->is_in_progress[number] = zsock_send(worker->pipe, "s4", "WORK", number) == 0;
     return worker->is_in_progress[number];
 }
 
 void *worker_next_done(struct worker *worker, bool *is_done)
 {
     uint32_t number = 0;
-    while ((poller_socket_events(zsock_resolve(worker->actor)) & ZMQ_POLLIN) != 0) {
-        if (zsock_recv(worker->actor, "4", &number) != 0)
+    while ((poller_socket_events(zsock_resolve(worker->pipe)) & ZMQ_POLLIN) != 0) {
+        if (zsock_recv(worker->pipe, "4", &number) != 0)
             continue;
         worker->is_in_progress[number] = false;
         *is_done = !atomic_load_explicit(&worker->is_submitted[number], memory_order_acquire);

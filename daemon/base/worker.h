@@ -4,6 +4,7 @@
 #ifndef WEFT_DAEMON_BASE_WORKER_H
 #define WEFT_DAEMON_BASE_WORKER_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "daemon/base/poller.h"
@@ -11,7 +12,8 @@
 enum { WORKER_JOBS_MAX = 64 };
 
 struct worker {
-    void *actor; /* zactor_t */
+    pthread_t thread;
+    void *pipe, *thread_pipe; /* zsock_t: the two ends; NULL without a thread */
     void (*work)(void *job);
     uint8_t *jobs; /* `count` of them, each of `bytes` bytes; NULL: not needed so far */
     size_t bytes;
@@ -21,7 +23,6 @@ struct worker {
     /* Set by the loop, cleared by the thread. The pipe orders their accesses too, but sanitizers
      * cannot see that. */
     atomic_bool is_submitted[WORKER_JOBS_MAX];
-    atomic_bool has_ended; /* likewise orders the thread's last access before worker_clear */
 };
 
 /* Starts the thread; work, bytes, count and is_nice must be set. Call it before any port is open:
@@ -29,7 +30,7 @@ struct worker {
  * without memory. */
 bool worker_open(struct worker *worker, struct poller *poller, enum poller_source source);
 
-/* Ends the thread after its current job. */
+/* Ends the thread after its submitted jobs, and joins it. */
 void worker_clear(struct worker *worker);
 
 /* Returns an idle job, or NULL. The first call allocates secure memory unless `jobs` is set. */
