@@ -303,6 +303,11 @@ def resident_bytes(pid):
         return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")
 
 
+def descriptors(node):
+    """The current count. The node's own metric can be a second old."""
+    return len(os.listdir(f"/proc/{node.pid}/fd"))
+
+
 def in_own_network(test, *addresses):
     """Runs the test again in a network namespace whose loopback interface has these addresses, so
     that nothing leaves this machine. What it mounts is its own, too. Returns True there, and False

@@ -13,8 +13,8 @@ import time
 sys.path.insert(0, os.path.dirname(__file__))
 from _balancers import PROXY  # noqa: E402
 from _http import OPEN, Api, Connection, Stream, api_key, encode, hold, judge  # noqa: E402
-from _mesh import LIMIT_S, check, run_tests, wait_until  # noqa: E402
-from _web import metrics, need_port, start, wait_metric  # noqa: E402
+from _mesh import LIMIT_S, check, descriptors, run_tests, wait_until  # noqa: E402
+from _web import need_port, start, wait_metric  # noqa: E402
 from _websocket import MIB  # noqa: E402
 
 CUT = "weft_web_cut_total"
@@ -124,7 +124,7 @@ def incomplete_bodies_of_guests_are_evicted_first(mesh):
     check(Api(a, key).send("set", BODY)[0] == 200, "and a new one gets through")
     for connection in guests:
         connection.close()
-    wait_until(lambda: metrics(a)["process_open_fds"] < 60, "the guests are gone")
+    wait_until(lambda: descriptors(a) < 60, "the guests are gone")
     again = [begin() for _ in range(20)]
     check({one.exchange(BODY[-1:]).status for one in again} == {200}, "their memory is free again")
 

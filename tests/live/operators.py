@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import BIN, check, resident_bytes, run_tests, wait_until  # noqa: E402
+from _mesh import BIN, check, descriptors, resident_bytes, run_tests, wait_until  # noqa: E402
 
 MIB = 1 << 20
 SECRET = "open-sesame-4711"
@@ -32,10 +32,6 @@ def wait_line(mesh, node, event):
 
 
 # ---- what a node uses ----
-
-def descriptors(node):
-    return len(os.listdir(f"/proc/{node.pid}/fd"))
-
 
 def stats_tell_what_a_node_uses(mesh):
     a = mesh.start("a")

@@ -6,7 +6,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import check, resident_bytes, run_tests, wait_until  # noqa: E402
+from _mesh import check, descriptors, resident_bytes, run_tests, wait_until  # noqa: E402
 from _web import ask, metrics, need_port, start  # noqa: E402
 
 MIB = 1 << 20
@@ -33,10 +33,6 @@ def begin(node, number):
     except (BrokenPipeError, ConnectionResetError, BlockingIOError):
         pass
     return sock
-
-
-def descriptors(node):
-    return len(os.listdir(f"/proc/{node.pid}/fd"))
 
 
 def they_disturb_nobody(mesh):

@@ -12,8 +12,8 @@ import zmq
 
 sys.path.insert(0, os.path.dirname(__file__))
 from _http import Connection, encode  # noqa: E402
-from _mesh import (check, raw_connect, read_exactly, resident_bytes, run_tests,  # noqa: E402
-                   wait_until, zmtp_handshake)
+from _mesh import (check, descriptors, raw_connect, read_exactly, resident_bytes,  # noqa: E402
+                   run_tests, wait_until, zmtp_handshake)
 from _web import ask, in_both_modes, metrics, need_port, start  # noqa: E402
 from _websocket import (HELLO, MIB, WebSocket, frame, is_alive, messages,  # noqa: E402
                         open_session, wait_message, wire)
@@ -230,7 +230,7 @@ def a_node_without_descriptors_turns_new_clients_away(mesh):
     check(wait_message(lambda: witness.receive()[1], wire.RESPONSE)[2] == b"hi", "clients, too")
     for sock in inside[:20]:
         sock.close()
-    wait_until(lambda: metrics(a)["process_open_fds"] < 220, "some are gone")
+    wait_until(lambda: descriptors(a) < 220, "some are gone")
     check(is_alive(open_session(a)[0]), "then there is room")
     wait_until(lambda: ask(a, "/readyz") == (200, "ready\n"), "and the node is ready again")
 
