@@ -110,15 +110,20 @@ static bool topic_take(struct topics *topics, struct pending_write *operation, s
     return false;
 }
 
+bool removals_has_history(const struct topics *topics, struct span path)
+{
+    const struct history *history =
+        history_at(topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path));
+    return history != NULL && history_exists(history);
+}
+
 /* Takes the one path of an own removal, unless an earlier round has. The sequencer decides whether
  * it has a value, because an acknowledged one may not have reached this node yet. */
 static void gather_own(struct topics *topics, struct pending_write *operation, struct round *round)
 {
     struct span path = selector_of(operation);
-    const struct history *history =
-        history_at(topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path));
     round->is_over = true;
-    if (operation->cursor_bytes > 0 || (history != NULL && history_exists(history)))
+    if (operation->cursor_bytes > 0 || removals_has_history(topics, path))
         return;
     uint64_t target = sequencer_map_find(topics, topic_path_hash(path));
     if (target != 0 && target != topics->own.instance) {
@@ -202,7 +207,8 @@ static void round_forward(struct topics *topics, struct pending_write *operation
     struct topic_remove fields = {
         .until_ms =
             peer_clock_until_ms(context, links_of_instance(context->links, round->target), end_ns),
-        .era = eras_current(topics)};
+        .era = eras_current(topics),
+        .values_only = operation->session == SESSION_NONE};
     struct outgoing message = {.kind = KIND_REMOVE,
                                .flags = MESSAGE_WANTS_ANSWER,
                                .correlation = pending_writes_renumber(topics, operation),

@@ -12,6 +12,9 @@ enum error removals_from_session(struct topics *topics, struct session *session,
 /* Starts the removal of one topic by this node itself. The observer receives the result. */
 void removals_own(struct topics *topics, struct span path, uint64_t token);
 
+/* Returns whether this node has a history at the path, which an own removal must keep. */
+bool removals_has_history(const struct topics *topics, struct span path);
+
 /* Returns whether all topics of the last round are removed here, or were recreated since. */
 bool removals_are_applied(const struct topics *topics, const struct pending_write *operation);
 

@@ -459,6 +459,8 @@ static void remove_for_node(struct topics *topics, uint64_t instance, uint64_t c
     while (schema_group_next(&topic_path_schema, &body, &path, &error)) {
         const char *reason =
             refusal_reason(topics, instance, path.path, fields->until_ms, fields->era);
+        if (reason == NULL && fields->values_only && removals_has_history(topics, path.path))
+            continue;
         enum error verdict =
             reason != NULL ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path.path);
         if (verdict == ERROR_OK)

@@ -203,6 +203,18 @@ Test(retained, a_clear_removes_a_value_that_has_not_reached_its_node_yet)
     cr_assert_str_eq(stored(), "");
 }
 
+Test(retained, a_clear_keeps_messages_that_have_not_reached_its_node_yet)
+{
+    uint32_t other = emitters_open(2);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    cr_assert_eq(pubsub_publish(other, path, "kept").code, ERROR_OK);
+    EMIT(publisher, path, "", .retain = true, .clears = true, .delivery = 1);
+    cluster_wait_ms(20);
+    stop_holding(2, 0);
+    EXPECT(publisher, "ok");
+    cr_assert_eq(pubsub_remove(other, path).count, 1, "the history still exists");
+}
+
 Test(retained, a_clear_of_a_path_without_a_value_succeeds_on_every_node)
 {
     for (uint32_t node = 0; node < 3; node++) {
