@@ -73,6 +73,31 @@ static struct set *set_at(const struct check_sets *check, uint32_t number)
     return number == 0 || number > check->count ? NULL : &check->sets[number - 1];
 }
 
+/* After a split, a young node needs some seconds to exchange topics with the members it meets. */
+#define YOUNG_NS (UINT64_C(10000) * 1000000)
+#define MERGE_NS (UINT64_C(5000) * 1000000)
+
+static bool sees_peer(const struct world *world, uint32_t node)
+{
+    uint64_t now_ns = world->now_ns;
+    bool is_young = now_ns - views_at(world->views, node, node)->since_ns < YOUNG_NS;
+    for (uint32_t of = 0; of < world->nodes_count; of++) {
+        const struct view *view = views_at(world->views, node, of);
+        if (of != node && (view->state == VIEW_ALIVE || view->state == VIEW_SUSPECT) &&
+            (!is_young || now_ns - view->since_ns >= MERGE_NS))
+            return true;
+    }
+    return false;
+}
+
+static uint64_t nodes_alone(const struct world *world)
+{
+    uint64_t nodes = 0;
+    for (uint32_t node = 0; node < world->nodes_count && node < 64; node++)
+        nodes |= (uint64_t)!sees_peer(world, node) << node;
+    return nodes;
+}
+
 static uint32_t set_new(struct check_sets *check, const struct world *world, uint32_t client,
                         uint32_t path)
 {
@@ -85,7 +110,8 @@ static uint32_t set_new(struct check_sets *check, const struct world *world, uin
                                                .visit = check->clients->all[client].visit,
                                                .path = path,
                                                .asked_ns = world->now_ns,
-                                               .losses = world->losses};
+                                               .losses = world->losses,
+                                               .nodes_alone = nodes_alone(world)};
     return check->count;
 }
 
@@ -248,24 +274,8 @@ static uint32_t node_of(const struct world *world, uint64_t instance)
     return 32;
 }
 
-/* After a split, a young node needs some seconds to exchange topics with the members it meets. */
-#define YOUNG_NS (UINT64_C(10000) * 1000000)
-#define MERGE_NS (UINT64_C(5000) * 1000000)
-
-static bool sees_peer(const struct world *world, uint32_t node)
-{
-    uint64_t now_ns = world->now_ns;
-    bool is_young = now_ns - views_at(world->views, node, node)->since_ns < YOUNG_NS;
-    for (uint32_t of = 0; of < world->nodes_count; of++) {
-        const struct view *view = views_at(world->views, node, of);
-        if (of != node && (view->state == VIEW_ALIVE || view->state == VIEW_SUSPECT) &&
-            (!is_young || now_ns - view->since_ns >= MERGE_NS))
-            return true;
-    }
-    return false;
-}
-
-/* A node's own view excuses nothing unless faults explain it. */
+/* A node's own view excuses nothing unless faults explain it. The view when the SET was sent counts
+ * too, because a slow client may read the acknowledgement only after the partition has healed. */
 static void note_isolation(const struct check_sets *check, const struct world *world,
                            struct set *set, uint64_t instance)
 {
@@ -273,7 +283,8 @@ static void note_isolation(const struct check_sets *check, const struct world *w
         if (world->nodes[node].instance != instance)
             continue;
         set->was_isolated = faults_may_isolate(check->faults, world, node);
-        set->was_alone = set->was_isolated && !sees_peer(world, node);
+        bool was_alone_before = node < 64 && (set->nodes_alone >> node & 1) != 0;
+        set->was_alone = set->was_isolated && (was_alone_before || !sees_peer(world, node));
     }
 }
 
