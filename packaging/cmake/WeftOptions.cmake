@@ -94,6 +94,8 @@ if(WEFT_PROFILE STREQUAL "release")
 elseif(WEFT_PROFILE STREQUAL "dev")
   set(build_type Debug)
   set(sanitize -fsanitize=address,undefined -fno-sanitize-recover=all)
+  # No sanitizer here detects an uninitialized local. A nonzero pattern makes its use fail reliably.
+  weft_add_compile_flags(-ftrivial-auto-var-init=pattern)
 elseif(WEFT_PROFILE STREQUAL "tsan")
   set(build_type Debug)
   set(sanitize -fsanitize=thread)

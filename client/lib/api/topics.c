@@ -294,7 +294,7 @@ enum weft_error weft_write(struct weft_client *client, const char *path,
 enum weft_error weft_remove_topics(struct weft_client *client, const char *selector,
                                    uint32_t timeout_ms, weft_topic_result_fn *callback, void *user)
 {
-    struct topic_remove fields;
+    struct topic_remove fields = {0};
     if (!arguments_normalize_path(selector, &fields.selector))
         return last_error_path(client, selector);
     hints_selector(client, fields.selector);

@@ -312,6 +312,8 @@ static void receive_remove(struct node *node, int session, const struct message 
     struct topic_result result = {.code = ERROR_OK};
     if (schema_decode(&topic_remove_schema, message->fields, &said) != ERROR_OK)
         abort();
+    if (said.until_ms != 0 || said.era != 0 || said.values_only) /* only nodes send these */
+        abort();
     for (int i = node->topics.count; i > 0; i--) {
         struct node_topic *topic = &node->topics.topics[i - 1];
         if (!selector_matches(said.selector, span_text(topic->path)))
