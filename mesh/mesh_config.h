@@ -23,7 +23,7 @@ struct gossip_config {
     uint32_t fanout;          /* members per gossip round */
     uint32_t resend;          /* each update is sent this x ceil(log10(N+1)) times */
     uint32_t piggyback_bytes; /* of updates in one frame */
-    uint32_t sync_ms;         /* anti-entropy with one random member */
+    uint32_t sync_ms;         /* anti-entropy with one member */
     uint32_t redial_ms;       /* seeds and dead members are dialed again */
     uint32_t pause_ms;        /* a tick this late means that the process stalled */
     uint32_t tombstone_h;

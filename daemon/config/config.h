@@ -401,7 +401,7 @@ enum config_type {
     X(G_PIGGYBACK, "gossip.piggyback_bytes", NUMBER, mesh.gossip.piggyback_bytes, 200, 32768,      \
       "Bytes of membership updates per frame. The default fits one network segment.")              \
     X(G_SYNC, "gossip.sync_ms", NUMBER, mesh.gossip.sync_ms, 100, 600000,                          \
-      "Interval for comparing the member table with a random member.")                             \
+      "Interval for comparing the member table with another member.")                              \
     X(G_REDIAL, "gossip.redial_ms", NUMBER, mesh.gossip.redial_ms, 100, 600000,                    \
       "Interval for redialing seeds and dead members. Redialing never stops, so a partition "      \
       "heals within seconds.")                                                                     \

@@ -12,7 +12,6 @@
 enum {
     PART_BYTES_MAX = 24 * 1024,
     DIFFERS_MS = 1000, /* time for gossip to make the tables equal */
-    SYNC_PICK_TRIES = 16,
     PULL_FROM = 3,
 };
 
@@ -88,15 +87,16 @@ void anti_entropy_received(struct membership *membership, uint32_t slot,
     }
 }
 
-void anti_entropy_record_hash(struct membership *membership, uint32_t slot, uint64_t view_hash)
+void anti_entropy_record_hash(struct membership *membership, uint64_t instance, uint64_t view_hash)
 {
-    struct peer *peer = members_peer(&membership->members, slot);
-    if (peer == NULL)
-        return;
-    if (view_hash == membership->members.hash)
-        peer->differs_since_ns = 0;
-    else if (peer->differs_since_ns == 0)
-        peer->differs_since_ns = membership->context->now_ns;
+    struct anti_entropy *state = &membership->anti_entropy;
+    bool is_equal = view_hash == membership->members.hash;
+    if (is_equal && state->partner == instance) {
+        state->partner = 0;
+    } else if (!is_equal && state->partner == 0) {
+        state->partner = instance;
+        state->differs_since_ns = membership->context->now_ns;
+    }
 }
 
 static void buckets_send(struct membership *membership, uint32_t to)
@@ -121,16 +121,13 @@ void anti_entropy_pull(struct membership *membership)
 
 void anti_entropy_due(struct membership *membership)
 {
+    struct anti_entropy *state = &membership->anti_entropy;
     anti_entropy_start(membership);
-    for (uint32_t tries = 0; tries < SYNC_PICK_TRIES; tries++) {
-        uint32_t slot = members_random(&membership->members, &membership->random);
-        struct peer *peer =
-            slot == MEMBER_NONE ? NULL : members_peer_if_any(&membership->members, slot);
-        if (peer == NULL || peer->differs_since_ns == 0 ||
-            membership->context->now_ns - peer->differs_since_ns < DIFFERS_MS * MS_NS)
-            continue;
-        peer->differs_since_ns = 0; /* until the next ping or ACK differs again */
-        buckets_send(membership, slot);
+    if (state->partner == 0 ||
+        membership->context->now_ns - state->differs_since_ns < DIFFERS_MS * MS_NS)
         return;
-    }
+    uint32_t slot = members_find(&membership->members, state->partner);
+    state->partner = 0;
+    if (slot != MEMBER_NONE && members_is_live(&membership->members, slot))
+        buckets_send(membership, slot);
 }

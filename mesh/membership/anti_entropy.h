@@ -10,6 +10,8 @@ struct membership;
 
 struct anti_entropy {
     struct deadline deadline;
+    uint64_t partner; /* of the next exchange: a member whose view hash differs; 0: none */
+    uint64_t differs_since_ns;
 };
 
 void anti_entropy_start(struct membership *membership);
@@ -26,7 +28,7 @@ void anti_entropy_received(struct membership *membership, uint32_t slot,
                            const struct gossip_swim *swim);
 
 /* Records the view hash that a member sent with a ping or an ACK. */
-void anti_entropy_record_hash(struct membership *membership, uint32_t slot, uint64_t view_hash);
+void anti_entropy_record_hash(struct membership *membership, uint64_t instance, uint64_t view_hash);
 
 void anti_entropy_due(struct membership *membership);
 

@@ -33,11 +33,10 @@ struct peer {
     uint32_t rtt_us, rtt_deviation_us; /* smoothed, RFC 6298; 0: never answered */
     uint32_t sessions, lag_us;
     uint64_t log_head;
-    uint64_t alive_ns;         /* when the last answered probe began; 0: never */
-    uint64_t probed_ns;        /* when the last probe began; 0: never */
-    uint64_t pinged_ns;        /* when its last ping arrived; 0: never */
-    uint64_t used_ns;          /* for member_links.h: when its link was last needed */
-    uint64_t differs_since_ns; /* since when its view hash differs; 0: it is equal */
+    uint64_t alive_ns;  /* when the last answered probe began; 0: never */
+    uint64_t probed_ns; /* when the last probe began; 0: never */
+    uint64_t pinged_ns; /* when its last ping arrived; 0: never */
+    uint64_t used_ns;   /* for member_links.h: when its link was last needed */
     struct {
         uint64_t instance, incarnation;
     } dead_successor; /* a later instance of its name that this node knows only as dead or left */
