@@ -458,15 +458,16 @@ static uint32_t judge_mark(const struct check_commands *check, struct world *wor
     return number;
 }
 
-/* Whether a command may have been carried out there after one that was given later: its node has
- * not said in time that it did it, and its time was not over when the other was given. */
+/* Whether a command may have run there after one that was given later: when the later one was
+ * given, it had neither expired nor been reported as done on that node. */
 static bool came_late(const struct check_commands *check, const struct world *world,
                       const struct stay *stay, uint32_t number, uint32_t later)
 {
     const struct issued *issued = order_at(check, number);
     uint32_t node = node_of(world, stay->instance);
-    return issued != NULL && (issued->done_at >> node & 1) == 0 &&
-           !check_expiry_was_over(check, world, issued, stay, order_at(check, later)->said_ns);
+    uint64_t later_ns = order_at(check, later)->said_ns;
+    return issued != NULL && ((issued->done_at >> node & 1) == 0 || issued->told_ns > later_ns) &&
+           !check_expiry_was_over(check, world, issued, stay, later_ns);
 }
 
 /* What the session must have, for it was there when it was done. */

@@ -90,11 +90,21 @@ static bool sees_peer(const struct world *world, uint32_t node)
     return false;
 }
 
+/* A node whose clock stood still cannot know that the others have declared it dead meanwhile. */
+static bool is_dead_unawares(const struct world *world, uint32_t node)
+{
+    for (uint32_t by = 0; by < world->nodes_count; by++)
+        if (by != node && world_is_running(world, by) &&
+            views_at(world->views, by, node)->state != VIEW_DEAD)
+            return false;
+    return !world_could_tell_time(world, node, world->now_ns);
+}
+
 static uint64_t nodes_alone(const struct world *world)
 {
     uint64_t nodes = 0;
     for (uint32_t node = 0; node < world->nodes_count && node < 64; node++)
-        nodes |= (uint64_t)!sees_peer(world, node) << node;
+        nodes |= (uint64_t)(!sees_peer(world, node) || is_dead_unawares(world, node)) << node;
     return nodes;
 }
 

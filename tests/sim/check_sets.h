@@ -32,7 +32,7 @@ struct set {
     enum error code;
     uint64_t asked_ns, told_ns;
     uint64_t losses;              /* world.losses when it was sent, or last seen on all nodes */
-    uint64_t nodes_alone;         /* a bit for each node that saw no peer when it was sent */
+    uint64_t nodes_alone;         /* a bit for each node that had no peer when it was sent */
     struct topic_version version; /* it was given, as was told or seen; term 0: not known */
 };
 
