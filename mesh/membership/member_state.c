@@ -223,7 +223,10 @@ static void apply_alive(struct membership *membership, uint32_t slot,
 {
     const struct member_entry entry = members_entry(&membership->members, slot);
     struct peer *peer = members_peer_if_any(&membership->members, slot);
-    if (peer != NULL && entry.state == MEMBER_SUSPECT && record->incarnation > entry.incarnation)
+    /* Only a node with an unanswered probe checks its link. If all did, each false suspicion would
+     * cause N probes, and on a lossy network more false suspicions. */
+    bool is_unanswered = peer != NULL && peer->probed_ns > peer->alive_ns;
+    if (is_unanswered && entry.state == MEMBER_SUSPECT && record->incarnation > entry.incarnation)
         peer->is_relayed = true; /* until it answers this node's own ping */
     if (record->incarnation > entry.incarnation)
         set_state(membership, slot, MEMBER_ALIVE, record->incarnation,

@@ -45,6 +45,26 @@ static uint64_t pings_in_20_s(struct world *world)
     return after - before;
 }
 
+Test(suspects, a_refuted_suspicion_does_not_make_every_node_probe_the_member)
+{
+    enum { COUNT = 24 };
+    struct world *world = mesh_of(COUNT, 1);
+    const struct member_record suspicion = world_record(world, 1, MEMBER_SUSPECT);
+    uint64_t from_ns = world->now_ns;
+    for (uint32_t node = 2; node < COUNT; node++)
+        world_tell(world, 0, node, &suspicion);
+    world_run_ms(world, 1500); /* links are checked once a second */
+    uint32_t probers = 0;
+    for (uint32_t node = 2; node < COUNT; node++) {
+        struct members *members = &world->nodes[node].membership->members;
+        uint32_t slot = members_find(members, world_instance(world, 1));
+        cr_assert_eq(world_told(world, node, 1, MEMBER_EVENT_REFUTED), 1);
+        probers += members_peer(members, slot)->probed_ns >= from_ns;
+    }
+    cr_assert_leq(probers, COUNT / 2, "only its observers, and those whose round reached it");
+    world_destroy(&world);
+}
+
 Test(suspects, of_two_that_are_well_only_one_asks_and_both_know_their_distance)
 {
     struct world *world = mesh_of(2, 25);
