@@ -61,6 +61,7 @@ bool load_init(struct load *load)
     const struct bench_settings *settings = load->settings;
     load->publishers = load_share(settings, load->process, settings->publishers);
     load->subscribers = load_share(settings, load->process, settings->clients);
+    load->measure_ns = settings->warmup_ns > 0 ? UINT64_MAX : 0; /* until the start is known */
     load->endpoints = calloc(load->publishers + load->subscribers, sizeof *load->endpoints);
     load->payload = malloc(settings->size_bytes);
     if (load->endpoints == NULL || load->payload == NULL)

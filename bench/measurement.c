@@ -47,10 +47,21 @@ static bool pump_until(struct measurement *measurement, enum worker_stage stage)
     return true;
 }
 
-/* Starts the workers, and reads their reports until the warm-up is over. */
+static void read_meter(struct measurement *measurement)
+{
+    pid_t clients[BENCH_PROCS_MAX];
+    for (uint32_t i = 0; i < measurement->settings->procs; i++)
+        clients[i] = procs_pid(measurement->procs, i);
+    meter_read(&measurement->meter, clients, measurement->settings->procs);
+}
+
+/* Starts the workers, and takes the first reading when the warm-up is over. Without one, it
+ * precedes the start, because a short run could end before this process is scheduled again. */
 static bool warm_up(struct measurement *measurement)
 {
     const struct bench_settings *settings = measurement->settings;
+    if (settings->warmup_ns == 0)
+        read_meter(measurement);
     const struct worker_start command = {machine_now_ns() + (settings->protocol == PROTOCOL_NATS
                                                                  ? NATS_HEAD_START_NS
                                                                  : HEAD_START_NS)};
@@ -62,6 +73,8 @@ static bool warm_up(struct measurement *measurement)
         if (!pump(measurement, left_ms < MEASUREMENT_POLL_MS ? (int)left_ms : MEASUREMENT_POLL_MS))
             return false;
     }
+    if (settings->warmup_ns > 0)
+        read_meter(measurement);
     return true;
 }
 
@@ -77,21 +90,19 @@ static void collect_names(struct measurement *measurement)
 bool measurement_run(struct measurement *measurement, const struct spawn *spawn)
 {
     const struct bench_settings *settings = measurement->settings;
-    pid_t clients[BENCH_PROCS_MAX], nodes[BENCH_NODES_MAX] = {0};
+    pid_t nodes[BENCH_NODES_MAX] = {0};
     for (uint32_t i = 0; i < spawn->count; i++)
         nodes[i] = spawn->nodes[i].pid;
-    for (uint32_t i = 0; i < settings->procs; i++)
-        clients[i] = procs_pid(measurement->procs, i);
     if (!pump_until(measurement, WORKER_READY))
         return false;
     collect_names(measurement);
     meter_begin(&measurement->meter, settings, nodes, measurement->nodes);
-    bool is_whole = warm_up(measurement);
-    if (is_whole)
-        meter_read(&measurement->meter, clients, settings->procs);
-    is_whole = is_whole && pump_until(measurement, WORKER_DONE);
-    if (is_whole)
-        meter_read(&measurement->meter, clients, settings->procs);
+    return warm_up(measurement) && pump_until(measurement, WORKER_DONE);
+}
+
+void measurement_end(struct measurement *measurement, bool has_run)
+{
+    if (has_run)
+        read_meter(measurement);
     meter_end(&measurement->meter);
-    return is_whole;
 }

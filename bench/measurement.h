@@ -1,5 +1,5 @@
 /* measurement.h - takes worker processes (worker.h) through one run: waits until they are ready,
- * starts them together, and reads the meter after the warm-up and when all are done.
+ * starts them together, and reads the meter after the warm-up and at the end.
  * Memory: the caller owns the struct and the processes. */
 #ifndef WEFT_BENCH_MEASUREMENT_H
 #define WEFT_BENCH_MEASUREMENT_H
@@ -22,5 +22,9 @@ struct measurement {
 /* Runs until all workers report WORKER_DONE. The caller has set the members up to `unit`. Returns
  * false if a worker has failed or a signal has ended the run. */
 bool measurement_run(struct measurement *measurement, const struct spawn *spawn);
+
+/* Takes the last reading if the run succeeded, and releases the meter. Call it after
+ * measurement_run, while the workers still exist. */
+void measurement_end(struct measurement *measurement, bool has_run);
 
 #endif

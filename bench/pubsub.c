@@ -229,6 +229,7 @@ enum bench_exit pubsub_run(const struct bench_settings *settings, struct spawn *
     pubsub.measurement =
         (struct measurement){.settings = settings, .procs = pubsub.procs, .unit = "updates"};
     bool has_run = measurement_run(&pubsub.measurement, spawn) && wait_for_delivery(&pubsub);
+    measurement_end(&pubsub.measurement, has_run);
     procs_end(pubsub.procs);
     enum bench_exit code = BENCH_NOT_RUN;
     if (has_run) {

@@ -60,7 +60,8 @@ static bool assign_sessions(struct pubsub_worker *self, uint32_t number)
         .lowest = marks_of(worker, PUBSUB_LOWEST),
         .first = settings->procs == 1 ? 0 : number - 1,
         .step = settings->procs == 1 ? 1 : settings->procs - 1,
-        .measure_ns = UINT64_MAX,
+        .measure_ns = settings->warmup_ns > 0 ? UINT64_MAX : 0, /* until the start is known */
+        .end_ns = UINT64_MAX,
     };
     bool subscribes = settings->procs == 1 || number > 0;
     if ((subscribes && !subscribers_open(&self->subscribers)) ||

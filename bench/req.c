@@ -130,7 +130,8 @@ static void read_meters(struct req *req, const pid_t *clients)
 static bool run_measurement(struct req *req, const pid_t *clients)
 {
     if (pump_until(req, req->measure_ns)) {
-        read_meters(req, clients);
+        if (req->settings->warmup_ns > 0)
+            read_meters(req, clients);
         if (pump_until(req, req->end_ns))
             read_meters(req, clients);
     }
@@ -189,6 +190,8 @@ static bool run(struct req *req, const struct spawn *spawn)
         return false;
     take_names(req);
     meter_begin(&req->report.meter, req->settings, nodes, req->report.nodes);
+    if (req->settings->warmup_ns == 0) /* a short run could end before a later reading */
+        read_meters(req, clients);
     bool is_whole = start_workers(req) && run_measurement(req, clients);
     meter_end(&req->report.meter);
     return is_whole;

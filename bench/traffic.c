@@ -102,6 +102,7 @@ enum bench_exit traffic_run(const struct bench_settings *settings, struct spawn 
     traffic.measurement =
         (struct measurement){.settings = settings, .procs = procs, .unit = "messages"};
     bool has_run = measurement_run(&traffic.measurement, spawn);
+    measurement_end(&traffic.measurement, has_run);
     procs_end(procs);
     add_up(&traffic);
     procs_destroy(&procs);

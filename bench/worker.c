@@ -82,8 +82,9 @@ uint64_t worker_start_await(struct worker *worker)
             return 0;
     if (read(worker->commands, &start, sizeof start) != (ssize_t)sizeof start)
         return 0;
+    /* Receives nothing meanwhile: only the caller can tell which messages are measured. */
     while (machine_now_ns() < start.start_ns && !worker->is_ending)
-        worker->is_ending = worker_poll(worker, start.start_ns);
+        worker->is_ending = event_loop_wait(-1, worker->commands, start.start_ns);
     return start.start_ns;
 }
 

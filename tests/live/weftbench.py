@@ -142,7 +142,7 @@ def a_result_is_compared_with_an_older_one(mesh):
 
 def updates_come_to_subscribers_on_other_nodes(_):
     report = bench("pubsub", "--spawn", "2", "-c", "6", "-n", "50", "-z", "64", "--route", "remote",
-                   "--warmup", "50ms", "--check")
+                   "--warmup", "0s", "--check")
     check(report["verdict"] == "PASS" and report["receipts"]["received"] == 6 * report["sent"],
           f"each update to each subscriber: {report}")
     publisher, subscribers = report["cost"]["nodes"]
@@ -151,7 +151,7 @@ def updates_come_to_subscribers_on_other_nodes(_):
         return node["frames"]["clients"] * node["messages_per_frame"]["clients"]
 
     check((publisher["name"], subscribers["name"]) == ("bench-1", "bench-2") and
-          messages(publisher) < messages(subscribers) and
+          messages(publisher) < report["receipts"]["received"] <= round(messages(subscribers)) and
           subscribers["cpu_us_per_receipt"] > 0,
           f"all of them on the second node: {report['cost']}")
 
