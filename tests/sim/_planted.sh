@@ -20,7 +20,10 @@ try() {
         sed -n "s/^FAIL seed=\([0-9]*\) .* check=\([a-z]*\).*/\2 seed \1 $4/p" | head -n 1)
     [ -n "$by" ] || return 1
     local seed=${by#* seed }
-    "$simulator" --seed "${seed%% *}" --minutes 0.5 --faults "$4" ${5:-} >/dev/null 2>&1
+    "$simulator" --seed "${seed%% *}" --minutes 0.5 --faults "$4" ${5:-} >/dev/null 2>&1 && return 0
+    echo "FAILS WITHOUT A BUG: weftsim --seed ${seed%% *} --minutes 0.5 --faults $4 ${5:-}"
+    failed=1
+    return 1
 }
 
 # found BUG OPTIONS [SEED FAULTS] - whether one of the seeds fails; this one is tried first.

@@ -34,8 +34,8 @@ bool grant_log_is_older(struct topics *topics, uint64_t instance);
 /* Records that this node has confirmed a write, which the dead members may lack. */
 void grant_log_confirmed(struct topics *topics);
 
-/* Sends GRANTS_SUSPEND if the member may lack a confirmed write. Called when it returns and when a
- * link to it comes up, until it has answered a collection. */
+/* Sends GRANTS_SUSPEND if the member may lack a confirmed write. Called on each confirmation, when
+ * it returns and when a link to it comes up, until it has answered a collection. */
 void grant_log_warn_member(struct topics *topics, uint64_t instance);
 
 #endif
