@@ -149,7 +149,7 @@ static enum error handle_control(struct mesh *mesh, struct session *session,
         requests_cancel_from_session(&mesh->services->requests, session, message->correlation);
         return ERROR_OK;
     }
-    bool is_accepted = message->kind == KIND_GRANT && mesh->backlog.current != NULL;
+    bool is_accepted = message->kind == KIND_CREDIT && mesh->backlog.current != NULL;
     return is_accepted ? ERROR_OK : keepalive_receive(mesh->sessions, session, message);
 }
 
@@ -173,7 +173,7 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_ERROR:
     case KIND_PING:
     case KIND_PONG:
-    case KIND_GRANT:
+    case KIND_CREDIT:
     case KIND_GOODBYE:
         return handle_control(mesh, session, message);
     case KIND_EMIT:
@@ -472,7 +472,7 @@ void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size
     if (session != NULL)
         keepalive_touch(mesh->sessions, session);
     while (session != NULL && message_next(&frame, &message, &error)) {
-        if (message.kind == KIND_GRANT)
+        if (message.kind == KIND_CREDIT)
             session = process_message(mesh, session, input->connection, &message);
     }
 }

@@ -19,7 +19,7 @@
 #include "mesh/requests/request_recovery.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
-#include "mesh/routing/peers.h"
+#include "mesh/service_base/peers.h"
 
 static void distribute_env(struct services *services)
 {

@@ -90,6 +90,10 @@ enum kind {
 #undef KIND_ENUM
 };
 
+/* The message that the wire calls GRANT carries flow-control credit. Code uses this name, because
+ * a grant is otherwise a permission record. */
+#define KIND_CREDIT KIND_GRANT
+
 /* The kinds of the gossip channel, for switches of the other channels. */
 #define KIND_CASES_OF_GOSSIP                                                                       \
     case KIND_JOIN:                                                                                \

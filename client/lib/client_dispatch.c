@@ -266,7 +266,7 @@ static void dispatch_control(struct weft_client *client, const struct message *m
                               message->correlation, (struct span){0});
     else if (message->kind == KIND_PONG)
         on_pong(client);
-    else if (message->kind == KIND_GRANT)
+    else if (message->kind == KIND_CREDIT)
         on_grant(client, message);
     else if (message->kind == KIND_WELCOME && client->state == CLIENT_GREETING)
         session_on_welcome(client, message);

@@ -243,7 +243,7 @@ static void grant_credit(struct mqtt_session *session)
     const struct client_grant grant = {.received_seq = session->received_seq,
                                        .messages_limit = UINT32_MAX,
                                        .bytes_limit = UINT32_MAX};
-    (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_GRANT,
+    (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_CREDIT,
                                                              .schema = &client_grant_schema,
                                                              .fields = &grant});
 }

@@ -45,7 +45,7 @@ static void grant_credit(struct local_session *session, uint64_t sequence)
 {
     const struct client_grant grant = {
         .received_seq = sequence, .messages_limit = CREDIT_MESSAGES, .bytes_limit = CREDIT_BYTES};
-    if (send_message(session, KIND_GRANT, 0, &client_grant_schema, &grant, (struct span){0}))
+    if (send_message(session, KIND_CREDIT, 0, &client_grant_schema, &grant, (struct span){0}))
         session->granted = sequence;
 }
 

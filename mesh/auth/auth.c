@@ -12,7 +12,7 @@
 
 #include "mesh/auth/auth_handlers.h"
 #include "mesh/queue/outbox.h"
-#include "mesh/sessions/auth_grant.h"
+#include "mesh/sessions/login_result.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/authentication.h"
@@ -58,12 +58,12 @@ static void login_deny(struct auth *auth, struct login *login, enum mesh_denial 
 static void allow_password(struct auth *auth, struct login *login, struct span roles,
                            uint64_t credential)
 {
-    struct auth_grant grant;
+    struct login_result result;
     struct span culprit, principal = span_of(login->principal, login->principal_bytes);
-    enum error error = auth_grant_make(&grant, principal, roles, (struct span){0}, &culprit);
-    grant.credential = credential;
+    enum error error = login_result_make(&result, principal, roles, (struct span){0}, &culprit);
+    result.credential = credential;
     if (error == ERROR_OK)
-        auth_allowed(auth, login, &grant);
+        auth_allowed(auth, login, &result);
     else
         login_deny(auth, login, DENIAL_INVALID_ROLES);
 }
@@ -215,28 +215,28 @@ static const char *denial_of(const struct auth *auth, const struct claim *claim,
 }
 
 /* Logs the claim values that were left out, without the values, which may be personal data. */
-static void log_dropped_claims(struct auth *auth, const struct auth_grant *grant)
+static void log_dropped_claims(struct auth *auth, const struct login_result *result)
 {
-    if (grant->claims.dropped > 0)
-        outbox_notice(auth->env.context->outbox, NOTICE_CLAIMS_DROPPED,
-                      (uint64_t[4]){grant->claims.dropped},
-                      (struct span[3]){auth_grant_principal(grant), grant->claims.dropped_name});
+    if (result->claims.dropped > 0)
+        outbox_notice(
+            auth->env.context->outbox, NOTICE_CLAIMS_DROPPED, (uint64_t[4]){result->claims.dropped},
+            (struct span[3]){login_result_principal(result), result->claims.dropped_name});
 }
 
-static void admit_claim(struct auth *auth, const struct claim *claim, struct auth_grant *grant)
+static void admit_claim(struct auth *auth, const struct claim *claim, struct login_result *result)
 {
     enum mesh_denial denial;
-    const char *step = denial_of(auth, claim, auth_grant_principal(grant), &denial);
+    const char *step = denial_of(auth, claim, login_result_principal(result), &denial);
     if (step != NULL) {
         report_denial(auth, claim, span_text(step), denial);
         deny_claim(auth, claim);
         return;
     }
-    log_dropped_claims(auth, grant);
-    auth_grant_add_offered(grant, claim->offered,
-                           span_text(auth->env.context->config->client_properties));
-    grant->is_renewal = claim->renewal.is_one;
-    if (auth_grant_apply(auth->env.sessions, claim->session, grant) != ERROR_OK) {
+    log_dropped_claims(auth, result);
+    login_result_add_offered(result, claim->offered,
+                             span_text(auth->env.context->config->client_properties));
+    result->is_renewal = claim->renewal.is_one;
+    if (login_result_apply(auth->env.sessions, claim->session, result) != ERROR_OK) {
         refuse_claim(
             auth, claim, ERROR_LIMIT_REACHED,
             span_text("no space for the session's properties (at most 128, memory.properties)"));
@@ -259,17 +259,17 @@ static void admit_claim(struct auth *auth, const struct claim *claim, struct aut
  * proof. */
 static void admit_unverified(struct auth *auth, const struct claim *claim)
 {
-    struct auth_grant grant;
+    struct login_result result;
     struct strbuf text;
     struct span culprit;
     bool is_anonymous = claim->principal.bytes == 0;
     bool is_trusted = is_anonymous && auth->env.context->config->trusts_anonymous;
-    enum error error = auth_grant_make(&grant, claim->principal,
-                                       is_anonymous ? sessions_anonymous_roles(auth->env.sessions)
-                                                    : (struct span){0},
-                                       is_trusted ? claim->offered : (struct span){0}, &culprit);
+    enum error error = login_result_make(&result, claim->principal,
+                                         is_anonymous ? sessions_anonymous_roles(auth->env.sessions)
+                                                      : (struct span){0},
+                                         is_trusted ? claim->offered : (struct span){0}, &culprit);
     if (error == ERROR_OK) {
-        admit_claim(auth, claim, &grant);
+        admit_claim(auth, claim, &result);
     } else if (error == ERROR_INVALID_ARGUMENT) {
         strbuf_start(&text, "invalid property (key of 1 to 128 bytes without spaces, quotes, "
                             "brackets and commas, no duplicates, at most 128): ");
@@ -283,10 +283,10 @@ static void admit_unverified(struct auth *auth, const struct claim *claim)
 /* Admits a client by the key or certificate of its connection, which names its principal. */
 static void admit_by_key(struct auth *auth, const struct claim *claim, struct span roles)
 {
-    struct auth_grant grant;
+    struct login_result result;
     struct span culprit;
-    if (auth_grant_make(&grant, claim->owner, roles, (struct span){0}, &culprit) == ERROR_OK)
-        admit_claim(auth, claim, &grant);
+    if (login_result_make(&result, claim->owner, roles, (struct span){0}, &culprit) == ERROR_OK)
+        admit_claim(auth, claim, &result);
     else
         refuse_claim(auth, claim, ERROR_INVALID_ARGUMENT,
                      span_text("your key file in the node's curve.clients has invalid role names"));
@@ -331,10 +331,10 @@ static void login_deny(struct auth *auth, struct login *login, enum mesh_denial 
     deny_claim(auth, &claim);
 }
 
-static void login_admit(struct auth *auth, struct login *login, struct auth_grant *grant)
+static void login_admit(struct auth *auth, struct login *login, struct login_result *result)
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
-    admit_claim(auth, &claim, grant);
+    admit_claim(auth, &claim, result);
     login_end(auth, login);
 }
 
@@ -524,16 +524,16 @@ void auth_token_checked(struct auth *auth, uint64_t number, enum mesh_password t
                         struct span bytes, int64_t left_ms, uint64_t credential)
 {
     struct login *login = finish_check(auth, LOGIN_TOKEN, number);
-    struct auth_grant grant;
+    struct login_result result;
     if (login != NULL && token == MESH_PASSWORD_VALID) {
-        enum error error = auth_grant_read(&grant, bytes, (struct span){0});
+        enum error error = login_result_read(&result, bytes, (struct span){0});
         if (error == ERROR_OK)
-            error = auth_grant_set_claims(&grant, bytes, CLAIMS_KEY_PREFIX);
-        grant.has_end = true;
-        grant.left_ms = left_ms;
-        grant.credential = credential;
+            error = login_result_set_claims(&result, bytes, CLAIMS_KEY_PREFIX);
+        result.has_end = true;
+        result.left_ms = left_ms;
+        result.credential = credential;
         if (error == ERROR_OK)
-            auth_allowed(auth, login, &grant);
+            auth_allowed(auth, login, &result);
         else
             login_deny_token(auth, login, span_text("its properties are invalid"), false);
     } else if (login != NULL && token == MESH_PASSWORD_UNKNOWN) {
@@ -548,13 +548,13 @@ void auth_token_checked(struct auth *auth, uint64_t number, enum mesh_password t
     submit_checks(auth, LOGIN_TOKEN);
 }
 
-void auth_allowed(struct auth *auth, struct login *login, struct auth_grant *grant)
+void auth_allowed(struct auth *auth, struct login *login, struct login_result *result)
 {
     require(login->state == LOGIN_BETWEEN_RULES);
-    if (grant->has_too_many_claims)
+    if (result->has_too_many_claims)
         login_deny(auth, login, DENIAL_TOO_MANY_CLAIMS);
     else
-        login_admit(auth, login, grant);
+        login_admit(auth, login, result);
 }
 
 void auth_denied(struct auth *auth, struct login *login)

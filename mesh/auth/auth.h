@@ -14,8 +14,8 @@
 #define WEFT_MESH_AUTH_AUTH_H
 
 #include "mesh/auth/pending_logins.h"
-#include "mesh/routing/service_env.h"
-#include "mesh/sessions/auth_grant.h"
+#include "mesh/service_base/service_env.h"
+#include "mesh/sessions/login_result.h"
 #include "mesh/sessions/session_open.h"
 #include "proto/span.h"
 
@@ -69,7 +69,7 @@ void auth_due(struct auth *auth, struct login *login);
 
 /* Report a rule's outcome, which ends the login or continues the chain. not_checked: there was no
  * memory, and the client is refused for now. lost: the handler is gone, and another is tried. */
-void auth_allowed(struct auth *auth, struct login *login, struct auth_grant *grant);
+void auth_allowed(struct auth *auth, struct login *login, struct login_result *result);
 void auth_denied(struct auth *auth, struct login *login);
 void auth_abstained(struct auth *auth, struct login *login);
 void auth_not_checked(struct auth *auth, struct login *login);

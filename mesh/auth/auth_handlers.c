@@ -12,7 +12,7 @@
 #include "mesh/queue/outbox.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/local_handlers.h"
-#include "mesh/sessions/auth_grant.h"
+#include "mesh/sessions/login_result.h"
 #include "proto/authentication.h"
 
 enum { TRIES_MAX = 2 };
@@ -262,12 +262,12 @@ enum error auth_handlers_from_node(struct auth *auth, struct node *node,
 /* ---- decisions ---- */
 
 static void apply_decision(struct auth *auth, struct login *login, enum decision_code code,
-                           struct auth_grant *grant)
+                           struct login_result *result)
 {
     login->state = LOGIN_BETWEEN_RULES;
     switch (code) {
     case DECISION_ALLOW:
-        auth_allowed(auth, login, grant);
+        auth_allowed(auth, login, result);
         break;
     case DECISION_DENY:
         auth_denied(auth, login);
@@ -284,7 +284,7 @@ static void apply_decision(struct auth *auth, struct login *login, enum decision
 /* Reads DECISION. After ERROR_OK its code is at most code_max; for ALLOW the grant is filled in. */
 static enum error read_decision(const struct message *message, struct span claimed,
                                 enum decision_code code_max, struct decision *decision,
-                                struct auth_grant *grant)
+                                struct login_result *result)
 {
     enum error error = schema_decode(&decision_schema, message->fields, decision);
     if (error != ERROR_OK)
@@ -293,12 +293,12 @@ static enum error read_decision(const struct message *message, struct span claim
         return ERROR_INVALID_MESSAGE;
     if (decision->code != DECISION_ALLOW)
         return ERROR_OK;
-    error = auth_grant_read(grant, message->body, claimed);
+    error = login_result_read(result, message->body, claimed);
     if (error == ERROR_OK)
-        error = auth_grant_set_claims(grant, decision->claims, "");
-    grant->has_end = decision->lasts_ms > 0;
-    if (grant->has_end)
-        grant->left_ms =
+        error = login_result_set_claims(result, decision->claims, "");
+    result->has_end = decision->lasts_ms > 0;
+    if (result->has_end)
+        result->left_ms =
             (int64_t)(decision->lasts_ms <= INT64_MAX ? decision->lasts_ms - 1 : INT64_MAX);
     return error;
 }
@@ -311,7 +311,7 @@ static void count_late(struct auth *auth)
 enum error auth_handlers_decision_from_session(struct auth *auth, const struct session *session,
                                                const struct message *message)
 {
-    struct auth_grant grant;
+    struct login_result result;
     struct decision decision;
     struct auth_request *request = auth_requests_of_number(auth->pending, message->correlation);
     bool is_pending = request != NULL && request->handler == session->slot;
@@ -321,7 +321,7 @@ enum error auth_handlers_decision_from_session(struct auth *auth, const struct s
     struct span claimed = {0};
     if (login != NULL)
         claimed = span_of(login->principal, login->principal_bytes);
-    enum error error = read_decision(message, claimed, DECISION_ABSTAIN, &decision, &grant);
+    enum error error = read_decision(message, claimed, DECISION_ABSTAIN, &decision, &result);
     if (error != ERROR_OK)
         return error;
     if (!is_pending) {
@@ -336,25 +336,25 @@ enum error auth_handlers_decision_from_session(struct auth *auth, const struct s
         return ERROR_OK;
     }
     require(login != NULL && login->state == LOGIN_AT_SESSION); /* AT1 */
-    apply_decision(auth, login, (enum decision_code)decision.code, &grant);
+    apply_decision(auth, login, (enum decision_code)decision.code, &result);
     return ERROR_OK;
 }
 
 enum error auth_handlers_decision_from_node(struct auth *auth, const struct node *node,
                                             const struct message *message)
 {
-    struct auth_grant grant;
+    struct login_result result;
     struct decision decision;
     struct login *login = pending_logins_of_number(auth->logins, message->correlation);
     bool is_pending =
         login != NULL && login->state == LOGIN_AT_NODE && login->node == node->instance;
     struct span claimed =
         is_pending ? span_of(login->principal, login->principal_bytes) : (struct span){0};
-    enum error error = read_decision(message, claimed, DECISION_LOST, &decision, &grant);
+    enum error error = read_decision(message, claimed, DECISION_LOST, &decision, &result);
     if (error != ERROR_OK)
         return error;
     if (is_pending)
-        apply_decision(auth, login, (enum decision_code)decision.code, &grant);
+        apply_decision(auth, login, (enum decision_code)decision.code, &result);
     else
         count_late(auth);
     return ERROR_OK;

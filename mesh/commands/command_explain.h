@@ -3,8 +3,8 @@
 #ifndef WEFT_MESH_COMMANDS_COMMAND_EXPLAIN_H
 #define WEFT_MESH_COMMANDS_COMMAND_EXPLAIN_H
 
-#include "mesh/routing/command_result.h"
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/command_result.h"
+#include "mesh/service_base/service_env.h"
 
 /* Answers for a local session. Without with_details, the answer is only yes or no. */
 void command_explain_session(const struct service_env *env, const struct session *session,

@@ -10,9 +10,9 @@
 #include "mesh/commands/command_apply.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/commands/command_query.h"
-#include "mesh/routing/authorize.h"
-#include "mesh/routing/peers.h"
-#include "mesh/routing/session_match.h"
+#include "mesh/service_base/authorize.h"
+#include "mesh/service_base/peers.h"
+#include "mesh/service_base/session_match.h"
 
 /* The replies of all nodes together. One may have RESULT_ROWS_BYTES_MAX of rows, and each has
  * counts and a name. This leaves 24 KiB of a client message for the fields of the result. */

@@ -13,7 +13,7 @@
 
 #include "mesh/base/records.h"
 #include "mesh/commands/commands.h"
-#include "mesh/routing/reply_tracker.h"
+#include "mesh/service_base/reply_tracker.h"
 
 /* A command waits some milliseconds. Beyond these numbers the client gets LIMIT_REACHED. */
 enum {

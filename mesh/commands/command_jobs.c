@@ -9,7 +9,7 @@
 #include "mesh/commands/command_apply.h"
 #include "mesh/commands/command_dedup.h"
 #include "mesh/failover/failover.h"
-#include "mesh/routing/session_match.h"
+#include "mesh/service_base/session_match.h"
 
 enum {
     /* Closing this many sessions takes less than 1 ms. Half as many double the iterations, of about

@@ -8,7 +8,7 @@
 #include "mesh/queue/fanout.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/requests.h"
-#include "mesh/routing/session_match.h"
+#include "mesh/service_base/session_match.h"
 #include "mesh/topics/index/subscription_index.h"
 #include "mesh/topics/topics.h"
 #include "proto/room.h"

@@ -9,9 +9,9 @@
 #include "mesh/commands/command_query.h"
 #include "mesh/node/links.h"
 #include "mesh/node/peer_clock.h"
-#include "mesh/routing/authorize.h"
-#include "mesh/routing/peers.h"
-#include "mesh/routing/session_lookup.h"
+#include "mesh/service_base/authorize.h"
+#include "mesh/service_base/peers.h"
+#include "mesh/service_base/session_lookup.h"
 
 enum { TIMEOUT_DEFAULT_MS = 10000 }; /* as for requests: enough for a mesh under load */
 

@@ -5,8 +5,8 @@
 #define WEFT_MESH_COMMANDS_COMMANDS_H
 
 #include "mesh/base/strbuf.h"
-#include "mesh/routing/command_result.h"
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/command_result.h"
+#include "mesh/service_base/service_env.h"
 
 struct pending_command;
 

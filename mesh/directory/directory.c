@@ -11,10 +11,10 @@
 #include "mesh/directory/directory.h"
 
 #include "mesh/base/slots.h"
-#include "mesh/directory/confirmations.h"
-#include "mesh/directory/directory_claims.h"
 #include "mesh/directory/directory_host.h"
 #include "mesh/directory/directory_search.h"
+#include "mesh/directory/directory_takeovers.h"
+#include "mesh/directory/registration_acks.h"
 #include "mesh/replication/replica_set.h"
 #include "proto/kind.h"
 #include "proto/path.h"
@@ -30,7 +30,7 @@ struct directory {
     struct log log; /* this node's own */
     struct directory_shard *own;
     struct replica_set replicas; /* the logs of other nodes, each in a host */
-    struct confirmations confirmations;
+    struct registration_acks acks;
 };
 
 struct directory *directory_new(struct context *context)
@@ -44,7 +44,7 @@ struct directory *directory_new(struct context *context)
     replica_set_init(&directory->replicas, &directory->log, random_u64(&context->random));
     directory->own = directory_shard_new(&directory->index, context->instance);
     directory->index.own = directory->own;
-    if (!confirmations_init(&directory->confirmations, &directory->log) || directory->own == NULL)
+    if (!registration_acks_init(&directory->acks, &directory->log) || directory->own == NULL)
         directory_destroy(&directory);
     else
         directory_shard_show(directory->own, SHARD_LIVE);
@@ -65,7 +65,7 @@ void directory_destroy(struct directory **holder)
     }
     replica_set_clear(&directory->replicas);
     directory_shard_destroy(&directory->own);
-    confirmations_clear(&directory->confirmations, &directory->log);
+    registration_acks_clear(&directory->acks, &directory->log);
     log_clear(&directory->log);
     directory_shard_index_clear(&directory->index);
     memory_free(&directory->context->memory, MEMORY_DIRECTORY, directory, sizeof *directory);
@@ -111,12 +111,12 @@ enum error directory_session_claimed(struct directory *directory, struct session
 
 bool directory_has_lost(const struct directory *directory)
 {
-    return directory_claims_may_be_lost(&directory->index);
+    return directory_takeovers_may_be_lost(&directory->index);
 }
 
 bool directory_next_lost(struct directory *directory, struct session_id *session, uint64_t *winner)
 {
-    return directory_claims_next_lost(&directory->index, session, winner);
+    return directory_takeovers_next_lost(&directory->index, session, winner);
 }
 
 void directory_session_changed(struct directory *directory, struct session_id id,
@@ -139,7 +139,7 @@ static void rooms_moved(struct directory *directory, struct session_id id)
 {
     struct room_entry entry;
     uint32_t cursor = 0;
-    if (directory_claims_find(&directory->index, id) == directory->own)
+    if (directory_takeovers_find(&directory->index, id) == directory->own)
         return;
     while (presence_entries_of_session(&directory->index.entries, id, &cursor, &entry)) {
         entry.state = ROOM_MOVED;
@@ -243,29 +243,29 @@ void directory_set_observer(struct directory *directory, struct registration_obs
 bool directory_confirm_later(struct directory *directory, struct session_id session,
                              uint64_t correlation, bool is_new)
 {
-    const struct confirmation confirmation = {
+    const struct registration_ack ack = {
         .session = session,
         .correlation = correlation,
         .version = is_new ? log_head(&directory->log) : 0,
         .since_ns = directory->context->now_ns,
     };
-    return confirmations_add(&directory->confirmations, &directory->replicas, &confirmation);
+    return registration_acks_add(&directory->acks, &directory->replicas, &ack);
 }
 
 bool directory_next_confirmed(struct directory *directory, struct session_id *session,
                               uint64_t *correlation)
 {
-    struct confirmation confirmation;
-    if (!confirmations_next(&directory->confirmations, &directory->replicas, &confirmation))
+    struct registration_ack ack;
+    if (!registration_acks_next(&directory->acks, &directory->replicas, &ack))
         return false;
-    *session = confirmation.session;
-    *correlation = confirmation.correlation;
+    *session = ack.session;
+    *correlation = ack.correlation;
     return true;
 }
 
 uint32_t directory_unconfirmed(const struct directory *directory)
 {
-    return directory->confirmations.count;
+    return directory->acks.count;
 }
 
 bool directory_handler_of_session(const struct directory *directory, struct session_id session,
@@ -387,7 +387,7 @@ static enum error entries_received(struct directory *directory, uint64_t peer,
     struct host *host = host_find(directory, peer);
     if (entries.writer == directory->context->instance && host != NULL &&
         entries.head <= log_head(&directory->log)) /* its position in this node's log */
-        confirmations_answered(&directory->confirmations, host, entries.head);
+        registration_acks_answered(&directory->acks, host, entries.head);
     return directory_host_entries_received(host_find(directory, entries.writer), &directory->log,
                                            peer, message, &entries);
 }
@@ -476,11 +476,11 @@ void directory_due(struct directory *directory, const struct deadline *due)
 {
     if (due->purpose == LOG_PURPOSE_PUSH) {
         log_push(&directory->log);
-        confirmations_request(&directory->confirmations, &directory->replicas);
+        registration_acks_request(&directory->acks, &directory->replicas);
         return;
     }
-    if (due->purpose == CONFIRMATIONS_PURPOSE) {
-        confirmations_due(&directory->confirmations, &directory->replicas);
+    if (due->purpose == REGISTRATION_ACKS_PURPOSE) {
+        registration_acks_due(&directory->acks, &directory->replicas);
         return;
     }
     if (due->purpose == LOG_PURPOSE_COMPARE) {
@@ -515,7 +515,7 @@ bool directory_is_synced(const struct directory *directory)
 uint64_t directory_find_session(const struct directory *directory, struct session_id id,
                                 bool *is_host_down)
 {
-    const struct directory_shard *shard = directory_claims_find(&directory->index, id);
+    const struct directory_shard *shard = directory_takeovers_find(&directory->index, id);
     *is_host_down = shard != NULL && shard->visibility == SHARD_LOST;
     return shard == NULL ? 0 : shard->writer;
 }
@@ -523,9 +523,9 @@ uint64_t directory_find_session(const struct directory *directory, struct sessio
 struct session_location directory_locate(const struct directory *directory, struct session_id id)
 {
     struct session_location location = {
-        .epoch_highest = directory_claims_highest(&directory->index, id),
+        .epoch_highest = directory_takeovers_highest(&directory->index, id),
     };
-    const struct directory_shard *shard = directory_claims_find(&directory->index, id);
+    const struct directory_shard *shard = directory_takeovers_find(&directory->index, id);
     if (shard == NULL)
         return location;
     location.instance = shard->writer;

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#include "mesh/directory/directory_claims.h"
+#include "mesh/directory/directory_takeovers.h"
 #include "mesh/replication/replica_set.h"
 
 /* A lost node that is back within this time needs no transfer. Twice as long doubles the memory
@@ -76,7 +76,7 @@ void directory_host_joined(struct host *host, struct log *log)
     if (!host->shard->is_present)
         timer_wheel_set(deadlines, &host->grace, log->context->now_ns + late_log_ns);
     directory_shard_show(host->shard, SHARD_LIVE);
-    directory_claims_shard_shown(host->shard);
+    directory_takeovers_shard_shown(host->shard);
     replica_follow(&host->replica, log);
 }
 
@@ -164,7 +164,7 @@ static uint64_t apply_new(struct host *host, struct span body, uint64_t skip)
         }
         if (directory_shard_apply(host->shard, &entry) != ERROR_OK)
             break;
-        directory_claims_entry_applied(host->shard->directory, entry.session);
+        directory_takeovers_entry_applied(host->shard->directory, entry.session);
         keep_recent(&host->ring, encoded);
         applied++;
     }
@@ -229,7 +229,7 @@ static void install_snapshot(struct host *host)
     host->shard->is_present = is_present;
     presence_entries_shard_changed(&host->shard->directory->entries, host->shard);
     directory_shard_show(host->shard, visibility);
-    directory_claims_shard_shown(host->shard);
+    directory_takeovers_shard_shown(host->shard);
 }
 
 static enum error stage_chunk(struct host *host, struct span body, struct span *cursor)

@@ -23,9 +23,10 @@ struct host {
     /* When a lost host's sessions leave their rooms. If it returns after that, when they are
      * present again, unless its log has caught up earlier. */
     struct deadline grace;
-    bool is_broken;        /* the connection to it broke, so its process has probably ended */
-    uint64_t acknowledged; /* its acknowledged position in this node's log; see confirmations.h */
-    bool is_silent;        /* it did not acknowledge in time, and is not awaited until it does */
+    bool is_broken; /* the connection to it broke, so its process has probably ended */
+    uint64_t
+        acknowledged; /* its acknowledged position in this node's log; see registration_acks.h */
+    bool is_silent;   /* it did not acknowledge in time, and is not awaited until it does */
     uint8_t cursor[LOG_CURSOR_BYTES_MAX]; /* last entry of the staged snapshot */
 };
 

@@ -6,7 +6,7 @@
  * (E1) Of a session's entries for one room, at most one counts, if no node writes two of them. */
 #include "mesh/directory/presence_entries.h"
 
-#include "mesh/directory/directory_claims.h"
+#include "mesh/directory/directory_takeovers.h"
 
 enum {
     EVALUATED_AT_ONCE = 512, /* entries in a millisecond: some 200 us */
@@ -158,7 +158,7 @@ void presence_entries_evaluate(struct presence_entries *entries, struct session_
                                          ? NULL
                                          : handler_index_first(handlers, session);
     const struct directory_shard *host =
-        handler == NULL ? NULL : directory_claims_find(entries->directory, session);
+        handler == NULL ? NULL : directory_takeovers_find(entries->directory, session);
     for (; handler != NULL; handler = next) {
         struct presence_entry *presence = handler->presence;
         next = handler->next_of_session;

@@ -18,7 +18,7 @@
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/recipient.h"
-#include "mesh/emit/routes.h"
+#include "mesh/emit/session_routes.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
 
@@ -95,7 +95,7 @@ static void on_name_registered(void *self, const struct handler *handler)
         schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
         return;
     if (!entry.name.is_served && handler->shard->visibility == SHARD_LIVE)
-        routes_note_continued(durable->emitter, entry.session, entry.name.base_epoch);
+        session_routes_note_continued(durable->emitter, entry.session, entry.name.base_epoch);
     adoption_name_seen(durable, &key, &entry);
     if (entry.instance == durable->env.context->instance)
         return;

@@ -5,7 +5,7 @@
 #ifndef WEFT_MESH_DURABLE_DURABLE_H
 #define WEFT_MESH_DURABLE_DURABLE_H
 
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/service_env.h"
 
 struct durable;
 struct emitter;

@@ -12,7 +12,7 @@
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/recipient.h"
-#include "mesh/emit/routes.h"
+#include "mesh/emit/session_routes.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
@@ -121,7 +121,7 @@ static bool may_be_adopted(const struct durable *durable, const struct named_log
                            const struct name_entry *lost)
 {
     const struct durable_peer *peer = durable_peer_of(durable, lost->instance);
-    return peer != NULL && !routes_has_ended(durable->emitter, lost->session) &&
+    return peer != NULL && !session_routes_has_ended(durable->emitter, lost->session) &&
            lost->name.number > login->gone_number &&
            durable->env.context->config->copies_number > 0 &&
            durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS;

@@ -10,8 +10,8 @@
 #include "mesh/emit/replay.h"
 #include "mesh/emit/replies.h"
 #include "mesh/emit/retained.h"
-#include "mesh/emit/routes.h"
 #include "mesh/emit/routing.h"
+#include "mesh/emit/session_routes.h"
 #include "mesh/emit/transfers.h"
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
@@ -89,7 +89,7 @@ struct emitter *emitter_new(const struct service_env *env)
             .module = DEADLINE_ROUTING, .purpose = SERVICE_TIMER_EMIT, .slot = timer};
     emit_subscriptions_init(emitter);
     window_init(emitter);
-    routes_init(emitter);
+    session_routes_init(emitter);
     retained_init(emitter);
     emitter->recipients = memory_new(memory, MEMORY_TABLES, recipients_bytes(emitter));
     emitter->peers = memory_new(memory, MEMORY_TABLES, peers_bytes(emitter));
@@ -110,7 +110,7 @@ struct emitter *emitter_new(const struct service_env *env)
 
 static void clear_tables(struct emitter *emitter)
 {
-    routes_clear(emitter);
+    session_routes_clear(emitter);
     for (uint32_t slot = 0; emitter->peers != NULL && slot < emitter->env.peers->used; slot++) {
         struct emit_peer *peer = &emitter->peers[slot];
         while (transfers_first(peer) != NULL)
@@ -429,7 +429,7 @@ void emitter_due(struct emitter *emitter, const struct deadline *due)
         transfers_due(emitter);
         break;
     case EMIT_TIMER_ROUTES:
-        routes_due(emitter);
+        session_routes_due(emitter);
         break;
     case EMIT_TIMER_WINDOW:
         window_due(emitter);

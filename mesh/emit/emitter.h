@@ -6,7 +6,7 @@
 #ifndef WEFT_MESH_EMIT_EMITTER_H
 #define WEFT_MESH_EMIT_EMITTER_H
 
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/service_env.h"
 
 struct emitter;
 

@@ -3,7 +3,7 @@
 
 #include "mesh/emit/groups.h"
 #include "mesh/emit/retained.h"
-#include "mesh/emit/routes.h"
+#include "mesh/emit/session_routes.h"
 #include "mesh/emit/transfers.h"
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
@@ -168,8 +168,8 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
     };
     const struct interest *member = group == NULL ? NULL : groups_choose(emitter, group, &query);
     if (member != NULL) {
-        routes_add(emitter, entry, member->session, group->id,
-                   emit_lower_level(entry->level, member->level));
+        session_routes_add(emitter, entry, member->session, group->id,
+                           emit_lower_level(entry->level, member->level));
     } else if (entry->position != 0) {
         entry->dropped++; /* which returns it to its inbox */
     } else if (entry->is_after_overflow) {
@@ -195,7 +195,7 @@ static void collect_node(struct emitter *emitter, struct window_entry *entry,
         if (skips(interest, entry->sender))
             continue;
         if (level > 0 && (peer != NULL || groups_is_orphaned(emitter, interest))) {
-            routes_add(emitter, entry, interest->session, 0, level);
+            session_routes_add(emitter, entry, interest->session, 0, level);
         } else if (peer != NULL) {
             peer->stamp = emitter->stamp;
             select_peer(emitter, peer);
@@ -243,7 +243,7 @@ static void deliver_locally(struct emitter *emitter, struct transfer *transfer)
 static void send_selected(struct emitter *emitter, struct window_entry *entry)
 {
     struct emit_peer *peer, *self = emitter->peers;
-    routes_dispatch(emitter, select_peer);
+    session_routes_dispatch(emitter, select_peer);
     while ((peer = emitter->selected) != NULL) {
         emitter->selected = peer->next;
         peer->is_selected = false;
@@ -280,7 +280,7 @@ static void finish_transfer(struct emitter *emitter, struct emit_peer *peer)
 {
     struct transfer *transfer = transfers_first(peer);
     struct window_entry *entry = transfer->entry;
-    routes_acknowledged(emitter, transfer);
+    session_routes_acknowledged(emitter, transfer);
     if (entry != NULL)
         entry->dropped += transfer->dropped;
     transfers_pop(emitter, peer);
@@ -342,7 +342,7 @@ enum error routing_acknowledged(struct emitter *emitter, struct emit_peer *peer,
         if (session_id_is_none(exception.session))
             transfer->dropped = exception.dropped;
         else
-            routes_refuse(emitter, transfer, &exception);
+            session_routes_refuse(emitter, transfer, &exception);
     }
     finish_below(emitter, peer, ack.link_seq + 1);
     if (ack.has_gap)
@@ -356,7 +356,7 @@ void routing_peer_lost(struct emitter *emitter, struct emit_peer *peer)
 {
     struct transfer *transfer;
     while ((transfer = transfers_first(peer)) != NULL) {
-        routes_lost(emitter, transfer);
+        session_routes_lost(emitter, transfer);
         if (transfer->entry != NULL)
             count(emitter->env.context, COUNTER_emit_unreached);
         finish_transfer(emitter, peer);

@@ -11,7 +11,7 @@
 #include "mesh/emit/inbox.h"
 #include "mesh/emit/interest_index.h"
 #include "mesh/queue/fanout.h"
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/service_env.h"
 #include "mesh/topics/index/subscription_index.h"
 #include "proto/emit_node.h"
 

@@ -2,7 +2,7 @@
 #ifndef WEFT_MESH_EVENTS_EVENTS_H
 #define WEFT_MESH_EVENTS_EVENTS_H
 
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/service_env.h"
 #include "proto/event.h"
 
 struct event_service {

@@ -9,8 +9,8 @@
 #include "mesh/base/strbuf.h"
 #include "mesh/events/event_sender.h"
 #include "mesh/events/event_subscriptions.h"
-#include "mesh/routing/authorize.h"
-#include "mesh/routing/peers.h"
+#include "mesh/service_base/authorize.h"
+#include "mesh/service_base/peers.h"
 
 struct listener {
     bool is_listening;

@@ -10,7 +10,7 @@
 #define WEFT_MESH_FAILOVER_FAILOVER_H
 
 #include "mesh/filter/filter.h"
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/service_env.h"
 #include "mesh/sessions/session_resume.h"
 
 struct failover {

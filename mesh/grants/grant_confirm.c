@@ -326,8 +326,8 @@ static enum error check_received(struct grants *grants, const struct node *node,
     return ERROR_OK;
 }
 
-static void confirmation_received(struct grants *grants, struct pending_grants *pending,
-                                  uint64_t instance, bool is_joining)
+static void write_acks_received(struct grants *grants, struct pending_grants *pending,
+                                uint64_t instance, bool is_joining)
 {
     for (uint32_t i = 0; i < pending->awaited_count; i++) {
         if (pending->awaited[i] != instance)
@@ -351,7 +351,7 @@ enum error grant_confirm_from_node(struct grants *grants, const struct node *nod
         return check_received(grants, node, message, fields.members_hash);
     struct pending_grants *pending = records_find(grants->pending, message->correlation);
     if (pending != NULL) /* otherwise the write or the round has ended */
-        confirmation_received(grants, pending, node->instance, fields.is_joining);
+        write_acks_received(grants, pending, node->instance, fields.is_joining);
     return ERROR_OK;
 }
 

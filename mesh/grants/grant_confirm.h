@@ -16,8 +16,8 @@
 #define WEFT_MESH_GRANTS_GRANT_CONFIRM_H
 
 #include "mesh/grants/grant_batch.h"
-#include "mesh/routing/command_result.h"
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/command_result.h"
+#include "mesh/service_base/service_env.h"
 
 enum {
     GRANT_WRITES_PENDING_MAX = 4096,

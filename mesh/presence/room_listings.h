@@ -3,7 +3,7 @@
 #define WEFT_MESH_PRESENCE_ROOM_LISTINGS_H
 
 #include "mesh/presence/presence.h"
-#include "mesh/routing/command_result.h"
+#include "mesh/service_base/command_result.h"
 
 /* Executes the query on this node's view, with as many rows as fit. `total` counts all. */
 void room_listings_query(struct presence *presence, const struct session *requester,

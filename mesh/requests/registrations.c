@@ -4,7 +4,7 @@
 #include "mesh/base/strbuf.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter.h"
-#include "mesh/routing/authorize.h"
+#include "mesh/service_base/authorize.h"
 #include "proto/directory_entry.h"
 #include "proto/path.h"
 #include "proto/selector.h"

@@ -19,8 +19,8 @@
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
-#include "mesh/routing/peers.h"
-#include "mesh/routing/session_lookup.h"
+#include "mesh/service_base/peers.h"
+#include "mesh/service_base/session_lookup.h"
 #include "proto/path.h"
 
 enum { NUMBER_BYTES = 8 };

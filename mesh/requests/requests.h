@@ -4,7 +4,7 @@
 #define WEFT_MESH_REQUESTS_REQUESTS_H
 
 #include "mesh/requests/route_cache.h"
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
 
 struct requests {

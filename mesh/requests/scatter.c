@@ -24,7 +24,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter_local.h"
-#include "mesh/routing/session_match.h"
+#include "mesh/service_base/session_match.h"
 
 enum { PART_BYTES_MIN = 128 }; /* assumed size of a PART before the first one */
 

@@ -8,7 +8,7 @@
 
 #include "mesh/base/records.h"
 #include "mesh/requests/requests.h"
-#include "mesh/routing/reply_tracker.h"
+#include "mesh/service_base/reply_tracker.h"
 
 enum {
     SCATTER_MAX = 256, /* requests that began here; each has a share on every node */

@@ -14,7 +14,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
-#include "mesh/routing/session_match.h"
+#include "mesh/service_base/session_match.h"
 
 /* One slice: half a millisecond of work, or as many bytes as two frames to a node. */
 enum { SLICE_SESSIONS = 128, SLICE_BYTES = 512 * 1024 };

@@ -71,7 +71,7 @@ void keepalive_acknowledge(struct sessions *sessions, struct session *session,
         .bytes_limit = UINT32_MAX,
     };
     struct outgoing message_out = {
-        .kind = KIND_GRANT,
+        .kind = KIND_CREDIT,
         .schema = &client_grant_schema,
         .fields = &grant,
     };
@@ -120,7 +120,7 @@ enum error keepalive_receive(struct sessions *sessions, struct session *session,
     case KIND_PONG:
     case KIND_ERROR: /* the client did not understand a newer message; harmless */
         return ERROR_OK;
-    case KIND_GRANT:
+    case KIND_CREDIT:
         return receive_grant(session, message);
     case KIND_GOODBYE:
         return receive_goodbye(sessions, session, message);

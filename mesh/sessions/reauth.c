@@ -74,10 +74,10 @@ static enum error renew_roles(const struct session *session, struct span given, 
     return error;
 }
 
-enum error reauth_compare(const struct session *session, const struct auth_grant *grant,
+enum error reauth_compare(const struct session *session, const struct login_result *login,
                           struct renewal_changes *changes)
 {
-    const struct property_set *given = &grant->changes.set;
+    const struct property_set *given = &login->changes.set;
     struct property_set *set = &changes->set;
     struct property property;
     enum error error = ERROR_OK;
@@ -125,13 +125,14 @@ static uint64_t end_of(const struct context *context, int64_t left_ms)
     return time_after(context, past_ms < grace_ms ? grace_ms - past_ms : 0);
 }
 
-bool reauth_new(struct sessions *sessions, const struct auth_grant *grant, struct renewal **renewal)
+bool reauth_new(struct sessions *sessions, const struct login_result *login,
+                struct renewal **renewal)
 {
-    const struct property_set *set = &grant->changes.set;
+    const struct property_set *set = &login->changes.set;
     uint64_t given[RECORD_GRANT_BYTES_MAX / sizeof(uint64_t)];
     uint32_t count = 0;
     *renewal = NULL;
-    if (!grant->has_end)
+    if (!login->has_end)
         return true;
     for (size_t i = 0; i < set->count; i++) {
         const struct property *item = &set->items[i];
@@ -146,7 +147,7 @@ bool reauth_new(struct sessions *sessions, const struct auth_grant *grant, struc
     if (*renewal == NULL)
         return false;
     memcpy((*renewal)->given, given, count * sizeof given[0]);
-    (*renewal)->end_ns = end_of(sessions->context, grant->left_ms);
+    (*renewal)->end_ns = end_of(sessions->context, login->left_ms);
     return true;
 }
 

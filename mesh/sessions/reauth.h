@@ -14,7 +14,7 @@
 #ifndef WEFT_MESH_SESSIONS_REAUTH_H
 #define WEFT_MESH_SESSIONS_REAUTH_H
 
-#include "mesh/sessions/auth_grant.h"
+#include "mesh/sessions/login_result.h"
 #include "mesh/sessions/session_open.h"
 #include "proto/session_record.h"
 
@@ -26,11 +26,11 @@ struct renewal_changes {
 
 /* Computes what a grant changes relative to the previous login; all of it if that is unknown.
  * Returns ERROR_LIMIT_REACHED for too many roles. */
-enum error reauth_compare(const struct session *session, const struct auth_grant *grant,
+enum error reauth_compare(const struct session *session, const struct login_result *login,
                           struct renewal_changes *changes);
 
 /* Creates the renewal state of a grant, or NULL if it does not expire. False without memory. */
-bool reauth_new(struct sessions *sessions, const struct auth_grant *grant,
+bool reauth_new(struct sessions *sessions, const struct login_result *login,
                 struct renewal **renewal);
 
 /* Replaces the session's renewal state, which may be NULL, and schedules the next RENEW. */

@@ -226,8 +226,8 @@ struct receipts {
     uint64_t gap_ms;             /* single receipts up to this time may be missing */
 };
 
-/* State of confirmation.c. */
-struct confirmation {
+/* State of write_acks.c. */
+struct write_acks {
     uint64_t wanted;      /* the highest position that a reply or a delivery waits for */
     uint64_t queried;     /* the head at the last query */
     uint64_t peer;        /* the member that confirmed last */
@@ -273,7 +273,7 @@ struct topics {
     struct append_queue appends;
     struct retention rules;
     struct persist persist;
-    struct confirmation confirmation;
+    struct write_acks acks;
     struct receipts receipts;
     struct grant_store grants;
     uint64_t confirmed;     /* a peer has this node's log up to here; UINT64_MAX: none is needed */

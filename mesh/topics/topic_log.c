@@ -17,9 +17,9 @@
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
-#include "mesh/topics/write/confirmation.h"
 #include "mesh/topics/write/dedup.h"
 #include "mesh/topics/write/sequencer_takeover.h"
+#include "mesh/topics/write/write_acks.h"
 #include "mesh/topics/write/writes.h"
 
 enum { CURSOR_BYTES = 8, GROUP_LENGTH_BYTES = 4 };
@@ -83,7 +83,7 @@ static void log_writer_advanced(struct topics *topics, struct log_writer *log_wr
     if (before == 0 && log_writer->replica.have > 0) {
         sequencer_map_members_changed(topics);
         topic_quota_members_changed(topics);
-        confirmation_update(topics);
+        write_acks_update(topics);
     }
     writes_log_advanced(topics, log_writer);
 }
@@ -116,7 +116,7 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
     enum replica_verdict verdict = replica_check_entries(
         replica, &topics->log, peer, message->correlation, &entries, message->body.bytes, &skip);
     if (verdict != REPLICA_REFUSE && entries.writer == topics->own.instance)
-        confirmation_received(topics, peer, message->correlation, entries.head);
+        write_acks_received(topics, peer, message->correlation, entries.head);
     if (verdict != REPLICA_REFUSE && replica != NULL)
         sequencer_takeover_head_received(topics, log_writers_of(replica));
     if (verdict != REPLICA_APPLY)

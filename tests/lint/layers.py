@@ -27,14 +27,14 @@ MESH_ROOMS = {
     "directory": {"base", "queue", "node", "replication"},
     "sessions": {"base", "queue", "node", "filter"},
     "topics": {"base", "queue", "node", "replication", "sessions"},
-    "routing": {"base", "queue", "node", "filter", "sessions", "directory", "topics"},
+    "service_base": {"base", "queue", "node", "filter", "sessions", "directory", "topics"},
     "shared_config": {"base", "queue", "node", "filter", "sessions", "membership"},
 }
 for service, used in {"requests": set(), "commands": {"requests", "failover", "durable", "emit"},
                       "events": set(), "presence": set(), "auth": {"requests"},
                       "failover": {"emit"}, "grants": set(), "emit": set(),
                       "durable": {"emit"}}.items():
-    MESH_ROOMS[service] = MESH_ROOMS["routing"] | {"routing"} | used
+    MESH_ROOMS[service] = MESH_ROOMS["service_base"] | {"service_base"} | used
 DOOR = "mesh/mesh.h"
 PATTERNS = "mesh/filter/regex.c"  # the one file that knows PCRE2
 PURE_COMMON = ("common/list.h", "common/loglinear.h")  # ISO C only, so the core may use them

@@ -1,5 +1,5 @@
 """_rights.py - sessions over ZeroMQ and over WebSockets that say the rows of
-tests/unit/mesh/routing/rights.tsv, and hear the answers in the words of that table."""
+tests/unit/mesh/service_base/rights.tsv, and hear the answers in the words of that table."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Row:
 
 
 def table() -> list[Row]:
-    path = os.path.join(SOURCE, "tests", "unit", "mesh", "routing", "rights.tsv")
+    path = os.path.join(SOURCE, "tests", "unit", "mesh", "service_base", "rights.tsv")
     with open(path, encoding="utf-8") as file:
         return [Row(line.rstrip("\n")) for line in file if line.strip() and line[0] != "#"]
 

@@ -1,5 +1,5 @@
 """Who may do what: the operator's lists at work, renewed by a HUP, refused when wrong. What each
-message needs is in tests/unit/mesh/routing/rights.tsv; both transports are held to it."""
+message needs is in tests/unit/mesh/service_base/rights.tsv; both transports are held to it."""
 
 import json
 import os

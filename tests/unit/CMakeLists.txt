@@ -73,7 +73,8 @@ weft_unit(proto LINK weft_proto PkgConfig::CJSON)
 weft_unit(common LINK weft_common weft_keys PkgConfig::CZMQ PkgConfig::SODIUM)
 foreach(room "" /auth /base /commands /directory /durable
              /emit /events /failover /filter /membership /node
-    /grants /presence /queue /replication /requests /routing /sessions /shared_config /topics)
+    /grants /presence /queue /replication /requests /service_base /sessions /shared_config
+    /topics)
   weft_unit(mesh${room} LINK unit_cluster weft_mesh PkgConfig::CJSON)
 endforeach()
 if(TARGET unit_mesh_emit)

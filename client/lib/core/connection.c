@@ -26,7 +26,7 @@ __attribute__((noinline)) static void send_grant(const struct weft_client *clien
         .messages_limit = client->options.grant_messages,
         .bytes_limit = client->options.grant_bytes,
     };
-    if (!send_buffer_put(&connection->buffer, &client_grant_schema, &grant, KIND_GRANT, 0,
+    if (!send_buffer_put(&connection->buffer, &client_grant_schema, &grant, KIND_CREDIT, 0,
                          (struct span){0}))
         return;
     credit->granted_seq = credit->received_seq;

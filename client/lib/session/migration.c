@@ -397,7 +397,7 @@ void migration_on_former_message(struct weft_client *client, const struct messag
                               message->correlation, (struct span){0});
     else if (message->kind == KIND_GOODBYE || message->kind == KIND_REFUSED)
         migration->is_over = true;
-    else if (message->kind == KIND_GRANT &&
+    else if (message->kind == KIND_CREDIT &&
              schema_decode(&client_grant_schema, message->fields, &grant) == ERROR_OK)
         send_buffer_acknowledge(&migration->former.buffer, grant.received_seq);
 }

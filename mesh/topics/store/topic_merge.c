@@ -573,7 +573,7 @@ enum error topic_merge_write(struct topics *topics, struct topic_entry *entry)
         return error;
     log_append(log, span_of(encoded, bytes));
     if (is_history_entry(entry)) /* its local delivery waits for a peer */
-        topics->confirmation.wanted = log_head(log);
+        topics->acks.wanted = log_head(log);
     return ERROR_OK;
 }
 

@@ -75,7 +75,7 @@ static uint64_t run_slice(struct topics *topics)
         work += expire_value(topics, topic);
     if (work < SLICE_WORK || topics->sequencers.count < 2)
         return 0;
-    topics->expiry.position = topics->confirmation.wanted = log_head(&topics->log);
+    topics->expiry.position = topics->acks.wanted = log_head(&topics->log);
     return SLICE_PAUSE_NS;
 }
 

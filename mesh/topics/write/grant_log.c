@@ -23,7 +23,7 @@ uint64_t grant_log_push(struct topics *topics)
     struct log *log = &topics->log;
     if (log->pushed < log_head(log))
         log_push(log);
-    topics->confirmation.wanted = log_head(log);
+    topics->acks.wanted = log_head(log);
     return log_head(log);
 }
 

@@ -9,8 +9,8 @@
 #include "mesh/topics/index/history.h"
 #include "mesh/topics/index/scan_budget.h"
 #include "mesh/topics/index/sequencer_map.h"
-#include "mesh/topics/write/confirmation.h"
 #include "mesh/topics/write/sequencer.h"
+#include "mesh/topics/write/write_acks.h"
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 #include "proto/path.h"
@@ -59,7 +59,7 @@ static void finish(struct topics *topics, struct pending_write *operation, enum 
     operation->result.code = (uint16_t)code;
     operation->result.text =
         code == ERROR_OK ? span_of(NULL, 0) : span_text(error_description(code));
-    confirmation_finish(topics, operation);
+    write_acks_finish(topics, operation);
 }
 
 /* Adds another node's topic to the batch. False: the round is for another node, or the batch is

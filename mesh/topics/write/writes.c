@@ -5,7 +5,7 @@
  *      has seen it or will see it, or one refused it. A write that may have left this node is never
  *      rerouted unless the sequencer returned it; in doubt the reply is OUTCOME_UNKNOWN.
  * (W3) OK means that this node's tree has the write or a later version. So does a second node's:
- *      the sequencer's if it was forwarded, and otherwise a peer's, see confirmation.h. */
+ *      the sequencer's if it was forwarded, and otherwise a peer's, see write_acks.h. */
 #include "mesh/topics/write/writes.h"
 
 #include "mesh/node/peer_clock.h"
@@ -15,11 +15,11 @@
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/store/retention.h"
-#include "mesh/topics/write/confirmation.h"
 #include "mesh/topics/write/dedup.h"
 #include "mesh/topics/write/removals.h"
 #include "mesh/topics/write/sequencer.h"
 #include "mesh/topics/write/sequencer_handover.h"
+#include "mesh/topics/write/write_acks.h"
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 #include "proto/path.h"
@@ -148,7 +148,7 @@ static void route_set(struct topics *topics, struct session *session, const stru
                     too_few_members);
     } else if (target == 0) {
         reply_error(topics, session, message->correlation, ERROR_CLUSTER_REPARTITION, no_sequencer);
-    } else if (can_execute && !confirmation_is_needed(topics)) {
+    } else if (can_execute && !write_acks_is_needed(topics)) {
         sequencer_set(topics, set, message->body, &result);
         if (result.code == ERROR_OK)
             count(topics->context, COUNTER_writes_unreplicated);
@@ -157,7 +157,7 @@ static void route_set(struct topics *topics, struct session *session, const stru
         reply_error(topics, session, message->correlation, ERROR_LIMIT_REACHED, too_many_wait);
     } else if (can_execute) {
         sequencer_set(topics, set, message->body, &operation->result);
-        confirmation_finish(topics, operation);
+        write_acks_finish(topics, operation);
     } else if (target != topics->own.instance && !is_behind) {
         forward_set(topics, operation, target, set, message->body);
     } else if (!pending_writes_store_message(topics, operation, &topic_set_schema, set,
@@ -263,7 +263,7 @@ enum error writes_keep_from_session(struct topics *topics, struct session *sessi
     operation->is_keep = true;
     enum error error = retention_from_session(topics, session, message, &is_written);
     if (is_written)
-        confirmation_finish(topics, operation);
+        write_acks_finish(topics, operation);
     else
         pending_writes_release(topics, operation);
     return error;
@@ -576,7 +576,7 @@ static void unpark_set(struct topics *topics, struct pending_write *operation)
         finish_code(topics, operation, ERROR_CLUSTER_REPARTITION, pending_was_superseded);
     } else {
         sequencer_set(topics, &set, body, &operation->result);
-        confirmation_finish(topics, operation);
+        write_acks_finish(topics, operation);
     }
 }
 

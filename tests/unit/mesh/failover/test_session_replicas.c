@@ -6,7 +6,7 @@
 #include "mesh/failover/failover.h"
 #include "mesh/failover/session_replicas.h"
 #include "mesh/filter/program.h"
-#include "mesh/routing/session_match.h"
+#include "mesh/service_base/session_match.h"
 #include "proto/topic.h"
 #include "tests/unit/mesh/returners.h"
 

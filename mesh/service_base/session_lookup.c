@@ -1,5 +1,5 @@
 /* session_lookup.c - directory lookups for requests and commands by session id. */
-#include "mesh/routing/session_lookup.h"
+#include "mesh/service_base/session_lookup.h"
 
 struct session *session_lookup_local(const struct service_env *env, struct session_id id)
 {

@@ -1,6 +1,6 @@
 /* command_result.h - this node's result of a command. Its spans are valid until the pull ends. */
-#ifndef WEFT_MESH_ROUTING_COMMAND_RESULT_H
-#define WEFT_MESH_ROUTING_COMMAND_RESULT_H
+#ifndef WEFT_MESH_SERVICE_BASE_COMMAND_RESULT_H
+#define WEFT_MESH_SERVICE_BASE_COMMAND_RESULT_H
 
 #include "mesh/node/context.h"
 #include "proto/command.h"

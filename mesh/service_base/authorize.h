@@ -1,10 +1,10 @@
 /* authorize.h - the permissions that commands, LISTEN and registrations require. They are checked
  * before any lookup, so that a refusal does not reveal what exists. requests.c authorizes
  * requests. */
-#ifndef WEFT_MESH_ROUTING_AUTHORIZE_H
-#define WEFT_MESH_ROUTING_AUTHORIZE_H
+#ifndef WEFT_MESH_SERVICE_BASE_AUTHORIZE_H
+#define WEFT_MESH_SERVICE_BASE_AUTHORIZE_H
 
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/service_env.h"
 #include "proto/command.h"
 
 /* Return the permission that a command, a LISTEN or a registration needs. PERMISSION_NONE: an

@@ -1,4 +1,4 @@
-/* confirmation.h - holds back the reply to a locally sequenced write until a second node has it.
+/* write_acks.h - holds back the reply to a locally sequenced write until a second node has it.
  *
  * `topics.confirmed` is the highest position of this node's log that another serving member has.
  * To learn it, the node pulls its own log from a peer after a push. Every release responds to such
@@ -6,36 +6,36 @@
  *
  * Without a serving peer, no confirmation is needed and writes count as unreplicated. With fewer
  * than `writes.min_members`, they are refused instead. */
-#ifndef WEFT_MESH_TOPICS_WRITE_CONFIRMATION_H
-#define WEFT_MESH_TOPICS_WRITE_CONFIRMATION_H
+#ifndef WEFT_MESH_TOPICS_WRITE_WRITE_ACKS_H
+#define WEFT_MESH_TOPICS_WRITE_WRITE_ACKS_H
 
 #include "mesh/topics/write/pending_writes.h"
 
-void confirmation_init(struct topics *topics);
-void confirmation_clear(struct topics *topics);
+void write_acks_init(struct topics *topics);
+void write_acks_clear(struct topics *topics);
 
-static inline bool confirmation_is_needed(const struct topics *topics)
+static inline bool write_acks_is_needed(const struct topics *topics)
 {
     return topics->confirmed != UINT64_MAX;
 }
 
 /* Sends an executed operation's result: an error at once, success when a peer has this node's log
  * up to its current head. */
-void confirmation_finish(struct topics *topics, struct pending_write *operation);
+void write_acks_finish(struct topics *topics, struct pending_write *operation);
 
 /* Starts or stops requiring confirmations after a change of members. Called between inputs. */
-void confirmation_update(struct topics *topics);
+void write_acks_update(struct topics *topics);
 
 /* Ends the waiting operations with OUTCOME_UNKNOWN. */
-void confirmation_abandon(struct topics *topics);
+void write_acks_abandon(struct topics *topics);
 
 /* Queries a peer if new entries need confirmation. Called after log_flush. */
-void confirmation_request(struct topics *topics);
+void write_acks_request(struct topics *topics);
 
 /* Handles a peer's response to a query: it has this node's log up to `position`. */
-void confirmation_received(struct topics *topics, uint64_t peer, uint64_t correlation,
-                           uint64_t position);
+void write_acks_received(struct topics *topics, uint64_t peer, uint64_t correlation,
+                         uint64_t position);
 
-void confirmation_on_timer(struct topics *topics);
+void write_acks_on_timer(struct topics *topics);
 
 #endif

@@ -1,10 +1,10 @@
 /* session_match.h - finds the local sessions that match a filter, at one instant.
  * Memory: the ids are in MEMORY_QUEUES; session_match_clear frees them. */
-#ifndef WEFT_MESH_ROUTING_SESSION_MATCH_H
-#define WEFT_MESH_ROUTING_SESSION_MATCH_H
+#ifndef WEFT_MESH_SERVICE_BASE_SESSION_MATCH_H
+#define WEFT_MESH_SERVICE_BASE_SESSION_MATCH_H
 
-#include "mesh/routing/command_result.h"
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/command_result.h"
+#include "mesh/service_base/service_env.h"
 
 struct filter;
 

@@ -283,7 +283,7 @@ static void row_judge(char *const words[ROW_WORDS], const char *prefix, const ch
 
 static char *table_read(void)
 {
-    FILE *file = fopen(WEFT_SOURCE_DIR "/tests/unit/mesh/routing/rights.tsv", "rb");
+    FILE *file = fopen(WEFT_SOURCE_DIR "/tests/unit/mesh/service_base/rights.tsv", "rb");
     static char text[1 << 16];
     cr_assert_not_null(file);
     text[fread(text, 1, sizeof text - 1, file)] = '\0';

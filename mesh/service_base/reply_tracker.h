@@ -1,9 +1,9 @@
 /* reply_tracker.h - tracks which nodes have replied to a fanned-out request or command.
  * Memory: one block of MEMORY_QUEUES. */
-#ifndef WEFT_MESH_ROUTING_REPLY_TRACKER_H
-#define WEFT_MESH_ROUTING_REPLY_TRACKER_H
+#ifndef WEFT_MESH_SERVICE_BASE_REPLY_TRACKER_H
+#define WEFT_MESH_SERVICE_BASE_REPLY_TRACKER_H
 
-#include "mesh/routing/peers.h"
+#include "mesh/service_base/peers.h"
 
 /* A node starts PENDING, and returns to it with reply_tracker_reset. LOST: it failed or timed out,
  * possibly after RECEIVED. */

@@ -1,5 +1,5 @@
 /* session_match.c - evaluates filters on local sessions within a step budget. */
-#include "mesh/routing/session_match.h"
+#include "mesh/service_base/session_match.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
-/* confirmation.c - one peer is queried, the one that confirmed last. If it makes no progress for
+/* write_acks.c - one peer is queried, the one that confirmed last. If it makes no progress for
  * SET_CONFIRM_MS, all are. A query's correlation is the position that it asks about.
  *
  * (C1) While `wanted` is above `topics.confirmed`, the timer is set or the next flush sets it. */
-#include "mesh/topics/write/confirmation.h"
+#include "mesh/topics/write/write_acks.h"
 
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
@@ -10,27 +10,27 @@
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 
-void confirmation_init(struct topics *topics)
+void write_acks_init(struct topics *topics)
 {
     topics->confirmed = UINT64_MAX;
-    topics->confirmation.deadline =
+    topics->acks.deadline =
         (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_CONFIRMATION};
 }
 
-void confirmation_clear(struct topics *topics)
+void write_acks_clear(struct topics *topics)
 {
-    timer_wheel_cancel(topics->context->deadlines, &topics->confirmation.deadline);
+    timer_wheel_cancel(topics->context->deadlines, &topics->acks.deadline);
 }
 
-void confirmation_finish(struct topics *topics, struct pending_write *operation)
+void write_acks_finish(struct topics *topics, struct pending_write *operation)
 {
     uint64_t head = log_head(&topics->log);
     if (operation->result.code == ERROR_OK && head > topics->confirmed) {
-        operation->position = topics->confirmation.wanted = head;
+        operation->position = topics->acks.wanted = head;
         pending_writes_await_peer(topics, operation);
         return;
     }
-    if (operation->result.code == ERROR_OK && !confirmation_is_needed(topics))
+    if (operation->result.code == ERROR_OK && !write_acks_is_needed(topics))
         count(topics->context, COUNTER_writes_unreplicated);
     pending_writes_finish(topics, operation);
 }
@@ -38,8 +38,7 @@ void confirmation_finish(struct topics *topics, struct pending_write *operation)
 static void retry_in(struct topics *topics, uint64_t ms)
 {
     struct context *context = topics->context;
-    timer_wheel_set(context->deadlines, &topics->confirmation.deadline,
-                    context->now_ns + ms * MS_NS);
+    timer_wheel_set(context->deadlines, &topics->acks.deadline, context->now_ns + ms * MS_NS);
 }
 
 static void advance_confirmed(struct topics *topics, uint64_t position)
@@ -47,9 +46,9 @@ static void advance_confirmed(struct topics *topics, uint64_t position)
     struct pending_write *operation;
     uint64_t before = topics->confirmed;
     topics->confirmed = position;
-    topics->confirmation.progress_ns = topics->context->now_ns;
-    if (position >= topics->confirmation.wanted)
-        confirmation_clear(topics);
+    topics->acks.progress_ns = topics->context->now_ns;
+    if (position >= topics->acks.wanted)
+        write_acks_clear(topics);
     else
         retry_in(topics, SET_CONFIRM_MS);
     history_merge_confirmed(topics, before);
@@ -60,23 +59,23 @@ static void advance_confirmed(struct topics *topics, uint64_t position)
     }
 }
 
-void confirmation_abandon(struct topics *topics)
+void write_acks_abandon(struct topics *topics)
 {
     struct pending_write *operation;
     while ((operation = pending_writes_next_confirmed(topics, UINT64_MAX)) != NULL)
         pending_writes_finish_unconfirmed(topics, operation);
 }
 
-void confirmation_update(struct topics *topics)
+void write_acks_update(struct topics *topics)
 {
     bool is_needed = topics->sequencers.count > 1 || topics->context->config->min_members > 1;
-    if (is_needed && !confirmation_is_needed(topics))
+    if (is_needed && !write_acks_is_needed(topics))
         topics->confirmed = log_head(&topics->log);
     /* A node that stalled has no live members either, until its collection finds them. */
-    if (!is_needed && confirmation_is_needed(topics) && !sequencer_map_is_collecting(topics))
+    if (!is_needed && write_acks_is_needed(topics) && !sequencer_map_is_collecting(topics))
         advance_confirmed(topics, UINT64_MAX);
     if (!sequencer_map_has_min_members(topics))
-        confirmation_abandon(topics);
+        write_acks_abandon(topics);
 }
 
 /* A member up to 0.2.0 stores only the last message of a path, so it is the last resort. */
@@ -100,7 +99,7 @@ static bool query_peer(struct topics *topics, const struct log_writer *log_write
                             .reads = topics->log.reads,
                             .have = UINT64_MAX}; /* so that it returns no entries */
     struct outgoing message = {.kind = KIND_LOG_PULL,
-                               .correlation = topics->confirmation.queried,
+                               .correlation = topics->acks.queried,
                                .schema = &log_pull_schema,
                                .fields = &pull};
     log_push_to(&topics->log, log_writer->instance);
@@ -109,50 +108,50 @@ static bool query_peer(struct topics *topics, const struct log_writer *log_write
 
 static void query(struct topics *topics, bool is_for_all)
 {
-    struct confirmation *confirmation = &topics->confirmation;
+    struct write_acks *acks = &topics->acks;
     const struct log_writer *log_writer;
     uint32_t number = 0;
-    confirmation->queried = log_head(&topics->log);
-    if (!is_for_all && query_peer(topics, log_writers_find(topics, confirmation->peer)))
+    acks->queried = log_head(&topics->log);
+    if (!is_for_all && query_peer(topics, log_writers_find(topics, acks->peer)))
         return;
     while ((log_writer = log_writers_next(topics, &number)) != NULL)
         (void)query_peer(topics, log_writer);
 }
 
-void confirmation_request(struct topics *topics)
+void write_acks_request(struct topics *topics)
 {
-    struct confirmation *confirmation = &topics->confirmation;
-    if (confirmation->wanted <= topics->confirmed || confirmation->wanted <= confirmation->queried)
+    struct write_acks *acks = &topics->acks;
+    if (acks->wanted <= topics->confirmed || acks->wanted <= acks->queried)
         return;
     query(topics, false);
-    if (!timer_wheel_is_set(&confirmation->deadline)) {
-        confirmation->progress_ns = topics->context->now_ns;
+    if (!timer_wheel_is_set(&acks->deadline)) {
+        acks->progress_ns = topics->context->now_ns;
         retry_in(topics, SET_CONFIRM_MS);
     }
 }
 
 static bool is_overdue(const struct topics *topics)
 {
-    return topics->context->now_ns - topics->confirmation.progress_ns >= SET_CONFIRM_MS * MS_NS;
+    return topics->context->now_ns - topics->acks.progress_ns >= SET_CONFIRM_MS * MS_NS;
 }
 
-void confirmation_received(struct topics *topics, uint64_t peer, uint64_t correlation,
-                           uint64_t position)
+void write_acks_received(struct topics *topics, uint64_t peer, uint64_t correlation,
+                         uint64_t position)
 {
-    struct confirmation *confirmation = &topics->confirmation;
+    struct write_acks *acks = &topics->acks;
     if (position > log_head(&topics->log) || !can_confirm(topics, log_writers_find(topics, peer)))
         return;
     if (position > topics->confirmed) {
-        confirmation->peer = peer;
+        acks->peer = peer;
         advance_confirmed(topics, position);
     }
     /* The query has overtaken entries that the peer holds back for its slow subscribers. */
-    bool was_early = correlation == confirmation->queried && position < correlation;
-    if (was_early && confirmation->wanted > topics->confirmed && !is_overdue(topics))
+    bool was_early = correlation == acks->queried && position < correlation;
+    if (was_early && acks->wanted > topics->confirmed && !is_overdue(topics))
         retry_in(topics, SET_CONFIRM_RETRY_MS);
 }
 
-void confirmation_on_timer(struct topics *topics)
+void write_acks_on_timer(struct topics *topics)
 {
     query(topics, is_overdue(topics));
     retry_in(topics, SET_CONFIRM_MS);

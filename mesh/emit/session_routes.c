@@ -1,9 +1,9 @@
-/* routes.c - the receiver drops whatever is not above its high-water mark, so:
+/* session_routes.c - the receiver drops whatever is not above its high-water mark, so:
  *
  * (O1) The targets of a route ascend by seq, and reach each host in that order.
  * (O2) Either all targets of a route are in transfers to its host, or none is (it is parked).
- *      While it is touched, the newest ones await routes_dispatch. */
-#include "mesh/emit/routes.h"
+ *      While it is touched, the newest ones await session_routes_dispatch. */
+#include "mesh/emit/session_routes.h"
 
 #include "mesh/emit/groups.h"
 #include "mesh/emit/transfers.h"
@@ -20,7 +20,7 @@ enum {
     HOPS_MAX = 8,     /* members that may refuse a message before it is dropped */
 };
 
-void routes_init(struct emitter *emitter)
+void session_routes_init(struct emitter *emitter)
 {
     struct context *context = emitter->env.context;
     slots_init(&emitter->routes.slots, &context->memory);
@@ -100,7 +100,7 @@ static void free_target(struct emitter *emitter, struct target *target)
     emit_message_pool_release(&emitter->store.pool, route);
 }
 
-void routes_clear(struct emitter *emitter)
+void session_routes_clear(struct emitter *emitter)
 {
     const struct route *route;
     for (uint32_t number = 0; (route = slots_next(&emitter->routes.slots, &number)) != NULL;) {
@@ -129,8 +129,8 @@ static struct route *get_route(struct emitter *emitter, struct session_id sessio
     return NULL;
 }
 
-void routes_add(struct emitter *emitter, struct window_entry *entry, struct session_id session,
-                uint64_t group, uint8_t level)
+void session_routes_add(struct emitter *emitter, struct window_entry *entry,
+                        struct session_id session, uint64_t group, uint8_t level)
 {
     struct route *route = get_route(emitter, session);
     if (route == NULL) {
@@ -243,7 +243,8 @@ static uint32_t tick_of(uint64_t ns)
     return (uint32_t)(ns / (TICK_MS * MS_NS) % HASHMAP_NONE);
 }
 
-void routes_note_continued(struct emitter *emitter, struct session_id session, uint32_t epoch)
+void session_routes_note_continued(struct emitter *emitter, struct session_id session,
+                                   uint32_t epoch)
 {
     struct continued_sessions *maps = emitter->routes.continued;
     if (emit_now_ns(emitter) >= emitter->routes.continued_ns) {
@@ -258,7 +259,7 @@ void routes_note_continued(struct emitter *emitter, struct session_id session, u
         (void)hashmap_put(&maps[0].ticks, key_of(session), tick_of(emit_now_ns(emitter)));
 }
 
-bool routes_has_ended(const struct emitter *emitter, struct session_id session)
+bool session_routes_has_ended(const struct emitter *emitter, struct session_id session)
 {
     struct session_location at = directory_locate(emitter->env.directory, session);
     for (int i = 0; i < 2 && at.is_host_down; i++) {
@@ -292,14 +293,14 @@ static struct emit_peer *dispatch_route(struct emitter *emitter, struct route *r
     if (peer == NULL)
         route->instance = 0; /* if the same host returns, it is sent everything again */
     uint64_t since_ns = at.is_host_down ? at.lost_ns : route->parked_ns;
-    bool has_ended = routes_has_ended(emitter, route->session);
+    bool has_ended = session_routes_has_ended(emitter, route->session);
     if (has_ended || emit_now_ns(emitter) >= since_ns + PARKED_NS)
         give_up(emitter, route, !has_ended,
                 peer != NULL && emit_now_ns(emitter) < since_ns + REFUSED_NS);
     return NULL;
 }
 
-void routes_dispatch(struct emitter *emitter, routes_peer_fn *opened)
+void session_routes_dispatch(struct emitter *emitter, session_routes_peer_fn *opened)
 {
     struct route *route;
     while ((route = EMIT_ITEM(emitter->routes.touched.first, route, link)) != NULL) {
@@ -309,8 +310,8 @@ void routes_dispatch(struct emitter *emitter, routes_peer_fn *opened)
     }
 }
 
-void routes_refuse(struct emitter *emitter, const struct transfer *transfer,
-                   const struct emit_exception *exception)
+void session_routes_refuse(struct emitter *emitter, const struct transfer *transfer,
+                           const struct emit_exception *exception)
 {
     const struct route *route = find_route(emitter, exception->session);
     struct target *target = route == NULL ? NULL : first_target(route);
@@ -320,7 +321,7 @@ void routes_refuse(struct emitter *emitter, const struct transfer *transfer,
     }
 }
 
-void routes_acknowledged(struct emitter *emitter, struct transfer *transfer)
+void session_routes_acknowledged(struct emitter *emitter, struct transfer *transfer)
 {
     struct target *target;
     while ((target = EMIT_ITEM(transfer->targets.first, target, of_transfer)) != NULL) {
@@ -338,7 +339,7 @@ void routes_acknowledged(struct emitter *emitter, struct transfer *transfer)
     }
 }
 
-void routes_lost(struct emitter *emitter, struct transfer *transfer)
+void session_routes_lost(struct emitter *emitter, struct transfer *transfer)
 {
     const struct target *target;
     while ((target = EMIT_ITEM(transfer->targets.first, target, of_transfer)) != NULL) {
@@ -347,7 +348,7 @@ void routes_lost(struct emitter *emitter, struct transfer *transfer)
     }
 }
 
-void routes_due(struct emitter *emitter)
+void session_routes_due(struct emitter *emitter)
 {
     struct list *parked = &emitter->routes.parked;
     uint64_t hash = directory_content_hash(emitter->env.directory), now_ns = emit_now_ns(emitter);

@@ -1,10 +1,10 @@
-/* directory_claims.c - detection of lost sessions.
+/* directory_takeovers.c - detection of lost sessions.
  *
- * A local session is lost exactly while directory_claims_find returns another live node. Another
+ * A local session is lost exactly while directory_takeovers_find returns another live node. Another
  * node's entry about a local session marks that session for a check. After a partition, or when the
  * list of marked sessions overflows, all local sessions are scanned. A session that was lost and
  * won back meanwhile is not reported. */
-#include "mesh/directory/directory_claims.h"
+#include "mesh/directory/directory_takeovers.h"
 
 static bool is_better(const struct directory_shard *shard, uint32_t claim,
                       const struct directory_shard *best, uint32_t best_claim)
@@ -16,8 +16,8 @@ static bool is_better(const struct directory_shard *shard, uint32_t claim,
     return claim != best_claim ? claim > best_claim : shard->writer > best->writer;
 }
 
-const struct directory_shard *directory_claims_find(const struct directory_index *index,
-                                                    struct session_id session)
+const struct directory_shard *directory_takeovers_find(const struct directory_index *index,
+                                                       struct session_id session)
 {
     const struct directory_shard *best = NULL;
     uint32_t best_claim = 0;
@@ -34,7 +34,7 @@ const struct directory_shard *directory_claims_find(const struct directory_index
     return best;
 }
 
-uint32_t directory_claims_highest(const struct directory_index *index, struct session_id session)
+uint32_t directory_takeovers_highest(const struct directory_index *index, struct session_id session)
 {
     uint32_t highest = 0;
     const struct hosted *hosted = session_index_origins_first(&index->origins, session.instance);
@@ -52,7 +52,7 @@ static void schedule_scan(struct directory_index *index)
     index->scan = (struct directory_scan){.is_due = true};
 }
 
-void directory_claims_entry_applied(struct directory_index *index, struct session_id session)
+void directory_takeovers_entry_applied(struct directory_index *index, struct session_id session)
 {
     if (directory_shard_session(index->own, session).state == 0)
         return;
@@ -62,7 +62,7 @@ void directory_claims_entry_applied(struct directory_index *index, struct sessio
         schedule_scan(index);
 }
 
-void directory_claims_shard_shown(const struct directory_shard *shard)
+void directory_takeovers_shard_shown(const struct directory_shard *shard)
 {
     struct directory_index *index = shard->directory;
     for (uint32_t i = 0; i < shard->tables_count; i++) {
@@ -87,7 +87,7 @@ static bool table_next_lost(struct directory_index *index, const struct hosted *
     scan->in_table = true;
     scan->at.instance = hosted->origin;
     while (session_index_next(&hosted->serials, &position, &scan->at.serial, &value)) {
-        const struct directory_shard *best = directory_claims_find(index, scan->at);
+        const struct directory_shard *best = directory_takeovers_find(index, scan->at);
         if (best != index->own) {
             *winner = best->writer;
             return true;
@@ -102,7 +102,7 @@ static bool named_next_lost(struct directory_index *index, struct session_id *se
 {
     while (index->named_count > 0) {
         *session = index->named[--index->named_count];
-        const struct directory_shard *best = directory_claims_find(index, *session);
+        const struct directory_shard *best = directory_takeovers_find(index, *session);
         if (best == index->own || directory_shard_session(index->own, *session).state == 0)
             continue;
         *winner = best->writer;
@@ -111,8 +111,8 @@ static bool named_next_lost(struct directory_index *index, struct session_id *se
     return false;
 }
 
-bool directory_claims_next_lost(struct directory_index *index, struct session_id *session,
-                                uint64_t *winner)
+bool directory_takeovers_next_lost(struct directory_index *index, struct session_id *session,
+                                   uint64_t *winner)
 {
     if (named_next_lost(index, session, winner))
         return true;

@@ -1,9 +1,9 @@
 /* service_env.h - the modules and the timers that all services share. */
-#ifndef WEFT_MESH_ROUTING_SERVICE_ENV_H
-#define WEFT_MESH_ROUTING_SERVICE_ENV_H
+#ifndef WEFT_MESH_SERVICE_BASE_SERVICE_ENV_H
+#define WEFT_MESH_SERVICE_BASE_SERVICE_ENV_H
 
 #include "mesh/directory/directory.h"
-#include "mesh/routing/peers.h"
+#include "mesh/service_base/peers.h"
 #include "mesh/sessions/sessions.h"
 #include "proto/kind.h"
 

@@ -3,10 +3,10 @@
  *
  * (C2) NO_SUCH_SESSION is returned only if the directory does not know the id, and the node in the
  *      id is this one, is gone, or replied "moved" */
-#ifndef WEFT_MESH_ROUTING_SESSION_LOOKUP_H
-#define WEFT_MESH_ROUTING_SESSION_LOOKUP_H
+#ifndef WEFT_MESH_SERVICE_BASE_SESSION_LOOKUP_H
+#define WEFT_MESH_SERVICE_BASE_SESSION_LOOKUP_H
 
-#include "mesh/routing/service_env.h"
+#include "mesh/service_base/service_env.h"
 
 /* Returns the local session; NULL if there is none, or it has moved and is only draining here. */
 struct session *session_lookup_local(const struct service_env *env, struct session_id id);

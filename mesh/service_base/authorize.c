@@ -1,7 +1,7 @@
 /* authorize.c - UNREGISTER, UNLISTEN, CANCEL and responses need no permission. Forwarded messages
  * are not authorized again: only the session's own node knows its roles. Nodes trust each other,
  * and keys exclude unknown peers. */
-#include "mesh/routing/authorize.h"
+#include "mesh/service_base/authorize.h"
 
 #include "proto/event.h"
 

@@ -1,8 +1,8 @@
 /* peers.h - the table of live members that the services route to; services.c maintains it. A slot
  * is a small number for a node, valid while it is a member.
  * Memory: a fixed table of members_max slots, touched as used. */
-#ifndef WEFT_MESH_ROUTING_PEERS_H
-#define WEFT_MESH_ROUTING_PEERS_H
+#ifndef WEFT_MESH_SERVICE_BASE_PEERS_H
+#define WEFT_MESH_SERVICE_BASE_PEERS_H
 
 #include "mesh/base/hashmap.h"
 #include "mesh/node/context.h"

@@ -1,5 +1,5 @@
 /* peers.c - slots with a free list, and an index by instance. */
-#include "mesh/routing/peers.h"
+#include "mesh/service_base/peers.h"
 
 static struct hashmap_key instance_key(uint64_t instance)
 {

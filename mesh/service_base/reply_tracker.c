@@ -1,5 +1,5 @@
 /* reply_tracker.c - an array of variable-size records, searched linearly. */
-#include "mesh/routing/reply_tracker.h"
+#include "mesh/service_base/reply_tracker.h"
 
 bool reply_tracker_init(struct reply_tracker *tracker, const struct peers *peers,
                         const struct node *only, size_t bytes)

@@ -1,5 +1,5 @@
 /* command_result.c - errors and row buffers of command results. */
-#include "mesh/routing/command_result.h"
+#include "mesh/service_base/command_result.h"
 
 void command_result_refuse(struct command_result *reply, enum error code, const char *text)
 {

@@ -1,7 +1,7 @@
 /* test_reply_tracker.c - which nodes are waited for, and what ends the wait. */
 #include <criterion/criterion.h>
 
-#include "mesh/routing/reply_tracker.h"
+#include "mesh/service_base/reply_tracker.h"
 
 static struct mesh_config config;
 static struct context context;

@@ -1,4 +1,4 @@
-/* test_confirmation.c - a write is acknowledged only when a second node has it. */
+/* test_write_acks.c - a write is acknowledged only when a second node has it. */
 #include <criterion/criterion.h>
 
 #include "mesh/core.h"
@@ -17,7 +17,7 @@ static void open_with(uint32_t min_members)
     path = writers_path(S, T);
 }
 
-TestSuite(confirmation, .fini = cluster_end);
+TestSuite(write_acks, .fini = cluster_end);
 
 static uint64_t set_at(uint32_t node, const char *value)
 {
@@ -29,7 +29,7 @@ static unsigned code_at(uint32_t node, uint64_t correlation)
     return writers_result(clients[node], correlation).code;
 }
 
-Test(confirmation, an_acknowledged_write_survives_its_sequencer)
+Test(write_acks, an_acknowledged_write_survives_its_sequencer)
 {
     open_with(1);
     cr_assert_eq(code_at(S, set_at(S, "kept")), ERROR_OK);
@@ -38,7 +38,7 @@ Test(confirmation, an_acknowledged_write_survives_its_sequencer)
     writers_expect_value(path, "kept");
 }
 
-Test(confirmation, nothing_is_acknowledged_or_delivered_behind_silent_links)
+Test(write_acks, nothing_is_acknowledged_or_delivered_behind_silent_links)
 {
     const struct topic_remove remove = {.selector = span_text("gone")};
     const struct topic_rule rule = {.selector = span_text("**"), .last = 5};
@@ -62,7 +62,7 @@ Test(confirmation, nothing_is_acknowledged_or_delivered_behind_silent_links)
     cr_assert_eq(pubsub_event_count(clients[S]), 1);
 }
 
-Test(confirmation, a_refusal_does_not_wait)
+Test(write_acks, a_refusal_does_not_wait)
 {
     open_with(1);
     writers_silence(S, true);
@@ -71,7 +71,7 @@ Test(confirmation, a_refusal_does_not_wait)
     cr_assert_eq(code_at(S, writers_send(clients[S], create, "v")), ERROR_UNSATISFIED_CONSTRAINT);
 }
 
-Test(confirmation, another_peer_confirms_when_one_freezes)
+Test(write_acks, another_peer_confirms_when_one_freezes)
 {
     open_with(1);
     cr_assert_eq(code_at(S, set_at(S, "1")), ERROR_OK);
@@ -88,7 +88,7 @@ Test(confirmation, another_peer_confirms_when_one_freezes)
     cr_assert_gt(frozen, 0);
 }
 
-Test(confirmation, peers_that_live_and_never_confirm_leave_the_outcome_unknown)
+Test(write_acks, peers_that_live_and_never_confirm_leave_the_outcome_unknown)
 {
     const struct topic_rule rule = {.selector = span_text("**"), .last = 5};
     struct client_error error;
@@ -118,7 +118,7 @@ static uint64_t lose_both_peers(void)
     return write;
 }
 
-Test(confirmation, the_last_node_pauses_and_then_acknowledges_alone)
+Test(write_acks, the_last_node_pauses_and_then_acknowledges_alone)
 {
     open_with(1);
     cr_assert_eq(code_at(S, lose_both_peers()), ERROR_OK);
@@ -126,7 +126,7 @@ Test(confirmation, the_last_node_pauses_and_then_acknowledges_alone)
     cr_assert_eq(cluster_count(S, COUNTER_writes_unreplicated), 2);
 }
 
-Test(confirmation, below_min_members_writes_fail_until_a_peer_returns)
+Test(write_acks, below_min_members_writes_fail_until_a_peer_returns)
 {
     open_with(2);
     cr_assert(topics_has_min_members(cluster_nodes[S].mesh->topics));
@@ -142,7 +142,7 @@ Test(confirmation, below_min_members_writes_fail_until_a_peer_returns)
     cr_assert_eq(cluster_count(S, COUNTER_writes_unreplicated), 0);
 }
 
-Test(confirmation, a_sequencer_that_was_declared_dead_does_not_acknowledge)
+Test(write_acks, a_sequencer_that_was_declared_dead_does_not_acknowledge)
 {
     open_with(1);
     cluster_nodes[S].stops_before_pull = true;
@@ -156,7 +156,7 @@ Test(confirmation, a_sequencer_that_was_declared_dead_does_not_acknowledge)
 }
 
 /* Node 0 has no seeds, and serves alone until node 1 reaches it. */
-Test(confirmation, a_node_that_served_alone_collects_before_it_writes_again)
+Test(write_acks, a_node_that_served_alone_collects_before_it_writes_again)
 {
     const struct topic_set create = {.path = span_text("a"),
                                      .constraint = TOPIC_CONSTRAINT_NO_TOPIC};
@@ -183,7 +183,7 @@ Test(confirmation, a_node_that_served_alone_collects_before_it_writes_again)
     cr_assert_eq(code_at(0, write), ERROR_UNSATISFIED_CONSTRAINT);
 }
 
-Test(confirmation, a_joiner_does_not_pause_a_single_node)
+Test(write_acks, a_joiner_does_not_pause_a_single_node)
 {
     cluster_begin();
     cluster_start(0);

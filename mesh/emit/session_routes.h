@@ -1,0 +1,41 @@
+/* session_routes.h - addressed delivery. A route holds the pending targets of one session in order, and
+ * follows the session through the directory:
+ *
+ *     flowing --refused, or the host is lost--> parked --another host or epoch--> flowing, resent
+ *                                                      --ended, or no host for 10 s--> given up
+ *
+ * Memory: the pool of emit_message.h; targets count toward the bytes of the window. */
+#ifndef WEFT_MESH_EMIT_SESSION_ROUTES_H
+#define WEFT_MESH_EMIT_SESSION_ROUTES_H
+
+#include "mesh/emit/state.h"
+
+void session_routes_init(struct emitter *emitter);
+void session_routes_clear(struct emitter *emitter);
+
+/* Addresses the entry to a session, for a group or (0) for its other subscriptions. */
+void session_routes_add(struct emitter *emitter, struct window_entry *entry,
+                        struct session_id session, uint64_t group, uint8_t level);
+
+/* Puts the targets added since the last call into transfers. Calls `opened` for their peers. */
+typedef void session_routes_peer_fn(struct emitter *emitter, struct emit_peer *peer);
+void session_routes_dispatch(struct emitter *emitter, session_routes_peer_fn *opened);
+
+/* Records that a target of the transfer was refused. Ignores one that has moved on since. */
+void session_routes_refuse(struct emitter *emitter, const struct transfer *transfer,
+                           const struct emit_exception *exception);
+
+/* End the targets of a transfer that was acknowledged, or park them because its node is lost. */
+void session_routes_acknowledged(struct emitter *emitter, struct transfer *transfer);
+void session_routes_lost(struct emitter *emitter, struct transfer *transfer);
+
+/* Reviews the parked routes, before session_routes_dispatch. Handles EMIT_TIMER_ROUTES. */
+void session_routes_due(struct emitter *emitter);
+
+/* Records that another node has continued a session from that epoch. If the host of that epoch is
+ * lost by then, and later only that lists the session, it has ended and needs no adoption. */
+void session_routes_note_continued(struct emitter *emitter, struct session_id session,
+                                   uint32_t epoch);
+bool session_routes_has_ended(const struct emitter *emitter, struct session_id session);
+
+#endif
