@@ -1,11 +1,12 @@
 # Live tests: real processes on real sockets. Each *.sh, *.py and *.mjs here is a test of its own,
 # told where the programs are by WEFT_BIN; those named long_... take hours and run only when asked
-# for, those named _... are helpers.
+# for, those named _... are helpers. Subdirectories group tests by subject.
 
 if(NOT TARGET weftd)
   return()
 endif()
 
+set(common TIMEOUT 300 SUBDIRECTORIES FIXTURES mqttjs npm oidc react runtimes)
 set(heavy allocations attack authentication browser browser_tokens chaos dashboard directory
   draining fanout filter_commands hostile javascript_emit keys_load membership metrics_cost
   node_losses publishing oidc_login react released_mesh released_tools resume slow_reader weftbench
@@ -15,7 +16,7 @@ set(released released_append released_expiry released_files released_grants rele
   released_http released_library released_logins released_mesh released_restarts released_rooms
   released_ctl_emit released_durable released_emit released_scripts released_tools shared_released)
 if(WEFT_PROFILE STREQUAL "release")
-  weft_scripts(live TIMEOUT 300 HEAVY ${heavy})
+  weft_scripts(live ${common} HEAVY ${heavy})
   foreach(name IN LISTS released)
     set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED releases)
   endforeach()
@@ -23,7 +24,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
   # Under sanitizers not those that only measure, load or walk through what others walk through: an
   # allocator of the sanitizer's own is not to be counted, its speed not to be loaded, and nothing
   # can be preloaded before it.
-  weft_scripts(live TIMEOUT 300 HEAVY ${heavy}
+  weft_scripts(live ${common} HEAVY ${heavy}
     WITHOUT allocations append connection_numbers fanout memory keys_load membership metrics_cost
       weftbench weftbench_emit peers quickstart filter_commands workers browser browser_tokens
       dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
@@ -33,6 +34,6 @@ elseif(WEFT_PROFILE STREQUAL "dev")
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;
   # and those of a program that uses libweft.
-  weft_scripts(live TIMEOUT 300
+  weft_scripts(live ${common}
     ONLY attack authentication chaos keys requests web_threads weftbench workers HEAVY ${heavy})
 endif()
