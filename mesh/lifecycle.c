@@ -407,3 +407,12 @@ void lifecycle_drain_end(struct mesh *mesh)
                                 (mesh->context.now_ns - drain->began_ns) / MS_NS};
     outbox_notice(mesh->context.outbox, NOTICE_DRAINED, values, NULL);
 }
+
+void lifecycle_due(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    if (mesh->stage == MESH_STOPPING)
+        lifecycle_stop_due(mesh);
+    else
+        lifecycle_drain_due(mesh);
+}

@@ -29,7 +29,7 @@ void lifecycle_stop_prepare(struct mesh *mesh);
 /* Closes all sessions, and leaves the mesh. */
 void lifecycle_stop_begin(struct mesh *mesh);
 
-/* Leaves the mesh when DEADLINE_MESH expires: peers know that this node sequences no topic. */
+/* Leaves the mesh when the timer expires: peers know that this node sequences no topic. */
 void lifecycle_stop_due(struct mesh *mesh);
 
 /* Stops the core once the leave is acknowledged, or the mesh has refused this node. */
@@ -66,7 +66,7 @@ struct drain {
 /* Starts draining. The node stops at once if no other member is alive, or no limit is set. */
 void lifecycle_drain_begin(struct mesh *mesh);
 
-/* Handles DEADLINE_MESH during a drain. */
+/* Handles the timer during a drain. */
 void lifecycle_drain_due(struct mesh *mesh);
 
 /* Retains a session that another node has claimed while its client still uses this node. Returns
@@ -75,5 +75,8 @@ bool lifecycle_drain_retain(struct mesh *mesh, struct session *session);
 
 /* Ends the drain, if there is one, and counts and logs its outcome. Called when the node stops. */
 void lifecycle_drain_end(struct mesh *mesh);
+
+/* Handles the timer of the drain, and of the shutdown that follows it. */
+void lifecycle_due(struct deadline *due);
 
 #endif

@@ -49,47 +49,58 @@ static enum error skip_unknown_kind(struct mesh *mesh, uint64_t sender,
 static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
                                            const struct message *message)
 {
-    struct node *node = peers_sender(&mesh->services->peers, sender);
+    struct services *services = mesh->services;
+    struct node *node = peers_sender(&services->peers, sender);
     if (node == NULL) { /* not a member, or declared dead: no reply could be sent */
         count(&mesh->context, COUNTER_frames_not_ours);
         return ERROR_OK;
     }
-    if (message->kind == KIND_REQUEST)
-        return requests_from_node(&mesh->services->requests, node, message);
-    if (message->kind == KIND_RESPONSE)
-        return responses_from_node(&mesh->services->requests, node, message);
-    if (message->kind >= KIND_EMIT_FORWARD && message->kind <= KIND_BARRIER_DONE)
-        return emitter_from_node(mesh->services->emitter, node, message);
-    if (message->kind == KIND_REPLICATE || message->kind == KIND_REPLICATED)
-        return durable_from_node(mesh->services->durable, sender, message);
-    if (message->kind == KIND_SPREAD)
-        return scatter_spread_from_node(&mesh->services->requests, node, message);
-    if (message->kind == KIND_PART)
-        return scatter_part_from_node(&mesh->services->requests, node, message);
-    if (message->kind == KIND_RESULT)
-        return commands_result_from_node(&mesh->services->commands, node, message);
-    if (message->kind == KIND_COMMAND) {
+    switch (message->kind) {
+    case KIND_REQUEST:
+        return requests_from_node(&services->requests, node, message);
+    case KIND_RESPONSE:
+        return responses_from_node(&services->requests, node, message);
+    case KIND_EMIT_FORWARD:
+    case KIND_EMIT_ACK:
+    case KIND_BARRIER:
+    case KIND_BARRIER_DONE:
+        return emitter_from_node(services->emitter, node, message);
+    case KIND_REPLICATE:
+    case KIND_REPLICATED:
+        return durable_from_node(services->durable, sender, message);
+    case KIND_SPREAD:
+        return scatter_spread_from_node(&services->requests, node, message);
+    case KIND_PART:
+        return scatter_part_from_node(&services->requests, node, message);
+    case KIND_RESULT:
+        return commands_result_from_node(&services->commands, node, message);
+    case KIND_COMMAND:
         report_status(mesh);
-        return commands_from_node(&mesh->services->commands, node, message);
+        return commands_from_node(&services->commands, node, message);
+    case KIND_LISTEN:
+    case KIND_EVENT:
+        return listeners_from_node(&services->events, sender, message);
+    case KIND_AUTHENTICATE:
+        return auth_handlers_from_node(&services->auth, node, message);
+    case KIND_DECISION:
+        return auth_handlers_decision_from_node(&services->auth, node, message);
+    case KIND_MISSING_TOPIC:
+        return missing_topics_from_node(&services->requests, message);
+    case KIND_TAKE:
+        return session_replicator_handover(&services->failover, node, message);
+    case KIND_RECORD:
+        return failover_record_from_node(&services->failover, node, message);
+    case KIND_COPY:
+        return session_replicas_from_node(&services->failover, node, message);
+    case KIND_GRANTS_CHECK:
+    case KIND_GRANTS_CHECKED:
+        return grant_confirm_from_node(&services->grants, node, message);
+    case KIND_CANCEL:
+        requests_cancel_from_node(&services->requests, node, message->correlation);
+        return ERROR_OK;
+    default:
+        return skip_unknown_kind(mesh, sender, message);
     }
-    if (message->kind == KIND_LISTEN || message->kind == KIND_EVENT)
-        return listeners_from_node(&mesh->services->events, sender, message);
-    if (message->kind == KIND_AUTHENTICATE)
-        return auth_handlers_from_node(&mesh->services->auth, node, message);
-    if (message->kind == KIND_DECISION)
-        return auth_handlers_decision_from_node(&mesh->services->auth, node, message);
-    if (message->kind == KIND_MISSING_TOPIC)
-        return missing_topics_from_node(&mesh->services->requests, message);
-    if (message->kind == KIND_TAKE)
-        return session_replicator_handover(&mesh->services->failover, node, message);
-    if (message->kind == KIND_RECORD)
-        return failover_record_from_node(&mesh->services->failover, node, message);
-    if (message->kind == KIND_COPY)
-        return session_replicas_from_node(&mesh->services->failover, node, message);
-    if (message->kind == KIND_GRANTS_CHECK || message->kind == KIND_GRANTS_CHECKED)
-        return grant_confirm_from_node(&mesh->services->grants, node, message);
-    requests_cancel_from_node(&mesh->services->requests, node, message->correlation);
-    return ERROR_OK;
 }
 
 /* Handles a pack as a whole. If that is not possible, handles its first message alone and tries
@@ -138,36 +149,12 @@ static enum error dispatch_shared_message(struct mesh *mesh, uint64_t sender,
 static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
                                            const struct message *message)
 {
-    switch ((enum kind)message->kind) {
+    switch (message->kind) {
     case KIND_LOG_ENTRIES:
     case KIND_LOG_PULL:
     case KIND_LOG_SNAPSHOT:
     case KIND_LOG_HEADS:
         return dispatch_log_message(mesh, sender, message);
-    case KIND_REQUEST:
-    case KIND_RESPONSE:
-    case KIND_CANCEL:
-    case KIND_COMMAND:
-    case KIND_RESULT:
-    case KIND_SPREAD:
-    case KIND_PART:
-    case KIND_LISTEN:
-    case KIND_EVENT:
-    case KIND_AUTHENTICATE:
-    case KIND_DECISION:
-    case KIND_MISSING_TOPIC:
-    case KIND_TAKE:
-    case KIND_RECORD:
-    case KIND_COPY:
-    case KIND_GRANTS_CHECK:
-    case KIND_GRANTS_CHECKED:
-    case KIND_EMIT_FORWARD:
-    case KIND_EMIT_ACK:
-    case KIND_BARRIER:
-    case KIND_BARRIER_DONE:
-    case KIND_REPLICATE:
-    case KIND_REPLICATED:
-        return dispatch_service_message(mesh, sender, message);
     case KIND_REQUESTS:
     case KIND_RESPONSES:
         return process_pack(mesh, sender, message);
@@ -186,8 +173,9 @@ static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
 KIND_CASES_OF_CLIENT:
 KIND_CASES_OF_GOSSIP:
         return ERROR_INVALID_MESSAGE; /* nodes do not send these on the forward channel */
+    default:
+        return dispatch_service_message(mesh, sender, message);
     }
-    return skip_unknown_kind(mesh, sender, message);
 }
 
 static enum error dispatch_gossip_message(struct mesh *mesh, const struct mesh_input *input,

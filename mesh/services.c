@@ -46,6 +46,8 @@ struct services *services_new(struct context *context, struct sessions *sessions
     struct auth *auth = &services->auth;
     auth->requests = commands->requests = requests;
     commands->failover = failover;
+    commands->on_timeout = commands_due;
+    requests->on_timeout = request_recovery_due;
     distribute_env(services);
     /* Requests from other nodes have a table of the same size, so that neither kind can crowd out
      * the other. */
@@ -68,8 +70,8 @@ struct services *services_new(struct context *context, struct sessions *sessions
     requests->local_handlers = local_handlers_new(context, sessions_capacity(sessions));
     services->presence.members = room_members_new(context, sessions_capacity(sessions));
     failover->arrivals = failover_new(context);
-    failover->replicator = session_replicator_new(context);
-    failover->replicas = session_replicas_new(context);
+    failover->replicator = session_replicator_new(context, failover);
+    failover->replicas = session_replicas_new(context, failover);
     commands->emitter = services->emitter = is_ok ? emitter_new(&services->env) : NULL;
     failover->emitter = services->emitter;
     if (services->emitter != NULL)
@@ -307,60 +309,6 @@ void services_permissions_changed(struct services *services, struct session *ses
     room_members_reconfigured(&services->presence);
     /* Last, because it calls handlers that are still registered, and may end other sessions. */
     auth_handlers_permissions_changed(&services->auth, NULL);
-}
-
-void services_due(struct services *services, const struct deadline *due)
-{
-    switch ((enum service_timer)due->purpose) {
-    case SERVICE_TIMER_REQUEST:
-        request_recovery_due(&services->requests, inflight_at(services->requests.table, due->slot));
-        break;
-    case SERVICE_TIMER_COMMAND:
-        commands_due(&services->commands, records_at(services->commands.pending, due->slot));
-        break;
-    case SERVICE_TIMER_FEED:
-        event_subscriptions_due(&services->events, due);
-        break;
-    case SERVICE_TIMER_STREAM:
-        event_sender_due(&services->events, due);
-        break;
-    case SERVICE_TIMER_COMMAND_JOB:
-        command_jobs_due(&services->commands, due->slot);
-        break;
-    case SERVICE_TIMER_SCATTER:
-        scatter_due(&services->requests, due->slot);
-        break;
-    case SERVICE_TIMER_SCATTER_LOCAL:
-        scatter_local_due(&services->requests, due->slot);
-        break;
-    case SERVICE_TIMER_LOGIN:
-        auth_due(&services->auth, pending_logins_at(services->auth.logins, due->slot));
-        break;
-    case SERVICE_TIMER_AUTH_REQUEST:
-        auth_handlers_due(&services->auth, auth_requests_at(services->auth.pending, due->slot));
-        break;
-    case SERVICE_TIMER_ARRIVAL:
-        failover_due(&services->failover, due);
-        break;
-    case SERVICE_TIMER_REPLICATOR:
-        session_replicator_due(&services->failover);
-        break;
-    case SERVICE_TIMER_EMIT:
-        emitter_due(services->emitter, due);
-        break;
-    case SERVICE_TIMER_PRESENCE:
-        room_members_due(&services->presence, due);
-        break;
-    case SERVICE_TIMER_REPLICAS:
-        session_replicas_due(&services->failover);
-        break;
-    case SERVICE_TIMER_ROOM:
-        room_watchers_due(&services->presence, due);
-        break;
-    case SERVICE_TIMER_GRANTS:
-        grant_confirm_due(&services->grants, due->slot);
-        break;
-    }
 }
 
 void services_check(const struct services *services)

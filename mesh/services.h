@@ -73,8 +73,6 @@ uint32_t services_in_flight(const struct services *services, const struct sessio
  * requests and responses were handled. */
 void services_update(struct services *services);
 
-void services_due(struct services *services, const struct deadline *due);
-
 /* Checks every table, and that requests_received = the sum of the outcomes + those in flight. */
 void services_check(const struct services *services);
 

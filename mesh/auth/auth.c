@@ -363,12 +363,18 @@ static void login_deny_token(struct auth *auth, struct login *login, struct span
     send_rejection(auth, &claim, ERROR_ACCESS_DENIED, span_text("the token has expired"));
 }
 
+static void expire_login(struct deadline *due)
+{
+    auth_due(due->owner, CONTAINER_OF(due, struct login, deadline));
+}
+
 /* Starts the rule's check by the daemon or a handler. A handler gets a shorter deadline. */
 static enum authenticator_outcome start_step(struct auth *auth, struct login *login)
 {
     const struct auth_chain *chain = sessions_chain(auth->env.sessions);
     const struct auth_chain_rule *rule = &chain->rules[login->rule];
-    login->deadline.purpose = SERVICE_TIMER_LOGIN;
+    login->deadline.expire = expire_login;
+    login->deadline.owner = auth;
     timer_wheel_set(auth->env.context->deadlines, &login->deadline, login->ends_ns);
     if (rule->step == AUTH_STEP_HANDLER)
         return auth_handlers_request(auth, login, auth_chain_name(rule));

@@ -35,6 +35,8 @@ static enum error send_authenticate(struct auth *auth, struct send_queue *queue,
     return error;
 }
 
+static deadline_fn expire_request;
+
 /* Sends the request to a local handler. Returns NULL if it cannot. */
 static struct auth_request *send_to_handler(struct auth *auth, uint64_t origin, uint64_t number,
                                             const struct authenticate *decoded,
@@ -44,7 +46,7 @@ static struct auth_request *send_to_handler(struct auth *auth, uint64_t origin, 
     require(session != NULL); /* handler_select_find has checked that */
     uint64_t ends_ns = auth->env.context->now_ns + decoded->timeout_ms * MS_NS;
     struct auth_request *request = auth_requests_add(auth->pending, origin, number, session->slot,
-                                                     ends_ns, SERVICE_TIMER_AUTH_REQUEST);
+                                                     ends_ns, deadline_make(expire_request, auth));
     if (request == NULL)
         return NULL;
     struct authenticate fields = *decoded;
@@ -447,8 +449,10 @@ void auth_handlers_node_gone(struct auth *auth, uint64_t instance)
     }
 }
 
-void auth_handlers_due(struct auth *auth, struct auth_request *request)
+static void expire_request(struct deadline *due)
 {
+    struct auth *auth = due->owner;
+    struct auth_request *request = CONTAINER_OF(due, struct auth_request, deadline);
     if (request->origin != 0) { /* its node has the same deadline */
         drop_request(auth, request);
         return;

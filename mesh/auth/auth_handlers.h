@@ -45,6 +45,4 @@ void auth_handlers_session_ended(struct auth *auth, const struct session *sessio
 void auth_handlers_link_lost(struct auth *auth, uint64_t instance);
 void auth_handlers_node_gone(struct auth *auth, uint64_t instance);
 
-void auth_handlers_due(struct auth *auth, struct auth_request *request);
-
 #endif

@@ -80,7 +80,7 @@ static void unlink_request(struct auth_requests *table, const struct auth_reques
 
 struct auth_request *auth_requests_add(struct auth_requests *table, uint64_t origin,
                                        uint64_t number, uint32_t handler, uint64_t ends_ns,
-                                       uint8_t purpose)
+                                       struct deadline timer)
 {
     require(handler < table->sessions);
     struct auth_request *request = records_take(table->records);
@@ -92,7 +92,7 @@ struct auth_request *auth_requests_add(struct auth_requests *table, uint64_t ori
         .handler = handler,
         .origin = origin,
         .number = number,
-        .deadline = {.module = DEADLINE_ROUTING, .purpose = purpose, .slot = slot},
+        .deadline = timer,
     };
     require(hashmap_put(&table->by_origin, origin_key(origin, number), slot));
     link_request(table, request);

@@ -28,7 +28,7 @@ void auth_requests_destroy(struct auth_requests **table);
 /* Adds a request, unique by origin and number, and sets its timer. NULL: too many are open. */
 struct auth_request *auth_requests_add(struct auth_requests *table, uint64_t origin,
                                        uint64_t number, uint32_t handler, uint64_t ends_ns,
-                                       uint8_t purpose);
+                                       struct deadline timer);
 void auth_requests_release(struct auth_requests *table, struct auth_request *request);
 
 /* Find an open request by its records_number, by its login, or by its slot; the first two may

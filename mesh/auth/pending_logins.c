@@ -144,7 +144,7 @@ struct login *pending_logins_add(struct pending_logins *logins, const struct cla
     login->tries = 0;
     login->handler = (struct session_id){0};
     login->ends_ns = ends_ns;
-    login->deadline = (struct deadline){.module = DEADLINE_ROUTING, .slot = login->record.slot};
+    login->deadline = (struct deadline){0};
     login->address = address;
     login->principal_bytes = copy_span(login->principal, claim->principal);
     login->credentials_bytes = copy_span(login->credentials, claim->credentials);

@@ -1,4 +1,4 @@
-/* records.h - fixed-capacity pool of records with generation-tagged ids. Timers refer to a record
+/* records.h - fixed-capacity pool of records with generation-tagged ids. Other tables refer to a record
  * by its slot; clients and other nodes by its number. Numbers are not reused soon, so a late
  * response finds no record.
  * Memory: one block of MEMORY_TABLES, allocated at startup and committed on use. Records do not

@@ -1,4 +1,4 @@
-/* slots.h - assigns small integer ids to records, so that hash maps and timers can refer to them.
+/* slots.h - assigns small integer ids to records, so that hash maps can refer to them.
  * Memory: 8 bytes of MEMORY_DIRECTORY per id. The records belong to the caller and must not
  * move. */
 #ifndef WEFT_MESH_BASE_SLOTS_H

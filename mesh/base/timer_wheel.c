@@ -31,7 +31,7 @@ enum {
 
 #define TICK_MAX (UINT64_MAX >> TICK_BITS)
 
-/* Each list is circular, around a sentinel whose `slot` identifies the list. */
+/* Each list is circular, around a sentinel whose `at_ns` holds the list's slot number. */
 struct timer_wheel {
     uint64_t current; /* in ticks */
     uint64_t bits[LEVELS];
@@ -51,7 +51,7 @@ static void ring_init(struct deadline *ring, uint32_t slot)
 {
     ring->next = ring;
     ring->previous = ring;
-    ring->slot = slot;
+    ring->at_ns = slot;
 }
 
 void timer_wheel_init(struct timer_wheel *wheel, uint64_t now_ns)
@@ -128,8 +128,8 @@ void timer_wheel_cancel(struct timer_wheel *wheel, struct deadline *entry)
     entry->next->previous = before;
     before->next = entry->next;
     bool was_last = before->next == before;
-    if (was_last && before->slot < SLOT_DUE)
-        wheel->bits[before->slot / SLOTS] &= ~(UINT64_C(1) << before->slot % SLOTS);
+    if (was_last && before->at_ns < SLOT_DUE)
+        wheel->bits[before->at_ns / SLOTS] &= ~(UINT64_C(1) << before->at_ns % SLOTS);
     entry->next = NULL;
     entry->previous = NULL;
 }

@@ -1,34 +1,34 @@
 /* timer_wheel.h - hierarchical timer wheel with intrusive entries; set and cancel are O(1).
- * An entry names its module; mesh.c pops expired entries and calls that module. Entries expire in
+ * Each entry carries its handler, which mesh.c calls when it pops the entry. Entries expire in
  * tick order, and within a tick in the order in which they were set. A tick is about 1 ms (2^20
  * ns). No entry expires early.
  * Memory: the caller's; an entry must not move while it is set. */
 #ifndef WEFT_MESH_BASE_TIMER_WHEEL_H
 #define WEFT_MESH_BASE_TIMER_WHEEL_H
 
+#include "common/list.h"
 #include "proto/span.h"
 
 #define MS_NS UINT64_C(1000000) /* nanoseconds per millisecond */
 
-enum deadline_module {
-    DEADLINE_MESH = 1,
-    DEADLINE_MEMBERSHIP,
-    DEADLINE_LOG,
-    DEADLINE_DIRECTORY,
-    DEADLINE_SESSIONS,
-    DEADLINE_ROUTING,
-    DEADLINE_TOPICS,
-    DEADLINE_SHARED,
-    DEADLINE_DURABLE,
-};
+struct deadline;
+
+/* Handles an expired entry, which is no longer set. If the entry is part of a record, CONTAINER_OF
+ * returns that record. */
+typedef void deadline_fn(struct deadline *due);
 
 struct deadline {
     struct deadline *next, *previous; /* NULL: not set */
     uint64_t at_ns;
-    uint8_t module;  /* enum deadline_module */
-    uint8_t purpose; /* the module's own enum */
-    uint32_t slot;   /* the module's number for the record */
+    deadline_fn *expire;
+    void *owner; /* the module, for `expire` */
 };
+
+/* Returns an entry that is not set. */
+static inline struct deadline deadline_make(deadline_fn *expire, void *owner)
+{
+    return (struct deadline){.expire = expire, .owner = owner};
+}
 
 struct timer_wheel;
 
@@ -36,7 +36,7 @@ struct timer_wheel;
 size_t timer_wheel_bytes(void);
 void timer_wheel_init(struct timer_wheel *wheel, uint64_t now_ns);
 
-/* Sets or moves an entry whose module, purpose and slot are filled in. A past time means the next
+/* Sets or moves an entry whose handler is filled in. A past time means the next
  * tick, so a loop over expired entries terminates even if it keeps setting them to "now". */
 void timer_wheel_set(struct timer_wheel *wheel, struct deadline *entry, uint64_t at_ns);
 

@@ -72,6 +72,8 @@ void command_jobs_clear(struct commands *commands)
     records_destroy(&commands->jobs);
 }
 
+static deadline_fn wake_job;
+
 /* Makes a job of the sessions that matched, which it takes over. Returns NULL if there are too many
  * jobs; the list of sessions is then freed. */
 static struct command_job *alloc_job(struct commands *commands, const struct job_start *start,
@@ -89,9 +91,7 @@ static struct command_job *alloc_job(struct commands *commands, const struct job
         .requester = start->requester,
         .ends_ns = commands->env.context->now_ns + start->command->timeout_ms * MS_NS,
         .matching = *matching,
-        .deadline = {.module = DEADLINE_ROUTING,
-                     .purpose = SERVICE_TIMER_COMMAND_JOB,
-                     .slot = job->record.slot},
+        .deadline = deadline_make(wake_job, commands),
     };
     *matching = (struct matching){0};
     memcpy(job->id, start->command->id.data, COMMAND_ID_BYTES);
@@ -394,9 +394,11 @@ static void finish_and_reply(struct commands *commands, struct command_job *job)
         commands_reply_to_node(commands, node, correlation, &reply);
 }
 
-void command_jobs_due(struct commands *commands, uint32_t slot)
+/* Runs the next slice of a job, or releases what it pinned. */
+static void wake_job(struct deadline *due)
 {
-    struct command_job *job = records_at(commands->jobs, slot);
+    struct commands *commands = due->owner;
+    struct command_job *job = CONTAINER_OF(due, struct command_job, deadline);
     if (job->is_pinned) {
         release_job(commands, job);
         return;

@@ -28,9 +28,6 @@ bool command_jobs_run_local(struct commands *commands, struct pending_command *p
                             const struct command *command, const struct message *message,
                             struct command_result *reply);
 
-/* Runs the next slice of a job, or releases what it pinned. */
-void command_jobs_due(struct commands *commands, uint32_t slot);
-
 void command_jobs_check(const struct commands *commands);
 
 #endif

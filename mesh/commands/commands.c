@@ -344,8 +344,10 @@ void commands_session_ended(struct commands *commands, const struct session *ses
     }
 }
 
-void commands_due(struct commands *commands, struct pending_command *pending)
+void commands_due(struct deadline *due)
 {
+    struct commands *commands = due->owner;
+    struct pending_command *pending = CONTAINER_OF(due, struct pending_command, deadline);
     if (pending->is_to_all)
         command_gather_due(commands, pending);
     else

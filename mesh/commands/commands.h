@@ -25,6 +25,7 @@ struct commands {
     const struct durable *durable;
     const struct emitter *emitter;
     struct records *pending; /* commands that wait for other nodes */
+    deadline_fn *on_timeout; /* of those: commands_due */
     struct command_dedup *dedup;
     struct records *jobs;
     struct deferred_command deferred;
@@ -57,7 +58,7 @@ void commands_node_lost(struct commands *commands, const struct node *node, cons
 
 void commands_session_ended(struct commands *commands, const struct session *session);
 
-void commands_due(struct commands *commands, struct pending_command *pending);
+void commands_due(struct deadline *due);
 
 /* The rest is internal to this directory. */
 

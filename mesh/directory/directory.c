@@ -33,6 +33,18 @@ struct directory {
     struct registration_acks acks;
 };
 
+static void push_log(struct deadline *due)
+{
+    struct directory *directory = due->owner;
+    log_push(&directory->log);
+    registration_acks_request(&directory->acks, &directory->replicas);
+}
+
+static void compare_logs(struct deadline *due)
+{
+    replica_set_compare(due->owner);
+}
+
 struct directory *directory_new(struct context *context)
 {
     struct directory *directory = memory_new(&context->memory, MEMORY_DIRECTORY, sizeof *directory);
@@ -40,11 +52,12 @@ struct directory *directory_new(struct context *context)
         return NULL;
     directory->context = context;
     directory_shard_index_init(&directory->index, context, random_u64(&context->random));
-    log_init(&directory->log, context, LOG_OWNERSHIP, DEADLINE_DIRECTORY, RING_BLOCKS_MAX);
+    log_init(&directory->log, context, LOG_OWNERSHIP, deadline_make(push_log, directory),
+             deadline_make(compare_logs, &directory->replicas), RING_BLOCKS_MAX);
     replica_set_init(&directory->replicas, &directory->log, random_u64(&context->random));
     directory->own = directory_shard_new(&directory->index, context->instance);
     directory->index.own = directory->own;
-    if (!registration_acks_init(&directory->acks, &directory->log) || directory->own == NULL)
+    if (!registration_acks_init(&directory->acks, &directory->replicas) || directory->own == NULL)
         directory_destroy(&directory);
     else
         directory_shard_show(directory->own, SHARD_LIVE);
@@ -470,36 +483,6 @@ void directory_log_head(struct directory *directory, uint64_t instance, uint64_t
     struct host *host = host_find(directory, instance);
     if (host != NULL)
         replica_head_announced(&host->replica, &directory->log, version);
-}
-
-void directory_due(struct directory *directory, const struct deadline *due)
-{
-    if (due->purpose == LOG_PURPOSE_PUSH) {
-        log_push(&directory->log);
-        registration_acks_request(&directory->acks, &directory->replicas);
-        return;
-    }
-    if (due->purpose == REGISTRATION_ACKS_PURPOSE) {
-        registration_acks_due(&directory->acks, &directory->replicas);
-        return;
-    }
-    if (due->purpose == LOG_PURPOSE_COMPARE) {
-        replica_set_compare(&directory->replicas);
-        return;
-    }
-    if (due->purpose == ENTRIES_PURPOSE) {
-        presence_entries_due(&directory->index.entries);
-        return;
-    }
-    struct replica *replica = replica_set_at(&directory->replicas, due->slot);
-    require(replica != NULL);
-    struct host *host = directory_host_of(replica);
-    if (due->purpose == LOG_PURPOSE_RETRY)
-        replica_retry(&host->replica, &directory->log);
-    else if (due->purpose == HOST_PURPOSE_GRACE)
-        directory_host_grace_due(host);
-    else
-        directory_host_destroy(&host, &directory->replicas);
 }
 
 uint64_t directory_log_version(const struct directory *directory)

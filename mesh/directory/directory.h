@@ -120,7 +120,6 @@ void directory_member_gone(struct directory *directory, uint64_t instance);
 void directory_link_up(struct directory *directory, uint64_t instance);
 void directory_link_lost(struct directory *directory, uint64_t instance); /* not on purpose */
 void directory_log_head(struct directory *directory, uint64_t instance, uint64_t version);
-void directory_due(struct directory *directory, const struct deadline *due);
 
 uint64_t directory_log_version(const struct directory *directory); /* this node's own head */
 

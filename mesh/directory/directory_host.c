@@ -20,6 +20,14 @@ static const uint64_t drop_after_ns = UINT64_C(600) * 1000 * 1000 * 1000;
 /* If the log of a node that is back is not complete by then, what is here counts. */
 static const uint64_t late_log_ns = UINT64_C(5) * 1000 * 1000 * 1000;
 
+static deadline_fn end_grace;
+
+static void drop_host(struct deadline *due)
+{
+    struct host *host = CONTAINER_OF(due, struct host, drop);
+    directory_host_destroy(&host, due->owner);
+}
+
 struct host *directory_host_new(struct directory_index *directory, struct replica_set *replicas,
                                 uint64_t instance)
 {
@@ -33,11 +41,8 @@ struct host *directory_host_new(struct directory_index *directory, struct replic
         return NULL;
     }
     directory_shard_show(host->shard, SHARD_LOST);
-    host->drop = (struct deadline){.module = (uint8_t)replicas->log->module,
-                                   .purpose = HOST_PURPOSE_DROP,
-                                   .slot = host->replica.number};
-    host->grace = host->drop;
-    host->grace.purpose = HOST_PURPOSE_GRACE;
+    host->drop = deadline_make(drop_host, replicas);
+    host->grace = deadline_make(end_grace, host);
     ring_init(&host->ring, directory->memory, HOST_RING_BLOCKS);
     host->replica.recent = &host->ring;
     return host;
@@ -80,8 +85,10 @@ void directory_host_joined(struct host *host, struct log *log)
     replica_follow(&host->replica, log);
 }
 
-void directory_host_grace_due(struct host *host)
+/* Removes the host's sessions from their rooms, or returns them. */
+static void end_grace(struct deadline *due)
 {
+    struct host *host = due->owner;
     set_present(host, host->shard->visibility == SHARD_LIVE);
 }
 

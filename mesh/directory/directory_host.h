@@ -9,8 +9,6 @@
 #include "mesh/replication/replica_set.h"
 
 enum {
-    HOST_PURPOSE_DROP = LOG_PURPOSES,      /* the deadline at which a lost host is dropped */
-    HOST_PURPOSE_GRACE = LOG_PURPOSES + 3, /* that of `grace` */
     HOST_RING_BLOCKS = 2, /* some 2,700 entries: half a minute at 100 changes a second */
 };
 
@@ -51,9 +49,6 @@ void directory_host_joined(struct host *host, struct log *log);
  * never returns, but its sessions may resume on other nodes. */
 void directory_host_failed(struct host *host, struct log *log);
 void directory_host_gone(struct host *host, struct log *log);
-
-/* Handles HOST_PURPOSE_GRACE: the host's sessions leave their rooms or return to them. */
-void directory_host_grace_due(struct host *host);
 
 /* Handle LOG_ENTRIES and LOG_SNAPSHOT of this host's log; host is NULL for an unknown writer.
  * Return ERROR_OK, or ERROR_INVALID_MESSAGE: a violation, and nothing changed. */

@@ -13,13 +13,15 @@ enum {
     HOLDS_AT_FIRST = 16,
 };
 
+static deadline_fn continue_work;
+
 void presence_entries_init(struct presence_entries *entries, struct directory_index *directory,
                            struct context *context)
 {
     *entries = (struct presence_entries){
         .directory = directory,
         .context = context,
-        .work = {.module = DEADLINE_DIRECTORY, .purpose = ENTRIES_PURPOSE},
+        .work = deadline_make(continue_work, entries),
     };
 }
 
@@ -62,7 +64,7 @@ bool presence_entries_added(struct presence_entries *entries, struct handler *ha
 
 /* ---- who counts ---- */
 
-/* Sets when presence_entries_due is called next. */
+/* Sets when continue_work is called next. */
 static void work_plan(struct presence_entries *entries)
 {
     struct timer_wheel *deadlines = entries->context->deadlines;
@@ -330,8 +332,9 @@ static void free_some(struct presence_entries *entries)
         entries->discarded = next;
 }
 
-void presence_entries_due(struct presence_entries *entries)
+static void continue_work(struct deadline *due)
 {
+    struct presence_entries *entries = due->owner;
     uint64_t now_ns = entries->context->now_ns;
     for (uint32_t i = 0; i < EVALUATED_AT_ONCE && entries->holds_first < entries->holds_end; i++) {
         struct entries_hold held = entries->holds[entries->holds_first];

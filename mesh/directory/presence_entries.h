@@ -20,10 +20,9 @@ enum {
     ENTRIES_OF_SESSION_MAX = 64,
     /* Of all registrations of a node: the others are left for handlers. */
     ENTRIES_OF_NODE_MAX = 200000,
-    ENTRIES_OF_MESH_MAX = 1 << 21,     /* in the mesh: some 800 MB on each node */
-    ENTRIES_MOVE_MS = 3000,            /* a client reenters its rooms at its new node immediately */
-    ENTRIES_PATH_BYTES = 2,            /* see docs/internals/node-protocol.md */
-    ENTRIES_PURPOSE = LOG_PURPOSES + 2 /* of the deadline */
+    ENTRIES_OF_MESH_MAX = 1 << 21, /* in the mesh: some 800 MB on each node */
+    ENTRIES_MOVE_MS = 3000,        /* a client reenters its rooms at its new node immediately */
+    ENTRIES_PATH_BYTES = 2,        /* see docs/internals/node-protocol.md */
 };
 
 struct directory_shard;
@@ -92,7 +91,5 @@ bool presence_entries_has(const struct presence_entries *entries, struct session
  * limit prevents another entry. */
 bool presence_entries_path(const struct presence_entries *entries, struct session_id session,
                            struct room_entry *entry, uint8_t path[ENTRIES_PATH_BYTES]);
-
-void presence_entries_due(struct presence_entries *entries);
 
 #endif

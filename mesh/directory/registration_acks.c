@@ -5,12 +5,14 @@
 #include "mesh/replication/replica_set.h"
 #include "proto/kind.h"
 
-bool registration_acks_init(struct registration_acks *acks, struct log *log)
+static deadline_fn retry_request;
+
+bool registration_acks_init(struct registration_acks *acks, struct replica_set *replicas)
 {
     *acks = (struct registration_acks){
-        .all = memory_new(&log->context->memory, MEMORY_TABLES,
+        .all = memory_new(&replicas->log->context->memory, MEMORY_TABLES,
                           REGISTRATION_ACKS_MAX * sizeof *acks->all),
-        .retry = {.module = DEADLINE_DIRECTORY, .purpose = REGISTRATION_ACKS_PURPOSE},
+        .retry = deadline_make(retry_request, replicas),
     };
     return acks->all != NULL;
 }
@@ -99,8 +101,10 @@ void registration_acks_answered(struct registration_acks *acks, struct host *hos
     acks->is_changed = true;
 }
 
-void registration_acks_due(struct registration_acks *acks, const struct replica_set *replicas)
+static void retry_request(struct deadline *due)
 {
+    struct registration_acks *acks = CONTAINER_OF(due, struct registration_acks, retry);
+    const struct replica_set *replicas = due->owner;
     if (acks->count == 0)
         return;
     acks->is_changed = true; /* a node may be lost */

@@ -14,7 +14,6 @@
 #include "mesh/replication/replica_set.h"
 
 enum {
-    REGISTRATION_ACKS_PURPOSE = HOST_PURPOSE_DROP + 1, /* its deadline */
     REGISTRATION_ACKS_MAX = 4096,     /* pending; further ones are confirmed at once */
     REGISTRATION_ACKS_WAIT_MS = 1000, /* half the time after which a silent node is declared dead */
     REGISTRATION_ACKS_RETRY_MS = 50,  /* retry interval, in case a queue was full */
@@ -36,7 +35,8 @@ struct registration_acks {
     struct deadline retry;
 };
 
-bool registration_acks_init(struct registration_acks *acks, struct log *log); /* false: no memory */
+bool registration_acks_init(struct registration_acks *acks,
+                            struct replica_set *replicas); /* false: no memory */
 void registration_acks_clear(struct registration_acks *acks, struct log *log);
 
 /* Queues a confirmation. Returns false if it is confirmed now: it need not wait or the ring is
@@ -50,8 +50,6 @@ void registration_acks_request(struct registration_acks *acks, const struct repl
 
 /* Records that the host has replicated this node's log up to `head`. */
 void registration_acks_answered(struct registration_acks *acks, struct host *host, uint64_t head);
-
-void registration_acks_due(struct registration_acks *acks, const struct replica_set *replicas);
 
 /* Takes the oldest one, if it is confirmed. O(1) if none can be. */
 bool registration_acks_next(struct registration_acks *acks, const struct replica_set *replicas,

@@ -113,6 +113,14 @@ static size_t by_slot_bytes(const struct durable *durable)
     return sessions_capacity(durable->env.sessions) * sizeof(struct named *);
 }
 
+static void request_tick(struct deadline *due)
+{
+    struct durable *durable = due->owner;
+    durable->is_tick_due = durable->has_work = durable->has_output = true;
+    if (durable->named.count > 0 || !chain_is_empty(&durable->repeating))
+        durable_tick_in(durable, DURABLE_TICK_MS);
+}
+
 struct durable *durable_new(const struct service_env *env, struct emitter *emitter)
 {
     struct memory *memory = &env->context->memory;
@@ -126,7 +134,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->emitter = emitter;
     durable->handles = random_u64(&random) >> 2;
     durable->ticket = 1;
-    durable->tick = (struct deadline){.module = DEADLINE_DURABLE, .purpose = DURABLE_TIMER_TICK};
+    durable->tick = deadline_make(request_tick, durable);
     slots_init(&durable->named, memory);
     slots_init(&durable->logins, memory);
     slots_init(&durable->peers, memory);
@@ -507,20 +515,6 @@ void durable_pull_ended(struct durable *durable)
         struct op_chunk *chunk = durable->spent;
         durable->spent = chunk->next;
         op_stream_free_chunk(&durable->env.context->memory, chunk);
-    }
-}
-
-void durable_due(struct durable *durable, const struct deadline *due)
-{
-    if (due->purpose == DURABLE_TIMER_SESSION) {
-        named_wake(durable, slots_get(&durable->named, due->slot));
-    } else if (due->purpose == DURABLE_TIMER_LOGIN) {
-        const struct named_login *login = slots_get(&durable->logins, due->slot);
-        named_wake_login(durable, &login->key);
-    } else {
-        durable->is_tick_due = durable->has_work = durable->has_output = true;
-        if (durable->named.count > 0 || !chain_is_empty(&durable->repeating))
-            durable_tick_in(durable, DURABLE_TICK_MS);
     }
 }
 

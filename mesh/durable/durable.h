@@ -68,8 +68,6 @@ void durable_update(struct durable *durable);
 void durable_flush(struct durable *durable);
 void durable_pull_ended(struct durable *durable);
 
-void durable_due(struct durable *durable, const struct deadline *due);
-
 /* Adopts the sessions of the file, unless it is outdated. Returns whether clients may be admitted:
  * every session that a live node is about to adopt is in this node's directory. */
 bool durable_open(struct durable *durable, bool is_file_outdated);

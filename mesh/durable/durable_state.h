@@ -26,9 +26,6 @@ enum {
     STRANDED_MS = 1000,    /* an offline member looks for a connected one to take its messages */
 };
 
-/* Values of deadline.purpose in DEADLINE_DURABLE. */
-enum durable_timer { DURABLE_TIMER_TICK, DURABLE_TIMER_SESSION, DURABLE_TIMER_LOGIN };
-
 struct name_key {
     uint8_t bytes[DURABLE_KEY_BYTES];
 };

@@ -27,6 +27,11 @@ static bool reserve_indexes(struct durable *durable)
            hashmap_reserve(&durable->by_key, durable->by_key.count + 1);
 }
 
+static void wake_session(struct deadline *due)
+{
+    named_wake(due->owner, CONTAINER_OF(due, struct named, timer));
+}
+
 static struct named *allocate(struct durable *durable)
 {
     struct memory *memory = &durable->env.context->memory;
@@ -38,8 +43,7 @@ static struct named *allocate(struct durable *durable)
     }
     named->handle = ++durable->handles;
     named->record_count = named->keys_count = 1;
-    named->timer = (struct deadline){
-        .module = DEADLINE_DURABLE, .purpose = DURABLE_TIMER_SESSION, .slot = named->slot};
+    named->timer = deadline_make(wake_session, durable);
     return named;
 }
 

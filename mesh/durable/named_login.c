@@ -52,6 +52,11 @@ static void refuse(struct durable *durable, struct named_login *login, enum erro
     named_login_destroy(durable, login);
 }
 
+static void wake_login(struct deadline *due)
+{
+    named_wake_login(due->owner, &CONTAINER_OF(due, struct named_login, timer)->key);
+}
+
 static struct named_login *add_login(struct durable *durable, const struct name_key *key)
 {
     struct memory *memory = &durable->env.context->memory;
@@ -65,8 +70,7 @@ static struct named_login *add_login(struct durable *durable, const struct name_
     }
     require(hashmap_put(by_key, name_index_hash(key), login->slot));
     login->key = *key;
-    login->timer = (struct deadline){
-        .module = DEADLINE_DURABLE, .purpose = DURABLE_TIMER_LOGIN, .slot = login->slot};
+    login->timer = deadline_make(wake_login, durable);
     return login;
 }
 

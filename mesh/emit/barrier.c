@@ -127,6 +127,8 @@ static void answer_requests(struct emitter *emitter)
     }
 }
 
+static deadline_fn retry_barrier;
+
 void barrier_update(struct emitter *emitter)
 {
     answer_requests(emitter);
@@ -134,7 +136,7 @@ void barrier_update(struct emitter *emitter)
         if (emitter->barrier.started == emitter->barrier.passed)
             start_barrier(emitter);
         if (!advance_barrier(emitter)) {
-            emit_wake_in(emitter, EMIT_TIMER_BARRIER, RETRY_MS);
+            emit_wake_in(emitter, EMIT_TIMER_BARRIER, retry_barrier, RETRY_MS);
             return;
         }
         emitter->barrier.passed = emitter->barrier.started;
@@ -224,8 +226,9 @@ void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer)
     list_remove(&emitter->barrier.requesting, &peer->barrier.requesting);
 }
 
-void barrier_due(struct emitter *emitter)
+static void retry_barrier(struct deadline *due)
 {
+    struct emitter *emitter = due->owner;
     for (struct list_node *at = emitter->barrier.awaited.first; at != NULL; at = at->next) {
         const struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, barrier.awaited);
         if (!peer->barrier.has_answered)

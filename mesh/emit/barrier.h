@@ -41,6 +41,5 @@ void barrier_update(struct emitter *emitter);
 void barrier_report_absence(struct emitter *emitter, struct emit_peer *peer);
 
 void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer);
-void barrier_due(struct emitter *emitter);
 
 #endif

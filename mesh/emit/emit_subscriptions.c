@@ -108,13 +108,15 @@ static bool hold_node_interest(struct emitter *emitter, struct local_selector *s
     return true;
 }
 
+static deadline_fn withdraw_lingering;
+
 static void release_node_interest(struct emitter *emitter, struct local_selector *selector)
 {
     if (--selector->node_references > 0)
         return;
     selector->withdraw_ns = emit_now_ns(emitter) + LINGER_MS * MS_NS;
     list_append(&emitter->subscriptions.lingering, &selector->lingering);
-    emit_wake_at(emitter, EMIT_TIMER_LINGER, selector->withdraw_ns);
+    emit_wake_at(emitter, EMIT_TIMER_LINGER, withdraw_lingering, selector->withdraw_ns);
 }
 
 /* -- local selectors -- */
@@ -159,12 +161,14 @@ static struct local_selector *first_lingering(const struct emitter *emitter)
     return EMIT_ITEM(emitter->subscriptions.lingering.first, local_selector, lingering);
 }
 
-void emit_subscriptions_due(struct emitter *emitter)
+/* Withdraws the node interest that is no longer needed. */
+static void withdraw_lingering(struct deadline *due)
 {
+    struct emitter *emitter = due->owner;
     struct local_selector *selector;
     for (uint32_t left = WITHDRAWN_AT_ONCE; (selector = first_lingering(emitter)) != NULL; left--) {
         if (left == 0 || selector->withdraw_ns > emit_now_ns(emitter)) {
-            emit_wake_at(emitter, EMIT_TIMER_LINGER, selector->withdraw_ns);
+            emit_wake_at(emitter, EMIT_TIMER_LINGER, withdraw_lingering, selector->withdraw_ns);
             return;
         }
         const struct directory_entry entry = node_entry_of(emitter, selector);

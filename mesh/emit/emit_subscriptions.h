@@ -43,7 +43,4 @@ void emit_subscriptions_reset(struct emitter *emitter, struct recipient *recipie
 /* Suspends and resumes the session's memberships in groups, after its permissions have changed. */
 void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recipient);
 
-/* Withdraws the node interest that is no longer needed. Handles EMIT_TIMER_LINGER. */
-void emit_subscriptions_due(struct emitter *emitter);
-
 #endif

@@ -84,9 +84,6 @@ struct emitter *emitter_new(const struct service_env *env)
     shared_message_pool_init(&emitter->store.pool, memory);
     emitter->store.pool.kind = MEMORY_INBOXES;
     chain_pool_init(&emitter->chains, memory, MEMORY_INBOXES);
-    for (uint32_t timer = 0; timer < EMIT_TIMERS; timer++)
-        emitter->timers[timer] = (struct deadline){
-            .module = DEADLINE_ROUTING, .purpose = SERVICE_TIMER_EMIT, .slot = timer};
     emit_subscriptions_init(emitter);
     window_init(emitter);
     session_routes_init(emitter);
@@ -414,41 +411,6 @@ void emitter_report(const struct emitter *emitter)
     counters[COUNTER_inbox_bytes] =
         emitter->env.context->memory.used[MEMORY_INBOXES] - emitter->store.pool.spare_bytes;
     counters[COUNTER_inbox_bytes_max] = emitter->env.context->config->inbox_memory_max;
-}
-
-void emitter_due(struct emitter *emitter, const struct deadline *due)
-{
-    switch ((enum emit_timer)due->slot) {
-    case EMIT_TIMER_BARRIER:
-        barrier_due(emitter);
-        break;
-    case EMIT_TIMER_LINGER:
-        emit_subscriptions_due(emitter);
-        break;
-    case EMIT_TIMER_TRANSFERS:
-        transfers_due(emitter);
-        break;
-    case EMIT_TIMER_ROUTES:
-        session_routes_due(emitter);
-        break;
-    case EMIT_TIMER_WINDOW:
-        window_due(emitter);
-        break;
-    case EMIT_TIMER_RETAINED:
-        retained_due(emitter);
-        break;
-    case EMIT_TIMER_CONGESTED:
-        recipient_wake_all(emitter, RECIPIENT_CONGESTED);
-        break;
-    case EMIT_TIMER_SHRINK:
-        recipient_shrink_due(emitter);
-        break;
-    case EMIT_TIMER_REPLAY:
-        replay_update(emitter);
-        break;
-    case EMIT_TIMERS:
-        require(false);
-    }
 }
 
 void emitter_check(const struct emitter *emitter)

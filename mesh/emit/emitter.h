@@ -64,7 +64,6 @@ uint32_t emitter_in_flight(const struct emitter *emitter, const struct session *
 /* Sets the gauges. */
 void emitter_report(const struct emitter *emitter);
 
-void emitter_due(struct emitter *emitter, const struct deadline *due);
 void emitter_check(const struct emitter *emitter);
 
 #endif

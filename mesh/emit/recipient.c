@@ -46,6 +46,11 @@ struct recipient *recipient_get(struct emitter *emitter, struct session *session
     return emitter->recipients[session->slot] = recipient;
 }
 
+static void wake_congested(struct deadline *due)
+{
+    recipient_wake_all(due->owner, RECIPIENT_CONGESTED);
+}
+
 static void set_wait(struct emitter *emitter, struct recipient *recipient, enum recipient_wait wait)
 {
     if (recipient->wait == wait)
@@ -56,7 +61,7 @@ static void set_wait(struct emitter *emitter, struct recipient *recipient, enum 
         list_append(&emitter->waiting[wait], &recipient->waiting);
     recipient->wait = wait;
     if (wait == RECIPIENT_CONGESTED)
-        emit_wake_in(emitter, EMIT_TIMER_CONGESTED, CONGESTED_MS);
+        emit_wake_in(emitter, EMIT_TIMER_CONGESTED, wake_congested, CONGESTED_MS);
 }
 
 static void free_loss(struct emitter *emitter, struct recipient *recipient, struct loss *loss)
@@ -180,6 +185,8 @@ static bool report_losses(struct emitter *emitter, struct recipient *recipient)
 
 /* -- the inbox -- */
 
+static deadline_fn shrink_inboxes;
+
 void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint64_t position)
 {
     inbox_settle(&emitter->store, &recipient->inbox, position);
@@ -187,11 +194,13 @@ void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint
     if (recipient->inbox.count > 0 || list_has(&emitter->shrinking, &recipient->shrinking))
         return;
     list_append(&emitter->shrinking, &recipient->shrinking);
-    emit_wake_in(emitter, EMIT_TIMER_SHRINK, SHRINK_MS);
+    emit_wake_in(emitter, EMIT_TIMER_SHRINK, shrink_inboxes, SHRINK_MS);
 }
 
-void recipient_shrink_due(struct emitter *emitter)
+/* Frees the rings of inboxes that are empty. */
+static void shrink_inboxes(struct deadline *due)
 {
+    struct emitter *emitter = due->owner;
     struct recipient *recipient;
     while ((recipient = EMIT_ITEM(emitter->shrinking.first, recipient, shrinking)) != NULL) {
         list_remove(&emitter->shrinking, &recipient->shrinking);

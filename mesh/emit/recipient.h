@@ -103,7 +103,4 @@ void recipient_wake_all(struct emitter *emitter, enum recipient_wait wait);
 /* Serves the recipients that were woken. */
 void recipient_update(struct emitter *emitter);
 
-/* Frees the rings of inboxes that are empty. Handles EMIT_TIMER_SHRINK. */
-void recipient_shrink_due(struct emitter *emitter);
-
 #endif

@@ -305,6 +305,11 @@ static void serve_replay(struct emitter *emitter, struct replay *replay)
     }
 }
 
+static void continue_replays(struct deadline *due)
+{
+    replay_update(due->owner);
+}
+
 void replay_update(struct emitter *emitter)
 {
     uint64_t now_ns = emit_now_ns(emitter);
@@ -325,9 +330,9 @@ void replay_update(struct emitter *emitter)
     while (ready->first != NULL && emitter->replays.budget > 0)
         serve_replay(emitter, EMIT_ITEM(ready->first, replay, link));
     if (ready->first != NULL)
-        emit_wake_at(emitter, EMIT_TIMER_REPLAY, emitter->replays.round_ns);
+        emit_wake_at(emitter, EMIT_TIMER_REPLAY, continue_replays, emitter->replays.round_ns);
     else if (blocked->first != NULL)
-        emit_wake_at(emitter, EMIT_TIMER_REPLAY, emitter->replays.blocked_ns);
+        emit_wake_at(emitter, EMIT_TIMER_REPLAY, continue_replays, emitter->replays.blocked_ns);
     if ((late = EMIT_ITEM(emitter->replays.late.first, replay, link)) != NULL)
-        emit_wake_at(emitter, EMIT_TIMER_REPLAY, late->late_until_ns);
+        emit_wake_at(emitter, EMIT_TIMER_REPLAY, continue_replays, late->late_until_ns);
 }

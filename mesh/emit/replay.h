@@ -39,7 +39,7 @@ void replay_late_value(struct emitter *emitter, struct emit_subscription *subscr
 /* Continues the replays of a session that can receive again. */
 void replay_wake(struct emitter *emitter, struct recipient *recipient);
 
-/* Sends within this millisecond's budget. Also handles EMIT_TIMER_REPLAY. */
+/* Sends within this millisecond's budget. */
 void replay_update(struct emitter *emitter);
 
 #endif

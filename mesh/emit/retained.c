@@ -83,6 +83,8 @@ static bool is_transient(enum error code)
            code == ERROR_OUTCOME_UNKNOWN;
 }
 
+static deadline_fn allow_retries;
+
 void retained_written(struct emitter *emitter, uint64_t token, enum error code)
 {
     struct retained_path *path = slots_get(&emitter->retained.paths, (uint32_t)token);
@@ -91,7 +93,7 @@ void retained_written(struct emitter *emitter, uint64_t token, enum error code)
     if (is_transient(code) && emit_now_ns(emitter) < path->written->deadline_ns) {
         path->written = NULL;
         list_append(&emitter->retained.failed, &path->link);
-        emit_wake_in(emitter, EMIT_TIMER_RETAINED, RETRY_MS);
+        emit_wake_in(emitter, EMIT_TIMER_RETAINED, allow_retries, RETRY_MS);
     } else {
         list_append(&emitter->retained.due, &path->link);
     }
@@ -171,8 +173,10 @@ void retained_update(struct emitter *emitter)
     }
 }
 
-void retained_due(struct emitter *emitter)
+/* Lets the next retained_update retry the writes that failed. */
+static void allow_retries(struct deadline *due)
 {
+    struct emitter *emitter = due->owner;
     struct list_node *node;
     while ((node = emitter->retained.failed.first) != NULL) {
         list_remove(&emitter->retained.failed, node);

@@ -21,7 +21,4 @@ bool retained_is_settled(const struct emitter *emitter, uint64_t write_number);
 /* Starts writes, and ends the entries of finished ones. */
 void retained_update(struct emitter *emitter);
 
-/* Lets the next retained_update retry the writes that failed. Handles EMIT_TIMER_RETAINED. */
-void retained_due(struct emitter *emitter);
-
 #endif

@@ -211,6 +211,8 @@ static void detach_all(struct route *route, bool is_refused)
     }
 }
 
+static deadline_fn review_parked;
+
 static void park_route(struct emitter *emitter, struct route *route, bool is_refused)
 {
     unlink_route(emitter, route);
@@ -220,7 +222,7 @@ static void park_route(struct emitter *emitter, struct route *route, bool is_ref
         emitter->routes.scanned_ns = 0;
     }
     list_append(&emitter->routes.parked, &route->link);
-    emit_wake_in(emitter, EMIT_TIMER_ROUTES, POLL_MS);
+    emit_wake_in(emitter, EMIT_TIMER_ROUTES, review_parked, POLL_MS);
 }
 
 /* Puts the targets that are not on their way into transfers. */
@@ -348,14 +350,16 @@ void session_routes_lost(struct emitter *emitter, struct transfer *transfer)
     }
 }
 
-void session_routes_due(struct emitter *emitter)
+/* Reviews the parked routes, before session_routes_dispatch. */
+static void review_parked(struct deadline *due)
 {
+    struct emitter *emitter = due->owner;
     struct list *parked = &emitter->routes.parked;
     uint64_t hash = directory_content_hash(emitter->env.directory), now_ns = emit_now_ns(emitter);
     if (parked->count == 0)
         return;
     /* A scan takes about a millisecond for 10,000 routes. */
-    emit_wake_in(emitter, EMIT_TIMER_ROUTES, POLL_MS + parked->count / 1000);
+    emit_wake_in(emitter, EMIT_TIMER_ROUTES, review_parked, POLL_MS + parked->count / 1000);
     if (hash == emitter->routes.directory_hash && emitter->routes.scanned_ns != 0 &&
         now_ns - emitter->routes.scanned_ns < RESCAN_NS)
         return;

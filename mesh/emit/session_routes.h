@@ -29,9 +29,6 @@ void session_routes_refuse(struct emitter *emitter, const struct transfer *trans
 void session_routes_acknowledged(struct emitter *emitter, struct transfer *transfer);
 void session_routes_lost(struct emitter *emitter, struct transfer *transfer);
 
-/* Reviews the parked routes, before session_routes_dispatch. Handles EMIT_TIMER_ROUTES. */
-void session_routes_due(struct emitter *emitter);
-
 /* Records that another node has continued a session from that epoch. If the host of that epoch is
  * lost by then, and later only that lists the session, it has ended and needs no adoption. */
 void session_routes_note_continued(struct emitter *emitter, struct session_id session,

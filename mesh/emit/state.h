@@ -15,7 +15,7 @@
 #include "mesh/topics/index/subscription_index.h"
 #include "proto/emit_node.h"
 
-/* Each has one deadline, with purpose SERVICE_TIMER_EMIT and this slot. */
+/* Indexes of `emitter.timers`. */
 enum emit_timer {
     EMIT_TIMER_BARRIER,
     EMIT_TIMER_LINGER,    /* withdraws unused node interest */
@@ -365,16 +365,21 @@ static inline void emit_note_change(struct emitter *emitter, struct recipient *r
 }
 
 /* Makes a timer expire at that time or earlier. */
-static inline void emit_wake_at(struct emitter *emitter, enum emit_timer timer, uint64_t at_ns)
+static inline void emit_wake_at(struct emitter *emitter, enum emit_timer timer, deadline_fn *expire,
+                                uint64_t at_ns)
 {
     struct deadline *deadline = &emitter->timers[timer];
-    if (!timer_wheel_is_set(deadline) || deadline->at_ns > at_ns)
+    if (!timer_wheel_is_set(deadline) || deadline->at_ns > at_ns) {
+        deadline->expire = expire;
+        deadline->owner = emitter;
         timer_wheel_set(emitter->env.context->deadlines, deadline, at_ns);
+    }
 }
 
-static inline void emit_wake_in(struct emitter *emitter, enum emit_timer timer, uint64_t ms)
+static inline void emit_wake_in(struct emitter *emitter, enum emit_timer timer, deadline_fn *expire,
+                                uint64_t ms)
 {
-    emit_wake_at(emitter, timer, emit_now_ns(emitter) + ms * MS_NS);
+    emit_wake_at(emitter, timer, expire, emit_now_ns(emitter) + ms * MS_NS);
 }
 
 /* Returns a live member, or this node; NULL for any other instance. */

@@ -22,6 +22,8 @@ bool transfers_is_full(const struct emitter *emitter, const struct emit_peer *pe
            peer->out.bytes >= EMIT_WINDOW_BYTES_MAX / 2;
 }
 
+static deadline_fn retry_transfers;
+
 struct transfer *transfers_open(struct emitter *emitter, struct emit_peer *peer,
                                 const struct window_entry *entry)
 {
@@ -32,7 +34,7 @@ struct transfer *transfers_open(struct emitter *emitter, struct emit_peer *peer,
     if (transfer == NULL && peer != emitter->peers) {
         peer->out.progress_ns = emit_now_ns(emitter);
         list_append(&emitter->sending, &peer->out.active);
-        emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, PROBE_MS);
+        emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, retry_transfers, PROBE_MS);
     }
     transfer = emit_message_pool_take(&emitter->store.pool, sizeof *transfer);
     transfer->message = emit_message_hold(entry->message);
@@ -108,7 +110,7 @@ void transfers_send(struct emitter *emitter, struct emit_peer *peer)
     struct transfer *transfer;
     while (link != NULL && (transfer = peer->out.unsent) != NULL) {
         if (!send_transfer(emitter, peer, link, transfer)) {
-            emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, 1);
+            emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, retry_transfers, 1);
             return;
         }
         count(emitter->env.context,
@@ -139,8 +141,9 @@ void transfers_probe(struct emitter *emitter, struct emit_peer *peer)
         (void)send_queue_send(&link->forward, &message);
 }
 
-void transfers_due(struct emitter *emitter)
+static void retry_transfers(struct deadline *due)
 {
+    struct emitter *emitter = due->owner;
     for (struct list_node *at = emitter->sending.first; at != NULL; at = at->next) {
         struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, out.active);
         transfers_send(emitter, peer);
@@ -148,5 +151,5 @@ void transfers_due(struct emitter *emitter)
             transfers_probe(emitter, peer);
     }
     if (emitter->sending.count > 0)
-        emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, PROBE_MS);
+        emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, retry_transfers, PROBE_MS);
 }

@@ -31,8 +31,6 @@ void transfers_probe(struct emitter *emitter, struct emit_peer *peer);
 /* Returns whether the member holds its whole share of the window, which is half. */
 bool transfers_is_full(const struct emitter *emitter, const struct emit_peer *peer);
 
-void transfers_due(struct emitter *emitter);
-
 static inline struct transfer *transfers_first(const struct emit_peer *peer)
 {
     return EMIT_ITEM(peer->out.transfers.first, transfer, of_peer);

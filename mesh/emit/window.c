@@ -38,6 +38,8 @@ void window_clear(struct emitter *emitter)
     hashmap_clear(&emitter->window.by_key);
 }
 
+static deadline_fn expire_entries;
+
 struct window_entry *window_add(struct emitter *emitter, struct emit_message *message, uint64_t seq)
 {
     struct window_entry *entry = emit_message_pool_take(&emitter->store.pool, sizeof *entry);
@@ -53,7 +55,7 @@ struct window_entry *window_add(struct emitter *emitter, struct emit_message *me
     emitter->window.bytes += bytes_of(entry);
     if (emitter->window.timed == NULL) {
         emitter->window.timed = entry;
-        emit_wake_at(emitter, EMIT_TIMER_WINDOW, entry->deadline_ns);
+        emit_wake_at(emitter, EMIT_TIMER_WINDOW, expire_entries, entry->deadline_ns);
     }
     return entry;
 }
@@ -300,8 +302,10 @@ void window_withdraw(struct emitter *emitter, struct session_id sender)
     }
 }
 
-void window_due(struct emitter *emitter)
+/* Answers the entries that have reached emit.timeout with OUTCOME_UNKNOWN. They stay. */
+static void expire_entries(struct deadline *due)
 {
+    struct emitter *emitter = due->owner;
     struct window_entry *entry;
     while ((entry = emitter->window.timed) != NULL && entry->deadline_ns <= emit_now_ns(emitter)) {
         emitter->window.timed = EMIT_ITEM(entry->of_window.next, window_entry, of_window);
@@ -312,5 +316,5 @@ void window_due(struct emitter *emitter)
                      "may still be delivered");
     }
     if (entry != NULL)
-        emit_wake_at(emitter, EMIT_TIMER_WINDOW, entry->deadline_ns);
+        emit_wake_at(emitter, EMIT_TIMER_WINDOW, expire_entries, entry->deadline_ns);
 }

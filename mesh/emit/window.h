@@ -84,7 +84,4 @@ static inline struct window_entry *window_next_routable(const struct emitter *em
     return entry->ticket <= emitter->committed && entry->seq > emitter->held_seq ? entry : NULL;
 }
 
-/* Answers the entries that have reached emit.timeout with OUTCOME_UNKNOWN. They stay. */
-void window_due(struct emitter *emitter);
-
 #endif

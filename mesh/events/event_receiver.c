@@ -51,6 +51,8 @@ static uint8_t copy_name(char text[NAME_BYTES_MAX], struct span from)
     return (uint8_t)from.bytes;
 }
 
+static deadline_fn wake_feed;
+
 struct event_feed *event_receiver_get(struct event_service *events,
                                       struct event_subscription *subscription, uint64_t instance)
 {
@@ -62,9 +64,7 @@ struct event_feed *event_receiver_get(struct event_service *events,
     if (feed == NULL)
         return NULL;
     *feed = (struct event_feed){
-        .deadline = {.module = DEADLINE_ROUTING,
-                     .purpose = SERVICE_TIMER_FEED,
-                     .slot = subscription->record.slot},
+        .deadline = deadline_make(wake_feed, events),
         .next = subscription->feeds,
         .subscription = subscription,
         .instance = instance,
@@ -582,12 +582,9 @@ static void feed_due(struct event_service *events, struct event_feed *feed)
     }
 }
 
-void event_receiver_due(struct event_service *events, struct event_subscription *subscription,
-                        const struct deadline *due)
+static void wake_feed(struct deadline *due)
 {
-    struct event_feed *feed = subscription->feeds;
-    while (feed != NULL && &feed->deadline != due)
-        feed = feed->next;
-    if (feed != NULL)
-        feed_due(events, feed);
+    struct event_feed *feed = CONTAINER_OF(due, struct event_feed, deadline);
+    if (!feed->subscription->is_over)
+        feed_due(due->owner, feed);
 }

@@ -35,8 +35,8 @@ enum event_feed_sweep {
 };
 
 struct event_feed {
-    struct deadline deadline; /* its slot is the subscription's */
-    struct event_feed *next;  /* of the same subscription */
+    struct deadline deadline;
+    struct event_feed *next; /* of the same subscription */
     struct event_subscription *subscription;
     uint64_t instance; /* the node's */
     enum event_feed_state state;
@@ -68,9 +68,6 @@ enum error event_receiver_event(struct event_service *events, struct event_feed 
 
 /* Reports a lost node's sessions as unreachable, and later as gone, unless they fail over. */
 void event_receiver_lost(struct event_service *events, struct event_feed *feed);
-
-void event_receiver_due(struct event_service *events, struct event_subscription *subscription,
-                        const struct deadline *due);
 
 /* Frees all feeds of the subscription. The caller clears the snapshot. */
 void event_receiver_clear(struct event_service *events, struct event_subscription *subscription);

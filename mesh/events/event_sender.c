@@ -195,6 +195,8 @@ static void send_sequenced(struct event_service *events, struct event_stream *st
                     events->env.context->now_ns + RETRY_SOON_NS);
 }
 
+static deadline_fn wake_stream;
+
 static void add_stream(struct event_service *events, const struct listener_entry *entry)
 {
     struct event_sender *sender = events->sender;
@@ -213,8 +215,7 @@ static void add_stream(struct event_service *events, const struct listener_entry
         return;
     }
     stream.record = stored->record;
-    stream.deadline = (struct deadline){
-        .module = DEADLINE_ROUTING, .purpose = SERVICE_TIMER_STREAM, .slot = stored->record.slot};
+    stream.deadline = deadline_make(wake_stream, events);
     *stored = stream;
     request_restart(events, stored, RETRY_NS);
 }
@@ -575,9 +576,10 @@ void event_sender_link_lost(struct event_service *events, uint64_t instance)
     }
 }
 
-void event_sender_due(struct event_service *events, const struct deadline *due)
+static void wake_stream(struct deadline *due)
 {
-    struct event_stream *stream = records_at(events->sender->records, due->slot);
+    struct event_service *events = due->owner;
+    struct event_stream *stream = CONTAINER_OF(due, struct event_stream, deadline);
     if (stream->state == STREAM_STARTING)
         request_restart(events, stream, RETRY_NS);
     else if (stream->state == STREAM_ON)

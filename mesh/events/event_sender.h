@@ -38,7 +38,6 @@ void event_sender_session_ended(struct event_service *events, const struct sessi
 /* Makes that node restart its streams, because events on the link may be lost. */
 void event_sender_link_lost(struct event_service *events, uint64_t instance);
 
-void event_sender_due(struct event_service *events, const struct deadline *due);
 void event_sender_check(const struct event_service *events);
 
 #endif

@@ -275,13 +275,6 @@ void event_subscriptions_node_gone(struct event_service *events, uint64_t instan
     }
 }
 
-void event_subscriptions_due(struct event_service *events, const struct deadline *due)
-{
-    struct event_subscription *subscription = records_at(events->subscriptions->records, due->slot);
-    if (!subscription->is_over)
-        event_receiver_due(events, subscription, due);
-}
-
 void event_subscriptions_check(const struct event_service *events)
 {
     uint32_t seen = 0;

@@ -65,7 +65,6 @@ void event_subscriptions_update(struct event_service *events);
 void event_subscriptions_node_joined(struct event_service *events, uint64_t instance);
 void event_subscriptions_node_gone(struct event_service *events, uint64_t instance);
 
-void event_subscriptions_due(struct event_service *events, const struct deadline *due);
 void event_subscriptions_check(const struct event_service *events);
 
 #endif

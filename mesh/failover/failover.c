@@ -344,6 +344,8 @@ static void advance_arrival(struct failover *failover, struct arrival *arrival)
         wait_for(failover, arrival, POLL_NS);
 }
 
+static deadline_fn wake_arrival;
+
 void failover_hello(struct failover *failover, const struct opening *opening)
 {
     struct session *session = opening->session;
@@ -357,9 +359,7 @@ void failover_hello(struct failover *failover, const struct opening *opening)
     }
     *arrival = (struct arrival){
         .record = arrival->record,
-        .deadline = {.module = DEADLINE_ROUTING,
-                     .purpose = SERVICE_TIMER_ARRIVAL,
-                     .slot = arrival->record.slot},
+        .deadline = deadline_make(wake_arrival, failover),
         .state = ARRIVAL_QUERYING,
         .session = session->slot,
         .id = opening->hello.session,
@@ -445,9 +445,7 @@ void failover_follow(struct failover *failover, struct session *session)
         return;
     *arrival = (struct arrival){
         .record = arrival->record,
-        .deadline = {.module = DEADLINE_ROUTING,
-                     .purpose = SERVICE_TIMER_ARRIVAL,
-                     .slot = arrival->record.slot},
+        .deadline = deadline_make(wake_arrival, failover),
         .state = ARRIVAL_FOLLOWING,
         .session = session->slot,
         .id = session->id,
@@ -569,9 +567,10 @@ void failover_stop(struct failover *failover, bool all)
     }
 }
 
-void failover_due(struct failover *failover, const struct deadline *due)
+static void wake_arrival(struct deadline *due)
 {
-    struct arrival *arrival = records_at(failover->arrivals->records, due->slot);
+    struct failover *failover = due->owner;
+    struct arrival *arrival = CONTAINER_OF(due, struct arrival, deadline);
     if (arrival->state == ARRIVAL_QUERYING)
         advance_arrival(failover, arrival);
     else if (arrival->state == ARRIVAL_WELCOMED)

@@ -59,7 +59,6 @@ void failover_abandon(struct failover *failover, struct session *session);
 /* Refuses the pending HELLOs because the node leaves; with `all`, also those after WELCOME. */
 void failover_stop(struct failover *failover, bool all);
 
-void failover_due(struct failover *failover, const struct deadline *due);
 void failover_check(const struct failover *failover);
 
 #endif

@@ -96,15 +96,16 @@ static struct hashmap_key id_key(struct session_id id)
     return (struct hashmap_key){.high = id.instance, .low = id.serial};
 }
 
-struct session_replicas *session_replicas_new(struct context *context)
+static deadline_fn sweep_replicas;
+
+struct session_replicas *session_replicas_new(struct context *context, struct failover *failover)
 {
     struct memory *memory = &context->memory;
     struct session_replicas *replicas = memory_new(memory, MEMORY_TABLES, sizeof *replicas);
     if (replicas == NULL)
         return NULL;
     replicas->context = context;
-    replicas->deadline =
-        (struct deadline){.module = DEADLINE_ROUTING, .purpose = SERVICE_TIMER_REPLICAS};
+    replicas->deadline = deadline_make(sweep_replicas, failover);
     slots_init(&replicas->slots, memory);
     hashmap_init_trusted(&replicas->by_id, memory, MEMORY_REPLICAS, context->instance);
     return replicas;
@@ -368,8 +369,10 @@ static void prune_leases(struct session_replicas *replicas, uint8_t bucket)
     }
 }
 
-void session_replicas_due(struct failover *failover)
+/* Drops the replicas that no node will request. */
+static void sweep_replicas(struct deadline *due)
 {
+    struct failover *failover = due->owner;
     struct session_replicas *replicas = failover->replicas;
     struct session_replica *replica = replicas->buckets[replicas->next_bucket];
     while (replica != NULL) {

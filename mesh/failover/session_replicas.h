@@ -29,7 +29,7 @@ uint32_t session_replicas_rank(const struct failover *failover, uint8_t bucket, 
 
 struct session_replicas;
 
-struct session_replicas *session_replicas_new(struct context *context);
+struct session_replicas *session_replicas_new(struct context *context, struct failover *failover);
 void session_replicas_destroy(struct session_replicas **replicas);
 
 /* Handles COPY. */
@@ -50,9 +50,6 @@ void session_replicas_end(struct failover *failover, struct session_id session);
 /* Drops the replicas of sessions that match, and whose node is lost. */
 void session_replicas_end_matching(struct failover *failover, const struct filter *filter,
                                    struct filter_budget *budget);
-
-/* Drops the replicas that no node will request. */
-void session_replicas_due(struct failover *failover);
 
 void session_replicas_check(const struct failover *failover);
 

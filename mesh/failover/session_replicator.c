@@ -59,7 +59,10 @@ struct session_replicator {
     struct deadline deadline;
 };
 
-struct session_replicator *session_replicator_new(struct context *context)
+static deadline_fn wake_replicator;
+
+struct session_replicator *session_replicator_new(struct context *context,
+                                                  struct failover *failover)
 {
     struct session_replicator *replicator =
         memory_new(&context->memory, MEMORY_TABLES, sizeof *replicator);
@@ -67,8 +70,7 @@ struct session_replicator *session_replicator_new(struct context *context)
         return NULL;
     replicator->context = context;
     replicator->has_new_members = true;
-    replicator->deadline =
-        (struct deadline){.module = DEADLINE_ROUTING, .purpose = SERVICE_TIMER_REPLICATOR};
+    replicator->deadline = deadline_make(wake_replicator, failover);
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++)
         replicator->buckets[i] =
             (struct bucket){.first = SESSION_NONE, .last = SESSION_NONE, .round = 1};
@@ -458,8 +460,9 @@ void session_replicator_update(struct failover *failover)
     failover->env.context->counters[COUNTER_copies_due] = session_replicator_waiting(failover);
 }
 
-void session_replicator_due(struct failover *failover)
+static void wake_replicator(struct deadline *due)
 {
+    struct failover *failover = due->owner;
     failover->replicator->has_pending = true;
 }
 

@@ -10,7 +10,8 @@
 
 struct session_replicator;
 
-struct session_replicator *session_replicator_new(struct context *context);
+struct session_replicator *session_replicator_new(struct context *context,
+                                                  struct failover *failover);
 void session_replicator_destroy(struct session_replicator **replicator);
 
 /* Record a session's change or end. O(1). It is sent within 20 ms, or at once if is_urgent. */
@@ -23,7 +24,6 @@ void session_replicator_link_lost(struct failover *failover, uint64_t instance);
 
 /* Sends what is due, as far as the links accept it. Called between two inputs. */
 void session_replicator_update(struct failover *failover);
-void session_replicator_due(struct failover *failover);
 
 /* Returns how many members have the session's newest record, as far as this node knows. */
 uint32_t session_replicator_count(const struct failover *failover, const struct session *session);

@@ -72,6 +72,8 @@ void grant_confirm_clear(struct grants *grants)
     records_destroy(&grants->pending);
 }
 
+static deadline_fn retry_check;
+
 struct pending_grants *grant_confirm_new(struct grants *grants, const struct session *session,
                                          uint64_t correlation, const struct grant_batch *batch)
 {
@@ -88,9 +90,7 @@ struct pending_grants *grant_confirm_new(struct grants *grants, const struct ses
         .record = pending->record,
         .requester = session->id,
         .correlation = correlation,
-        .retry = {.module = DEADLINE_ROUTING,
-                  .purpose = SERVICE_TIMER_GRANTS,
-                  .slot = pending->record.slot},
+        .retry = deadline_make(retry_check, grants),
         .started_ns = context->now_ns,
         .block = memory_new(&context->memory, MEMORY_QUEUES, check_bytes + stale_bytes),
         .check_bytes = check_bytes,
@@ -294,9 +294,9 @@ void grant_confirm_begin(struct grants *grants, struct pending_grants *pending, 
     advance(grants, pending);
 }
 
-void grant_confirm_due(struct grants *grants, uint32_t slot)
+static void retry_check(struct deadline *due)
 {
-    advance(grants, records_at(grants->pending, slot));
+    advance(due->owner, CONTAINER_OF(due, struct pending_grants, retry));
 }
 
 static enum error check_received(struct grants *grants, const struct node *node,

@@ -60,8 +60,6 @@ void grant_confirm_reply(struct grants *grants, struct session *session, uint64_
 enum error grant_confirm_from_node(struct grants *grants, const struct node *node,
                                    const struct message *message);
 
-void grant_confirm_due(struct grants *grants, uint32_t slot);
-
 /* Returns how many of a session's writes are pending. O(pending writes). */
 uint32_t grant_confirm_in_flight(const struct grants *grants, const struct session *session);
 

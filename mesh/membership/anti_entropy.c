@@ -18,7 +18,7 @@ enum {
 void anti_entropy_start(struct membership *membership)
 {
     uint64_t every_ns = membership_config(membership)->sync_ms * MS_NS;
-    membership_set_periodic(membership, &membership->anti_entropy.deadline, DEADLINE_ANTI_ENTROPY,
+    membership_set_periodic(membership, &membership->anti_entropy.deadline, anti_entropy_due,
                             every_ns);
 }
 
@@ -119,8 +119,9 @@ void anti_entropy_pull(struct membership *membership)
     }
 }
 
-void anti_entropy_due(struct membership *membership)
+void anti_entropy_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     struct anti_entropy *state = &membership->anti_entropy;
     anti_entropy_start(membership);
     if (state->partner == 0 ||

@@ -30,6 +30,6 @@ void anti_entropy_received(struct membership *membership, uint32_t slot,
 /* Records the view hash that a member sent with a ping or an ACK. */
 void anti_entropy_record_hash(struct membership *membership, uint64_t instance, uint64_t view_hash);
 
-void anti_entropy_due(struct membership *membership);
+void anti_entropy_due(struct deadline *due);
 
 #endif

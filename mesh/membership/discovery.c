@@ -170,7 +170,7 @@ static void seeds_dial_in(struct membership *membership, uint32_t ms)
     if (seeds->is_due || discovery_seeds_count(membership) == 0)
         return;
     seeds->is_due = true;
-    membership_set_deadline(membership, &seeds->deadline, DEADLINE_SEEDS,
+    membership_set_deadline(membership, &seeds->deadline, discovery_seeds_due,
                             membership->context->now_ns + ms * MS_NS);
 }
 
@@ -181,8 +181,9 @@ void discovery_seeds_member_lost(struct membership *membership)
     seeds_dial_in(membership, seed_redial_ms(membership) / 2);
 }
 
-void discovery_seeds_due(struct membership *membership)
+void discovery_seeds_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     membership->seeds.is_due = false;
     /* Half of the handshakes stay free for healing, however many seeds are down. */
     if (!membership_is_leaving(membership) && membership->join_out.count < JOIN_OUT_MAX / 2)
@@ -235,7 +236,7 @@ static void serve_alone(struct membership *membership)
 static void redial_later(struct membership *membership)
 {
     uint64_t every_ns = membership_config(membership)->redial_ms * MS_NS;
-    membership_set_periodic(membership, &membership->join.redial, DEADLINE_REDIAL, every_ns);
+    membership_set_periodic(membership, &membership->join.redial, discovery_redial_due, every_ns);
 }
 
 /* Dials the seeds and the peers of the previous run. */
@@ -253,7 +254,7 @@ void discovery_start(struct membership *membership)
     join->started_ns = membership->context->now_ns;
     dial_candidates(membership);
     if (discovery_seeds_count(membership) == 0)
-        membership_set_deadline(membership, &join->listen, DEADLINE_LISTEN,
+        membership_set_deadline(membership, &join->listen, discovery_listen_due,
                                 join->started_ns + LISTEN_MS * MS_NS);
     redial_later(membership);
 }
@@ -263,14 +264,15 @@ void discovery_called(struct membership *membership)
     membership->join.is_called = true;
 }
 
-void discovery_listen_due(struct membership *membership)
+void discovery_listen_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     struct join *join = &membership->join;
     uint64_t alone_ns = join->started_ns + ALONE_MS * MS_NS;
     if (join->has_joined || membership_is_leaving(membership))
         return;
     if ((join->is_called || join->peers.count > 0) && membership->context->now_ns < alone_ns)
-        membership_set_deadline(membership, &join->listen, DEADLINE_LISTEN, alone_ns);
+        membership_set_deadline(membership, &join->listen, discovery_listen_due, alone_ns);
     else
         serve_alone(membership);
 }
@@ -295,8 +297,9 @@ static void alone_check(struct membership *membership)
         notice_alone(membership, NOTICE_STILL_ALONE);
 }
 
-void discovery_redial_due(struct membership *membership)
+void discovery_redial_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     redial_later(membership);
     member_links_sweep(membership);
     members_expire(&membership->members);
@@ -413,7 +416,7 @@ static void arm_timer(struct membership *membership)
     if (earliest_ns == UINT64_MAX)
         timer_wheel_cancel(membership->context->deadlines, &membership->join_out.deadline);
     else
-        membership_set_deadline(membership, &membership->join_out.deadline, DEADLINE_JOIN_OUT,
+        membership_set_deadline(membership, &membership->join_out.deadline, discovery_dial_due,
                                 earliest_ns);
 }
 
@@ -621,8 +624,9 @@ bool discovery_dial_completed(struct membership *membership, uint64_t instance)
     return is_waited_for;
 }
 
-void discovery_dial_due(struct membership *membership)
+void discovery_dial_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     uint64_t now_ns = membership->context->now_ns;
     for (uint32_t i = membership->join_out.count; i > 0; i--) {
         struct handshake *handshake = &membership->join_out.list[i - 1];
@@ -747,11 +751,12 @@ void discovery_name_conflict_received(struct membership *membership,
     conflict->instance = other->instance;
     conflict->incarnation = other->incarnation;
     discovery_dial_start(membership, other->gossip_address, HANDSHAKE_NO_SEED);
-    membership_set_deadline(membership, &conflict->deadline, DEADLINE_NAME_CONFLICT,
+    membership_set_deadline(membership, &conflict->deadline, discovery_name_conflict_due,
                             membership->context->now_ns + CONFLICT_TIMEOUT_MS * MS_NS);
 }
 
-void discovery_name_conflict_due(struct membership *membership)
+void discovery_name_conflict_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     local_member_raise_incarnation(membership, membership->name_conflict.incarnation, true);
 }

@@ -63,7 +63,7 @@ bool discovery_seeds_all_refuse(const struct membership *membership);
 /* Marks all seeds as incomplete, because a member that is gone may have been at one of their
  * addresses, and dials them soon. */
 void discovery_seeds_member_lost(struct membership *membership);
-void discovery_seeds_due(struct membership *membership);
+void discovery_seeds_due(struct deadline *due);
 
 /* Partition healing. */
 
@@ -87,8 +87,8 @@ struct join {
 };
 
 void discovery_start(struct membership *membership);
-void discovery_redial_due(struct membership *membership);
-void discovery_listen_due(struct membership *membership);
+void discovery_redial_due(struct deadline *due);
+void discovery_listen_due(struct deadline *due);
 
 /* Records that another node has called. A listening node then waits as long as one with seeds. */
 void discovery_called(struct membership *membership);
@@ -157,7 +157,7 @@ bool discovery_dial_completed(struct membership *membership, uint64_t instance);
 /* Returns whether a handshake is waiting for this instance's table. */
 bool discovery_dial_awaits_table(const struct membership *membership, uint64_t instance);
 
-void discovery_dial_due(struct membership *membership);
+void discovery_dial_due(struct deadline *due);
 
 /* A name conflict after a partition. The higher (incarnation, instance) keeps the name. The lower
  * node verifies that the other is alive before it stops. */
@@ -171,7 +171,7 @@ void discovery_name_conflict_received(struct membership *membership,
                                       const struct member_record *other);
 
 /* Reclaims the name: the other node did not answer, so its record was stale. */
-void discovery_name_conflict_due(struct membership *membership);
+void discovery_name_conflict_due(struct deadline *due);
 
 struct refusal {
     bool is_final; /* this node must stop */

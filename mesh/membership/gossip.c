@@ -151,7 +151,7 @@ void gossip_put(struct membership *membership, uint32_t slot, enum update_class 
     at_ns = at_ns > now_ns ? at_ns : now_ns;
     struct deadline *deadline = &membership->gossip.deadline;
     if (!timer_wheel_is_set(deadline) || deadline->at_ns > at_ns)
-        membership_set_deadline(membership, deadline, DEADLINE_GOSSIP, at_ns);
+        membership_set_deadline(membership, deadline, gossip_due, at_ns);
 }
 
 static bool is_among(const uint32_t *list, uint32_t count, uint32_t slot)
@@ -163,8 +163,9 @@ static bool is_among(const uint32_t *list, uint32_t count, uint32_t slot)
     return false;
 }
 
-void gossip_due(struct membership *membership)
+void gossip_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     const struct gossip_config *config = membership_config(membership);
     uint32_t fanout = config->fanout < FANOUT_MAX ? config->fanout : FANOUT_MAX;
     uint32_t chosen[FANOUT_MAX];
@@ -182,6 +183,6 @@ void gossip_due(struct membership *membership)
     if (count == 0)
         return; /* alone: updates wait for the first member */
     if (!dissemination_is_empty(&membership->dissemination))
-        membership_set_deadline(membership, &membership->gossip.deadline, DEADLINE_GOSSIP,
+        membership_set_deadline(membership, &membership->gossip.deadline, gossip_due,
                                 membership->context->now_ns + config->interval_ms * MS_NS);
 }

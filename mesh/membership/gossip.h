@@ -53,6 +53,6 @@ struct gossip {
 void gossip_put(struct membership *membership, uint32_t slot, enum update_class class,
                 bool is_full);
 
-void gossip_due(struct membership *membership);
+void gossip_due(struct deadline *due);
 
 #endif

@@ -28,24 +28,6 @@
 #include "mesh/node/admission.h"
 #include "mesh/node/log_limiter.h"
 
-/* The timers of this directory. */
-enum membership_deadline {
-    DEADLINE_SCHEDULE = 1,    /* probe.c: the next ping */
-    DEADLINE_PROBES,          /* probe.c: the next step of a running probe */
-    DEADLINE_INDIRECT_PROBES, /* probe.c: the next step of an indirect probe */
-    DEADLINE_CRASHES,         /* suspicion.c: the next redial or verdict */
-    DEADLINE_SUSPECTS,        /* suspicion.c: the next suspicion ends */
-    DEADLINE_GOSSIP,          /* gossip.c: the next round */
-    DEADLINE_ANTI_ENTROPY,    /* anti_entropy.c: the next exchange */
-    DEADLINE_REDIAL,          /* discovery.c: redial seeds and dead members */
-    DEADLINE_LISTEN,          /* discovery.c: no member has called a node without seeds */
-    DEADLINE_SEEDS,           /* discovery.c: dial the seeds that are missing */
-    DEADLINE_JOIN_OUT,        /* discovery.c: the next step of a handshake */
-    DEADLINE_JOIN_IN,         /* join_accept.c: a joiner could not be reached */
-    DEADLINE_NAME_CONFLICT,   /* discovery.c: the other node did not answer */
-    DEADLINE_LEAVE,           /* membership.c: the wait for acknowledgements is over */
-};
-
 /* Graceful leave. `left` is sent to every member at once, and this node may stop after three acks
  * or one second. */
 struct leave {
@@ -98,19 +80,19 @@ static inline const struct gossip_config *membership_config(const struct members
 
 /* Sets a timer of this directory. */
 static inline void membership_set_deadline(struct membership *membership, struct deadline *deadline,
-                                           enum membership_deadline purpose, uint64_t at_ns)
+                                           deadline_fn *expire, uint64_t at_ns)
 {
-    deadline->module = DEADLINE_MEMBERSHIP;
-    deadline->purpose = (uint8_t)purpose;
+    deadline->expire = expire;
+    deadline->owner = membership;
     timer_wheel_set(membership->context->deadlines, deadline, at_ns);
 }
 
 /* Sets a timer for periodic work about every_ns from now, with slack to reduce wakeups. */
 static inline void membership_set_periodic(struct membership *membership, struct deadline *deadline,
-                                           enum membership_deadline purpose, uint64_t every_ns)
+                                           deadline_fn *expire, uint64_t every_ns)
 {
-    deadline->module = DEADLINE_MEMBERSHIP;
-    deadline->purpose = (uint8_t)purpose;
+    deadline->expire = expire;
+    deadline->owner = membership;
     timer_wheel_set_flexible(membership->context->deadlines, deadline,
                              membership->context->now_ns + every_ns);
 }

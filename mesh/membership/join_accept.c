@@ -146,7 +146,7 @@ static void arm_timer(struct membership *membership)
     if (earliest_ns == UINT64_MAX)
         timer_wheel_cancel(membership->context->deadlines, &membership->join_in.deadline);
     else
-        membership_set_deadline(membership, &membership->join_in.deadline, DEADLINE_JOIN_IN,
+        membership_set_deadline(membership, &membership->join_in.deadline, join_accept_due,
                                 earliest_ns);
 }
 
@@ -256,8 +256,9 @@ void join_accept_link_up(struct membership *membership, uint32_t link)
     }
 }
 
-void join_accept_due(struct membership *membership)
+void join_accept_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     for (uint32_t i = membership->join_in.count; i > 0; i--) {
         const struct joiner *joiner = &membership->join_in.list[i - 1];
         if (joiner->ends_ns > membership->context->now_ns)

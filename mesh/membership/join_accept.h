@@ -72,7 +72,7 @@ struct join_in {
 void join_accept_init(struct membership *membership);
 void join_accept_clear(struct membership *membership);
 void join_accept_link_up(struct membership *membership, uint32_t link);
-void join_accept_due(struct membership *membership);
+void join_accept_due(struct deadline *due);
 
 /* Handles a JOIN from any node. */
 enum error join_accept_receive(struct membership *membership, const struct envelope *envelope,

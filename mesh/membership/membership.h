@@ -125,8 +125,6 @@ void membership_link_refused(struct membership *membership, uint32_t link);
 /* Handles the addresses of a seed: host:port, one per line; empty if resolution failed. */
 void membership_seed_resolved(struct membership *membership, uint32_t seed, struct span addresses);
 
-void membership_due(struct membership *membership, const struct deadline *due);
-
 /* Reports that the node had no input for idle_ns. MEMBER_EVENT_HELD_DEAD follows if it may have
  * stalled and been declared dead. */
 void membership_was_idle(struct membership *membership, uint64_t idle_ns);
@@ -174,5 +172,9 @@ uint32_t membership_in_state(const struct membership *membership, enum member_st
 bool membership_has_joined(const struct membership *membership); /* or is alone, and serves */
 uint64_t membership_hash(const struct membership *membership);   /* equal views, equal hashes */
 void membership_check(const struct membership *membership);
+
+/* Call before the handler of each expired timer. If one of this module's timers is very late, the
+ * process was paused, and the handler must not blame peers for their silence. */
+void membership_before_timer(struct membership *membership, const struct deadline *due);
 
 #endif

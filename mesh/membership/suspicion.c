@@ -107,7 +107,7 @@ static void arm_timer(struct membership *membership)
     if (earliest_ns == UINT64_MAX)
         timer_wheel_cancel(membership->context->deadlines, &membership->suspects.deadline);
     else
-        membership_set_deadline(membership, &membership->suspects.deadline, DEADLINE_SUSPECTS,
+        membership_set_deadline(membership, &membership->suspects.deadline, suspicion_due,
                                 earliest_ns > now_ns ? earliest_ns : now_ns);
 }
 
@@ -190,13 +190,14 @@ static bool postpone_check(struct membership *membership)
 {
     if (!probe_pause_is_recent(membership))
         return false;
-    membership_set_deadline(membership, &membership->suspects.deadline, DEADLINE_SUSPECTS,
+    membership_set_deadline(membership, &membership->suspects.deadline, suspicion_due,
                             membership->pause.recent_until_ns);
     return true;
 }
 
-void suspicion_due(struct membership *membership)
+void suspicion_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     if (postpone_check(membership))
         return;
     for (uint32_t i = membership->suspects.count; i > 0; i--) {
@@ -286,7 +287,7 @@ static void arm_crash_timer(struct membership *membership)
     if (earliest_ns == UINT64_MAX)
         timer_wheel_cancel(membership->context->deadlines, &membership->crashes.deadline);
     else
-        membership_set_deadline(membership, &membership->crashes.deadline, DEADLINE_CRASHES,
+        membership_set_deadline(membership, &membership->crashes.deadline, suspicion_crash_due,
                                 earliest_ns);
 }
 
@@ -367,8 +368,9 @@ void suspicion_crash_answered(struct membership *membership, uint32_t slot)
         crash_end(membership, crash);
 }
 
-void suspicion_crash_due(struct membership *membership)
+void suspicion_crash_due(struct deadline *due)
 {
+    struct membership *membership = due->owner;
     uint64_t now_ns = membership->context->now_ns;
     for (uint32_t i = membership->crashes.count; i > 0; i--) {
         struct crash *crash = &membership->crashes.list[i - 1];

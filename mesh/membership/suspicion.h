@@ -61,7 +61,7 @@ void suspicion_remove(struct membership *membership, uint32_t slot);
 /* Extends all suspicions by a local stall. */
 void suspicion_extend(struct membership *membership, uint64_t stalled_ns);
 
-void suspicion_due(struct membership *membership);
+void suspicion_due(struct deadline *due);
 
 /* As in Rapid, each member has a few observers, on which all nodes with the same view agree. They
  * probe a suspect at once, so that confirmations do not wait for the regular round. */
@@ -110,7 +110,7 @@ void suspicion_crash_witnessed(struct membership *membership, uint32_t slot);
 /* Ends the check: the member answers, has refuted, or its link is up again. */
 void suspicion_crash_answered(struct membership *membership, uint32_t slot);
 
-void suspicion_crash_due(struct membership *membership);
+void suspicion_crash_due(struct deadline *due);
 void suspicion_crash_cancel_all(struct membership *membership);
 
 #endif

@@ -96,12 +96,13 @@ static bool find_entry(const struct presence *presence, const struct session *se
 
 /* ---- presence ---- */
 
+static deadline_fn poll_attendance;
+
 static void schedule_poll(struct presence *presence, struct session *session, uint64_t wait_ns)
 {
     struct attendance *attendance = attendance_of(presence, session);
-    attendance->poll.module = DEADLINE_ROUTING;
-    attendance->poll.purpose = SERVICE_TIMER_PRESENCE;
-    attendance->poll.slot = session->slot;
+    attendance->poll.expire = poll_attendance;
+    attendance->poll.owner = presence;
     if (session->slot >= presence->members->used)
         presence->members->used = session->slot + 1;
     timer_wheel_set(presence->env.context->deadlines, &attendance->poll,
@@ -142,10 +143,12 @@ static void poll_client(struct presence *presence, struct session *session, uint
         schedule_poll(presence, session, wait_ns + STEP_MS * MS_NS);
 }
 
-void room_members_due(struct presence *presence, const struct deadline *due)
+static void poll_attendance(struct deadline *due)
 {
-    struct session *session = sessions_at(presence->env.sessions, due->slot);
-    struct attendance *attendance = attendance_of(presence, session);
+    struct presence *presence = due->owner;
+    struct attendance *attendance = CONTAINER_OF(due, struct attendance, poll);
+    struct session *session =
+        sessions_at(presence->env.sessions, (uint32_t)(attendance - presence->members->sessions));
     struct room_entry entry;
     uint32_t cursor = 0;
     attendance->is_in =

@@ -42,6 +42,5 @@ void room_members_permissions_changed(struct presence *presence, struct session 
 void room_members_reconfigured(struct presence *presence);
 
 void room_members_session_ended(struct presence *presence, const struct session *session);
-void room_members_due(struct presence *presence, const struct deadline *due);
 
 #endif

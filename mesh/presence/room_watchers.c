@@ -389,9 +389,10 @@ static void continue_lists(struct presence *presence, struct feed *feed)
     feed->list_ns = is_over ? 0 : now_ns;
 }
 
-void room_watchers_due(struct presence *presence, const struct deadline *due)
+static void wake_feed(struct deadline *due)
 {
-    struct feed *feed = slots_get(&presence->watchers->feeds, due->slot);
+    struct presence *presence = due->owner;
+    struct feed *feed = CONTAINER_OF(due, struct feed, deadline);
     uint64_t now_ns = presence->env.context->now_ns;
     update_size_class(presence, feed);
     if (feed->notify_ns != 0 && feed->notify_ns <= now_ns)
@@ -432,8 +433,7 @@ static struct feed *feed_get(struct presence *presence, struct span path)
         return NULL;
     if (slots_add(&table->feeds, feed, &feed->number)) {
         feed->room = presence_index_watch(table->rooms, path, feed->number);
-        feed->deadline = (struct deadline){
-            .module = DEADLINE_ROUTING, .purpose = SERVICE_TIMER_ROOM, .slot = feed->number};
+        feed->deadline = deadline_make(wake_feed, presence);
         if (feed->room != NULL)
             return feed;
         slots_remove(&table->feeds, feed->number);

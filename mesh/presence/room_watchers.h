@@ -31,8 +31,6 @@ void room_watchers_from_session(struct presence *presence, struct session *sessi
 /* Schedules notifications for changed rooms. Called after each input; O(1) if none has changed. */
 void room_watchers_update(struct presence *presence);
 
-void room_watchers_due(struct presence *presence, const struct deadline *due);
-
 /* Ends what the session may not watch any more: it gets ERROR, and no event after it. */
 void room_watchers_permissions_changed(struct presence *presence, struct session *session);
 

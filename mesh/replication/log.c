@@ -27,14 +27,13 @@ enum {
 };
 
 void log_init(struct log *log, struct context *context, enum log_stream stream,
-              enum deadline_module module, uint32_t ring_blocks)
+              struct deadline push, struct deadline compare, uint32_t ring_blocks)
 {
     *log = (struct log){.context = context,
                         .stream = stream,
-                        .module = module,
+                        .push = push,
+                        .compare = compare,
                         .is_paced = stream == LOG_OWNERSHIP};
-    log->push = (struct deadline){.module = (uint8_t)module, .purpose = LOG_PURPOSE_PUSH};
-    log->compare = (struct deadline){.module = (uint8_t)module, .purpose = LOG_PURPOSE_COMPARE};
     ring_init(&log->ring, &context->memory, ring_blocks);
     log_schedule_compare(log);
 }

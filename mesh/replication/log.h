@@ -16,18 +16,9 @@ enum {
     LOG_BACKLOG_BYTES_MAX = 1024 * 1024, /* a link with more queued gets no push, and pulls later */
 };
 
-/* Timer purposes. A module's own begin at LOG_PURPOSES. */
-enum log_purpose {
-    LOG_PURPOSE_PUSH = 1,
-    LOG_PURPOSE_RETRY = 2,
-    LOG_PURPOSE_COMPARE = 3,
-    LOG_PURPOSES = 16
-};
-
 struct log {
     struct context *context;
     enum log_stream stream;
-    enum deadline_module module;
     struct ring ring; /* its head is this node's version */
     uint64_t pushed;  /* the newest version that was pushed */
     uint64_t pushed_at_ns;
@@ -45,9 +36,10 @@ struct log {
     uint64_t direct_head;
 };
 
-/* Initializes the log of a stream. Its timers belong to `module`; for ring_blocks see ring_init. */
+/* Initializes the log of a stream. The handler of `push` must call log_push, and that of `compare`
+ * replica_set_compare. For ring_blocks see ring_init. */
 void log_init(struct log *log, struct context *context, enum log_stream stream,
-              enum deadline_module module, uint32_t ring_blocks);
+              struct deadline push, struct deadline compare, uint32_t ring_blocks);
 void log_clear(struct log *log);
 
 /* Appends one entry, with version head + 1. Ownership is pushed at once, or N/2 ms after the last
@@ -60,7 +52,7 @@ void log_push_soon(struct log *log);
 
 uint64_t log_head(const struct log *log);
 
-/* Pushes new entries to every connected peer. Handles LOG_PURPOSE_PUSH. */
+/* Pushes new entries to every connected peer. */
 void log_push(struct log *log);
 
 /* Pushes new topic entries: now, or within 50 ms if nodes are many and entries few. */

@@ -40,11 +40,14 @@ static const uint64_t reverse_link_ms = 300;
 /* On a busy link a push arrives within this time after gossip that overtook it. */
 static const uint64_t push_grace_ms = 100;
 
-void replica_init(struct replica *replica, const struct log *log, uint64_t writer, uint32_t slot)
+static void retry_pull(struct deadline *due)
 {
-    *replica = (struct replica){.writer = writer};
-    replica->retry = (struct deadline){
-        .module = (uint8_t)log->module, .purpose = LOG_PURPOSE_RETRY, .slot = slot};
+    replica_retry(CONTAINER_OF(due, struct replica, retry), due->owner);
+}
+
+void replica_init(struct replica *replica, struct log *log, uint64_t writer)
+{
+    *replica = (struct replica){.writer = writer, .retry = deadline_make(retry_pull, log)};
 }
 
 static void retry_in(struct replica *replica, struct log *log, uint64_t ms)

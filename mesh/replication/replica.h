@@ -49,8 +49,7 @@ struct replica {
 
 enum replica_verdict { REPLICA_APPLY, REPLICA_IGNORE, REPLICA_REFUSE };
 
-/* Initializes a replica. `slot` identifies the writer in the retry timer. */
-void replica_init(struct replica *replica, const struct log *log, uint64_t writer, uint32_t slot);
+void replica_init(struct replica *replica, struct log *log, uint64_t writer);
 
 /* Starts following a live writer. */
 void replica_follow(struct replica *replica, struct log *log);
@@ -73,7 +72,7 @@ void replica_witnessed(struct replica *replica, struct log *log, uint64_t peer, 
 /* Redirects a pull whose source has died. */
 void replica_peer_lost(struct replica *replica, struct log *log, uint64_t peer);
 
-/* Pulls again if necessary. Handles LOG_PURPOSE_RETRY. */
+/* Pulls again if necessary. */
 void replica_retry(struct replica *replica, struct log *log);
 
 /* Checks LOG_ENTRIES. `replica` is NULL if the writer is this node or no live member. On

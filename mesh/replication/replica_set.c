@@ -86,7 +86,7 @@ bool replica_set_add(struct replica_set *replicas, struct replica *replica, uint
         slots_remove(&replicas->slots, number);
         return false;
     }
-    replica_init(replica, replicas->log, writer, number);
+    replica_init(replica, replicas->log, writer);
     replica->number = number;
     return true;
 }

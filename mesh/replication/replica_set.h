@@ -60,7 +60,7 @@ uint64_t replica_set_lag(const struct replica_set *replicas);
 enum error replica_set_heads_received(const struct replica_set *replicas, uint64_t peer,
                                       const struct message *message);
 
-/* Compares heads with a random peer. Call it when LOG_PURPOSE_COMPARE is due. */
+/* Compares heads with a random peer. Call it when the log's `compare` timer is due. */
 void replica_set_compare(const struct replica_set *replicas);
 
 /* Collects the heads of all writers in the scratch arena, this node's first; with_dead includes

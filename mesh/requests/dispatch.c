@@ -11,7 +11,8 @@
 
 void dispatch_deadline(struct requests *requests, struct inflight *inflight, uint32_t timeout_ms)
 {
-    inflight->deadline.purpose = SERVICE_TIMER_REQUEST;
+    inflight->deadline.expire = requests->on_timeout;
+    inflight->deadline.owner = requests;
     timer_wheel_set(requests->env.context->deadlines, &inflight->deadline,
                     requests->env.context->now_ns + timeout_ms * MS_NS);
 }

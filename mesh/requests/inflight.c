@@ -351,7 +351,6 @@ struct inflight *inflight_alloc(struct inflight_table *table, enum inflight_end_
         .left = (uint8_t)count,
         .open = inflight_mask(0, count),
         .begun_ns = table->context->now_ns,
-        .deadline = {.module = DEADLINE_ROUTING, .slot = inflight->slot},
     };
     end_link(table, inflight, INFLIGHT_CALLER, end_type, slot);
     end_link(table, inflight, INFLIGHT_HANDLER, INFLIGHT_AT_NONE, 0);
@@ -392,8 +391,7 @@ struct inflight *inflight_split(struct inflight_table *table, struct inflight *p
     part->copy = NULL;
     if (pack->copy != NULL)
         copy_part(table, pack, part, index);
-    part->deadline = (struct deadline){
-        .module = DEADLINE_ROUTING, .purpose = pack->deadline.purpose, .slot = slot};
+    part->deadline = deadline_make(pack->deadline.expire, pack->deadline.owner);
     timer_wheel_set(table->context->deadlines, &part->deadline, pack->deadline.at_ns);
     end_link(table, part, INFLIGHT_CALLER, caller.end_type, caller.slot);
     end_link(table, part, INFLIGHT_HANDLER, handler.end_type, handler.slot);

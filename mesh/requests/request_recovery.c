@@ -20,7 +20,7 @@ static bool expire_if_due(struct requests *requests, struct inflight *inflight)
 {
     if (inflight->deadline.at_ns > requests->env.context->now_ns)
         return false;
-    request_recovery_due(requests, inflight);
+    request_recovery_due(&inflight->deadline);
     return true;
 }
 
@@ -308,8 +308,10 @@ static void end_timeout(struct requests *requests, struct inflight *inflight)
     responses_end(requests, inflight, ERROR_TIMEOUT, strbuf_span(&text));
 }
 
-void request_recovery_due(struct requests *requests, struct inflight *inflight)
+void request_recovery_due(struct deadline *due)
 {
+    struct requests *requests = due->owner;
+    struct inflight *inflight = CONTAINER_OF(due, struct inflight, deadline);
     dispatch_cancel(requests, inflight, inflight->open);
     /* The caller's node has the same deadline, and notifies the caller. */
     if (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_NODE)

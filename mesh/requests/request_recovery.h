@@ -27,6 +27,6 @@ void request_recovery_link(struct requests *requests, struct node *node);
 void request_recovery_node(struct requests *requests, struct node *node);
 
 /* Ends a request that has timed out. */
-void request_recovery_due(struct requests *requests, struct inflight *inflight);
+void request_recovery_due(struct deadline *due);
 
 #endif

@@ -10,6 +10,7 @@
 struct requests {
     struct service_env env;
     struct inflight_table *table;
+    deadline_fn *on_timeout;         /* of its records: request_recovery_due */
     struct route_cache *route_cache; /* route of the last request */
     struct field_cache response;     /* the last one decoded: the next often has the same fields */
     struct local_handlers *local_handlers;

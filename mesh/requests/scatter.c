@@ -188,6 +188,8 @@ static enum error final_outcome(const struct scatter *scatter, struct strbuf *te
     return ERROR_OK;
 }
 
+static deadline_fn wake_scatter;
+
 /* Allocates a record and copies the path; sets no deadline. NULL: too many, or no memory. */
 static struct scatter *alloc_scatter(struct requests *requests, const struct session *session,
                                      uint64_t number, struct span path)
@@ -205,9 +207,7 @@ static struct scatter *alloc_scatter(struct requests *requests, const struct ses
         .record = scatter->record,
         .requester = session->slot,
         .correlation = number,
-        .deadline = {.module = DEADLINE_ROUTING,
-                     .purpose = SERVICE_TIMER_SCATTER,
-                     .slot = scatter->record.slot},
+        .deadline = deadline_make(wake_scatter, requests),
         .path = memory_new(&context->memory, MEMORY_QUEUES, path.bytes),
         .path_bytes = path.bytes,
         .largest_bytes = PART_BYTES_MIN,
@@ -682,9 +682,10 @@ void scatter_permissions_changed(struct requests *requests, const struct session
     }
 }
 
-void scatter_due(struct requests *requests, uint32_t slot)
+static void wake_scatter(struct deadline *due)
 {
-    struct scatter *scatter = records_at(requests->scatters, slot);
+    struct requests *requests = due->owner;
+    struct scatter *scatter = CONTAINER_OF(due, struct scatter, deadline);
     if (requests->env.context->now_ns < scatter->ends_ns) {
         advance_window(requests, scatter);
         return;

@@ -83,6 +83,4 @@ void scatter_session_ended(struct requests *requests, const struct session *sess
  * CANCEL. */
 void scatter_permissions_changed(struct requests *requests, const struct session *session);
 
-void scatter_due(struct requests *requests, uint32_t slot);
-
 #endif

@@ -114,6 +114,8 @@ static void wake_at(struct requests *requests, struct scatter_share *share, uint
     timer_wheel_set(requests->env.context->deadlines, &share->deadline, at_ns);
 }
 
+static deadline_fn wake_share;
+
 enum error scatter_local_begin(struct requests *requests, struct scatter_origin origin,
                                const struct request *request, const struct payload *payload,
                                uint32_t *sent, struct span *reason)
@@ -145,9 +147,7 @@ enum error scatter_local_begin(struct requests *requests, struct scatter_origin 
         .type = payload->type,
         .matching = matching,
         .ends_ns = requests->env.context->now_ns + request->timeout_ms * MS_NS,
-        .deadline = {.module = DEADLINE_ROUTING,
-                     .purpose = SERVICE_TIMER_SCATTER_LOCAL,
-                     .slot = share->record.slot},
+        .deadline = deadline_make(wake_share, requests),
     };
     if (!copy_content(requests, share, payload)) {
         release_share(requests, share);
@@ -384,9 +384,10 @@ void scatter_local_node_lost(struct requests *requests, uint64_t instance)
     }
 }
 
-void scatter_local_due(struct requests *requests, uint32_t slot)
+static void wake_share(struct deadline *due)
 {
-    struct scatter_share *share = records_at(requests->scatter_shares, slot);
+    struct requests *requests = due->owner;
+    struct scatter_share *share = CONTAINER_OF(due, struct scatter_share, deadline);
     send_slice(requests, share);
 }
 

@@ -44,7 +44,6 @@ void scatter_local_respond(struct requests *requests, const struct inflight *inf
                            const struct response *response, struct span body);
 void scatter_local_request_ended(struct requests *requests, uint32_t slot);
 
-void scatter_local_due(struct requests *requests, uint32_t slot);
 void scatter_local_check(const struct requests *requests);
 
 #endif

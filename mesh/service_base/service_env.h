@@ -1,4 +1,4 @@
-/* service_env.h - the modules and the timers that all services share. */
+/* service_env.h - the modules that all services share. */
 #ifndef WEFT_MESH_SERVICE_BASE_SERVICE_ENV_H
 #define WEFT_MESH_SERVICE_BASE_SERVICE_ENV_H
 
@@ -20,26 +20,6 @@ struct node_status {
     uint64_t topics_hash, topics_behind;
     struct span shared_versions; /* valid during the current command */
     bool shared_is_refused;
-};
-
-/* The purpose of a DEADLINE_ROUTING timer, by which services_due dispatches it. */
-enum service_timer {
-    SERVICE_TIMER_REQUEST,
-    SERVICE_TIMER_COMMAND,
-    SERVICE_TIMER_FEED,
-    SERVICE_TIMER_STREAM,
-    SERVICE_TIMER_COMMAND_JOB,
-    SERVICE_TIMER_SCATTER,
-    SERVICE_TIMER_SCATTER_LOCAL,
-    SERVICE_TIMER_LOGIN,
-    SERVICE_TIMER_AUTH_REQUEST,
-    SERVICE_TIMER_ARRIVAL,
-    SERVICE_TIMER_REPLICATOR, /* send this node's session records */
-    SERVICE_TIMER_REPLICAS,   /* sweep the replicas held here */
-    SERVICE_TIMER_EMIT,
-    SERVICE_TIMER_PRESENCE,
-    SERVICE_TIMER_ROOM,   /* notify the watchers of a room */
-    SERVICE_TIMER_GRANTS, /* repeat the confirmation of a grant write */
 };
 
 /* Each service embeds its own copy, which saves an indirection. */

@@ -167,6 +167,8 @@ static void schedule_renewal(struct sessions *sessions, struct renewal *renewal)
                     next_ns < renewal->end_ns ? next_ns : renewal->end_ns);
 }
 
+static deadline_fn wake_renewal;
+
 void reauth_begin(struct sessions *sessions, struct session *session, struct renewal *renewal)
 {
     if (session->renewal == NULL && renewal == NULL)
@@ -180,8 +182,8 @@ void reauth_begin(struct sessions *sessions, struct session *session, struct ren
     sessions_changed(sessions, session, SESSION_CHANGED_RECORD);
     if (renewal == NULL)
         return;
-    renewal->deadline = (struct deadline){
-        .module = DEADLINE_SESSIONS, .purpose = SESSION_TIMER_REAUTH, .slot = session->slot};
+    renewal->slot = session->slot;
+    renewal->deadline = deadline_make(wake_renewal, sessions);
     schedule_renewal(sessions, renewal);
 }
 
@@ -251,8 +253,11 @@ void reauth_revoke(struct sessions *sessions, struct session *session, uint32_t 
     timer_wheel_set(sessions->context->deadlines, &renewal->deadline, end_ns);
 }
 
-void reauth_due(struct sessions *sessions, struct session *session)
+/* Handles the timer: requests a renewal or closes the session. */
+static void wake_renewal(struct deadline *due)
 {
+    struct sessions *sessions = due->owner;
+    struct session *session = &sessions->slots[CONTAINER_OF(due, struct renewal, deadline)->slot];
     struct context *context = sessions->context;
     struct renewal *renewal = session->renewal;
     bool is_over = context->now_ns >= renewal->end_ns;

@@ -48,9 +48,6 @@ bool reauth_resumed(struct sessions *sessions, const struct opening *opening);
  * an expired token, the client is disconnected and logs in again with its current credentials. */
 void reauth_revoke(struct sessions *sessions, struct session *session, uint32_t delay_ms);
 
-/* Handles the timer: requests a renewal or closes the session. */
-void reauth_due(struct sessions *sessions, struct session *session);
-
 /* Copy the expiry and the grant's hashes to and from a session record. `hashes` must outlive the
  * record. Without memory, reauth_read returns false and leaves the old expiry. */
 void reauth_write(const struct sessions *sessions, const struct session *session,

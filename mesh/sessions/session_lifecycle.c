@@ -71,12 +71,11 @@ void session_lifecycle_connection_lost(struct sessions *sessions, uint32_t conne
     session_lifecycle_client_lost(sessions, session);
 }
 
-void session_lifecycle_due(struct sessions *sessions, const struct deadline *due)
+void session_lifecycle_due(struct deadline *due)
 {
-    struct session *session = &sessions->slots[due->slot];
-    if (due->purpose == SESSION_TIMER_REAUTH) {
-        reauth_due(sessions, session);
-    } else if (session->is_connection_lost) {
+    struct sessions *sessions = due->owner;
+    struct session *session = CONTAINER_OF(due, struct session, deadline);
+    if (session->is_connection_lost) {
         session_resume_due(sessions, session);
     } else if (sessions->context->now_ns - session->last_seen_ns < SESSION_IDLE_TIMEOUT_NS) {
         keepalive_heartbeat(sessions, session);

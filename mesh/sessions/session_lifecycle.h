@@ -29,7 +29,7 @@ void session_lifecycle_connection_lost(struct sessions *sessions, uint32_t conne
  * already uses another node. */
 void session_lifecycle_client_lost(struct sessions *sessions, struct session *session);
 
-/* Handles a timer of DEADLINE_SESSIONS: heartbeat, reconnect timeout or login expiry. */
-void session_lifecycle_due(struct sessions *sessions, const struct deadline *due);
+/* Handles a session's timer: its heartbeat, or its reconnect timeout. */
+void session_lifecycle_due(struct deadline *due);
 
 #endif

@@ -49,7 +49,7 @@ static struct session *take_slot(struct sessions *sessions, uint32_t slot, uint3
         .next = SESSION_NONE,
         .previous = SESSION_NONE,
         .next_event = SESSION_NONE,
-        .deadline = {.module = DEADLINE_SESSIONS, .slot = slot},
+        .deadline = deadline_make(sessions->on_timer, sessions),
     };
     session_table_init_queue(sessions, session);
     sessions->opening++;

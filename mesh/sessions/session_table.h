@@ -31,6 +31,7 @@ struct renewal {
     uint64_t end_ns;          /* when the session closes: the login's expiry plus auth.grace */
     uint64_t not_before_ns;   /* earliest time of the next RENEW */
     bool may_answer;          /* a RENEW is unanswered */
+    uint32_t slot;            /* of the session */
     uint32_t count;
     uint64_t given[]; /* hashes of what the login granted */
 };
@@ -38,6 +39,7 @@ struct renewal {
 struct sessions {
     struct context *context;
     struct session *slots;
+    deadline_fn *on_timer;               /* of each session */
     struct principals_chain *principals; /* private to session_table.c */
     uint32_t principals_mask;            /* number of chains - 1 */
     uint32_t capacity;

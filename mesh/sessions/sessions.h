@@ -65,12 +65,6 @@ enum session_leaving {
     SESSION_MOVED_UNLISTED, /* as MOVED, and its local handlers were removed from the directory */
 };
 
-/* The timers of a session. */
-enum session_timer {
-    SESSION_TIMER_HEARTBEAT, /* also the reconnect timer of a disconnected session */
-    SESSION_TIMER_REAUTH,
-};
-
 struct renewal;
 struct session_terms;
 
@@ -176,7 +170,8 @@ struct session_event {
 
 struct sessions;
 
-struct sessions *sessions_new(struct context *context);
+/* Creates the table. on_timer is session_lifecycle_due, which is in a higher layer. */
+struct sessions *sessions_new(struct context *context, deadline_fn *on_timer);
 void sessions_destroy(struct sessions **sessions);
 
 /* Copies the addresses for WELCOME and REFUSED: groups of node_address, beginning with own_bytes

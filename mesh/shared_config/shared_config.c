@@ -251,20 +251,6 @@ void shared_config_on_persisted(struct shared_config *config, uint64_t number, s
     shared_push_complete_ready(config);
 }
 
-void shared_config_due(struct shared_config *config, const struct deadline *due)
-{
-    if (due->purpose == SHARED_PUSH) {
-        shared_push_due(config, records_at(config->pushes, due->slot));
-        return;
-    }
-    if (due->purpose == SHARED_ROUND) {
-        check_conflict(config);
-        /* retry after lack of memory */
-        (void)shared_config_submit(config, NULL, (struct span){0}, 0);
-    }
-    shared_config_members_due(config, due);
-}
-
 void shared_config_check(const struct shared_config *config)
 {
     uint64_t above = UINT64_MAX;
@@ -299,6 +285,8 @@ enum {
     CORRELATION_DOCUMENT = 2,
 };
 
+static deadline_fn start_round, repeat_poll, repeat_fetches;
+
 bool shared_config_members_init(struct shared_config *config)
 {
     struct context *context = config->context;
@@ -306,9 +294,9 @@ bool shared_config_members_init(struct shared_config *config)
     config->members = records_new(&context->memory, sizeof(struct shared_member), most);
     hashmap_init_trusted(&config->by_instance, &context->memory, MEMORY_TABLES, context->instance);
     random_init(&config->random, context->config->random_seed, CONTEXT_STREAM_SHARED);
-    config->round = (struct deadline){.module = DEADLINE_SHARED, .purpose = SHARED_ROUND};
-    config->poll = (struct deadline){.module = DEADLINE_SHARED, .purpose = SHARED_POLL};
-    config->fetch = (struct deadline){.module = DEADLINE_SHARED, .purpose = SHARED_FETCH};
+    config->round = deadline_make(start_round, config);
+    config->poll = deadline_make(repeat_poll, config);
+    config->fetch = deadline_make(repeat_fetches, config);
     return config->members != NULL;
 }
 
@@ -711,12 +699,20 @@ static void poll_members(struct shared_config *config)
         schedule_poll(config);
 }
 
-void shared_config_members_due(struct shared_config *config, const struct deadline *due)
+static void start_round(struct deadline *due)
 {
-    if (due->purpose == SHARED_ROUND)
-        round_next(config);
-    else if (due->purpose == SHARED_POLL)
-        poll_members(config);
-    else
-        retry_fetches(config);
+    struct shared_config *config = due->owner;
+    check_conflict(config);
+    (void)shared_config_submit(config, NULL, (struct span){0}, 0); /* retry after lack of memory */
+    round_next(config);
+}
+
+static void repeat_poll(struct deadline *due)
+{
+    poll_members(due->owner);
+}
+
+static void repeat_fetches(struct deadline *due)
+{
+    retry_fetches(due->owner);
 }

@@ -17,14 +17,6 @@
 
 /* ---- private to mesh/shared_config ---- */
 
-/* The timers of DEADLINE_SHARED. */
-enum shared_purpose {
-    SHARED_ROUND, /* anti-entropy with a random member */
-    SHARED_POLL,  /* poll members that have not replied */
-    SHARED_FETCH, /* request a document from the next member */
-    SHARED_PUSH,  /* a push has timed out */
-};
-
 /* A live member other than this node. */
 struct shared_member {
     struct record record;
@@ -106,8 +98,6 @@ void shared_config_advertise(struct shared_config *config);
 /* Updates is_synced, which gates the node's readiness. */
 void shared_config_update_synced(struct shared_config *config);
 
-void shared_config_members_due(struct shared_config *config, const struct deadline *due);
-
 bool shared_push_init(struct shared_config *config); /* false: no memory */
 void shared_push_clear(struct shared_config *config);
 
@@ -116,8 +106,6 @@ void shared_push_on_validated(struct shared_config *config, struct span errmsg, 
 
 /* Replies to the pushes that have completed. */
 void shared_push_complete_ready(struct shared_config *config);
-
-void shared_push_due(struct shared_config *config, struct shared_push *push);
 
 /* ---- interface ---- */
 
@@ -136,7 +124,6 @@ void shared_config_on_persisted(struct shared_config *config, uint64_t number, s
 /* Returns the applied or rejected versions, as in SHARED_HEADS; valid until they change. */
 struct span shared_config_versions(const struct shared_config *config, bool *is_refused);
 
-void shared_config_due(struct shared_config *config, const struct deadline *due);
 void shared_config_check(const struct shared_config *config);
 
 /* Handle membership events. */

@@ -297,6 +297,8 @@ static bool replaced_find(struct shared_config *config, struct session *session,
     return false;
 }
 
+static deadline_fn expire_push;
+
 /* Waits for the other nodes and the disk. */
 static struct shared_push *push_wait(struct shared_config *config, const struct session *session,
                                      uint64_t correlation, uint64_t version)
@@ -306,7 +308,7 @@ static struct shared_push *push_wait(struct shared_config *config, const struct 
         return NULL;
     *push = (struct shared_push){
         .record = push->record,
-        .deadline = {.module = DEADLINE_SHARED, .purpose = SHARED_PUSH, .slot = push->record.slot},
+        .deadline = deadline_make(expire_push, config),
         .requester = session->slot,
         .correlation = correlation,
         .version = version,
@@ -598,8 +600,10 @@ void shared_push_on_validated(struct shared_config *config, struct span errmsg, 
     shared_push_complete_ready(config);
 }
 
-void shared_push_due(struct shared_config *config, struct shared_push *push)
+static void expire_push(struct deadline *due)
 {
+    struct shared_config *config = due->owner;
+    struct shared_push *push = CONTAINER_OF(due, struct shared_push, deadline);
     if (is_validated(config, push))
         push_answer(config, push);
     else

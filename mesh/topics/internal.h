@@ -10,22 +10,6 @@
 #include "mesh/topics/topic_observer.h"
 #include "mesh/topics/topics.h"
 
-/* Timer purposes. */
-enum topics_purpose {
-    TOPICS_SNAPSHOTS = LOG_PURPOSES,
-    TOPICS_COLLECT,
-    TOPICS_ORPHANS,
-    TOPICS_OWNERS,
-    TOPICS_OPERATION, /* slot: of the operation */
-    TOPICS_FETCH,
-    TOPICS_HISTORY_GAPS,
-    TOPICS_RETENTION,
-    TOPICS_APPENDS,
-    TOPICS_CONFIRMATION,
-    TOPICS_EXPIRY,
-    TOPICS_EVICTION,
-};
-
 /* FIFO of pending writes that wait for the same event, linked by slot. */
 struct operations_queue {
     uint32_t first, last;
@@ -282,6 +266,7 @@ struct topics {
     struct hashmap owners_by_id;
     struct slots owners_slots;
     struct deadline owners_deadline;
+    deadline_fn *on_write_timer; /* of each pending write */
     struct sequencers sequencers;
     struct subscription_index subscriptions;
     struct subscribers *subscribers;

@@ -11,7 +11,9 @@
 
 struct topics;
 
-struct topics *topics_new(struct context *context, struct sessions *sessions);
+/* Creates the module. The handler of check_owners must iterate with topics_next_owner. */
+struct topics *topics_new(struct context *context, struct sessions *sessions,
+                          struct deadline check_owners);
 void topics_destroy(struct topics **topics);
 
 /* Handles SUBSCRIBE, UNSUBSCRIBE, SET, REMOVE, FETCH or KEEP from a local session. Returns ERROR_OK
@@ -102,9 +104,6 @@ void topics_advance(struct topics *topics);
 /* Bracket a pull of the outbox. topics_flush pushes the changes since the previous one. */
 void topics_flush(struct topics *topics);
 void topics_pull_ended(struct topics *topics);
-
-/* Handles a timer. Returns true if it is time to look up the owners, see topics_next_owner. */
-bool topics_due(struct topics *topics, const struct deadline *due);
 
 /* Returns whether this node has every topic and sequences its share. */
 bool topics_are_synced(const struct topics *topics);

@@ -245,7 +245,7 @@ static void tick(uint32_t number)
     node->context.now_ns = now_ns;
     struct deadline *due;
     while ((due = timer_wheel_next_due(node->context.deadlines, now_ns)) != NULL)
-        directory_due(node->ownership, due);
+        due->expire(due);
     pull(number);
     node->cpu_s += cpu_now() - start;
 }

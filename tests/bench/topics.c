@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "mesh/queue/scheduler.h"
+#include "mesh/sessions/session_lifecycle.h"
 #include "mesh/topics/index/subscription_index.h"
 #include "mesh/topics/topics.h"
 #include "proto/kind.h"
@@ -42,6 +43,11 @@ static void fail(const char *what)
     exit(1);
 }
 
+static void ignore_owners(struct deadline *due)
+{
+    (void)due;
+}
+
 static void node_start(uint32_t number)
 {
     struct node *node = &nodes[number];
@@ -54,8 +60,8 @@ static void node_start(uint32_t number)
         fail("no memory for a context");
     node->context.now_ns = now_ns;
     timer_wheel_init(node->context.deadlines, now_ns);
-    node->sessions = sessions_new(&node->context);
-    node->topics = topics_new(&node->context, node->sessions);
+    node->sessions = sessions_new(&node->context, session_lifecycle_due);
+    node->topics = topics_new(&node->context, node->sessions, deadline_make(ignore_owners, NULL));
     if (node->topics == NULL)
         fail("no memory for a room");
 }
@@ -122,10 +128,10 @@ static void pass_ms(uint32_t ms)
     for (uint32_t i = 0; i < ms; i++) {
         now_ns += 1000000;
         for (uint32_t n = 0; n < NODES && nodes[n].topics != NULL; n++) {
-            const struct deadline *due;
+            struct deadline *due;
             nodes[n].context.now_ns = now_ns;
             while ((due = timer_wheel_next_due(nodes[n].context.deadlines, now_ns)) != NULL)
-                (void)topics_due(nodes[n].topics, due);
+                due->expire(due);
             topics_advance(nodes[n].topics);
         }
         carry_all();

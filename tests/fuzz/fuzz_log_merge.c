@@ -154,7 +154,7 @@ static void time_passes(uint32_t ms)
         struct deadline *due;
         nodes[i].context.now_ns = now_ns;
         while ((due = timer_wheel_next_due(nodes[i].context.deadlines, now_ns)) != NULL)
-            directory_due(nodes[i].ownership, due);
+            due->expire(due);
         pull(i);
     }
 }

@@ -2,6 +2,7 @@
  * and out of order, parts of snapshots, SETs and REMOVEs, questions, raw bytes. Members come and
  * go, and time passes. Every invariant is checked after each step. */
 #include "mesh/queue/scheduler.h"
+#include "mesh/sessions/session_lifecycle.h"
 #include "mesh/topics/topics.h"
 #include "proto/kind.h"
 #include "proto/log.h"
@@ -29,8 +30,8 @@ static void start(struct sessions **sessions)
     require(context_init(&context, &config));
     context.now_ns = UINT64_C(1) << 40;
     timer_wheel_init(context.deadlines, context.now_ns);
-    *sessions = sessions_new(&context);
-    topics = topics_new(&context, *sessions);
+    *sessions = sessions_new(&context, session_lifecycle_due);
+    topics = topics_new(&context, *sessions, (struct deadline){0});
     require(topics != NULL);
     for (uint64_t peer = 1; peer <= PEERS; peer++) {
         struct link *link = links_open(context.links, span_text("peer:1"));
@@ -168,13 +169,15 @@ static void raw_say(struct reader *input, uint64_t peer)
 
 static void time_pass(uint8_t amount)
 {
-    const struct deadline *due;
+    struct deadline *due;
     struct session_id id;
     uint32_t cursor = 0;
     context.now_ns += amount * UINT64_C(20000000);
     while ((due = timer_wheel_next_due(context.deadlines, context.now_ns)) != NULL) {
-        if (!topics_due(topics, due))
+        if (due->expire != NULL) { /* the timer without one checks the owners */
+            due->expire(due);
             continue;
+        }
         while (topics_next_owner(topics, &cursor, &id))
             topics_update_owner(topics, id, (enum topic_owner_state)(amount % 3));
     }

@@ -252,9 +252,10 @@ static void alone_receive(struct alone *alone, const struct mesh_input *input)
         membership_start(alone->membership);
         pump(alone);
     }
-    const struct deadline *due;
+    struct deadline *due;
     while ((due = timer_wheel_next_due(context->deadlines, context->now_ns)) != NULL) {
-        membership_due(alone->membership, due);
+        membership_before_timer(alone->membership, due);
+        due->expire(due);
         pump(alone);
     }
     fact_take(alone, input);

@@ -278,10 +278,11 @@ void topic_append_deliver_replaced(struct topics *topics, const struct topic *to
         schedule_delivery(topics, buffer);
 }
 
+static deadline_fn wake_appends;
+
 void topic_append_init(struct topics *topics)
 {
-    topics->appends.deadline =
-        (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_APPENDS};
+    topics->appends.deadline = deadline_make(wake_appends, topics);
 }
 
 void topic_append_clear(struct topics *topics)
@@ -289,8 +290,9 @@ void topic_append_clear(struct topics *topics)
     timer_wheel_cancel(topics->context->deadlines, &topics->appends.deadline);
 }
 
-void topic_append_on_timer(struct topics *topics)
+static void wake_appends(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     struct append_queue *all = &topics->appends;
     uint64_t now_ns = topics->context->now_ns;
     for (int i = 0; i < SLICE_TOPICS && all->first != NULL && all->first->due_ns <= now_ns; i++) {

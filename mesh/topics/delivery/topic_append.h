@@ -70,7 +70,6 @@ void topic_append_message(struct topic_message *message, const struct topic *top
 
 void topic_append_init(struct topics *topics);
 void topic_append_clear(struct topics *topics);
-void topic_append_on_timer(struct topics *topics);
 void topic_append_check(const struct topics *topics);
 
 #endif

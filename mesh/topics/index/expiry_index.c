@@ -7,11 +7,6 @@
 
 enum { CAPACITY_MIN = 64 };
 
-void expiry_index_init(struct topics *topics)
-{
-    topics->expiry.timer = (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_EXPIRY};
-}
-
 void expiry_index_clear(struct topics *topics)
 {
     struct expiry *expiry = &topics->expiry;

@@ -18,7 +18,6 @@ static inline bool expiry_index_has(const struct topic *topic)
     return topic_tree_has_value(topic) && topic->expires_ns != 0;
 }
 
-void expiry_index_init(struct topics *topics);
 void expiry_index_clear(struct topics *topics); /* must be empty */
 
 /* Makes room for one more value. Returns false without memory. */

@@ -29,8 +29,6 @@ void topic_owners_init(struct topics *topics)
     slots_init(&topics->owners_slots, memory);
     hashmap_init(&topics->owners_by_id, memory, MEMORY_DIRECTORY,
                  random_u64(&topics->context->random));
-    topics->owners_deadline =
-        (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_OWNERS};
 }
 
 void topic_owners_clear(struct topics *topics)

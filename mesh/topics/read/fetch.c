@@ -55,14 +55,15 @@ struct fetches {
     struct fetch slots[FETCHES_MAX];
 };
 
+static deadline_fn continue_fetches;
+
 bool fetch_init(struct topics *topics)
 {
     struct memory *memory = &topics->context->memory;
     topics->fetches = memory_new(memory, MEMORY_TABLES, sizeof *topics->fetches);
     if (topics->fetches == NULL)
         return false;
-    topics->fetches->deadline =
-        (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_FETCH};
+    topics->fetches->deadline = deadline_make(continue_fetches, topics);
     return true;
 }
 
@@ -363,8 +364,10 @@ static struct fetch *next_round_robin(struct fetches *all)
     }
 }
 
-void fetch_on_timer(struct topics *topics)
+/* Runs one slice of the next FETCH, round robin. */
+static void continue_fetches(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     struct fetches *all = topics->fetches;
     if (all->count == 0)
         return;

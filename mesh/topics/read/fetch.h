@@ -21,9 +21,6 @@ void fetch_clear(struct topics *topics);
 enum error fetch_from_session(struct topics *topics, struct session *session,
                               const struct message *message);
 
-/* Runs one slice of the next FETCH, round robin. */
-void fetch_on_timer(struct topics *topics);
-
 void fetch_session_ended(struct topics *topics, const struct session *session);
 
 void fetch_check(const struct topics *topics);

@@ -23,10 +23,11 @@ static const struct work_budget slice_budget = {.topics = 256, .scans = 1024};
 
 enum { SLICE_BYTES = 128 * 1024 };
 
+static deadline_fn continue_snapshots;
+
 void snapshot_delivery_init(struct topics *topics)
 {
-    topics->subscribers->delivery.deadline =
-        (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_SNAPSHOTS};
+    topics->subscribers->delivery.deadline = deadline_make(continue_snapshots, topics);
 }
 
 void snapshot_delivery_clear(struct topics *topics)
@@ -316,8 +317,10 @@ void snapshot_delivery_begin(struct topics *topics, struct session *session)
         wake_in(topics, SNAPSHOT_DELIVERY_SOON_NS);
 }
 
-void snapshot_delivery_on_timer(struct topics *topics)
+/* Runs the next round. */
+static void continue_snapshots(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     struct subscribers *all = topics->subscribers;
     struct snapshot_delivery *delivery = &all->delivery;
     retry_congested(topics);

@@ -26,9 +26,6 @@ void snapshot_delivery_restart(struct topics *topics, struct subscriber *subscri
 /* Abandons the session's current snapshot. */
 void snapshot_delivery_stop(struct topics *topics, struct subscriber *subscriber);
 
-/* Runs the next round. */
-void snapshot_delivery_on_timer(struct topics *topics);
-
 /* See topics_next_missing. */
 bool snapshot_delivery_next_missing(struct topics *topics, struct topics_missing *missing);
 

@@ -40,10 +40,11 @@ struct sizes {
     uint32_t paths;
 };
 
+static deadline_fn continue_eviction;
+
 void eviction_init(struct topics *topics)
 {
-    topics->eviction.timer =
-        (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_EVICTION};
+    topics->eviction.timer = deadline_make(continue_eviction, topics);
 }
 
 void eviction_clear(struct topics *topics)
@@ -223,8 +224,10 @@ static void run_slice(struct topics *topics)
         log_eviction(topics);
 }
 
-void eviction_on_timer(struct topics *topics)
+/* Continues a pass, or permits the next one. */
+static void continue_eviction(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     if (topics->eviction.resume_bytes == UINT64_MAX)
         run_slice(topics);
     else

@@ -16,7 +16,4 @@ void eviction_clear(struct topics *topics);
 /* Frees idle histories, and starts a pass if the limit is exceeded. Called between inputs. */
 void eviction_advance(struct topics *topics);
 
-/* Continues a pass, or permits the next one. */
-void eviction_on_timer(struct topics *topics);
-
 #endif

@@ -105,8 +105,9 @@ bool history_merge_raise_floor(struct topics *topics, struct history *history,
     return topic_merge_write_parts(topics, &entry, &parts) == ERROR_OK;
 }
 
-void history_merge_on_gap_timeout(struct topics *topics)
+static void expire_gaps(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     struct history *history;
     while ((history = live_delivery_next_expired(topics)) != NULL) {
         live_delivery_report_late(topics, history);
@@ -410,8 +411,9 @@ void history_merge_open(struct topics *topics)
         history_merge_rules_changed(topics); /* the sweep writes the floors */
 }
 
-void history_merge_sweep(struct topics *topics)
+static void sweep_histories(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     struct topic *topic = NULL;
     if (topics->histories.swept == 0)
         topics->histories.has_excess = false;
@@ -438,10 +440,8 @@ void history_merge_sweep(struct topics *topics)
 
 void history_merge_init(struct topics *topics)
 {
-    topics->histories.sweep =
-        (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_RETENTION};
-    topics->histories.deadline =
-        (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_HISTORY_GAPS};
+    topics->histories.sweep = deadline_make(sweep_histories, topics);
+    topics->histories.deadline = deadline_make(expire_gaps, topics);
     hashmap_init(&topics->histories.amendments, &topics->context->memory, MEMORY_TABLES,
                  topics->tree.salt);
 }

@@ -38,8 +38,6 @@ void history_merge_end(struct topics *topics, struct topic *head, const struct t
 
 void history_merge_init(struct topics *topics);
 void history_merge_clear(struct topics *topics);
-void history_merge_on_gap_timeout(struct topics *topics);
-void history_merge_sweep(struct topics *topics); /* applies changed rules and age limits */
 
 /* Drops the messages that are too old, locally, before the node admits clients. O(histories). */
 void history_merge_open(struct topics *topics);

@@ -79,8 +79,9 @@ static uint64_t run_slice(struct topics *topics)
     return SLICE_PAUSE_NS;
 }
 
-void expiry_on_timer(struct topics *topics)
+void expiry_on_timer(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     struct expiry *expiry = &topics->expiry;
     uint64_t now_ns = topics->context->now_ns;
     /* Never twice in a row, or an overloaded node would expire nothing. */

@@ -11,6 +11,6 @@ void expiry_start(struct topics *topics);
 /* Returns whether the values that were overdue at the start are gone, or have stopped going. */
 bool expiry_has_caught_up(const struct topics *topics);
 
-void expiry_on_timer(struct topics *topics);
+void expiry_on_timer(struct deadline *due);
 
 #endif

@@ -115,8 +115,9 @@ static struct topic *entry_after_cursor(struct topics *topics)
                : topic_tree_next_after(&topics->tree, all->swept_type, path);
 }
 
-void orphans_on_timer(struct topics *topics)
+void orphans_on_timer(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     struct sequencers *all = &topics->sequencers;
     if (!all->is_sweeping || sequencer_map_is_collecting(topics))
         return;                                   /* the sweep restarts when the collection ends */

@@ -17,6 +17,6 @@ void orphans_request_sweep(struct topics *topics);
 void orphans_sweep_if_needed(struct topics *topics);
 
 /* Runs the next slice. */
-void orphans_on_timer(struct topics *topics);
+void orphans_on_timer(struct deadline *due);
 
 #endif

@@ -99,7 +99,7 @@ struct pending_write *pending_writes_take(struct topics *topics, struct session 
         .correlation = correlation,
         .next = OPERATION_NONE,
         .previous = OPERATION_NONE,
-        .deadline = {.module = DEADLINE_TOPICS, .purpose = TOPICS_OPERATION, .slot = slot},
+        .deadline = deadline_make(topics->on_write_timer, topics),
     };
     (void)pending_writes_renumber(topics, operation);
     return operation;

@@ -35,11 +35,13 @@
 
 enum { LOST_MAX = sizeof((struct sequencers *)0)->lost / sizeof(uint64_t) };
 
+static deadline_fn wake_collection;
+
 void sequencer_takeover_init(struct topics *topics)
 {
     struct sequencers *all = &topics->sequencers;
-    all->deadline = (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_COLLECT};
-    all->sweep = (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_ORPHANS};
+    all->deadline = deadline_make(wake_collection, topics);
+    all->sweep = deadline_make(orphans_on_timer, topics);
 }
 
 void sequencer_takeover_clear(struct topics *topics)
@@ -306,8 +308,10 @@ void sequencer_takeover_advance(struct topics *topics)
     }
 }
 
-void sequencer_takeover_on_timer(struct topics *topics)
+/* Resends LOG_COLLECT, or ends a collection that has timed out. */
+static void wake_collection(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     struct sequencers *all = &topics->sequencers;
     if (!sequencer_map_is_collecting(topics))
         return;

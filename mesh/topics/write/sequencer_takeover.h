@@ -45,9 +45,6 @@ bool sequencer_takeover_open(struct topics *topics);
 /* Starts serving, or ends a collection, if that has become possible. Called between inputs. */
 void sequencer_takeover_advance(struct topics *topics);
 
-/* Resends LOG_COLLECT, or ends a collection that has timed out. */
-void sequencer_takeover_on_timer(struct topics *topics);
-
 /* Handle LOG_COLLECT and LOG_COLLECTED. An error is a protocol violation. */
 enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t peer,
                                                const struct message *message);

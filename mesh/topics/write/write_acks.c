@@ -10,11 +10,12 @@
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 
+static deadline_fn repeat_query;
+
 void write_acks_init(struct topics *topics)
 {
     topics->confirmed = UINT64_MAX;
-    topics->acks.deadline =
-        (struct deadline){.module = DEADLINE_TOPICS, .purpose = TOPICS_CONFIRMATION};
+    topics->acks.deadline = deadline_make(repeat_query, topics);
 }
 
 void write_acks_clear(struct topics *topics)
@@ -151,8 +152,9 @@ void write_acks_received(struct topics *topics, uint64_t peer, uint64_t correlat
         retry_in(topics, SET_CONFIRM_RETRY_MS);
 }
 
-void write_acks_on_timer(struct topics *topics)
+static void repeat_query(struct deadline *due)
 {
+    struct topics *topics = due->owner;
     query(topics, is_overdue(topics));
     retry_in(topics, SET_CONFIRM_MS);
 }

@@ -36,6 +36,4 @@ void write_acks_request(struct topics *topics);
 void write_acks_received(struct topics *topics, uint64_t peer, uint64_t correlation,
                          uint64_t position);
 
-void write_acks_on_timer(struct topics *topics);
-
 #endif

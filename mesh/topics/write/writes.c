@@ -726,9 +726,10 @@ static void expire_parked(struct topics *topics, struct pending_write *operation
         refuse_peer_write(topics, operation, pending_was_not_sent);
 }
 
-void writes_on_timer(struct topics *topics, uint32_t slot)
+void writes_on_timer(struct deadline *due)
 {
-    struct pending_write *operation = pending_writes_at(topics, slot);
+    struct topics *topics = due->owner;
+    struct pending_write *operation = CONTAINER_OF(due, struct pending_write, deadline);
     if (operation->is_remove && operation->state == OPERATION_ACTIVE)
         removals_continue(topics, operation);
     else if (operation->state == OPERATION_AWAITS_OTHERS)

@@ -45,6 +45,6 @@ void writes_link_lost(struct topics *topics, uint64_t instance);
 void writes_link_up(struct topics *topics, uint64_t instance);
 
 void writes_session_ended(struct topics *topics, const struct session *session);
-void writes_on_timer(struct topics *topics, uint32_t slot);
+void writes_on_timer(struct deadline *due);
 
 #endif

@@ -23,7 +23,7 @@ Test(timer_wheel, are_due_not_before_their_time_and_a_tick_after)
     for (size_t s = 0; s < sizeof starts / sizeof starts[0]; s++) {
         for (size_t i = 0; i < sizeof spans / sizeof spans[0]; i++) {
             struct timer_wheel *deadlines = deadlines_new(starts[s]);
-            struct deadline entry = {.slot = 7};
+            struct deadline entry = {0};
             uint64_t at_ns = starts[s] + spans[i];
             timer_wheel_set(deadlines, &entry, at_ns);
             cr_assert(timer_wheel_is_set(&entry));

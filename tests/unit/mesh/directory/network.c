@@ -244,7 +244,7 @@ static void tick(struct network *network, uint32_t number)
     node->context.now_ns = network->now_ns;
     struct deadline *due;
     while ((due = timer_wheel_next_due(node->context.deadlines, network->now_ns)) != NULL)
-        directory_due(node->ownership, due);
+        due->expire(due);
     pull(network, number);
 }
 

@@ -402,20 +402,22 @@ Test(suspects, timers_that_come_late_kill_nobody_and_find_the_dead)
     world_destroy(&world);
 }
 
-/* All purposes in any order, also before their time: each function does only what is due. Leaving
+/* All timers in any order, also before their time: each function does only what is due. Leaving
  * is left out, because an operator asks for it. */
 Test(suspects, timers_out_of_order_kill_nobody)
 {
+    deadline_fn *const handlers[13] = {
+        probe_schedule_due,         probe_steps_due,      probe_indirect_due,
+        suspicion_crash_due,        suspicion_due,        gossip_due,
+        anti_entropy_due,           discovery_redial_due, discovery_listen_due,
+        discovery_seeds_due,        discovery_dial_due,   join_accept_due,
+        discovery_name_conflict_due};
     struct world *world = mesh_of(6, 20);
     for (uint32_t i = 0; i < 600; i++) {
         struct world_node *node = &world->nodes[i % 6];
-        const struct deadline due = {
-            .module = DEADLINE_MEMBERSHIP,
-            .purpose = (uint8_t)(DEADLINE_NAME_CONFLICT - i * 5 % DEADLINE_NAME_CONFLICT),
-            .at_ns = world->now_ns,
-        };
+        struct deadline due = deadline_make(handlers[12 - i * 5 % 13], node->membership);
         node->context.now_ns = world->now_ns;
-        membership_due(node->membership, &due);
+        due.expire(&due);
         world_run_ms(world, 20);
     }
     cr_assert_eq(world_told_anywhere(world, MEMBER_EVENT_FAILED), 0);

@@ -168,9 +168,11 @@ static void due(struct world *world, uint32_t n)
 {
     struct world_node *node = &world->nodes[n];
     clock_set(world, node);
-    const struct deadline *deadline;
-    while ((deadline = timer_wheel_next_due(node->context.deadlines, world->now_ns)) != NULL)
-        membership_due(node->membership, deadline);
+    struct deadline *deadline;
+    while ((deadline = timer_wheel_next_due(node->context.deadlines, world->now_ns)) != NULL) {
+        membership_before_timer(node->membership, deadline);
+        deadline->expire(deadline);
+    }
     settle(world, n);
 }
 

@@ -34,7 +34,7 @@ static void set_up(void)
     cr_assert(context_init(&context, &config));
     context.now_ns = UINT64_C(1) << 40;
     timer_wheel_init(context.deadlines, context.now_ns);
-    log_init(&own, &context, LOG_OWNERSHIP, DEADLINE_DIRECTORY, 4);
+    log_init(&own, &context, LOG_OWNERSHIP, (struct deadline){0}, (struct deadline){0}, 4);
     peers_add(1, PEERS);
 }
 
@@ -75,7 +75,7 @@ static void after_ms(uint64_t ms)
     context.now_ns += ms * 1000000;
     struct deadline *due;
     while ((due = timer_wheel_next_due(context.deadlines, context.now_ns)) != NULL) {
-        if (due->purpose == LOG_PURPOSE_PUSH)
+        if (due == &own.push)
             log_push(&own);
     }
     pull();

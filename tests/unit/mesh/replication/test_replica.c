@@ -30,8 +30,8 @@ static void set_up(void)
     config.gossip.members_max = 8;
     context = (struct context){0};
     cr_assert(context_init(&context, &config));
-    log_init(&own, &context, LOG_OWNERSHIP, DEADLINE_DIRECTORY, 4);
-    replica_init(&replica, &own, WRITER, 0);
+    log_init(&own, &context, LOG_OWNERSHIP, (struct deadline){0}, (struct deadline){0}, 4);
+    replica_init(&replica, &own, WRITER);
 }
 
 static void tear_down(void)
@@ -96,7 +96,7 @@ static void wait_ms(uint64_t ms)
     context.now_ns += ms * 1000000;
     struct deadline *due;
     while ((due = timer_wheel_next_due(context.deadlines, context.now_ns)) != NULL) {
-        if (due->purpose == LOG_PURPOSE_RETRY)
+        if (due == &replica.retry)
             replica_retry(&replica, &own);
     }
 }

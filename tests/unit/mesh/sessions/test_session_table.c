@@ -3,6 +3,8 @@
 
 #include "mesh/sessions/session_table.h"
 
+#include "mesh/sessions/session_lifecycle.h"
+
 enum { SESSIONS = 8 };
 
 /* Besides the connections that were cut before, every session may wait for its GOODBYE. */
@@ -13,7 +15,7 @@ Test(session_table, knows_all_who_are_cut_when_every_session_ends)
     config.sessions_max = SESSIONS;
     struct context context = {.now_ns = 1};
     cr_assert(context_init(&context, &config));
-    struct sessions *sessions = sessions_new(&context);
+    struct sessions *sessions = sessions_new(&context, session_lifecycle_due);
     for (uint32_t i = 0; i < TABLE_CLOSING_MAX + SESSIONS; i++) {
         struct session *session = session_table_allocate(sessions, i);
         cr_assert_not_null(session);

@@ -1,6 +1,8 @@
 /* test_session_table_principals.c - the open sessions of one principal. */
 #include "mesh/sessions/session_table.h"
 
+#include "mesh/sessions/session_lifecycle.h"
+
 #include <criterion/criterion.h>
 
 enum { SESSIONS = 8 };
@@ -15,7 +17,7 @@ static void set_up(void)
     config.sessions_max = SESSIONS;
     context = (struct context){.now_ns = 1};
     cr_assert(context_init(&context, &config));
-    sessions = sessions_new(&context);
+    sessions = sessions_new(&context, session_lifecycle_due);
     cr_assert_not_null(sessions);
 }
 

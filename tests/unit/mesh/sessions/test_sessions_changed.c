@@ -19,7 +19,7 @@ static void begin(void)
     config.client_address = config.gossip_address = config.forward_address = "h:1";
     config.sessions_max = 8;
     cr_assert(context_init(&context, &config));
-    sessions = sessions_new(&context);
+    sessions = sessions_new(&context, session_lifecycle_due);
     cr_assert_not_null(sessions);
     sessions_set_ready(sessions, true);
 }

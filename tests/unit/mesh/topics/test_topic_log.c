@@ -27,6 +27,11 @@ static struct sessions *sessions;
 static struct topics *topics;
 static uint8_t bytes[4096];
 
+static void ignore_owners(struct deadline *due)
+{
+    (void)due;
+}
+
 static void set_up(void)
 {
     mesh_config_defaults(&config);
@@ -37,8 +42,8 @@ static void set_up(void)
     cr_assert(context_init(&context, &config));
     context.now_ns = UINT64_C(1) << 40;
     timer_wheel_init(context.deadlines, context.now_ns);
-    sessions = sessions_new(&context);
-    topics = topics_new(&context, sessions);
+    sessions = sessions_new(&context, session_lifecycle_due);
+    topics = topics_new(&context, sessions, deadline_make(ignore_owners, NULL));
     cr_assert_not_null(topics);
     topics_member_joined(topics, PEER);
 }
@@ -184,11 +189,11 @@ Test(topic_log, that_took_over_are_believed_once_about_a_position)
 
 static void time_pass_ms(uint64_t ms)
 {
-    const struct deadline *due;
+    struct deadline *due;
     for (; ms > 0; ms -= 10) {
         context.now_ns += UINT64_C(10000000);
         while ((due = timer_wheel_next_due(context.deadlines, context.now_ns)) != NULL)
-            (void)topics_due(topics, due);
+            due->expire(due);
         topics_advance(topics);
         arena_clear(&context.scratch);
     }
@@ -263,7 +268,7 @@ Test(topic_log, whose_rules_are_many_do_not_stop_the_node)
         push_message(++position, path, 1);
     }
     push_rule(++position, RULES);
-    history_merge_sweep(topics);
+    topics->histories.sweep.expire(&topics->histories.sweep);
     uint32_t compared = 0;
     for (uint32_t i = 0; i < PATHS; i++) {
         snprintf(path, sizeof path, "chat/%u", i);
@@ -271,7 +276,7 @@ Test(topic_log, whose_rules_are_many_do_not_stop_the_node)
     }
     cr_assert_leq(compared, A_TURN, "%u", compared);
     for (uint32_t i = 0; i < PATHS; i++)
-        history_merge_sweep(topics);
+        topics->histories.sweep.expire(&topics->histories.sweep);
     for (uint32_t i = 0; i < PATHS; i++) {
         snprintf(path, sizeof path, "chat/%u", i);
         cr_assert_eq(history_find(topics, span_text(path))->rule_number, topics->rules.number);
@@ -310,11 +315,11 @@ Test(topic_log, whose_sessions_end_all_the_time_keep_no_topic)
     context.now_ns += 2000 * MS_NS;
     for (uint32_t i = 1; i <= SESSIONS; i++) {
         topics_update_owner(topics, (struct session_id){PEER, i}, TOPIC_OWNER_GONE);
-        orphans_on_timer(topics);
+        orphans_on_timer(&topics->sequencers.sweep);
     }
     cr_assert_lt(topics_count(topics), OTHERS + SESSIONS);
     for (uint32_t i = 0; i < SESSIONS; i++)
-        orphans_on_timer(topics);
+        orphans_on_timer(&topics->sequencers.sweep);
     cr_assert_eq(topics_count(topics), OTHERS);
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "mesh/node/context.h"
+#include "mesh/sessions/session_lifecycle.h"
 #include "mesh/topics/topics.h"
 #include "proto/kind.h"
 #include "proto/log.h"
@@ -23,6 +24,11 @@ static struct mesh_config config;
 static struct random numbers;
 static struct topic_entry logs[PEERS][ENTRIES];
 
+static void ignore_owners(struct deadline *due)
+{
+    (void)due;
+}
+
 static void board_open(struct board *board)
 {
     *board = (struct board){0};
@@ -33,8 +39,9 @@ static void board_open(struct board *board)
     cr_assert(context_init(&board->context, &config));
     board->context.now_ns = UINT64_C(1) << 40;
     timer_wheel_init(board->context.deadlines, board->context.now_ns);
-    board->sessions = sessions_new(&board->context);
-    board->topics = topics_new(&board->context, board->sessions);
+    board->sessions = sessions_new(&board->context, session_lifecycle_due);
+    board->topics =
+        topics_new(&board->context, board->sessions, deadline_make(ignore_owners, NULL));
     cr_assert_not_null(board->topics);
     for (uint64_t peer = 1; peer <= PEERS; peer++)
         topics_member_joined(board->topics, peer);
