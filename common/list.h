@@ -19,6 +19,14 @@ struct list {
     unsigned count;
 };
 
+static inline void *list_item_at(struct list_node *node, size_t offset)
+{
+    return node == NULL ? NULL : (char *)node - offset;
+}
+
+/* Like CONTAINER_OF, but returns NULL for NULL, so that it accepts `first` and `next`. */
+#define LIST_ITEM(node, type, member) ((type *)list_item_at(node, offsetof(type, member)))
+
 /* Returns whether the node is in the list. It must not be in any other list. */
 static inline bool list_has(const struct list *list, const struct list_node *node)
 {

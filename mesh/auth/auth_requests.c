@@ -3,13 +3,11 @@
 
 #include "mesh/base/hashmap.h"
 
-#define SLOT_NONE UINT32_MAX
-
 struct auth_requests {
     struct context *context;
     struct records *records; /* of struct auth_request */
     uint32_t sessions;
-    uint32_t *of_handler;     /* by session slot: slot of its first request + 1; 0: none */
+    struct list *of_handler;  /* by session slot */
     struct hashmap by_origin; /* -> slot */
 };
 
@@ -23,7 +21,7 @@ struct auth_requests *auth_requests_new(struct context *context, uint32_t sessio
         .context = context,
         .records = records_new(memory, sizeof(struct auth_request), AUTH_REQUESTS_MAX),
         .sessions = sessions,
-        .of_handler = memory_new(memory, MEMORY_TABLES, sessions * sizeof(uint32_t)),
+        .of_handler = memory_new(memory, MEMORY_TABLES, sessions * sizeof(struct list)),
     };
     hashmap_init(&table->by_origin, memory, MEMORY_TABLES, random_u64(&context->random));
     if (table->records == NULL || table->of_handler == NULL ||
@@ -42,7 +40,7 @@ void auth_requests_destroy(struct auth_requests **table)
     while (self->records != NULL && (request = records_next(self->records, request)) != NULL)
         timer_wheel_cancel(self->context->deadlines, &request->deadline);
     hashmap_clear(&self->by_origin);
-    memory_free(memory, MEMORY_TABLES, self->of_handler, self->sessions * sizeof(uint32_t));
+    memory_free(memory, MEMORY_TABLES, self->of_handler, self->sessions * sizeof(struct list));
     records_destroy(&self->records);
     memory_free(memory, MEMORY_TABLES, self, sizeof *self);
     *table = NULL;
@@ -56,26 +54,6 @@ static struct hashmap_key origin_key(uint64_t origin, uint64_t number)
 struct auth_request *auth_requests_at(struct auth_requests *table, uint32_t slot)
 {
     return records_at(table->records, slot);
-}
-
-static void link_request(struct auth_requests *table, struct auth_request *request)
-{
-    uint32_t *head = &table->of_handler[request->handler];
-    request->previous = SLOT_NONE;
-    request->next = *head == 0 ? SLOT_NONE : *head - 1;
-    if (*head != 0)
-        auth_requests_at(table, *head - 1)->previous = request->record.slot;
-    *head = request->record.slot + 1;
-}
-
-static void unlink_request(struct auth_requests *table, const struct auth_request *request)
-{
-    if (request->previous == SLOT_NONE)
-        table->of_handler[request->handler] = request->next == SLOT_NONE ? 0 : request->next + 1;
-    else
-        auth_requests_at(table, request->previous)->next = request->next;
-    if (request->next != SLOT_NONE)
-        auth_requests_at(table, request->next)->previous = request->previous;
 }
 
 struct auth_request *auth_requests_add(struct auth_requests *table, uint64_t origin,
@@ -95,7 +73,7 @@ struct auth_request *auth_requests_add(struct auth_requests *table, uint64_t ori
         .deadline = timer,
     };
     require(hashmap_put(&table->by_origin, origin_key(origin, number), slot));
-    link_request(table, request);
+    list_prepend(&table->of_handler[handler], &request->link);
     timer_wheel_set(table->context->deadlines, &request->deadline, ends_ns);
     return request;
 }
@@ -104,7 +82,7 @@ void auth_requests_release(struct auth_requests *table, struct auth_request *req
 {
     timer_wheel_cancel(table->context->deadlines, &request->deadline);
     hashmap_remove(&table->by_origin, origin_key(request->origin, request->number));
-    unlink_request(table, request);
+    list_remove(&table->of_handler[request->handler], &request->link);
     records_release(table->records, request);
 }
 
@@ -122,8 +100,7 @@ struct auth_request *auth_requests_of_origin(struct auth_requests *table, uint64
 
 struct auth_request *auth_requests_of_handler(struct auth_requests *table, uint32_t handler)
 {
-    uint32_t head = table->of_handler[handler];
-    return head == 0 ? NULL : auth_requests_at(table, head - 1);
+    return LIST_ITEM(table->of_handler[handler].first, struct auth_request, link);
 }
 
 struct auth_request *auth_requests_next(struct auth_requests *table,

@@ -17,7 +17,7 @@ struct auth_request {
     uint64_t local_handler; /* number of the registration, for its statistics (local_handlers.h) */
     uint64_t sent_ns;
     struct deadline deadline;
-    uint32_t next, previous; /* slots of requests to the same handler */
+    struct list_node link; /* among the requests to the same handler */
 };
 
 struct auth_requests;

@@ -8,8 +8,8 @@
 #include "proto/hash.h"
 
 struct login_queue {
-    uint32_t first, last; /* slots */
-    uint32_t running;     /* those that the daemon checks */
+    struct list waiting;
+    uint32_t running; /* those that the daemon checks */
 };
 
 struct pending_logins {
@@ -29,8 +29,6 @@ struct pending_logins *pending_logins_new(struct context *context, struct sessio
         .context = context,
         .sessions = sessions,
         .records = records_new(memory, sizeof(struct login), LOGINS_MAX),
-        .queues = {{.first = LOGIN_NONE, .last = LOGIN_NONE},
-                   {.first = LOGIN_NONE, .last = LOGIN_NONE}},
     };
     if (logins->records == NULL)
         pending_logins_destroy(&logins);
@@ -205,13 +203,7 @@ void pending_logins_enqueue(struct pending_logins *logins, struct login *login,
     require(login->state == LOGIN_BETWEEN_RULES);
     login->state = LOGIN_QUEUED;
     login->check = check;
-    login->next = LOGIN_NONE;
-    login->previous = queue->last;
-    if (queue->last == LOGIN_NONE)
-        queue->first = login->record.slot;
-    else
-        pending_logins_at(logins, queue->last)->next = login->record.slot;
-    queue->last = login->record.slot;
+    list_append(&queue->waiting, &login->link);
 }
 
 void pending_logins_dequeue(struct pending_logins *logins, struct login *login)
@@ -219,14 +211,7 @@ void pending_logins_dequeue(struct pending_logins *logins, struct login *login)
     struct login_queue *queue = &logins->queues[login->check];
     require(login->state == LOGIN_QUEUED);
     login->state = LOGIN_BETWEEN_RULES;
-    if (login->previous == LOGIN_NONE)
-        queue->first = login->next;
-    else
-        pending_logins_at(logins, login->previous)->next = login->next;
-    if (login->next == LOGIN_NONE)
-        queue->last = login->previous;
-    else
-        pending_logins_at(logins, login->next)->previous = login->previous;
+    list_remove(&queue->waiting, &login->link);
 }
 
 struct login *pending_logins_next_to_check(struct pending_logins *logins, enum login_check check)
@@ -234,9 +219,9 @@ struct login *pending_logins_next_to_check(struct pending_logins *logins, enum l
     static const uint32_t at_once[LOGIN_CHECKS] = {
         [LOGIN_PASSWORD] = MESH_PASSWORDS_AT_ONCE, [LOGIN_TOKEN] = MESH_TOKENS_AT_ONCE};
     struct login_queue *queue = &logins->queues[check];
-    if (queue->first == LOGIN_NONE || queue->running == at_once[check])
+    if (queue->waiting.count == 0 || queue->running == at_once[check])
         return NULL;
-    struct login *login = pending_logins_at(logins, queue->first);
+    struct login *login = CONTAINER_OF(queue->waiting.first, struct login, link);
     pending_logins_dequeue(logins, login);
     login->state = LOGIN_AT_CHECK;
     queue->running++;

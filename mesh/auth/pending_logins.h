@@ -7,8 +7,6 @@
 #include "mesh/base/records.h"
 #include "mesh/sessions/sessions.h"
 
-#define LOGIN_NONE UINT32_MAX
-
 enum {
     LOGINS_MAX = 1024, /* 21 MiB at most; 100 s of work for one thread that checks passwords */
     LOGINS_OF_ADDRESS_MAX = 256, /* a quarter: one address cannot keep the others out */
@@ -58,7 +56,7 @@ struct login {
     uint64_t ends_ns;          /* the end of all rules together */
     struct deadline deadline;  /* that, or the end of the present rule */
     uint64_t address;          /* a hash of the client's */
-    uint32_t next, previous;   /* QUEUED: slots of its neighbors */
+    struct list_node link;     /* QUEUED: in its queue */
     uint16_t principal_bytes, credentials_bytes, offered_bytes;
     uint8_t principal[PRINCIPAL_BYTES_MAX];
     uint8_t offered[LOGIN_OFFERED_BYTES_MAX];

@@ -33,9 +33,8 @@ struct room {
     uint32_t count, capacity;
     uint32_t users, slot, feed;
     bool is_watched;
-    bool is_noted;                /* changes were noted, and not all were taken */
-    bool is_listed;               /* in rooms->changed */
-    struct room *next, *previous; /* there */
+    bool is_noted;         /* changes were noted, and not all were taken */
+    struct list_node link; /* in rooms->changed */
     struct room *next_of_key;
     struct occupant *changed;
     uint32_t bytes;
@@ -352,27 +351,6 @@ bool presence_index_room_next_user(const struct room *room, uint32_t *cursor,
 
 /* ---- changes ---- */
 
-static void changed_list(struct room *room)
-{
-    struct presence_index *rooms = room->rooms;
-    room->previous = NULL;
-    room->next = rooms->changed;
-    if (room->next != NULL)
-        room->next->previous = room;
-    rooms->changed = room;
-    room->is_listed = true;
-}
-
-static void changed_unlist(struct room *room)
-{
-    if (!room->is_listed)
-        return;
-    *(room->previous == NULL ? &room->rooms->changed : &room->previous->next) = room->next;
-    if (room->next != NULL)
-        room->next->previous = room->previous;
-    room->is_listed = false;
-}
-
 static void note_change(struct occupant *occupant)
 {
     struct room *room = occupant->room;
@@ -382,7 +360,7 @@ static void note_change(struct occupant *occupant)
     occupant->next_changed = room->changed;
     room->changed = occupant;
     if (!room->is_noted)
-        changed_list(room);
+        list_prepend(&room->rooms->changed, &room->link);
     room->is_noted = true;
 }
 
@@ -415,16 +393,16 @@ void presence_index_unwatch(struct presence_index *rooms, struct room *room)
     while (presence_index_room_next_change(room, &user))
         continue;
     require(room->is_watched && room->rooms == rooms);
-    changed_unlist(room);
+    list_remove(&room->rooms->changed, &room->link);
     room->is_watched = false;
     room_release(room);
 }
 
 struct room *presence_index_next_changed(struct presence_index *rooms)
 {
-    struct room *room = rooms->changed;
+    struct room *room = LIST_ITEM(rooms->changed.first, struct room, link);
     if (room != NULL)
-        changed_unlist(room);
+        list_remove(&room->rooms->changed, &room->link);
     return room;
 }
 

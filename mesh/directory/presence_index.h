@@ -72,8 +72,8 @@ struct presence_index {
     struct slots slots, users; /* struct room, struct occupant */
     struct hashmap by_path, by_user;
     uint32_t entries;
-    uint64_t number;      /* the highest of any presence so far */
-    struct room *changed; /* watched rooms with changes that were not returned yet */
+    uint64_t number;     /* the highest of any presence so far */
+    struct list changed; /* watched rooms with changes that were not returned yet */
     struct occupant
         *gone; /* what presence_index_room_next_change returned last; freed by the next call */
 };

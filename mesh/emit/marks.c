@@ -52,12 +52,6 @@ bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, ui
     return mark.is_new;
 }
 
-uint64_t marks_get(const struct marks *marks, uint64_t origin)
-{
-    uint32_t at = find_origin(marks, origin);
-    return at < marks->count ? marks->all[at].seq : 0;
-}
-
 static struct mark *get_mark(struct marks *marks, struct memory *memory, uint64_t origin)
 {
     uint32_t at = find_origin(marks, origin);

@@ -33,9 +33,6 @@ struct marks {
 bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq,
                  bool is_continued);
 
-/* Returns the origin's mark; 0: none. */
-uint64_t marks_get(const struct marks *marks, uint64_t origin);
-
 /* Raises the origin's mark, as if everything up to `seq` had come. */
 void marks_raise(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq);
 

@@ -61,7 +61,7 @@ static bool is_replica_node(const struct failover *failover, uint8_t bucket, uin
 #define SWEEP_NS (1000 * MS_NS)
 
 struct session_replica {
-    struct session_replica *next, *previous; /* in its bucket */
+    struct list_node link; /* in its bucket */
     struct session_id session;
     uint64_t from; /* the node that sent it */
     uint64_t received_ns;
@@ -86,7 +86,7 @@ struct session_replicas {
     struct replica_lease *leases[RECORD_BUCKETS];
     struct slots slots;
     struct hashmap by_id;
-    struct session_replica *buckets[RECORD_BUCKETS];
+    struct list buckets[RECORD_BUCKETS];
     uint8_t next_bucket; /* of the sweep */
     struct deadline deadline;
 };
@@ -111,15 +111,14 @@ struct session_replicas *session_replicas_new(struct context *context, struct fa
     return replicas;
 }
 
+static struct session_replica *replica_of(struct list_node *link)
+{
+    return LIST_ITEM(link, struct session_replica, link);
+}
+
 static void drop_replica(struct session_replicas *replicas, struct session_replica *replica)
 {
-    struct session_replica **bucket = &replicas->buckets[session_replicas_bucket(replica->session)];
-    if (replica->previous == NULL)
-        *bucket = replica->next;
-    else
-        replica->previous->next = replica->next;
-    if (replica->next != NULL)
-        replica->next->previous = replica->previous;
+    list_remove(&replicas->buckets[session_replicas_bucket(replica->session)], &replica->link);
     hashmap_remove(&replicas->by_id, id_key(replica->session));
     replicas->context->counters[COUNTER_copies_held] = replicas->by_id.count;
     slots_remove(&replicas->slots, replica->slot);
@@ -150,8 +149,8 @@ void session_replicas_destroy(struct session_replicas **replicas)
     if (self == NULL)
         return;
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
-        while (self->buckets[i] != NULL)
-            drop_replica(self, self->buckets[i]);
+        while (self->buckets[i].count > 0)
+            drop_replica(self, replica_of(self->buckets[i].first));
         while (self->leases[i] != NULL)
             drop_lease(self, &self->leases[i]);
     }
@@ -192,11 +191,7 @@ static bool add_replica(struct session_replicas *replicas, uint64_t from,
         memory_free(memory, MEMORY_REPLICAS, replica, sizeof *replica + replica->bytes);
         return false;
     }
-    struct session_replica **bucket = &replicas->buckets[session_replicas_bucket(replica->session)];
-    replica->next = *bucket;
-    if (replica->next != NULL)
-        replica->next->previous = replica;
-    *bucket = replica;
+    list_prepend(&replicas->buckets[session_replicas_bucket(replica->session)], &replica->link);
     replicas->context->counters[COUNTER_copies_held] = replicas->by_id.count;
     if (!timer_wheel_is_set(&replicas->deadline))
         timer_wheel_set_flexible(replicas->context->deadlines, &replicas->deadline,
@@ -224,9 +219,9 @@ static void store_record(struct failover *failover, uint64_t from,
 
 static void drop_from_sender(struct session_replicas *replicas, uint8_t bucket, uint64_t from)
 {
-    struct session_replica *replica = replicas->buckets[bucket];
+    struct session_replica *replica = replica_of(replicas->buckets[bucket].first);
     while (replica != NULL) {
-        struct session_replica *next = replica->next;
+        struct session_replica *next = replica_of(replica->link.next);
         if (replica->from == from)
             drop_replica(replicas, replica);
         replica = next;
@@ -324,12 +319,12 @@ void session_replicas_end_matching(struct failover *failover, const struct filte
 {
     struct session_replicas *replicas = failover->replicas;
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
-        struct session_replica *next, *replica = replicas->buckets[i];
+        struct session_replica *next, *replica = replica_of(replicas->buckets[i].first);
         for (; replica != NULL; replica = next) {
             struct span rest = span_of(replica->group, replica->bytes), group;
             struct session_record record;
             enum error error;
-            next = replica->next;
+            next = replica_of(replica->link.next);
             if (peers_find(failover->env.peers, replica->from) == NULL &&
                 session_snapshot_next(&rest, &record, &group, &error) &&
                 session_snapshot_matches(failover, &record, filter, budget))
@@ -359,9 +354,9 @@ static void prune_leases(struct session_replicas *replicas, uint8_t bucket)
 {
     struct replica_lease **at = &replicas->leases[bucket];
     while (*at != NULL) {
-        const struct session_replica *replica = replicas->buckets[bucket];
+        const struct session_replica *replica = replica_of(replicas->buckets[bucket].first);
         while ((*at)->lost_ns != 0 && replica != NULL && replica->from != (*at)->from)
-            replica = replica->next;
+            replica = replica_of(replica->link.next);
         if ((*at)->lost_ns != 0 && replica == NULL)
             drop_lease(replicas, at);
         else
@@ -374,9 +369,9 @@ static void sweep_replicas(struct deadline *due)
 {
     struct failover *failover = due->owner;
     struct session_replicas *replicas = failover->replicas;
-    struct session_replica *replica = replicas->buckets[replicas->next_bucket];
+    struct session_replica *replica = replica_of(replicas->buckets[replicas->next_bucket].first);
     while (replica != NULL) {
-        struct session_replica *next = replica->next;
+        struct session_replica *next = replica_of(replica->link.next);
         if (!is_needed(failover, replica))
             drop_replica(replicas, replica);
         replica = next;
@@ -393,8 +388,8 @@ void session_replicas_check(const struct failover *failover)
     const struct session_replicas *replicas = failover->replicas;
     uint32_t listed = 0;
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
-        for (const struct session_replica *replica = replicas->buckets[i]; replica != NULL;
-             replica = replica->next) {
+        for (const struct session_replica *replica = replica_of(replicas->buckets[i].first);
+             replica != NULL; replica = replica_of(replica->link.next)) {
             require(find_replica(replicas, replica->session) == replica);
             require(session_replicas_bucket(replica->session) == i);
             listed++;

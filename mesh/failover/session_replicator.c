@@ -41,7 +41,7 @@ struct replica_node {
 };
 
 struct bucket {
-    uint32_t first, last; /* slots of sessions */
+    struct list members;
     uint32_t count, due;
     uint32_t round;      /* a record that was sent in an earlier one is due */
     uint64_t settled_ns; /* when all targets had all records of the round; 0: not yet */
@@ -72,8 +72,7 @@ struct session_replicator *session_replicator_new(struct context *context,
     replicator->has_new_members = true;
     replicator->deadline = deadline_make(wake_replicator, failover);
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++)
-        replicator->buckets[i] =
-            (struct bucket){.first = SESSION_NONE, .last = SESSION_NONE, .round = 1};
+        replicator->buckets[i] = (struct bucket){.round = 1};
     return replicator;
 }
 
@@ -97,42 +96,6 @@ static bool is_due(const struct bucket *bucket, const struct session *session)
     return session->replica.round != bucket->round || session->replica.change != session->change;
 }
 
-static void unlink_session(struct failover *failover, struct bucket *bucket,
-                           struct session *session)
-{
-    uint32_t next = session->replica.next, previous = session->replica.previous;
-    if (previous == SESSION_NONE)
-        bucket->first = next;
-    else
-        sessions_at(failover->env.sessions, previous)->replica.next = next;
-    if (next == SESSION_NONE)
-        bucket->last = previous;
-    else
-        sessions_at(failover->env.sessions, next)->replica.previous = previous;
-}
-
-static void link_first(struct failover *failover, struct bucket *bucket, struct session *session)
-{
-    session->replica.previous = SESSION_NONE;
-    session->replica.next = bucket->first;
-    if (bucket->first == SESSION_NONE)
-        bucket->last = session->slot;
-    else
-        sessions_at(failover->env.sessions, bucket->first)->replica.previous = session->slot;
-    bucket->first = session->slot;
-}
-
-static void link_last(struct failover *failover, struct bucket *bucket, struct session *session)
-{
-    session->replica.next = SESSION_NONE;
-    session->replica.previous = bucket->last;
-    if (bucket->last == SESSION_NONE)
-        bucket->first = session->slot;
-    else
-        sessions_at(failover->env.sessions, bucket->last)->replica.next = session->slot;
-    bucket->last = session->slot;
-}
-
 static void schedule_send(struct session_replicator *replicator, bool is_urgent)
 {
     struct context *context = replicator->context;
@@ -154,11 +117,11 @@ void session_replicator_changed(struct failover *failover, struct session *sessi
     if (was_due)
         return;
     if (session->replica.is_listed)
-        unlink_session(failover, bucket, session);
+        list_remove(&bucket->members, &session->replica.link);
     else
         bucket->count++;
     session->replica.is_listed = true;
-    link_first(failover, bucket, session);
+    list_prepend(&bucket->members, &session->replica.link);
     bucket->due++;
 }
 
@@ -341,15 +304,15 @@ static size_t send_record(struct failover *failover, const struct session *sessi
 /* Sends the record that has waited longest in its bucket. */
 static size_t send_first_due(struct failover *failover, struct bucket *bucket)
 {
-    struct session *session = sessions_at(failover->env.sessions, bucket->first);
+    struct session *session = CONTAINER_OF(bucket->members.first, struct session, replica.link);
     size_t bytes = send_record(failover, session);
     if (bytes == 0)
         return 0;
     session->replica.round = bucket->round;
     session->replica.change = session->change;
     bucket->due--;
-    unlink_session(failover, bucket, session);
-    link_last(failover, bucket, session);
+    list_remove(&bucket->members, &session->replica.link);
+    list_append(&bucket->members, &session->replica.link);
     return bytes;
 }
 
@@ -364,7 +327,7 @@ void session_replicator_ended(struct failover *failover, struct session *session
         (void)send_record(failover, session); /* the last chance */
     bucket->due -= is_due(bucket, session);
     bucket->count--;
-    unlink_session(failover, bucket, session);
+    list_remove(&bucket->members, &session->replica.link);
     session->replica.is_listed = false;
 }
 
@@ -492,12 +455,11 @@ void session_replicator_check(const struct failover *failover)
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
         const struct bucket *bucket = &failover->replicator->buckets[i];
         uint32_t count = 0, due = 0;
-        for (uint32_t slot = bucket->first; slot != SESSION_NONE; count++) {
-            const struct session *session = sessions_at(failover->env.sessions, slot);
+        for (struct list_node *at = bucket->members.first; at != NULL; at = at->next, count++) {
+            const struct session *session = CONTAINER_OF(at, struct session, replica.link);
             require(session->phase == SESSION_PHASE_OPEN && bucket_of(failover, session) == bucket);
             require(!is_due(bucket, session) || due == count); /* P1 */
             due += is_due(bucket, session);
-            slot = session->replica.next;
         }
         require(count == bucket->count && due == bucket->due);
     }

@@ -45,7 +45,7 @@ struct feed;
 
 struct watcher {
     struct feed *feed;
-    struct watcher *next, *previous; /* of the feed */
+    struct list_node of_feed;
     struct watcher *next_of_session;
     uint32_t session; /* slot */
     enum watcher_state state;
@@ -55,7 +55,7 @@ struct watcher {
 struct feed {
     struct room *room;
     uint32_t number; /* in `feeds` */
-    struct watcher *watchers;
+    struct list watchers;
     uint32_t states[WATCHER_STATES];
     struct deadline deadline;
     uint64_t notify_ns; /* when to send the changes; 0: there are none */
@@ -119,22 +119,22 @@ static void feed_end(struct presence *presence, struct feed *feed)
     memory_free(&presence->env.context->memory, MEMORY_TABLES, feed, sizeof *feed);
 }
 
+static struct watcher *watcher_of(struct list_node *link)
+{
+    return LIST_ITEM(link, struct watcher, of_feed);
+}
+
 /* Ends the watcher that the link points to; the link then points to the next one. */
 static void watcher_end(struct presence *presence, struct watcher **link)
 {
     struct watcher *watcher = *link;
     struct feed *feed = watcher->feed;
     *link = watcher->next_of_session;
-    if (watcher->next != NULL)
-        watcher->next->previous = watcher->previous;
-    if (watcher->previous != NULL)
-        watcher->previous->next = watcher->next;
-    else
-        feed->watchers = watcher->next;
+    list_remove(&feed->watchers, &watcher->of_feed);
     state_leave(watcher);
     presence->watchers->count--;
     memory_free(&presence->env.context->memory, MEMORY_TABLES, watcher, sizeof *watcher);
-    if (feed->watchers == NULL)
+    if (feed->watchers.count == 0)
         feed_end(presence, feed);
 }
 
@@ -241,7 +241,8 @@ static void broadcast_event(struct presence *presence, struct feed *feed, const 
                             .key = UINT32_MAX,
                             .policy = TOPIC_POLICY_OFF,
                             .is_end = true};
-    for (struct watcher *watcher = feed->watchers; watcher != NULL; watcher = watcher->next) {
+    for (struct watcher *watcher = watcher_of(feed->watchers.first); watcher != NULL;
+         watcher = watcher_of(watcher->of_feed.next)) {
         struct session *session = session_of(presence, watcher);
         if (watcher->state != state && watcher->state != other)
             continue;
@@ -264,7 +265,8 @@ static void update_size_class(struct presence *presence, struct feed *feed)
         presence_index_room_users(feed->room) > (was_large ? limit - limit / SHRUNK_SHARE : limit);
     if (feed->is_large == was_large)
         return;
-    for (struct watcher *watcher = feed->watchers; watcher != NULL; watcher = watcher->next) {
+    for (struct watcher *watcher = watcher_of(feed->watchers.first); watcher != NULL;
+         watcher = watcher_of(watcher->of_feed.next)) {
         if (gets_names(presence, watcher) == (watcher->state == WATCHER_COUNTED))
             state_set(watcher, WATCHER_WAITING);
     }
@@ -309,7 +311,8 @@ static void begin_lists(struct presence *presence, struct feed *feed)
     struct event event = event_of(feed, EVENT_ROOM_COUNTED);
     struct outgoing message = {
         .kind = KIND_EVENT, .schema = &event_schema, .fields = &event, .consumes_credit = true};
-    for (struct watcher *watcher = feed->watchers; watcher != NULL; watcher = watcher->next) {
+    for (struct watcher *watcher = watcher_of(feed->watchers.first); watcher != NULL;
+         watcher = watcher_of(watcher->of_feed.next)) {
         struct session *session = session_of(presence, watcher);
         if (watcher->state != WATCHER_WAITING || !has_capacity(session))
             continue;
@@ -329,12 +332,12 @@ static void begin_lists(struct presence *presence, struct feed *feed)
 /* Returns whether all recipients of the list have space for its next part, or have timed out. */
 static bool part_is_due(const struct presence *presence, const struct feed *feed)
 {
-    const struct watcher *watcher = feed->watchers;
+    const struct watcher *watcher = watcher_of(feed->watchers.first);
     if (presence->env.context->now_ns - feed->part_ns >= PART_LATE_NS)
         return true;
     while (watcher != NULL &&
            (watcher->state != WATCHER_LISTING || has_capacity(session_of(presence, watcher))))
-        watcher = watcher->next;
+        watcher = watcher_of(watcher->of_feed.next);
     return watcher == NULL;
 }
 
@@ -365,7 +368,8 @@ static void send_part(struct presence *presence, struct feed *feed)
                     WATCHER_LISTING, WATCHER_LISTING);
     if (!event.is_last)
         return;
-    for (struct watcher *watcher = feed->watchers; watcher != NULL; watcher = watcher->next) {
+    for (struct watcher *watcher = watcher_of(feed->watchers.first); watcher != NULL;
+         watcher = watcher_of(watcher->of_feed.next)) {
         if (watcher->state == WATCHER_LISTING)
             state_set(watcher, WATCHER_SYNCED);
     }
@@ -455,10 +459,8 @@ static bool watcher_add(struct presence *presence, const struct session *session
         memory_free(memory, MEMORY_TABLES, watcher, watcher == NULL ? 0 : sizeof *watcher);
         return false;
     }
-    *watcher = (struct watcher){.feed = feed, .next = feed->watchers, .session = session->slot};
-    if (feed->watchers != NULL)
-        feed->watchers->previous = watcher;
-    feed->watchers = watcher;
+    *watcher = (struct watcher){.feed = feed, .session = session->slot};
+    list_prepend(&feed->watchers, &watcher->of_feed);
     feed->states[watcher->state]++;
     presence->watchers->count++;
     *link = watcher;
@@ -557,9 +559,10 @@ void room_watchers_check(const struct presence *presence)
     uint32_t number = 0, watchers = 0;
     while ((feed = slots_next(&presence->watchers->feeds, &number)) != NULL) {
         uint32_t states[WATCHER_STATES] = {0};
-        for (const struct watcher *at = feed->watchers; at != NULL; at = at->next, watchers++)
+        for (const struct watcher *at = watcher_of(feed->watchers.first); at != NULL;
+             at = watcher_of(at->of_feed.next), watchers++)
             states[at->state]++;
-        require(feed->watchers != NULL && presence_index_room_feed(feed->room) == feed->number);
+        require(feed->watchers.count > 0 && presence_index_room_feed(feed->room) == feed->number);
         require(memcmp(states, feed->states, sizeof states) == 0);
         require(feed->part == 0 || states[WATCHER_LISTING] > 0);
         require(states[WATCHER_WAITING] + states[WATCHER_LISTING] == 0 || feed->list_ns != 0);

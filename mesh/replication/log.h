@@ -26,7 +26,7 @@ struct log {
     struct deadline compare; /* when to compare heads with a random peer */
     uint64_t compared;       /* the hash of all heads at the last comparison */
     uint32_t unchanged;      /* consecutive comparisons with the same hash */
-    struct replica *pulling; /* replicas that wait for an answer to a pull, see replica.h */
+    struct list pulling;     /* replicas that wait for an answer to a pull, see replica.h */
     bool is_held;            /* no pulls: a stream of higher priority is not complete */
     uint64_t correlation;    /* of this node's newest pull */
     uint8_t reads;           /* sent with each pull: struct log_pull */

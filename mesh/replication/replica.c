@@ -76,11 +76,7 @@ static void pull_begin(struct replica *replica, struct log *log)
 {
     replica->state = REPLICA_PULLING;
     replica->correlation = ++log->correlation;
-    replica->previous = NULL;
-    replica->next = log->pulling;
-    if (log->pulling != NULL)
-        log->pulling->previous = replica;
-    log->pulling = replica;
+    list_prepend(&log->pulling, &replica->link);
 }
 
 /* Ends the pull, if there is one. */
@@ -89,16 +85,14 @@ static void pull_end(struct replica *replica, struct log *log)
     if (replica->state != REPLICA_PULLING)
         return;
     replica->state = REPLICA_WAITING;
-    *(replica->previous == NULL ? &log->pulling : &replica->previous->next) = replica->next;
-    if (replica->next != NULL)
-        replica->next->previous = replica->previous;
+    list_remove(&log->pulling, &replica->link);
 }
 
 static bool is_busy(const struct log *log, uint64_t source)
 {
     uint32_t pulls = 0;
-    const struct replica *replica = log->pulling;
-    for (; replica != NULL; replica = replica->next)
+    const struct replica *replica = LIST_ITEM(log->pulling.first, struct replica, link);
+    for (; replica != NULL; replica = LIST_ITEM(replica->link.next, struct replica, link))
         pulls += replica->source == source ? 1 : 0;
     return pulls >= PULLS_PER_SOURCE;
 }

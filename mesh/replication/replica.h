@@ -33,15 +33,15 @@ struct replica {
     uint64_t known_head; /* the newest version known to exist; not below `have` */
     uint64_t witness;    /* a peer that has more of it than this node; 0: none */
     enum replica_state state;
-    bool is_complete;                /* was received once up to the head that was known first */
-    bool writer_can_reply;           /* the writer's link to this node was up, so it can reply */
-    bool writer_has_answered;        /* a pull, since it was last followed */
-    struct replica *next, *previous; /* PULLING: in the list log->pulling */
-    uint64_t source, correlation;    /* peer and correlation of the last pull */
-    uint32_t attempts;               /* pulls in a row that brought nothing */
-    bool in_snapshot;                /* the last chunk of a snapshot has not come yet */
-    uint64_t snapshot_head;          /* the lowest head that came with a chunk */
-    struct span cursor;              /* the last key so far, in the module's memory */
+    bool is_complete;             /* was received once up to the head that was known first */
+    bool writer_can_reply;        /* the writer's link to this node was up, so it can reply */
+    bool writer_has_answered;     /* a pull, since it was last followed */
+    struct list_node link;        /* PULLING: in the list log->pulling */
+    uint64_t source, correlation; /* peer and correlation of the last pull */
+    uint32_t attempts;            /* pulls in a row that brought nothing */
+    bool in_snapshot;             /* the last chunk of a snapshot has not come yet */
+    uint64_t snapshot_head;       /* the lowest head that came with a chunk */
+    struct span cursor;           /* the last key so far, in the module's memory */
     struct deadline retry;
     const struct ring *recent; /* the newest entries, to serve other nodes; may be NULL */
     uint32_t number;           /* in struct replica_set */

@@ -39,15 +39,13 @@ static struct session *take_slot(struct sessions *sessions, uint32_t slot, uint3
     if (slot == sessions->used)
         sessions->used++;
     else
-        sessions->first_free = session->next;
+        sessions->first_free = session->next_free;
     *session = (struct session){
         .slot = slot,
         .connection = connection,
         .phase = SESSION_PHASE_OPENING,
         .last_seen_ns = sessions->context->now_ns,
         .transport = sessions->transport,
-        .next = SESSION_NONE,
-        .previous = SESSION_NONE,
         .next_event = SESSION_NONE,
         .deadline = deadline_make(sessions->on_timer, sessions),
     };
@@ -134,7 +132,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
     sessions->opening -= session->phase == SESSION_PHASE_OPENING;
     sessions->arriving -= session->phase == SESSION_PHASE_ARRIVING;
     session->phase = SESSION_PHASE_FREE;
-    session->next = sessions->first_free;
+    session->next_free = sessions->first_free;
     sessions->first_free = session->slot;
 }
 
@@ -236,28 +234,13 @@ void session_table_update_permissions(struct sessions *sessions, struct session 
 
 void session_table_link(struct sessions *sessions, struct session *session)
 {
-    session->previous = sessions->last_open;
-    session->next = SESSION_NONE;
-    if (sessions->last_open == SESSION_NONE)
-        sessions->first_open = session->slot;
-    else
-        sessions->slots[sessions->last_open].next = session->slot;
-    sessions->last_open = session->slot;
-    sessions->open++;
+    list_append(&sessions->open, &session->link);
     session_table_principals_add(sessions, session);
 }
 
 void session_table_unlink(struct sessions *sessions, struct session *session)
 {
-    if (session->previous == SESSION_NONE)
-        sessions->first_open = session->next;
-    else
-        sessions->slots[session->previous].next = session->next;
-    if (session->next == SESSION_NONE)
-        sessions->last_open = session->previous;
-    else
-        sessions->slots[session->next].previous = session->previous;
-    sessions->open--;
+    list_remove(&sessions->open, &session->link);
     session_table_principals_remove(sessions, session);
     if (session->is_connection_lost)
         sessions->disconnected--;

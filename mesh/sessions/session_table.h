@@ -43,9 +43,9 @@ struct sessions {
     struct principals_chain *principals; /* private to session_table.c */
     uint32_t principals_mask;            /* number of chains - 1 */
     uint32_t capacity;
-    uint32_t used;                        /* slots from here on were never touched */
-    uint32_t first_free;                  /* linked by next */
-    uint32_t first_open, last_open, open; /* linked by next and previous */
+    uint32_t used;       /* slots from here on were never touched */
+    uint32_t first_free; /* linked by next_free */
+    struct list open;
     uint32_t connections_closing;
     uint32_t disconnected; /* number of open sessions without a connection */
     uint32_t opening, arriving;

@@ -127,8 +127,9 @@ struct session {
     uint64_t hello_correlation;
     uint64_t last_seen_ns; /* when its client last sent anything */
     struct session_rate rate;
-    uint64_t invalid_ns[2];  /* times of its last two invalid messages, newest first; 0: none */
-    uint32_t next, previous; /* slots, in the list of open or of free sessions */
+    uint64_t invalid_ns[2]; /* times of its last two invalid messages, newest first; 0: none */
+    struct list_node link;  /* among the open sessions */
+    uint32_t next_free;
     uint32_t next_of_principal, previous_of_principal; /* used by session_table.c */
     uint32_t next_event;
     uint64_t credential;         /* fingerprint of its credential (mesh_config.revoked); 0: none */
@@ -150,8 +151,8 @@ struct session {
     } handover;
     struct {
         bool is_listed;
-        uint32_t next, previous; /* slots, in the list of its bucket */
-        uint32_t round, change;  /* round and `change` when its record was last sent */
+        struct list_node link;  /* in its bucket */
+        uint32_t round, change; /* round and `change` when its record was last sent */
     } replica;
 };
 

@@ -16,15 +16,6 @@ struct history *history_of_key(const struct topics *topics, uint32_t key)
     return history_at(topic_tree_of_key(&topics->tree, key));
 }
 
-struct history *history_next_selected(const struct topics *topics, struct span selector,
-                                      struct span after)
-{
-    const struct topic *topic = topic_tree_next_selected(&topics->tree, selector, after);
-    while (topic != NULL && history_at(topic) == NULL)
-        topic = topic_tree_next_selected_after(&topics->tree, selector, topic);
-    return history_at(topic);
-}
-
 struct topic *history_message_after(const struct topics *topics, const struct history *history,
                                     const struct topic_version *version)
 {

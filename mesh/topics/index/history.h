@@ -103,10 +103,6 @@ static inline struct history *history_at(const struct topic *topic)
     return topic != NULL && topic->type == TREE_HISTORY ? topic->history : NULL;
 }
 
-/* Returns the first match after the path `after` (empty: from the start). O(topics in between). */
-struct history *history_next_selected(const struct topics *topics, struct span selector,
-                                      struct span after);
-
 /* Returns the history's first message or stub above that version; NULL: none. O(log topics). */
 struct topic *history_message_after(const struct topics *topics, const struct history *history,
                                     const struct topic_version *version);
