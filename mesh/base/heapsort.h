@@ -20,6 +20,36 @@ static inline void heapsort_swap(uint8_t *a, uint8_t *b, size_t item_bytes)
     memcpy(b, spare, item_bytes);
 }
 
+/* Moves the item at `at` down to its place in a max-heap. */
+static inline void heapsort_sift(uint8_t *heap, size_t count, size_t item_bytes, size_t at,
+                                 heapsort_compare *compare, const void *context)
+{
+    for (size_t child; (child = 2 * at + 1) < count; at = child) {
+        if (child + 1 < count &&
+            compare(heap + child * item_bytes, heap + (child + 1) * item_bytes, context) < 0)
+            child++;
+        if (compare(heap + at * item_bytes, heap + child * item_bytes, context) >= 0)
+            break;
+        heapsort_swap(heap + at * item_bytes, heap + child * item_bytes, item_bytes);
+    }
+}
+
+/* Selects the `limit` smallest items of a series (top-k), in O(log limit) per item. `offered` is the
+ * number of earlier calls, and `limit` is at least 1. Sort the kept items afterwards. */
+static inline void heapsort_offer(void *items, size_t limit, size_t item_bytes, size_t offered,
+                                  const void *item, heapsort_compare *compare)
+{
+    require(item_bytes <= HEAPSORT_ITEM_BYTES_MAX);
+    if (offered < limit) {
+        memcpy((uint8_t *)items + offered * item_bytes, item, item_bytes);
+        for (size_t at = limit / 2; offered == limit - 1 && at > 0; at--)
+            heapsort_sift(items, limit, item_bytes, at - 1, compare, NULL);
+    } else if (compare(items, item, NULL) > 0) {
+        memcpy(items, item, item_bytes);
+        heapsort_sift(items, limit, item_bytes, 0, compare, NULL);
+    }
+}
+
 /* Sorts the items in ascending order. */
 static inline void heapsort_items(void *items, size_t count, size_t item_bytes,
                                   heapsort_compare *compare, const void *context)
@@ -31,14 +61,7 @@ static inline void heapsort_items(void *items, size_t count, size_t item_bytes,
             root--;
         else
             heapsort_swap(heap, heap + --count * item_bytes, item_bytes);
-        for (size_t at = root, child; (child = 2 * at + 1) < count; at = child) {
-            if (child + 1 < count &&
-                compare(heap + child * item_bytes, heap + (child + 1) * item_bytes, context) < 0)
-                child++;
-            if (compare(heap + at * item_bytes, heap + child * item_bytes, context) >= 0)
-                break;
-            heapsort_swap(heap + at * item_bytes, heap + child * item_bytes, item_bytes);
-        }
+        heapsort_sift(heap, count, item_bytes, root, compare, context);
     }
 }
 

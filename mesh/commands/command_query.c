@@ -1,6 +1,7 @@
 /* command_query.c - rows are measured first, then written into a block of exactly that size. */
 #include "mesh/commands/command_query.h"
 
+#include "mesh/base/heapsort.h"
 #include "mesh/durable/durable.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/failover/session_replicator.h"
@@ -439,42 +440,10 @@ static bool sorts_after(const struct candidate *a, const struct candidate *b)
     return a->age > b->age;
 }
 
-static void sift_down(struct candidate *heap, uint32_t count, uint32_t at)
+static int compare_candidates(const void *a, const void *b, const void *context)
 {
-    struct candidate sinking = heap[at];
-    for (;;) {
-        uint32_t child = 2 * at + 1;
-        if (child + 1 < count && sorts_after(&heap[child + 1], &heap[child]))
-            child++;
-        if (child >= count || !sorts_after(&heap[child], &sinking))
-            break;
-        heap[at] = heap[child];
-        at = child;
-    }
-    heap[at] = sinking;
-}
-
-/* Fills the heap with max_rows candidates. A later one replaces the top if it sorts before it. */
-static void offer_candidate(struct candidate *heap, uint32_t max_rows, const struct candidate *next)
-{
-    if (next->age < max_rows) {
-        heap[next->age] = *next;
-        for (uint32_t at = max_rows / 2; next->age == max_rows - 1 && at > 0; at--)
-            sift_down(heap, max_rows, at - 1);
-    } else if (sorts_after(&heap[0], next)) {
-        heap[0] = *next;
-        sift_down(heap, max_rows, 0);
-    }
-}
-
-static void sort_heap(struct candidate *heap, uint32_t count)
-{
-    for (uint32_t left = count; left > 1; left--) {
-        struct candidate worst = heap[0];
-        heap[0] = heap[left - 1];
-        heap[left - 1] = worst;
-        sift_down(heap, left - 1, 0);
-    }
+    (void)context;
+    return sorts_after(a, b) ? 1 : -1;
 }
 
 /* Charges the sort to the filter budget. Returns false if that is spent. */
@@ -515,9 +484,9 @@ static bool order_by(struct commands *commands, struct span key, struct matching
             next.metric = count_inbox(commands, session);
         else if (!is_by_lag)
             (void)properties_find(&session->properties, key, &next.value);
-        offer_candidate(heap, max_rows, &next);
+        heapsort_offer(heap, max_rows, sizeof next, i, &next, compare_candidates);
     }
-    sort_heap(heap, max_rows);
+    heapsort_items(heap, max_rows, sizeof *heap, compare_candidates, NULL);
     for (uint32_t i = 0; i < max_rows; i++)
         page[i] = matching->ids[heap[i].age];
     memcpy(matching->ids, page, max_rows * sizeof *page);

@@ -1,6 +1,7 @@
 /* room_listings.c - lists the users of a room, and the largest rooms by heap selection. */
 #include "mesh/presence/room_listings.h"
 
+#include "mesh/base/heapsort.h"
 #include "mesh/directory/presence_index.h"
 #include "mesh/filter/filter.h"
 #include "proto/path.h"
@@ -49,20 +50,10 @@ static bool sorts_after(const struct room *a, const struct room *b)
     return order > 0 || (order == 0 && first.bytes > second.bytes);
 }
 
-/* Moves the room at `at` down to its place in a heap with the last room on top. */
-static void sift_down(const struct room **heap, uint32_t count, uint32_t at)
+static int compare_rooms(const void *a, const void *b, const void *context)
 {
-    const struct room *sinking = heap[at];
-    for (;;) {
-        uint32_t child = 2 * at + 1;
-        if (child + 1 < count && sorts_after(heap[child + 1], heap[child]))
-            child++;
-        if (child >= count || !sorts_after(heap[child], sinking))
-            break;
-        heap[at] = heap[child];
-        at = child;
-    }
-    heap[at] = sinking;
+    (void)context;
+    return sorts_after(*(const struct room *const *)a, *(const struct room *const *)b) ? 1 : -1;
 }
 
 /* Fills the heap with the first max_rows visible rooms that match. Returns how many match. */
@@ -77,29 +68,9 @@ static uint32_t select_rooms(const struct presence *presence, const struct sessi
             !sessions_is_permitted(presence->env.sessions, requester, PERMISSION_VIEW_ROOM,
                                    presence_index_room_path(room)))
             continue;
-        if (count < max_rows) {
-            heap[count] = room;
-            for (uint32_t at = max_rows / 2; count == max_rows - 1 && at > 0; at--)
-                sift_down(heap, max_rows, at - 1);
-        } else if (sorts_after(heap[0], room)) {
-            heap[0] = room;
-            sift_down(heap, max_rows, 0);
-        }
-        count++;
+        heapsort_offer(heap, max_rows, sizeof *heap, count++, &room, compare_rooms);
     }
     return count;
-}
-
-static void sort_heap(const struct room **heap, uint32_t count)
-{
-    for (uint32_t at = count / 2; at > 0; at--)
-        sift_down(heap, count, at - 1);
-    for (uint32_t left = count; left > 1; left--) {
-        const struct room *last = heap[0];
-        heap[0] = heap[left - 1];
-        heap[left - 1] = last;
-        sift_down(heap, left - 1, 0);
-    }
 }
 
 static void list_rooms(struct presence *presence, const struct session *requester,
@@ -127,7 +98,7 @@ static void list_rooms(struct presence *presence, const struct session *requeste
     }
     uint32_t total = select_rooms(presence, requester, selector, heap, limit);
     limit = limit < total ? limit : total;
-    sort_heap(heap, limit);
+    heapsort_items(heap, limit, sizeof *heap, compare_rooms, NULL);
     reply->result.total = total;
     size_t row_bytes = 4 + 16 + PATH_BYTES_MAX;
     if (limit == 0 ||
