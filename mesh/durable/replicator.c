@@ -5,6 +5,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
+#include "mesh/service_base/placement.h"
 
 enum {
     PLACED_AT_ONCE = 256,            /* about a millisecond of work */
@@ -20,28 +21,23 @@ static bool is_usable(const struct durable_peer *peer)
     return peer->is_member && peer->is_current && !peer->out.has_failed;
 }
 
-/* Ranks as session_replicas_rank does. Returns whether the bucket's targets have changed. */
+static bool is_eligible(const void *durable, uint64_t instance)
+{
+    const struct durable_peer *peer = durable_peer_of(durable, instance);
+    return peer != NULL && is_usable(peer);
+}
+
+/* Chooses the bucket's targets. Returns whether they have changed. */
 static bool rank_bucket(struct durable *durable, uint8_t bucket)
 {
-    struct durable_peer *ranked[TARGETS_OF_BUCKET_MAX] = {NULL}, *peer;
-    uint64_t weights[TARGETS_OF_BUCKET_MAX], hash = topic_path_hash(span_of(&bucket, 1));
-    uint32_t count = 0, limit = durable->env.context->config->copies_number;
+    struct durable_peer *ranked[TARGETS_OF_BUCKET_MAX] = {NULL};
+    uint64_t instances[TARGETS_OF_BUCKET_MAX];
+    uint32_t limit = durable->env.context->config->copies_number;
     require(limit <= TARGETS_OF_BUCKET_MAX);
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        uint64_t weight = topic_weight(hash, peer->instance);
-        uint32_t rank = count;
-        while (rank > 0 && weights[rank - 1] < weight)
-            rank--;
-        if (!is_usable(peer) || rank == limit)
-            continue;
-        count += count < limit;
-        for (uint32_t i = count - 1; i > rank; i--) {
-            weights[i] = weights[i - 1];
-            ranked[i] = ranked[i - 1];
-        }
-        weights[rank] = weight;
-        ranked[rank] = peer;
-    }
+    uint32_t count =
+        placement_rank(durable->env.peers, bucket, is_eligible, durable, instances, limit);
+    for (uint32_t i = 0; i < count; i++)
+        ranked[i] = durable_peer_of(durable, instances[i]);
     bool has_changed = memcmp(durable->targets[bucket].peers, ranked, sizeof ranked) != 0;
     memcpy(durable->targets[bucket].peers, ranked, sizeof ranked);
     durable->targets[bucket].count = count;

@@ -14,34 +14,18 @@
 #include "mesh/base/slots.h"
 #include "mesh/failover/session_snapshot.h"
 #include "mesh/node/peer_clock.h"
-#include "proto/topic.h"
+#include "mesh/service_base/placement.h"
+
+static bool is_other(const void *except, uint64_t instance)
+{
+    return instance != *(const uint64_t *)except;
+}
 
 uint32_t session_replicas_rank(const struct failover *failover, uint8_t bucket, uint64_t except,
                                uint64_t instances[], uint32_t limit)
 {
-    uint64_t weights[REPLICAS_RANKED_MAX];
-    uint64_t hash = topic_path_hash(span_of(&bucket, 1));
-    const struct node *node = NULL;
-    uint32_t count = 0;
-    require(limit <= REPLICAS_RANKED_MAX);
-    while ((node = peers_next(failover->env.peers, node)) != NULL) {
-        uint64_t weight = topic_weight(hash, node->instance);
-        uint32_t rank = count;
-        if (node->instance == except)
-            continue;
-        while (rank > 0 && weights[rank - 1] < weight)
-            rank--;
-        if (rank == limit)
-            continue;
-        count += count < limit;
-        for (uint32_t i = count - 1; i > rank; i--) {
-            weights[i] = weights[i - 1];
-            instances[i] = instances[i - 1];
-        }
-        weights[rank] = weight;
-        instances[rank] = node->instance;
-    }
-    return count;
+    _Static_assert((int)REPLICAS_RANKED_MAX <= (int)PLACEMENT_RANKED_MAX, "the ranking fits");
+    return placement_rank(failover->env.peers, bucket, is_other, &except, instances, limit);
 }
 
 /* Returns whether this node ranks as a replica node for the bucket's sessions on `except`. */
