@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "proto/hash.h"
+#include "proto/reader.h"
+#include "proto/writer.h"
 
 enum {
     LINKS_MAX = 16,
@@ -119,4 +121,30 @@ bool disk_sync_folder(const char *path)
         close(fd);
     errno = saved_errno;
     return is_kept;
+}
+
+size_t disk_seal(uint8_t *block, const char *magic, size_t body_bytes)
+{
+    struct writer writer;
+    memcpy(block, magic, DISK_MAGIC_BYTES);
+    writer_init(&writer, block + DISK_MAGIC_BYTES + body_bytes, sizeof(uint64_t));
+    writer_u64(&writer, disk_checksum(block, DISK_MAGIC_BYTES + body_bytes));
+    return body_bytes + DISK_SEAL_BYTES;
+}
+
+enum disk_seal disk_unseal(struct span file, const char *magic, struct span *body)
+{
+    struct reader reader;
+    for (size_t i = 0; i < file.bytes && i < DISK_MAGIC_BYTES; i++) {
+        if (file.data[i] != (uint8_t)magic[i])
+            return i == DISK_MAGIC_BYTES - 1 ? DISK_SEAL_OTHER_VERSION : DISK_SEAL_FOREIGN;
+    }
+    if (file.bytes < DISK_SEAL_BYTES)
+        return DISK_SEAL_DAMAGED;
+    size_t sum_at = file.bytes - sizeof(uint64_t);
+    reader_init(&reader, span_of(file.data + sum_at, sizeof(uint64_t)));
+    if (reader_u64(&reader) != disk_checksum(file.data, sum_at))
+        return DISK_SEAL_DAMAGED;
+    *body = span_of(file.data + DISK_MAGIC_BYTES, file.bytes - DISK_SEAL_BYTES);
+    return DISK_SEAL_VALID;
 }

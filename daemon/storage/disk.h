@@ -7,6 +7,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "proto/span.h"
+
 enum { DISK_ERRMSG_BYTES = 768, DISK_PATH_BYTES = 512 };
 
 /* pread, unless a test has replaced it to inject read errors. */
@@ -38,5 +40,15 @@ bool disk_replace(const char *path, const uint8_t *bytes, size_t count);
 
 /* Syncs the path's directory. Returns false with errno. */
 bool disk_sync_folder(const char *path);
+
+/* A sealed file has a magic (seven letters and a version digit), a body, and a checksum of both. */
+enum { DISK_MAGIC_BYTES = 8, DISK_SEAL_BYTES = DISK_MAGIC_BYTES + 8 };
+enum disk_seal { DISK_SEAL_VALID, DISK_SEAL_FOREIGN, DISK_SEAL_OTHER_VERSION, DISK_SEAL_DAMAGED };
+
+/* Seals the body that is at DISK_MAGIC_BYTES in the block. Returns the size of the file. */
+size_t disk_seal(uint8_t *block, const char *magic, size_t body_bytes);
+
+/* Checks a sealed file, and sets *body if it is valid. A truncated file is damaged. */
+enum disk_seal disk_unseal(struct span file, const char *magic, struct span *body);
 
 #endif

@@ -10,13 +10,6 @@
 
 #include "daemon/base/clock.h"
 #include "daemon/storage/disk.h"
-#include "proto/reader.h"
-#include "proto/writer.h"
-
-enum {
-    SHARED_FILE_MAGIC_BYTES = 8, /* "WEFTSHD" and the version */
-    SHARED_FILE_SUM_BYTES = 8,
-};
 
 static const char shared_file_magic[] = "WEFTSHD1";
 
@@ -26,31 +19,23 @@ static const char shared_file_magic[] = "WEFTSHD1";
 
 /* -- reading -- */
 
-/* A truncated file also fails the checksum. */
 bool shared_file_validate(struct shared_file *file, const char *path,
                           char errmsg[DISK_ERRMSG_BYTES])
 {
-    const size_t name_bytes = SHARED_FILE_MAGIC_BYTES - 1;
-    size_t compared = file->bytes < name_bytes ? file->bytes : name_bytes;
-    if (memcmp(file->block, shared_file_magic, compared) != 0)
+    enum disk_seal seal =
+        disk_unseal(span_of(file->block, file->bytes), shared_file_magic, &file->documents);
+    if (seal == DISK_SEAL_FOREIGN)
         return disk_fail(errmsg,
                          "%.400s is an unrelated file, which weftd would overwrite; give "
                          "shared.file its own path",
                          path);
-    if (file->bytes > name_bytes &&
-        file->block[name_bytes] != (uint8_t)shared_file_magic[name_bytes])
+    if (seal == DISK_SEAL_OTHER_VERSION)
         return disk_fail(errmsg,
                          "%.400s was written by a later version of weftd; start that "
                          "version, or " SHARED_FILE_MOVE,
                          path);
-    bool is_whole = file->bytes >= SHARED_FILE_MAGIC_BYTES + SHARED_FILE_SUM_BYTES;
-    size_t sum_at = is_whole ? file->bytes - SHARED_FILE_SUM_BYTES : 0;
-    struct reader reader;
-    reader_init(&reader, span_of(file->block + sum_at, SHARED_FILE_SUM_BYTES));
-    if (!is_whole || reader_u64(&reader) != disk_checksum(file->block, sum_at))
+    if (seal == DISK_SEAL_DAMAGED)
         return disk_fail(errmsg, "%.400s is damaged or truncated; " SHARED_FILE_MOVE, path);
-    file->documents =
-        span_of(file->block + SHARED_FILE_MAGIC_BYTES, sum_at - SHARED_FILE_MAGIC_BYTES);
     return true;
 }
 
@@ -118,17 +103,14 @@ void shared_file_clear(struct shared_file *file)
 bool shared_file_write(const char *path, struct span documents)
 {
     char target[DISK_PATH_BYTES];
-    size_t bytes = SHARED_FILE_MAGIC_BYTES + documents.bytes;
-    uint8_t *block = calloc(1, bytes + SHARED_FILE_SUM_BYTES);
+    size_t bytes = DISK_SEAL_BYTES + documents.bytes;
+    uint8_t *block = calloc(1, bytes);
     if (block == NULL)
         return false;
-    struct writer writer;
-    writer_init(&writer, block, bytes + SHARED_FILE_SUM_BYTES);
-    writer_span(&writer, span_of(shared_file_magic, SHARED_FILE_MAGIC_BYTES));
-    writer_span(&writer, documents);
-    writer_u64(&writer, disk_checksum(block, bytes));
-    bool is_written = disk_follow_links(path, target) &&
-                      disk_replace(target, block, bytes + SHARED_FILE_SUM_BYTES);
+    if (documents.bytes > 0)
+        memcpy(block + DISK_MAGIC_BYTES, documents.data, documents.bytes);
+    (void)disk_seal(block, shared_file_magic, documents.bytes);
+    bool is_written = disk_follow_links(path, target) && disk_replace(target, block, bytes);
     int saved_errno = errno;
     explicit_bzero(block, bytes);
     free(block);

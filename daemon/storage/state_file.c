@@ -21,8 +21,6 @@
 #define STATE_FILE_RETRY_NS (60 * CLOCK_S_NS) /* after a failed write, which is logged each time */
 
 enum {
-    STATE_FILE_MAGIC_BYTES = 8, /* "WEFTSTA" and the version */
-    STATE_FILE_SUM_BYTES = 8,
     STATE_FILE_BYTES_MIN = STATE_FILE_BYTES_MAX - MESH_PEERS_BYTES_MAX,
     STATE_FILE_SHUTDOWN_MS = 3000, /* a slower disk does not delay shutdown */
 };
@@ -34,40 +32,32 @@ static const char state_file_magic[] = "WEFTSTA1";
 size_t state_file_encode(const struct node_state *state, uint8_t bytes[STATE_FILE_BYTES_MAX])
 {
     struct writer writer;
-    writer_init(&writer, bytes, STATE_FILE_BYTES_MAX);
-    writer_span(&writer, span_of(state_file_magic, STATE_FILE_MAGIC_BYTES));
+    const size_t capacity = STATE_FILE_BYTES_MAX - DISK_SEAL_BYTES;
+    writer_init(&writer, bytes + DISK_MAGIC_BYTES, capacity);
     writer_u64(&writer, state->identity);
     writer_u8(&writer, state->is_clean);
     writer_u64(&writer, state->topics.mark);
     writer_u64(&writer, state->topics.bytes);
     writer_span(&writer, span_of(state->peers, state->peers_bytes));
-    writer_u64(&writer, disk_checksum(bytes, STATE_FILE_BYTES_MAX - writer.left));
-    return STATE_FILE_BYTES_MAX - writer.left;
+    return disk_seal(bytes, state_file_magic, capacity - writer.left);
 }
 
 enum state_file_status state_file_decode(struct span bytes, struct node_state *state)
 {
-    const size_t name_bytes = STATE_FILE_MAGIC_BYTES - 1;
-    size_t compared = bytes.bytes < name_bytes ? bytes.bytes : name_bytes;
+    struct span body = {0};
     struct reader reader;
+    enum disk_seal seal = disk_unseal(bytes, state_file_magic, &body);
     *state = (struct node_state){0};
-    if (compared > 0 && memcmp(bytes.data, state_file_magic, compared) != 0)
-        return STATE_FILE_FOREIGN;
-    if (bytes.bytes < STATE_FILE_BYTES_MIN || bytes.bytes > STATE_FILE_BYTES_MAX ||
-        bytes.data[name_bytes] != (uint8_t)state_file_magic[name_bytes])
-        return STATE_FILE_DAMAGED;
-    size_t sum_at = bytes.bytes - STATE_FILE_SUM_BYTES;
-    reader_init(&reader, span_of(bytes.data + sum_at, STATE_FILE_SUM_BYTES));
-    if (reader_u64(&reader) != disk_checksum(bytes.data, sum_at))
-        return STATE_FILE_DAMAGED;
-    reader_init(&reader,
-                span_of(bytes.data + STATE_FILE_MAGIC_BYTES, sum_at - STATE_FILE_MAGIC_BYTES));
+    if (seal != DISK_SEAL_VALID || bytes.bytes < STATE_FILE_BYTES_MIN ||
+        bytes.bytes > STATE_FILE_BYTES_MAX)
+        return seal == DISK_SEAL_FOREIGN ? STATE_FILE_FOREIGN : STATE_FILE_DAMAGED;
+    reader_init(&reader, body);
     state->identity = reader_u64(&reader);
     state->is_clean = reader_u8(&reader) == 1;
     state->topics.mark = reader_u64(&reader);
     state->topics.bytes = reader_u64(&reader);
     state->peers_bytes = reader.left;
-    memcpy(state->peers, bytes.data + sum_at - reader.left, reader.left);
+    memcpy(state->peers, body.data + body.bytes - reader.left, reader.left);
     return STATE_FILE_VALID;
 }
 
