@@ -5,17 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "daemon/http/api_values.h"
 #include "daemon/http/json_slice.h"
+#include "daemon/http/json_write.h"
 #include "proto/client.h"
 #include "proto/gossip.h"
 #include "proto/kind.h"
-
-/* Adds a comma and a string member. */
-static void add_text(struct bytebuf *out, const char *name, struct span text)
-{
-    bytebuf_printf(out, ",\"%s\":", name);
-    json_slice_add_text(out, text);
-}
 
 /* ---- nodes ---- */
 
@@ -33,21 +28,20 @@ void api_admin_render_members(struct bytebuf *out, const struct message *reply,
     struct span rows = reply->body;
     struct member_row row;
     enum error error;
-    const char *comma = "";
     (void)params;
-    bytebuf_printf(out, "\"members\":[");
+    json_write_open(out, "members", '[');
     while (schema_group_next(&member_row_schema, &rows, &row, &error)) {
-        bytebuf_printf(out, "%s{\"name\":", comma);
-        json_slice_add_text(out, row.name);
-        add_text(out, "zone", row.zone);
-        add_text(out, "version", row.version);
-        add_text(out, "address", row.address);
-        bytebuf_printf(out, ",\"state\":\"%s\",\"sessions\":%" PRIu32 ",\"isSelf\":%s}",
-                       row.state <= MEMBER_LEFT ? states[row.state] : "", row.sessions,
-                       row.is_self ? "true" : "false");
-        comma = ",";
+        json_write_open(out, NULL, '{');
+        json_write_text(out, "name", row.name);
+        json_write_text(out, "zone", row.zone);
+        json_write_text(out, "version", row.version);
+        json_write_text(out, "address", row.address);
+        json_write_text(out, "state", span_text(row.state <= MEMBER_LEFT ? states[row.state] : ""));
+        json_write_number(out, "sessions", row.sessions);
+        json_write_bool(out, "isSelf", row.is_self);
+        json_write_close(out, "}");
     }
-    bytebuf_printf(out, "]");
+    json_write_close(out, "]");
 }
 
 /* ---- sessions ---- */
@@ -68,24 +62,21 @@ static void add_session(struct bytebuf *out, const struct session_row *row, stru
     struct span properties = row->properties;
     struct property property;
     enum error error;
-    const char *comma = "";
-    bytebuf_printf(out, "{\"id\":\"%016" PRIx64 "-%016" PRIx64 "\",\"state\":\"%s\"",
-                   row->id.instance, row->id.serial,
-                   row->state <= SESSION_CLOSED ? states[row->state] : "");
-    add_text(out, "node", node);
-    bytebuf_printf(out, ",\"inboxMessages\":%" PRIu32 ",\"inboxBytes\":%" PRIu64,
-                   row->inbox_messages, row->inbox_bytes);
+    json_write_open(out, NULL, '{');
+    api_values_add_session(out, "id", row->id);
+    json_write_text(out, "state",
+                    span_text(row->state <= SESSION_CLOSED ? states[row->state] : ""));
+    json_write_text(out, "node", node);
+    json_write_number(out, "inboxMessages", row->inbox_messages);
+    json_write_number(out, "inboxBytes", row->inbox_bytes);
     if (row->expiry_s > 0)
-        bytebuf_printf(out, ",\"expiry\":%" PRIu64, (uint64_t)row->expiry_s * 1000);
-    bytebuf_printf(out, ",\"properties\":{");
+        json_write_number(out, "expiry", (uint64_t)row->expiry_s * 1000);
+    json_write_open(out, "properties", '{');
     while (schema_group_next(&property_schema, &properties, &property, &error)) {
-        bytebuf_printf(out, "%s", comma);
-        json_slice_add_text(out, property.key);
-        bytebuf_printf(out, ":");
-        json_slice_add_text(out, property.value);
-        comma = ",";
+        json_write_key(out, property.key);
+        json_write_text(out, NULL, property.value);
     }
-    bytebuf_printf(out, "}}");
+    json_write_close(out, "}}");
 }
 
 void api_admin_render_sessions(struct bytebuf *out, const struct message *reply,
@@ -96,20 +87,17 @@ void api_admin_render_sessions(struct bytebuf *out, const struct message *reply,
     struct node_answer node;
     struct session_row row;
     enum error error;
-    const char *comma = "";
     (void)params;
-    if (schema_decode(&result_schema, reply->fields, &result) == ERROR_OK)
-        bytebuf_printf(out, "\"total\":%" PRIu32 ",\"isComplete\":%s,", result.total,
-                       result.is_complete ? "true" : "false");
-    bytebuf_printf(out, "\"sessions\":[");
-    while (schema_group_next(&node_answer_schema, &nodes, &node, &error)) {
-        while (schema_group_next(&session_row_schema, &node.rows, &row, &error)) {
-            bytebuf_printf(out, "%s", comma);
-            add_session(out, &row, node.node);
-            comma = ",";
-        }
+    if (schema_decode(&result_schema, reply->fields, &result) == ERROR_OK) {
+        json_write_number(out, "total", result.total);
+        json_write_bool(out, "isComplete", result.is_complete);
     }
-    bytebuf_printf(out, "]");
+    json_write_open(out, "sessions", '[');
+    while (schema_group_next(&node_answer_schema, &nodes, &node, &error)) {
+        while (schema_group_next(&session_row_schema, &node.rows, &row, &error))
+            add_session(out, &row, node.node);
+    }
+    json_write_close(out, "]");
 }
 
 /* ---- changes ---- */
@@ -285,23 +273,22 @@ void api_admin_render_changed(struct bytebuf *out, const struct message *reply,
     struct result result = {0};
     struct node_answer node;
     enum error error;
-    const char *comma = "";
     bool is_one = !api_params_have(params, PARAM_FILTER);
     if (schema_decode(&result_schema, reply->fields, &result) != ERROR_OK)
         return;
-    bytebuf_printf(out,
-                   "\"matched\":%" PRIu32 ",\"applied\":%" PRIu32 ",\"failed\":%" PRIu32
-                   ",\"isComplete\":%s,\"nodes\":[",
-                   is_one ? 1 : result.matched, is_one ? 1 : result.applied, result.failed,
-                   is_one || result.is_complete ? "true" : "false");
+    json_write_number(out, "matched", is_one ? 1 : result.matched);
+    json_write_number(out, "applied", is_one ? 1 : result.applied);
+    json_write_number(out, "failed", result.failed);
+    json_write_bool(out, "isComplete", is_one || result.is_complete);
+    json_write_open(out, "nodes", '[');
     while (!is_one && schema_group_next(&node_answer_schema, &nodes, &node, &error)) {
-        bytebuf_printf(out, "%s{\"node\":", comma);
-        json_slice_add_text(out, node.node);
-        bytebuf_printf(
-            out, ",\"isOk\":%s,\"matched\":%" PRIu32 ",\"applied\":%" PRIu32 ",\"code\":\"%s\"}",
-            node.code == ERROR_OK ? "true" : "false", node.matched, node.applied,
-            error_name(node.code));
-        comma = ",";
+        json_write_open(out, NULL, '{');
+        json_write_text(out, "node", node.node);
+        json_write_bool(out, "isOk", node.code == ERROR_OK);
+        json_write_number(out, "matched", node.matched);
+        json_write_number(out, "applied", node.applied);
+        json_write_text(out, "code", span_text(error_name(node.code)));
+        json_write_close(out, "}");
     }
-    bytebuf_printf(out, "]");
+    json_write_close(out, "]");
 }

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "daemon/http/json_slice.h"
+#include "daemon/http/json_write.h"
 #include "proto/path.h"
 
 enum {
@@ -202,14 +203,15 @@ static void complete_batch(struct api_batch *batch)
     call->status = 200;
     call->has_not_run = true;
     bytebuf_reset(out);
-    bytebuf_printf(out, "{\"results\":[");
+    json_write_open(out, NULL, '{');
+    json_write_open(out, "results", '[');
     for (unsigned i = 0; i < batch->count; i++) {
         struct api_request *write = &batch->writes[i].request;
-        bytebuf_append(out, ",", i > 0);
         if (i >= batch->sent) {
             add_skipped(out, batch->fatal);
             continue;
         }
+        json_write_name(out, NULL);
         failed += write->status != 200;
         call->has_not_run = call->has_not_run && write->status != 200 && write->has_not_run;
         if (write->response.has_failed)
@@ -218,7 +220,9 @@ static void complete_batch(struct api_batch *batch)
             bytebuf_append(out, write->response.data, write->response.bytes - 1); /* no newline */
         bytebuf_clear(&write->response);
     }
-    bytebuf_printf(out, "],\"failed\":%u}\n", failed);
+    json_write_close(out, "]");
+    json_write_number(out, "failed", failed);
+    json_write_close(out, "}\n");
     api_sessions_withdraw(call);
     call->completed(call);
 }

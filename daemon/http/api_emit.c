@@ -1,12 +1,12 @@
 #include "daemon/http/api_emit.h"
 
-#include <inttypes.h>
 #include <sodium.h>
 #include <stdlib.h>
 
 #include "common/base64.h"
 #include "daemon/http/api_values.h"
 #include "daemon/http/json_slice.h"
+#include "daemon/http/json_write.h"
 #include "proto/value.h"
 
 /* The only header whose value is binary. In JSON it is base64. */
@@ -105,39 +105,36 @@ void api_emit_render(struct bytebuf *out, const struct message *reply,
     struct emit_result result;
     (void)params;
     if (schema_decode(&emit_result_schema, reply->fields, &result) == ERROR_OK)
-        bytebuf_printf(out, "\"dropped\":%" PRIu32, result.dropped);
+        json_write_number(out, "dropped", result.dropped);
 }
 
 static void add_headers(struct bytebuf *out, struct span groups)
 {
     struct emit_header header;
     enum error error;
-    const char *comma = "";
-    bytebuf_printf(out, ",\"headers\":[");
+    json_write_open(out, "headers", '[');
     while (schema_group_next(&emit_header_schema, &groups, &header, &error)) {
-        bytebuf_printf(out, "%s[", comma);
-        json_slice_add_text(out, header.name);
-        bytebuf_append(out, ",", 1);
+        json_write_open(out, NULL, '[');
+        json_write_text(out, NULL, header.name);
         if (span_equal(header.name, span_text(correlation)) || !span_is_text(header.value))
             api_values_add_base64(out, header.value);
         else
-            json_slice_add_text(out, header.value);
-        bytebuf_append(out, "]", 1);
-        comma = ",";
+            json_write_text(out, NULL, header.value);
+        json_write_close(out, "]");
     }
-    bytebuf_append(out, "]", 1);
+    json_write_close(out, "]");
 }
 
 void api_emit_add_delivery(struct bytebuf *out, const struct emit_delivery *delivery,
                            struct span value)
 {
-    bytebuf_printf(out, "{\"path\":");
-    json_slice_add_text(out, delivery->path);
-    if (!delivery->clears) {
-        bytebuf_append(out, ",", 1);
+    json_write_open(out, NULL, '{');
+    json_write_text(out, "path", delivery->path);
+    if (!delivery->clears)
         api_values_add(out, "value", delivery->type, value);
-    }
     if (delivery->headers.bytes > 0)
         add_headers(out, delivery->headers);
-    bytebuf_printf(out, "%s}", delivery->is_retained ? ",\"isRetained\":true" : "");
+    if (delivery->is_retained)
+        json_write_bool(out, "isRetained", true);
+    json_write_close(out, "}");
 }

@@ -8,6 +8,7 @@
 
 #include "common/units.h"
 #include "daemon/http/json_slice.h"
+#include "daemon/http/json_write.h"
 #include "proto/grant.h"
 
 enum {
@@ -212,35 +213,31 @@ static void add_grants(struct bytebuf *out, struct span lists)
     struct grant_list list;
     struct grant_value value;
     enum error error;
-    bytebuf_printf(out, ",\"grants\":{");
-    for (unsigned i = 0; schema_group_next(&grant_list_schema, &lists, &list, &error); i++) {
-        bytebuf_append(out, ",", i > 0);
-        json_slice_add_text(out, list.name);
-        bytebuf_append(out, ":[", 2);
-        for (unsigned k = 0; schema_group_next(&grant_value_schema, &list.values, &value, &error);
-             k++) {
-            bytebuf_append(out, ",", k > 0);
-            json_slice_add_text(out, value.value);
-        }
-        bytebuf_append(out, "]", 1);
+    json_write_open(out, "grants", '{');
+    while (schema_group_next(&grant_list_schema, &lists, &list, &error)) {
+        json_write_key(out, list.name);
+        json_write_open(out, NULL, '[');
+        while (schema_group_next(&grant_value_schema, &list.values, &value, &error))
+            json_write_text(out, NULL, value.value);
+        json_write_close(out, "]");
     }
-    bytebuf_append(out, "}", 1);
+    json_write_close(out, "}");
 }
 
 static void add_records(struct bytebuf *out, const char *name, struct span rows, bool with_grants)
 {
     struct grant_record record;
     enum error error;
-    bytebuf_printf(out, "\"%s\":[", name);
-    for (unsigned i = 0; schema_group_next(&grant_record_schema, &rows, &record, &error); i++) {
-        bytebuf_printf(out, "%s{\"principal\":", i > 0 ? "," : "");
-        json_slice_add_text(out, record.principal);
-        bytebuf_printf(out, ",\"revision\":%" PRIu64, record.revision);
+    json_write_open(out, name, '[');
+    while (schema_group_next(&grant_record_schema, &rows, &record, &error)) {
+        json_write_open(out, NULL, '{');
+        json_write_text(out, "principal", record.principal);
+        json_write_number(out, "revision", record.revision);
         if (with_grants)
             add_grants(out, record.grants);
-        bytebuf_append(out, "}", 1);
+        json_write_close(out, "}");
     }
-    bytebuf_append(out, "]", 1);
+    json_write_close(out, "]");
 }
 
 void api_grants_render_set(struct bytebuf *out, const struct message *reply,
@@ -249,7 +246,7 @@ void api_grants_render_set(struct bytebuf *out, const struct message *reply,
     struct result result;
     (void)params;
     if (schema_decode(&result_schema, reply->fields, &result) == ERROR_OK)
-        bytebuf_printf(out, "\"applied\":%" PRIu32 ",", result.applied);
+        json_write_number(out, "applied", result.applied);
     add_records(out, "stale", reply->body, false);
 }
 
@@ -258,8 +255,9 @@ void api_grants_render_list(struct bytebuf *out, const struct message *reply,
 {
     struct result result;
     (void)params;
-    if (schema_decode(&result_schema, reply->fields, &result) == ERROR_OK)
-        bytebuf_printf(out, "\"total\":%" PRIu32 ",\"more\":%s,", result.total,
-                       result.is_complete ? "false" : "true");
+    if (schema_decode(&result_schema, reply->fields, &result) == ERROR_OK) {
+        json_write_number(out, "total", result.total);
+        json_write_bool(out, "more", !result.is_complete);
+    }
     add_records(out, "records", reply->body, true);
 }

@@ -10,6 +10,7 @@
 #include "daemon/http/api_grants.h"
 #include "daemon/http/api_values.h"
 #include "daemon/http/json_slice.h"
+#include "daemon/http/json_write.h"
 #include "proto/client.h"
 #include "proto/kind.h"
 #include "proto/room.h"
@@ -17,36 +18,30 @@
 
 /* ---- members of responses ---- */
 
-static void add_named(struct bytebuf *out, const char *name, struct span text)
-{
-    bytebuf_printf(out, "\"%s\":", name);
-    json_slice_add_text(out, text);
-}
-
 #define VERSION_FORMAT "\"%" PRIu64 "-%016" PRIx64 "-%" PRIu64 "\""
 
-static void add_version(struct bytebuf *out, uint64_t term, uint64_t instance, uint64_t n)
+static void add_version(struct bytebuf *out, const char *name, uint64_t term, uint64_t instance,
+                        uint64_t n)
 {
-    bytebuf_printf(out, "\"version\":" VERSION_FORMAT, term, instance, n);
-}
-
-static void add_session(struct bytebuf *out, const char *name, struct session_id id)
-{
-    bytebuf_printf(out, "\"%s\":\"%016" PRIx64 "-%016" PRIx64 "\"", name, id.instance, id.serial);
+    json_write_name(out, name);
+    bytebuf_printf(out, VERSION_FORMAT, term, instance, n);
 }
 
 static void add_error(struct bytebuf *out, const struct api_error *failure)
 {
     struct span errmsg = failure->errmsg;
-    bytebuf_printf(out, "\"error\":{\"code\":\"%s\",\"message\":", error_name(failure->code));
-    json_slice_add_text(out,
-                        errmsg.bytes > 0 ? errmsg : span_text(error_description(failure->code)));
+    json_write_open(out, "error", '{');
+    json_write_text(out, "code", span_text(error_name(failure->code)));
+    json_write_text(out, "message",
+                    errmsg.bytes > 0 ? errmsg : span_text(error_description(failure->code)));
     if (failure->retry_after_ms > 0)
-        bytebuf_printf(out, ",\"retryAfter\":%" PRIu32, failure->retry_after_ms);
-    if (failure->line > 0)
-        bytebuf_printf(out, ",\"line\":%" PRIu32 ",\"column\":%" PRIu32, failure->line,
-                       failure->column);
-    bytebuf_printf(out, ",\"mayHaveRun\":%s}", failure->may_have_run ? "true" : "false");
+        json_write_number(out, "retryAfter", failure->retry_after_ms);
+    if (failure->line > 0) {
+        json_write_number(out, "line", failure->line);
+        json_write_number(out, "column", failure->column);
+    }
+    json_write_bool(out, "mayHaveRun", failure->may_have_run);
+    json_write_close(out, "}");
 }
 
 /* ---- topics ---- */
@@ -108,7 +103,7 @@ static void render_version(struct bytebuf *out, const struct message *reply,
     struct topic_result result;
     (void)params;
     if (schema_decode(&topic_result_schema, reply->fields, &result) == ERROR_OK)
-        add_version(out, result.term, result.instance, result.n);
+        add_version(out, "version", result.term, result.instance, result.n);
 }
 
 static const char *encode_remove(const struct api_params *params, struct api_message *message)
@@ -125,7 +120,7 @@ static void render_removed(struct bytebuf *out, const struct message *reply,
     struct topic_result result;
     (void)params;
     if (schema_decode(&topic_result_schema, reply->fields, &result) == ERROR_OK)
-        bytebuf_printf(out, "\"removed\":%" PRIu32, result.count);
+        json_write_number(out, "removed", result.count);
 }
 
 static const char *encode_keep(const struct api_params *params, struct api_message *message)
@@ -202,26 +197,21 @@ static const char *encode_rules(const struct api_params *params, struct api_mess
 
 static void add_author(struct bytebuf *out, const struct topic_row *row)
 {
-    bytebuf_printf(out, ",\"number\":%" PRIu64 ",\"time\":%" PRIu64, row->number, row->at_ms);
-    if (row->principal.bytes > 0) {
-        bytebuf_printf(out, ",");
-        add_named(out, "principal", row->principal);
-    }
-    if (!session_id_is_none(row->session)) {
-        bytebuf_printf(out, ",");
-        add_session(out, "session", row->session);
-    }
+    json_write_number(out, "number", row->number);
+    json_write_number(out, "time", row->at_ms);
+    if (row->principal.bytes > 0)
+        json_write_text(out, "principal", row->principal);
+    if (!session_id_is_none(row->session))
+        api_values_add_session(out, "session", row->session);
 }
 
 /* Begins a row's object with the members that rows and updates share. */
 static void begin_row(struct bytebuf *out, const struct topic_row *row)
 {
-    bytebuf_printf(out, "{");
-    add_named(out, "path", row->path);
-    bytebuf_printf(out, ",");
+    json_write_open(out, NULL, '{');
+    json_write_text(out, "path", row->path);
     api_values_add(out, "value", row->type, row->value);
-    bytebuf_printf(out, ",");
-    add_version(out, row->term, row->instance, row->n);
+    add_version(out, "version", row->term, row->instance, row->n);
     if (row->number > 0)
         add_author(out, row);
 }
@@ -230,22 +220,21 @@ static void add_row(struct bytebuf *out, const struct topic_row *row)
 {
     begin_row(out, row);
     if (row->ttl_ms > 0)
-        bytebuf_printf(out, ",\"ttl\":%" PRIu64, row->ttl_ms);
+        json_write_number(out, "ttl", row->ttl_ms);
     if (row->amended_ms > 0)
-        bytebuf_printf(out, ",\"amendedAt\":%" PRIu64, row->amended_ms);
-    bytebuf_append(out, "}", 1);
+        json_write_number(out, "amendedAt", row->amended_ms);
+    json_write_close(out, "}");
 }
 
 static void add_appended(struct bytebuf *out, const struct topic_update *update,
                          struct span appended)
 {
-    bytebuf_printf(out, "{");
-    add_named(out, "path", update->path);
-    bytebuf_printf(out, ",");
+    json_write_open(out, NULL, '{');
+    json_write_text(out, "path", update->path);
     api_values_add(out, "added", update->type, appended);
-    bytebuf_printf(out, ",\"from\":%" PRIu32 ",", update->from);
-    add_version(out, update->term, update->instance, update->n);
-    bytebuf_printf(out, "}");
+    json_write_number(out, "from", update->from);
+    add_version(out, "version", update->term, update->instance, update->n);
+    json_write_close(out, "}");
 }
 
 void api_routes_add_update(struct bytebuf *out, const struct topic_update *update,
@@ -267,12 +256,12 @@ void api_routes_add_update(struct bytebuf *out, const struct topic_update *updat
                                   .session = update->session};
     begin_row(out, &row);
     if (update->amends_term != 0)
-        bytebuf_printf(out, ",\"amends\":" VERSION_FORMAT "%s", update->amends_term,
-                       update->amends_instance, update->amends_n,
-                       update->is_erased ? ",\"isErased\":true" : "");
+        add_version(out, "amends", update->amends_term, update->amends_instance, update->amends_n);
+    if (update->amends_term != 0 && update->is_erased)
+        json_write_bool(out, "isErased", true);
     if (update->is_late)
-        bytebuf_printf(out, ",\"isLate\":true");
-    bytebuf_append(out, "}", 1);
+        json_write_bool(out, "isLate", true);
+    json_write_close(out, "}");
 }
 
 /* Writes the rows of FETCH as a list of that name. */
@@ -281,14 +270,10 @@ static void add_topics(struct bytebuf *out, const char *list, const struct messa
     struct span rows = reply->body;
     struct topic_row row;
     enum error error;
-    const char *comma = "";
-    bytebuf_printf(out, "\"%s\":[", list);
-    while (schema_group_next(&topic_row_schema, &rows, &row, &error)) {
-        bytebuf_printf(out, "%s", comma);
+    json_write_open(out, list, '[');
+    while (schema_group_next(&topic_row_schema, &rows, &row, &error))
         add_row(out, &row);
-        comma = ",";
-    }
-    bytebuf_printf(out, "]");
+    json_write_close(out, "]");
 }
 
 static void render_topics(struct bytebuf *out, const struct message *reply,
@@ -297,7 +282,7 @@ static void render_topics(struct bytebuf *out, const struct message *reply,
     struct topic_rows rows;
     (void)params;
     if (schema_decode(&topic_rows_schema, reply->fields, &rows) == ERROR_OK)
-        bytebuf_printf(out, "\"total\":%" PRIu32 ",", rows.total);
+        json_write_number(out, "total", rows.total);
     add_topics(out, "topics", reply);
 }
 
@@ -314,19 +299,18 @@ static void render_rules(struct bytebuf *out, const struct message *reply,
     struct span rows = reply->body;
     struct topic_row row;
     enum error error;
-    const char *comma = "";
     (void)params;
-    bytebuf_printf(out, "\"rules\":[");
+    json_write_open(out, "rules", '[');
     while (schema_group_next(&topic_row_schema, &rows, &row, &error)) {
-        bytebuf_printf(out, "%s{", comma);
-        add_named(out, "selector", row.path);
-        bytebuf_printf(out, ",\"last\":%" PRIu32, row.last);
+        json_write_open(out, NULL, '{');
+        json_write_text(out, "selector", row.path);
+        json_write_number(out, "last", row.last);
         if (row.age_ms > 0)
-            bytebuf_printf(out, ",\"age\":%" PRIu64, row.age_ms);
-        bytebuf_printf(out, ",\"authors\":%s}", row.authors ? "true" : "false");
-        comma = ",";
+            json_write_number(out, "age", row.age_ms);
+        json_write_bool(out, "authors", row.authors);
+        json_write_close(out, "}");
     }
-    bytebuf_printf(out, "]");
+    json_write_close(out, "]");
 }
 
 /* ---- requests ---- */
@@ -359,12 +343,13 @@ static void render_response(struct bytebuf *out, const struct message *reply,
     struct response response;
     if (schema_decode(&response_schema, reply->fields, &response) != ERROR_OK)
         return;
-    if (!api_params_have(params, PARAM_FILTER))
+    if (!api_params_have(params, PARAM_FILTER)) {
         api_values_add(out, "value", response.type, reply->body);
-    else
-        bytebuf_printf(out, "\"sent\":%" PRIu32 ",\"answered\":%" PRIu32 ",\"isComplete\":%s",
-                       response.sent, response.answered,
-                       response.outcome == ERROR_OK ? "true" : "false");
+    } else {
+        json_write_number(out, "sent", response.sent);
+        json_write_number(out, "answered", response.answered);
+        json_write_bool(out, "isComplete", response.outcome == ERROR_OK);
+    }
 }
 
 enum { PARTS_BYTES_MAX = 16 * 1024 * 1024 };
@@ -376,9 +361,8 @@ void api_routes_collect_part(struct bytebuf *parts, const struct message *messag
         return;
     if (parts->data == NULL)
         bytebuf_reset(parts);
-    bytebuf_printf(parts, "%s{", parts->bytes == 0 ? "" : ",");
-    add_session(parts, "session", part.session);
-    bytebuf_printf(parts, ",");
+    json_write_open(parts, NULL, '{');
+    api_values_add_session(parts, "session", part.session);
     bool may_have_run = error_may_have_run(part.outcome);
     if (part.outcome == ERROR_OK && message->body.bytes > PARTS_BYTES_MAX - parts->bytes)
         part = (struct part){.outcome = ERROR_LIMIT_REACHED,
@@ -389,16 +373,16 @@ void api_routes_collect_part(struct bytebuf *parts, const struct message *messag
         api_values_add(parts, "value", part.type, message->body);
     else
         add_error(parts, &failure);
-    bytebuf_printf(parts, "}");
+    json_write_close(parts, "}");
 }
 
 void api_routes_add_parts(struct bytebuf *out, const struct bytebuf *parts)
 {
     out->has_failed = out->has_failed || parts->has_failed;
-    bytebuf_printf(out, ",\"answers\":[");
+    json_write_open(out, "answers", '[');
     if (parts->bytes > 0)
         bytebuf_append(out, parts->data, parts->bytes);
-    bytebuf_printf(out, "]");
+    json_write_close(out, "]");
 }
 
 /* ---- rooms ---- */
@@ -431,22 +415,20 @@ static void render_count(struct bytebuf *out, const struct message *reply,
     struct result result;
     (void)params;
     if (schema_decode(&result_schema, reply->fields, &result) == ERROR_OK)
-        bytebuf_printf(out, "\"count\":%" PRIu32, result.total);
+        json_write_number(out, "count", result.total);
 }
 
 void api_routes_add_user(struct bytebuf *out, const struct room_user *user)
 {
-    bytebuf_printf(out, "{");
+    json_write_open(out, NULL, '{');
     if (user->principal.bytes > 0)
-        add_named(out, "principal", user->principal);
+        json_write_text(out, "principal", user->principal);
     else
-        add_session(out, "session", user->session);
-    bytebuf_printf(out, ",\"sessions\":%" PRIu32, user->sessions);
-    if (user->data.bytes > 0) {
-        bytebuf_printf(out, ",");
+        api_values_add_session(out, "session", user->session);
+    json_write_number(out, "sessions", user->sessions);
+    if (user->data.bytes > 0)
         api_values_add(out, "data", user->type, user->data);
-    }
-    bytebuf_printf(out, "}");
+    json_write_close(out, "}");
 }
 
 static void render_users(struct bytebuf *out, const struct message *reply,
@@ -455,15 +437,11 @@ static void render_users(struct bytebuf *out, const struct message *reply,
     struct span rows = reply->body;
     struct room_user user;
     enum error error;
-    const char *comma = "";
     render_count(out, reply, params);
-    bytebuf_printf(out, ",\"users\":[");
-    while (schema_group_next(&room_user_schema, &rows, &user, &error)) {
-        bytebuf_printf(out, "%s", comma);
+    json_write_open(out, "users", '[');
+    while (schema_group_next(&room_user_schema, &rows, &user, &error))
         api_routes_add_user(out, &user);
-        comma = ",";
-    }
-    bytebuf_printf(out, "]");
+    json_write_close(out, "]");
 }
 
 static void render_rooms(struct bytebuf *out, const struct message *reply,
@@ -472,16 +450,15 @@ static void render_rooms(struct bytebuf *out, const struct message *reply,
     struct span rows = reply->body;
     struct room_row room;
     enum error error;
-    const char *comma = "";
     render_count(out, reply, params);
-    bytebuf_printf(out, ",\"rooms\":[");
+    json_write_open(out, "rooms", '[');
     while (schema_group_next(&room_row_schema, &rows, &room, &error)) {
-        bytebuf_printf(out, "%s{", comma);
-        add_named(out, "room", room.room);
-        bytebuf_printf(out, ",\"users\":%" PRIu32 "}", room.users);
-        comma = ",";
+        json_write_open(out, NULL, '{');
+        json_write_text(out, "room", room.room);
+        json_write_number(out, "users", room.users);
+        json_write_close(out, "}");
     }
-    bytebuf_printf(out, "]");
+    json_write_close(out, "]");
 }
 
 /* ---- errors ---- */
@@ -590,9 +567,9 @@ struct api_error api_routes_error_of(const struct message *reply)
 
 void api_routes_add_error(struct bytebuf *out, const struct api_error *failure)
 {
-    bytebuf_printf(out, "{");
+    json_write_open(out, NULL, '{');
     add_error(out, failure);
-    bytebuf_printf(out, "}");
+    json_write_close(out, "}");
 }
 
 /* ---- the table ---- */

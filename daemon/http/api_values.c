@@ -9,6 +9,7 @@
 
 #include "common/base64.h"
 #include "daemon/http/json_slice.h"
+#include "daemon/http/json_write.h"
 #include "proto/value.h"
 
 /* Puts an integer or a double into the message. */
@@ -86,6 +87,7 @@ const char *api_values_encode(const struct api_params *params, uint8_t *type,
 
 void api_values_add_base64(struct bytebuf *out, struct span bytes)
 {
+    json_write_name(out, NULL);
     size_t room = sodium_base64_encoded_len(bytes.bytes, sodium_base64_VARIANT_ORIGINAL);
     char *text = malloc(room);
     if (text != NULL)
@@ -101,11 +103,11 @@ void api_values_add(struct bytebuf *out, const char *name, unsigned type, struct
 {
     if ((type == VALUE_JSON || type == VALUE_STRING) && value_validate(type, body) != NULL)
         type = VALUE_BINARY;
-    bytebuf_printf(out, "\"%s\":", name);
+    json_write_name(out, name);
     if (type == VALUE_JSON) {
         bytebuf_append(out, body.data, body.bytes);
     } else if (type == VALUE_STRING) {
-        json_slice_add_text(out, body);
+        json_write_text(out, NULL, body);
     } else if (type == VALUE_INT64 && body.bytes == 8) {
         int64_t number;
         memcpy(&number, body.data, sizeof number);
@@ -116,6 +118,12 @@ void api_values_add(struct bytebuf *out, const char *name, unsigned type, struct
         bytebuf_printf(out, isfinite(number) ? "%.17g" : "null", number);
     } else {
         api_values_add_base64(out, body);
-        bytebuf_printf(out, ",\"type\":\"binary\"");
+        json_write_text(out, "type", span_text("binary"));
     }
+}
+
+void api_values_add_session(struct bytebuf *out, const char *name, struct session_id id)
+{
+    json_write_name(out, name);
+    bytebuf_printf(out, "\"%016" PRIx64 "-%016" PRIx64 "\"", id.instance, id.serial);
 }

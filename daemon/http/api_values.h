@@ -16,4 +16,6 @@ void api_values_add(struct bytebuf *out, const char *name, unsigned type, struct
 /* Adds the bytes as a base64 string. */
 void api_values_add_base64(struct bytebuf *out, struct span bytes);
 
+void api_values_add_session(struct bytebuf *out, const char *name, struct session_id id);
+
 #endif

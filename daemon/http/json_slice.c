@@ -160,20 +160,3 @@ void json_slice_join_lines(struct bytebuf *out, size_t from)
     for (size_t i = from; i < out->bytes; i++) /* strings have none */
         text[i] = text[i] == '\n' || text[i] == '\r' ? ' ' : text[i];
 }
-
-void json_slice_add_text(struct bytebuf *out, struct span text)
-{
-    size_t from = 0;
-    bytebuf_append(out, "\"", 1);
-    for (size_t at = 0; at < text.bytes; at++) {
-        uint8_t c = text.data[at];
-        if (c >= 0x20 && c != '"' && c != '\\' && c != 0x7f)
-            continue;
-        bytebuf_append(out, text.data + from, at - from);
-        bytebuf_printf(out, c == '"' || c == '\\' ? "\\%c" : "\\u%04x", c);
-        from = at + 1;
-    }
-    if (text.bytes > 0) /* an empty span may have no data */
-        bytebuf_append(out, text.data + from, text.bytes - from);
-    bytebuf_append(out, "\"", 1);
-}

@@ -1,5 +1,5 @@
 /* json_slice.h - splits JSON into its parts without converting them, so that 64-bit numbers stay
- * exact, and writes JSON strings. The input must be valid: see value_fault.
+ * exact. The input must be valid: see value_fault.
  * Memory: parts point into the input. */
 #ifndef WEFT_DAEMON_HTTP_JSON_SLICE_H
 #define WEFT_DAEMON_HTTP_JSON_SLICE_H
@@ -27,8 +27,5 @@ bool json_slice_take_text(struct span value, uint8_t **texts, struct span *text)
 
 /* Replaces line breaks by spaces from that offset on. */
 void json_slice_join_lines(struct bytebuf *out, size_t from);
-
-/* Appends valid UTF-8 as a JSON string. */
-void json_slice_add_text(struct bytebuf *out, struct span text);
 
 #endif

@@ -9,6 +9,7 @@
 #include "daemon/base/clock.h"
 #include "daemon/http/api_emit.h"
 #include "daemon/http/json_slice.h"
+#include "daemon/http/json_write.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -217,7 +218,7 @@ static void add_rendered(struct sse_stream *stream, const struct local_delivery 
 static void add_loss(struct sse_stream *stream, struct span path, uint64_t count, bool is_unknown)
 {
     bytebuf_printf(&stream->out, "event: missed\ndata: {\"path\":");
-    json_slice_add_text(&stream->out, path);
+    json_write_text(&stream->out, NULL, path);
     bytebuf_printf(&stream->out, ",\"missed\":%" PRIu64 "%s}\n\n", count,
                    is_unknown ? ",\"isUnknown\":true" : "");
 }
@@ -263,7 +264,7 @@ static void add_gone(struct sse_stream *stream, const struct message *message)
         free(remove_cursor(stream, decoded.path));
     add_id(stream);
     bytebuf_printf(&stream->out, "event: gone\ndata: {\"path\":");
-    json_slice_add_text(&stream->out, decoded.path);
+    json_write_text(&stream->out, NULL, decoded.path);
     bytebuf_printf(&stream->out, ",\"reason\":\"%s\"}\n\n",
                    topic_unsubscribed_name(decoded.reason));
 }

@@ -72,8 +72,6 @@ static void add_user(struct bytebuf *out, const char *event, const struct room_u
 {
     if (out->bytes == 0)
         bytebuf_printf(out, "event: %s\ndata: {\"users\":[", event);
-    else
-        bytebuf_printf(out, ",");
     size_t from = out->bytes;
     api_routes_add_user(out, user);
     json_slice_join_lines(out, from);

@@ -1,6 +1,8 @@
 /* test_json_slice.c - JSON is taken apart and written. */
 #include "daemon/http/json_slice.h"
 
+#include "daemon/http/json_write.h"
+
 #include <criterion/criterion.h>
 #include <string.h>
 
@@ -81,7 +83,7 @@ Test(json_slice, texts_are_written_so_that_they_come_back)
     struct span decoded, given = span_of(all, sizeof all - 1);
     struct bytebuf page = {0};
     bytebuf_reset(&page);
-    json_slice_add_text(&page, given);
+    json_write_text(&page, NULL, given);
     struct span written = span_of((uint8_t *)page.data, page.bytes);
     cr_assert(written.bytes <= sizeof text);
     cr_expect(json_slice_text(written, text, &decoded) && span_equal(decoded, given));
