@@ -7,6 +7,7 @@
 #include "mesh/grants/grant_confirm.h"
 
 #include "mesh/base/records.h"
+#include "mesh/service_base/reply_tracker.h"
 #include "mesh/topics/write/grant_log.h"
 #include "proto/grant.h"
 #include "proto/hash.h"
@@ -35,8 +36,7 @@ struct pending_grants {
     size_t check_bytes, block_bytes;
     struct writer check, stale;
     uint64_t members_hash; /* of the current round */
-    uint64_t *awaited;     /* instances that have not confirmed */
-    uint32_t awaited_count, awaited_max;
+    struct reply_tracker replies;
     uint32_t enforcing, older; /* members that have confirmed with the records; that were skipped */
 };
 
@@ -47,19 +47,11 @@ bool grant_confirm_init(struct grants *grants)
     return grants->pending != NULL;
 }
 
-static void free_awaited(struct grants *grants, struct pending_grants *pending)
-{
-    memory_free(&grants->env.context->memory, MEMORY_QUEUES, pending->awaited,
-                pending->awaited_max * sizeof *pending->awaited);
-    pending->awaited = NULL;
-    pending->awaited_count = pending->awaited_max = 0;
-}
-
 static void release_pending(struct grants *grants, struct pending_grants *pending)
 {
     struct context *context = grants->env.context;
     timer_wheel_cancel(context->deadlines, &pending->retry);
-    free_awaited(grants, pending);
+    reply_tracker_clear(&pending->replies, &context->memory);
     memory_free(&context->memory, MEMORY_QUEUES, pending->block, pending->block_bytes);
     records_release(grants->pending, pending);
 }
@@ -167,20 +159,28 @@ static void succeed(struct grants *grants, struct pending_grants *pending)
         finish(grants, pending, &reply);
 }
 
+static const struct tracked_node *next_awaited(const struct pending_grants *pending,
+                                               const struct tracked_node *at)
+{
+    while ((at = reply_tracker_next(&pending->replies, at)) != NULL && at->state != REPLY_PENDING)
+        ;
+    return at;
+}
+
 static void time_out(struct grants *grants, struct pending_grants *pending)
 {
     struct strbuf reason;
-    const struct node *node =
-        pending->awaited_count == 0 ? NULL : peers_find(grants->env.peers, pending->awaited[0]);
+    const struct tracked_node *first = next_awaited(pending, NULL);
+    const struct node *node = first == NULL ? NULL : peers_find(grants->env.peers, first->instance);
     if (node == NULL) {
         grant_confirm_fail(grants, pending, span_text("the cluster's members are changing"));
         return;
     }
     strbuf_start(&reason, "no confirmation from node ");
     strbuf_add_span(&reason, peers_name(node));
-    if (pending->awaited_count > 1) {
+    if (pending->replies.waiting > 1) {
         strbuf_add(&reason, " and ");
-        strbuf_add_number(&reason, pending->awaited_count - 1);
+        strbuf_add_number(&reason, pending->replies.waiting - 1);
         strbuf_add(&reason, " more");
     }
     grant_confirm_fail(grants, pending, strbuf_span(&reason));
@@ -199,18 +199,11 @@ static uint64_t hash_members(const struct grants *grants)
 static bool begin_round(struct grants *grants, struct pending_grants *pending)
 {
     struct context *context = grants->env.context;
-    const struct peers *peers = grants->env.peers;
-    const struct node *node = NULL;
-    free_awaited(grants, pending);
-    pending->awaited =
-        memory_new(&context->memory, MEMORY_QUEUES, peers->used * sizeof *pending->awaited);
-    if (pending->awaited == NULL)
+    reply_tracker_clear(&pending->replies, &context->memory);
+    if (!reply_tracker_init(&pending->replies, grants->env.peers, NULL,
+                            sizeof(struct tracked_node)))
         return false;
-    pending->awaited_max = peers->used;
-    while ((node = peers_next(peers, node)) != NULL) {
-        if (node->instance != context->instance)
-            pending->awaited[pending->awaited_count++] = node->instance;
-    }
+    (void)reply_tracker_end(&pending->replies, context->instance, ERROR_OK);
     records_renumber(pending);
     pending->members_hash = hash_members(grants);
     pending->enforcing = pending->older = 0;
@@ -221,11 +214,9 @@ static bool begin_round(struct grants *grants, struct pending_grants *pending)
 /* Stops awaiting the older members. One that has just joined may not be known as such at first. */
 static void skip_older_members(struct grants *grants, struct pending_grants *pending)
 {
-    for (uint32_t i = pending->awaited_count; i > 0; i--) {
-        if (!grant_log_is_older(grants->env.topics, pending->awaited[i - 1]))
-            continue;
-        pending->awaited[i - 1] = pending->awaited[--pending->awaited_count];
-        pending->older++;
+    for (const struct tracked_node *at = NULL; (at = next_awaited(pending, at)) != NULL;) {
+        if (grant_log_is_older(grants->env.topics, at->instance))
+            pending->older += reply_tracker_end(&pending->replies, at->instance, ERROR_OK);
     }
 }
 
@@ -236,8 +227,8 @@ static void send_checks(struct grants *grants, const struct pending_grants *pend
                                .correlation = records_number(pending),
                                .schema = &grants_check_schema,
                                .fields = &fields};
-    for (uint32_t i = 0; i < pending->awaited_count; i++) {
-        const struct node *node = peers_find(grants->env.peers, pending->awaited[i]);
+    for (const struct tracked_node *at = NULL; (at = next_awaited(pending, at)) != NULL;) {
+        const struct node *node = peers_find(grants->env.peers, at->instance);
         const struct link *link = node == NULL ? NULL : peers_link(grants->env.peers, node);
         if (link == NULL || !link->forward_up || link->forward.bytes > LINK_BACKLOG_BYTES_MAX)
             continue;
@@ -254,7 +245,7 @@ static void send_checks(struct grants *grants, const struct pending_grants *pend
 static bool is_confirmed(const struct grants *grants, const struct pending_grants *pending)
 {
     const struct topics *topics = grants->env.topics;
-    if (pending->awaited_count > 0)
+    if (pending->replies.waiting > 0)
         return false;
     return 1 + pending->enforcing + pending->older >= grants->env.context->config->min_members &&
            !grant_log_is_collecting(topics) && !grant_store_is_suspended(topics) &&
@@ -265,7 +256,8 @@ static bool is_confirmed(const struct grants *grants, const struct pending_grant
 static void advance(struct grants *grants, struct pending_grants *pending)
 {
     struct context *context = grants->env.context;
-    bool is_new_round = pending->awaited == NULL || hash_members(grants) != pending->members_hash;
+    bool is_new_round =
+        pending->replies.nodes == NULL || hash_members(grants) != pending->members_hash;
     if (is_new_round && !begin_round(grants, pending)) {
         grant_confirm_fail(grants, pending, span_text("memory.queues is full"));
         return;
@@ -326,20 +318,6 @@ static enum error check_received(struct grants *grants, const struct node *node,
     return ERROR_OK;
 }
 
-static void write_acks_received(struct grants *grants, struct pending_grants *pending,
-                                uint64_t instance, bool is_joining)
-{
-    for (uint32_t i = 0; i < pending->awaited_count; i++) {
-        if (pending->awaited[i] != instance)
-            continue;
-        pending->awaited[i] = pending->awaited[--pending->awaited_count];
-        pending->enforcing += is_joining ? 0 : 1;
-        if (pending->awaited_count == 0)
-            advance(grants, pending);
-        return;
-    }
-}
-
 enum error grant_confirm_from_node(struct grants *grants, const struct node *node,
                                    const struct message *message)
 {
@@ -350,8 +328,11 @@ enum error grant_confirm_from_node(struct grants *grants, const struct node *nod
     if (message->kind == KIND_GRANTS_CHECK)
         return check_received(grants, node, message, fields.members_hash);
     struct pending_grants *pending = records_find(grants->pending, message->correlation);
-    if (pending != NULL) /* otherwise the write or the round has ended */
-        write_acks_received(grants, pending, node->instance, fields.is_joining);
+    if (pending == NULL || !reply_tracker_end(&pending->replies, node->instance, ERROR_OK))
+        return ERROR_OK; /* a duplicate, or the write or the round has ended */
+    pending->enforcing += fields.is_joining ? 0 : 1;
+    if (pending->replies.waiting == 0)
+        advance(grants, pending);
     return ERROR_OK;
 }
 
