@@ -162,7 +162,8 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
 static int find_level(const struct arrival *arrival, const struct recipient *recipient)
 {
     int level = -1;
-    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+    for (const struct selector_node *node = arrival->matches; node != NULL;
+         node = node->trie.next) {
         const struct emit_subscription *subscription =
             node->local == NULL
                 ? NULL
@@ -269,7 +270,8 @@ static bool is_addressed_to(const struct arrival *arrival, const struct recipien
         return true;
     if (has_other_attempt(arrival, &recipient->inbox.marks))
         return true;
-    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+    for (const struct selector_node *node = arrival->matches; node != NULL;
+         node = node->trie.next) {
         const struct emit_subscription *other =
             node->local == NULL
                 ? NULL
@@ -339,7 +341,8 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
         return 0;
     marks_add_retry(&emitter->marks, &emitter->env.context->memory, fields->origin, fields->seq);
     emitter->stamp++;
-    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+    for (const struct selector_node *node = arrival->matches; node != NULL;
+         node = node->trie.next) {
         if (node->local != NULL) {
             collect_listed(arrival, node->local, &matches);
             collect_all(emitter, &node->local->following, &matches);
@@ -362,7 +365,8 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
     if (is_expired(arrival))
         return 0;
     emitter->stamp++;
-    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+    for (const struct selector_node *node = arrival->matches; node != NULL;
+         node = node->trie.next) {
         if (node->local == NULL)
             continue;
         collect_listed(arrival, node->local, &matches);
@@ -396,7 +400,7 @@ static void deliver_missed(struct emitter *emitter, const struct retained_value 
 static void deliver_late(struct emitter *emitter, const struct retained_value *value)
 {
     const struct selector_node *node = interest_index_match(&emitter->index, value->path);
-    for (; node != NULL; node = node->next) {
+    for (; node != NULL; node = node->trie.next) {
         struct list_node *at = node->local == NULL ? NULL : node->local->listed.first;
         for (; at != NULL; at = at->next)
             replay_late_value(emitter, CONTAINER_OF(at, struct emit_subscription, of_selector),
@@ -418,7 +422,7 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
     }
     emitter->stamp++;
     const struct selector_node *node = interest_index_match(&emitter->index, change->path);
-    for (; node != NULL; node = node->next) {
+    for (; node != NULL; node = node->trie.next) {
         if (node->local != NULL) {
             collect_all(emitter, &node->local->listed, &matches);
             collect_all(emitter, &node->local->following, &matches);

@@ -123,13 +123,13 @@ static void release_node_interest(struct emitter *emitter, struct local_selector
 
 static struct local_selector *get_selector(struct emitter *emitter, struct span text)
 {
-    struct selector_node *node = interest_index_node(&emitter->index, text);
+    struct selector_node *node = selector_trie_get(&emitter->index.trie, text);
     if (node == NULL || node->local != NULL)
         return node == NULL ? NULL : node->local;
     struct local_selector *selector =
         memory_new(&emitter->env.context->memory, MEMORY_TABLES, sizeof *selector + text.bytes);
     if (selector == NULL) {
-        interest_index_prune(&emitter->index, node);
+        selector_trie_prune(&emitter->index.trie, node);
         return NULL;
     }
     selector->node = node;
@@ -144,7 +144,7 @@ static void free_if_unused(struct emitter *emitter, struct local_selector *selec
     if (selector == NULL || selector->references > 0 || selector->is_registered)
         return;
     selector->node->local = NULL;
-    interest_index_prune(&emitter->index, selector->node);
+    selector_trie_prune(&emitter->index.trie, selector->node);
     memory_free(&emitter->env.context->memory, MEMORY_TABLES, selector,
                 sizeof *selector + selector->bytes);
 }
@@ -205,9 +205,9 @@ static void free_subscription(struct emitter *emitter, struct emit_subscription 
     recipient->subscriptions_bytes -= (uint32_t)selector->bytes + subscription->group_bytes;
     hashmap_remove(&emitter->subscriptions.by_id, emit_key_of(recipient, subscription->id));
     slots_remove(&emitter->subscriptions.slots, subscription->number);
-    subscription_index_shapes_remove(shapes, emit_selector_text(selector));
+    shapes_remove(shapes, emit_selector_text(selector));
     if (recipient->subscriptions.count == 0)
-        subscription_index_shapes_session_left(shapes, recipient->session->slot);
+        shapes_session_left(shapes, recipient->session->slot);
     memory_free(&emitter->env.context->memory, MEMORY_TABLES, subscription,
                 sizeof *subscription + subscription->group_bytes);
     selector->references--;
@@ -232,7 +232,7 @@ static struct emit_subscription *new_subscription(struct emitter *emitter,
     struct shapes *shapes = &emitter->subscriptions.shapes;
     size_t bytes = sizeof(struct emit_subscription) + group.bytes;
     if (!has_capacity(emitter, recipient, group.bytes + text.bytes) ||
-        !subscription_index_shapes_add(shapes, recipient->session->slot, text))
+        !shapes_add(shapes, recipient->session->slot, text))
         return NULL;
     struct local_selector *selector = get_selector(emitter, text);
     struct emit_subscription *added =
@@ -240,7 +240,7 @@ static struct emit_subscription *new_subscription(struct emitter *emitter,
     if (added == NULL || !slots_add(&emitter->subscriptions.slots, added, &added->number)) {
         memory_free(memory, MEMORY_TABLES, added, bytes);
         free_if_unused(emitter, selector);
-        subscription_index_shapes_remove(shapes, text);
+        shapes_remove(shapes, text);
         return NULL;
     }
     require(hashmap_put(&emitter->subscriptions.by_id, emit_key_of(recipient, id), added->number));

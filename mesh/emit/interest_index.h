@@ -6,22 +6,17 @@
 #define WEFT_MESH_EMIT_INTEREST_INDEX_H
 
 #include "common/list.h"
+#include "mesh/base/selector_trie.h"
 #include "mesh/directory/directory.h"
 #include "mesh/directory/directory_shard.h"
 
 struct local_selector;
 
 struct selector_node {
-    struct selector_node *parent;
-    struct selector_node *any, *rest; /* the children `+` and two stars */
-    struct selector_node *next;       /* in the result of interest_index_match */
-    struct local_selector *local;     /* NULL: no session of this node has the selector */
-    struct list interests;            /* outside groups */
+    struct trie_node trie;
+    struct local_selector *local; /* NULL: no session of this node has the selector */
+    struct list interests;        /* outside groups */
     struct list groups;
-    uint32_t number;
-    uint32_t literals; /* the other children */
-    uint8_t bytes;
-    uint8_t segment[];
 };
 
 /* The subscriptions with one group name and selector. */
@@ -47,9 +42,9 @@ struct interest {
 
 struct interest_index {
     struct context *context;
-    struct slots nodes, groups;
-    struct hashmap by_segment, by_group;
-    struct selector_node *root;
+    struct selector_trie trie;
+    struct slots groups;
+    struct hashmap by_group;
     uint32_t count; /* of interests */
 };
 
@@ -61,19 +56,13 @@ void interest_index_clear(struct interest_index *index); /* no node may have `lo
  * never 0. */
 uint64_t interest_index_id(struct span group, struct span selector);
 
-/* Returns the node of a parsed selector, which it creates if necessary; NULL without memory. */
-struct selector_node *interest_index_node(struct interest_index *index, struct span selector);
-
-/* Frees the node and its ancestors as far as they are unused. */
-void interest_index_prune(struct interest_index *index, struct selector_node *node);
-
 /* Indexes a registration of either kind of interest. *interest stays NULL if there is nothing to
  * index. Returns false without memory. */
 bool interest_index_add(struct interest_index *index, const struct handler *handler,
                         struct interest **interest);
 void interest_index_remove(struct interest_index *index, struct interest *interest);
 
-/* Returns the nodes whose selectors match a parsed path, linked by `next` and valid until the next
+/* Returns the nodes whose selectors match a parsed path, linked by `trie.next` and valid until the next
  * call. A leading wildcard does not match a leading `$`. */
 struct selector_node *interest_index_match(struct interest_index *index, struct span path);
 

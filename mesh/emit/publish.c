@@ -366,7 +366,7 @@ static bool are_subscribers_behind(const struct emitter *emitter,
 {
     static const struct groups no_followers;
     struct batches_lag lag = {.followers = 0};
-    for (; matches != NULL; matches = matches->next) {
+    for (; matches != NULL; matches = matches->trie.next) {
         const struct local_selector *local = matches->local;
         if (local != NULL)
             fanout_add_lag(emitter->env.context->outbox,

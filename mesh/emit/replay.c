@@ -48,7 +48,8 @@ bool replay_reserve(struct emitter *emitter, struct recipient *recipient)
     if (replay == NULL)
         return false;
     replay->recipient = recipient;
-    hashmap_init_trusted(&replay->passed, memory, MEMORY_TABLES, emitter->index.by_segment.salt);
+    hashmap_init_trusted(&replay->passed, memory, MEMORY_TABLES,
+                         emitter->index.trie.by_segment.salt);
     recipient->replay = replay;
     move_replay(replay, &emitter->replays.ready); /* which frees it if it stays unused */
     return true;

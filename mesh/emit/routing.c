@@ -112,7 +112,8 @@ void routing_send_once(struct emitter *emitter, struct arrival *arrival)
 {
     uint64_t stamp = emitter->peers->stamp = ++emitter->stamp;
     bool is_local = false;
-    for (const struct selector_node *node = arrival->matches; node != NULL; node = node->next) {
+    for (const struct selector_node *node = arrival->matches; node != NULL;
+         node = node->trie.next) {
         is_local = is_local || has_local(node);
         for (const struct interest *interest = interest_of(node->interests.first); interest != NULL;
              interest = interest_of(interest->link.next)) {
@@ -267,7 +268,7 @@ static void route_entry(struct emitter *emitter, struct window_entry *entry)
     } else {
         const struct selector_node *node =
             interest_index_match(&emitter->index, emit_message_path(entry->message));
-        for (; node != NULL; node = node->next)
+        for (; node != NULL; node = node->trie.next)
             collect_node(emitter, entry, node);
     }
     send_selected(emitter, entry);
@@ -418,7 +419,7 @@ enum routing_obstacle routing_find_obstacle(struct emitter *emitter,
                                             uint64_t *instance)
 {
     enum routing_obstacle found = OBSTACLE_NONE;
-    for (; matches != NULL && found == OBSTACLE_NONE; matches = matches->next) {
+    for (; matches != NULL && found == OBSTACLE_NONE; matches = matches->trie.next) {
         found = search_list(emitter, &matches->interests, false, level, instance);
         for (struct list_node *at = matches->groups.first; at != NULL && found == OBSTACLE_NONE;
              at = at->next)

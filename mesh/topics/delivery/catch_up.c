@@ -265,15 +265,13 @@ static bool is_selected(struct topics *topics, const struct session *session,
     const struct subscriber *subscriber = subscriber_state_of(topics, session->slot);
     const struct subscription_node *found =
         subscription_index_of_path(&topics->subscriptions, history_path(history));
-    for (; found != NULL; found = found->next_found) {
-        for (int is_rest = found->is_exact ? 0 : 1; is_rest <= 1; is_rest++) {
-            const struct subscription_entry *at =
-                subscription_index_at(&topics->subscriptions, found, is_rest == 1, session->slot);
-            if (at != NULL && (beside == NULL || (at != beside && at->last == CATCH_UP_ALL &&
-                                                  subscriber_state_has_reached(
-                                                      subscriber, at, history_path(history)))))
-                return true;
-        }
+    for (; found != NULL; found = found->trie.next) {
+        const struct subscription_entry *at =
+            subscription_index_at(&topics->subscriptions, found, session->slot);
+        if (at != NULL && (beside == NULL ||
+                           (at != beside && at->last == CATCH_UP_ALL &&
+                            subscriber_state_has_reached(subscriber, at, history_path(history)))))
+            return true;
     }
     return false;
 }

@@ -366,13 +366,9 @@ void delivery_fanout(struct topics *topics, struct topic_message *message)
     topics->subscribers->changes++;
     if (message->append != NULL)
         topic_append_mark_late(topics, message->append);
-    for (; found != NULL; found = found->next_found) {
-        send_to_list(topics, found->rest, message);
-        send_to_groups(topics, &found->rest_groups, message);
-        if (found->is_exact) {
-            send_to_list(topics, found->exact, message);
-            send_to_groups(topics, &found->exact_groups, message);
-        }
+    for (; found != NULL; found = found->trie.next) {
+        send_to_list(topics, found->listed, message);
+        send_to_groups(topics, &found->groups, message);
     }
     if (topics->is_observed)
         notify_observer(topics, message);

@@ -49,14 +49,12 @@ bool subscriber_state_has_another(struct topics *topics, const struct subscriber
         return false;
     const struct subscription_node *found =
         subscription_index_of_path(&topics->subscriptions, path);
-    for (; found != NULL; found = found->next_found) {
-        for (int is_rest = found->is_exact ? 0 : 1; is_rest <= 1; is_rest++) {
-            const struct subscription_entry *at = subscription_index_at(
-                &topics->subscriptions, found, is_rest == 1, subscription->session);
-            if (at != NULL && at != subscription && at->number < below &&
-                subscriber_state_covers_topic(subscriber, at, path, is_end))
-                return true;
-        }
+    for (; found != NULL; found = found->trie.next) {
+        const struct subscription_entry *at =
+            subscription_index_at(&topics->subscriptions, found, subscription->session);
+        if (at != NULL && at != subscription && at->number < below &&
+            subscriber_state_covers_topic(subscriber, at, path, is_end))
+            return true;
     }
     return false;
 }
@@ -67,13 +65,11 @@ bool subscriber_state_receives(struct topics *topics, const struct session *sess
     const struct subscriber *subscriber = subscriber_state_of(topics, session->slot);
     const struct subscription_node *found =
         subscription_index_of_path(&topics->subscriptions, path);
-    for (; found != NULL; found = found->next_found) {
-        for (int is_rest = found->is_exact ? 0 : 1; is_rest <= 1; is_rest++) {
-            const struct subscription_entry *at =
-                subscription_index_at(&topics->subscriptions, found, is_rest == 1, session->slot);
-            if (at != NULL && subscriber_state_has_reached(subscriber, at, path))
-                return subscriber_state_may_read(topics, session, path);
-        }
+    for (; found != NULL; found = found->trie.next) {
+        const struct subscription_entry *at =
+            subscription_index_at(&topics->subscriptions, found, session->slot);
+        if (at != NULL && subscriber_state_has_reached(subscriber, at, path))
+            return subscriber_state_may_read(topics, session, path);
     }
     return false;
 }

@@ -49,8 +49,8 @@ static void remove_subscription(struct topics *topics, struct subscriber *subscr
     subscriber->subscriptions--;
     if (subscriber->first != NULL)
         return;
-    subscription_index_shapes_session_left(&topics->subscriptions.shapes,
-                                           (uint32_t)(subscriber - topics->subscribers->list));
+    shapes_session_left(&topics->subscriptions.shapes,
+                        (uint32_t)(subscriber - topics->subscribers->list));
     while (subscriber->dropped != NULL)
         subscriber_state_forget_dropped(topics, subscriber, &subscriber->dropped);
     catch_up_forget_all(topics, subscriber);

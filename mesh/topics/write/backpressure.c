@@ -22,11 +22,8 @@ static struct batches_lag lag_of(struct topics *topics, struct span path)
     const struct outbox *outbox = topics->context->outbox;
     const struct subscription_node *found =
         subscription_index_of_path(&topics->subscriptions, path);
-    for (; found != NULL; found = found->next_found) {
-        fanout_add_lag(outbox, &found->rest_groups, found->rest != NULL, &lag);
-        if (found->is_exact)
-            fanout_add_lag(outbox, &found->exact_groups, found->exact != NULL, &lag);
-    }
+    for (; found != NULL; found = found->trie.next)
+        fanout_add_lag(outbox, &found->groups, found->listed != NULL, &lag);
     return lag;
 }
 

@@ -35,12 +35,10 @@ static uint32_t count_found(struct span path, struct subscription_entry *all[], 
 {
     uint32_t found = 0;
     const struct subscription_node *node = subscription_index_of_path(&selections, path);
-    for (; node != NULL; node = node->next_found) {
-        for (int is_rest = 0; is_rest < 2; is_rest++) {
-            const struct subscription_entry *at = is_rest ? node->rest : node->exact;
-            for (; (is_rest || node->is_exact) && at != NULL; at = at->next_here, found++)
-                cr_assert(selector_matches(subscription_index_text(at), path));
-        }
+    for (; node != NULL; node = node->trie.next) {
+        const struct subscription_entry *at = node->listed;
+        for (; at != NULL; at = at->next_here, found++)
+            cr_assert(selector_matches(subscription_index_text(at), path));
     }
     uint32_t expected = 0;
     for (uint32_t i = 0; i < count; i++)
@@ -81,12 +79,12 @@ Test(subscription_index, leave_nothing_behind)
     struct subscription_entry *deep =
         subscription_index_add(&selections, 1, span_text("a/b/c/d/**"));
     struct subscription_entry *short_one = subscription_index_add(&selections, 1, span_text("a/b"));
-    uint32_t nodes = selections.nodes.count;
-    cr_assert_eq(nodes, 5, "the root and four segments");
+    uint32_t nodes = selections.trie.nodes.count;
+    cr_assert_eq(nodes, 6, "the root and five segments");
     subscription_index_remove(&selections, deep);
-    cr_assert_eq(selections.nodes.count, 3);
+    cr_assert_eq(selections.trie.nodes.count, 3);
     subscription_index_remove(&selections, short_one);
-    cr_assert_eq(selections.nodes.count, 1);
+    cr_assert_eq(selections.trie.nodes.count, 1);
 }
 
 Test(subscription_index, without_memory_are_unchanged)
@@ -96,7 +94,7 @@ Test(subscription_index, without_memory_are_unchanged)
     memory.limit[MEMORY_TABLES] = used + 200;
     cr_assert_null(subscription_index_add(&selections, 1, span_text("a/c/d/e/f/g/h/i/j")));
     cr_assert_eq(memory.used[MEMORY_TABLES], used);
-    cr_assert_eq(selections.nodes.count, 3);
+    cr_assert_eq(selections.trie.nodes.count, 3);
     subscription_index_check(&selections);
 }
 
@@ -128,7 +126,7 @@ Test(subscription_index, have_a_plus_in_so_many_different_places_at_most)
     cr_assert_eq(selections.shapes.count, SHAPES_MAX);
     const struct subscription_node *node =
         subscription_index_of_path(&selections, with_pluses(0, text));
-    for (; node != NULL; node = node->next_found)
+    for (; node != NULL; node = node->trie.next)
         found++;
     cr_assert_eq(found, SHAPES_MAX + PLACES + 1);
     subscription_index_check(&selections);
@@ -144,7 +142,6 @@ Test(subscription_index, leave_their_places_to_others)
     subscription_index_remove(&selections, last);
     cr_assert_not_null(subscription_index_add(&selections, 1, span_text("+/+/+/+/+/+/+/+")));
     cr_assert_null(subscription_index_add(&selections, 1, span_text("+/b/b/b/b/b/b/b/+")));
-    subscription_index_shapes_session_left(&selections.shapes,
-                                           1); /* the next session with its number begins anew */
+    shapes_session_left(&selections.shapes, 1); /* the next session with its number begins anew */
     cr_assert_not_null(subscription_index_add(&selections, 1, span_text("+/b/b/b/b/b/b/b/+")));
 }

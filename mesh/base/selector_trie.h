@@ -1,0 +1,49 @@
+/* selector_trie.h - finds the selectors that match a path, at a cost that depends on the path and
+ * the number of shapes (shapes.h), but not on the number of selectors. Each selector has one node.
+ * Memory: a node per distinct prefix, of the owner's size, zeroed at first. */
+#ifndef WEFT_MESH_BASE_SELECTOR_TRIE_H
+#define WEFT_MESH_BASE_SELECTOR_TRIE_H
+
+#include "mesh/base/hashmap.h"
+#include "mesh/base/slots.h"
+
+/* The first member of the owner's node type. The functions take and return that type. */
+struct trie_node {
+    struct trie_node *parent;
+    struct trie_node *any, *rest; /* the children `+` and two stars */
+    void *next;                   /* in the result of selector_trie_match */
+    struct hashmap_key key;       /* of a literal, in by_segment */
+    uint32_t number;
+    uint32_t literals; /* the other children */
+};
+
+/* Returns whether the owner has stored anything at the node. */
+typedef bool trie_is_used_fn(const void *node);
+
+struct selector_trie {
+    struct slots nodes;
+    struct hashmap by_segment;
+    struct trie_node *root;
+    size_t node_bytes;
+    trie_is_used_fn *is_used;
+};
+
+/* Initializes an empty trie. Returns false without memory; it must still be cleared. */
+bool selector_trie_init(struct selector_trie *trie, struct memory *memory, enum memory_kind kind,
+                        uint64_t salt, size_t node_bytes, trie_is_used_fn *is_used);
+void selector_trie_clear(struct selector_trie *trie);
+
+/* Returns the node of a parsed selector, or NULL. */
+void *selector_trie_find(const struct selector_trie *trie, struct span selector);
+
+/* Returns that node, which it creates if necessary; NULL without memory. Use it or prune it. */
+void *selector_trie_get(struct selector_trie *trie, struct span selector);
+
+/* Frees the node and its ancestors as far as they are unused. */
+void selector_trie_prune(struct selector_trie *trie, void *start);
+
+/* Returns the used nodes that match a parsed path, linked by `next` and valid until the next call.
+ * With hides_dollar, a leading wildcard does not match a leading `$`, as in MQTT. */
+void *selector_trie_match(struct selector_trie *trie, struct span path, bool hides_dollar);
+
+#endif
