@@ -28,6 +28,7 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 22, will_value, BYTES, OPTIONAL, WILL_VALUE_BYTES_MAX),
     FIELD(client_hello, 23, will_delay_s, UINT, OPTIONAL, UINT32_MAX),
     FIELD(client_hello, 24, window, UINT, OPTIONAL, UINT16_MAX),
+    FIELD(client_hello, 25, closes_at_limit, BOOL, OPTIONAL, 0),
 };
 SCHEMA(client_hello);
 

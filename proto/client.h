@@ -29,9 +29,6 @@ enum {
 /* `environment` of the sessions that a node uses for its HTTP API. */
 #define ENVIRONMENT_OF_CALLS "HTTP API"
 
-/* `environment` of the only MQTT version in which a node can refuse a publish. */
-#define ENVIRONMENT_OF_MQTT_5 "MQTT 5.0"
-
 /* KIND_HELLO, the first message on a connection. Opens a session, or resumes the one that `session`
  * and `token` name. Body: groups of struct property that the client offers. */
 struct client_hello {
@@ -57,7 +54,8 @@ struct client_hello {
     struct span will;      /* one group of struct emit, performed if the connection is lost */
     struct span will_value;
     uint32_t will_delay_s;
-    uint16_t window; /* unacknowledged deliveries allowed; 0: 1,024 */
+    uint16_t window;      /* unacknowledged deliveries allowed; 0: 1,024 */
+    bool closes_at_limit; /* from a front end whose protocol cannot refuse a single message */
 };
 
 /* KIND_WELCOME, the answer to HELLO. Body: groups of struct node_address: all known members, this

@@ -53,3 +53,22 @@ FIELDS(emit_ack) = {
     FIELD(emit_ack, 4, key, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA_COMPILED(emit_ack); /* each acknowledged delivery */
+
+bool emit_refusal_closes(unsigned code, bool closes_at_limit)
+{
+    switch (code) {
+    case ERROR_OK:
+    case ERROR_ACCESS_DENIED:
+    case ERROR_DENIED:
+    case ERROR_INVALID_PATH:
+    case ERROR_TOPIC_EXISTS_MISMATCH:
+    case ERROR_INVALID_ARGUMENT:
+    case ERROR_VERSION_MISMATCH:
+        return false;
+    case ERROR_LIMIT_REACHED:
+    case ERROR_OVERLOADED:
+        return closes_at_limit;
+    default: /* such as OUTCOME_UNKNOWN and CLUSTER_ROUTING: a retry may succeed */
+        return true;
+    }
+}

@@ -75,4 +75,10 @@ extern const struct schema emit_result_schema;
 extern const struct schema emit_delivery_schema;
 extern const struct schema emit_ack_schema;
 
+/* Returns whether a front end whose clients resend only after a reconnect, as in MQTT, closes the
+ * connection after this result instead of acknowledging the message. The core must then refuse the
+ * connection's later messages, which would overtake the resent one. Permanent failures are
+ * acknowledged, or they would be resent forever. closes_at_limit: as in HELLO. */
+bool emit_refusal_closes(unsigned code, bool closes_at_limit);
+
 #endif

@@ -246,27 +246,23 @@ static enum mqtt_reason reason_of_error(unsigned code)
     case ERROR_INVALID_ARGUMENT:
     case ERROR_VERSION_MISMATCH:
         return MQTT_IMPLEMENTATION_ERROR;
-    default: /* such as OUTCOME_UNKNOWN and CLUSTER_ROUTING: a retry may succeed */
+    default:
         return MQTT_SERVER_BUSY;
     }
 }
 
-/* Clients resend only after a reconnect, so a transient failure closes the connection without an
- * acknowledgment. Before version 5 a permanent one is acknowledged, or it would be resent
- * forever. */
 void mqtt_inbound_on_answer(struct mqtt_session *session, uint64_t serial, enum error code,
                             struct span text)
 {
     const struct mqtt_replies *replies = &session->replies;
-    enum mqtt_reason reason = code == ERROR_OK ? MQTT_SUCCESS : reason_of_error(code);
     if ((uint32_t)serial - replies->first >= replies->end - replies->first)
         return;
-    if (reason != MQTT_SUCCESS && reply_at(replies, (uint32_t)serial)->type == MQTT_PUBCOMP)
-        reason = MQTT_SERVER_BUSY;
+    if (code != ERROR_OK && reply_at(replies, (uint32_t)serial)->type == MQTT_PUBCOMP)
+        code = ERROR_OUTCOME_UNKNOWN; /* PUBCOMP cannot report a failure */
+    enum mqtt_reason reason = code == ERROR_OK ? MQTT_SUCCESS : reason_of_error(code);
     if (reason != MQTT_SUCCESS)
         report_rejection(session, reason, text);
-    if (reason == MQTT_SERVER_BUSY ||
-        (reason == MQTT_QUOTA_EXCEEDED && session->version != MQTT_V5))
+    if (emit_refusal_closes(code, session->version != MQTT_V5))
         mqtt_output_end(session, reason, text);
     else
         complete_reply(session, (uint32_t)serial, reason);

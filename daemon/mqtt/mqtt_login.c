@@ -11,7 +11,7 @@
 enum { ASSIGNED_ID_BYTES = 40, CONNACK_PROPERTIES_BYTES_MAX = 32 + ASSIGNED_ID_BYTES };
 
 static const char *const environments[] = {
-    [MQTT_V31] = "MQTT 3.1", [MQTT_V311] = "MQTT 3.1.1", [MQTT_V5] = ENVIRONMENT_OF_MQTT_5};
+    [MQTT_V31] = "MQTT 3.1", [MQTT_V311] = "MQTT 3.1.1", [MQTT_V5] = "MQTT 5.0"};
 
 static struct span assigned_id(const struct mqtt_session *session, char text[ASSIGNED_ID_BYTES])
 {
@@ -107,6 +107,7 @@ static void send_hello(struct mqtt_session *session, const struct mqtt_connect *
         .principal = connect->user_name,
         .credentials = connect->password,
         .name = session->has_assigned_id ? assigned_id(session, name) : connect->client_id,
+        .closes_at_limit = connect->version != MQTT_V5,
         .is_fresh = connect->is_clean,
         .expiry_s = session->expiry_s,
         .will = span_of(will, sizeof(will) - writer.left),

@@ -6,6 +6,7 @@
 #include "mesh/emit/routing.h"
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/transport_traits.h"
 #include "mesh/topics/topics.h"
 #include "mesh/write_timeouts.h"
 #include "proto/client.h"
@@ -277,7 +278,7 @@ static bool is_fenced(const struct emitter *emitter, const struct recipient *rec
                       const struct emit *emit)
 {
     const struct context *context = emitter->env.context;
-    if (recipient->session->transport == MESH_TRANSPORT_MQTT)
+    if (transport_traits_of(recipient->session->transport)->closes_after_refusal)
         return true;
     return emit->delivery > 0 && (context->now_ns < recipient->fenced_ns + context->late_ns ||
                                   recipient->session->outbound.sent_total < recipient->fence_reply);
@@ -309,23 +310,14 @@ static enum error publish(struct emitter *emitter, struct session *session,
     return ERROR_OK;
 }
 
-static bool is_mqtt_5(const struct session *session)
-{
-    struct span environment = {0};
-    (void)properties_find(&session->properties, span_text("$Environment"), &environment);
-    return span_equal(environment, span_text(ENVIRONMENT_OF_MQTT_5));
-}
-
-/* Returns whether the client may resend a message of level 1 or 2 after this refusal. The MQTT
- * front end then disconnects without an acknowledgment (mqtt_inbound_on_answer). The client of a
+/* Returns whether the client may resend a message of level 1 or 2 after this refusal. The client of a
  * durable session resends if it misses the error. */
 static bool may_be_resent(const struct session *session, enum error code)
 {
-    bool is_mqtt = session->transport == MESH_TRANSPORT_MQTT;
-    if (code == ERROR_CLUSTER_ROUTING || code == ERROR_CLUSTER_REPARTITION)
-        return is_mqtt || session->is_durable;
-    return is_mqtt &&
-           (code == ERROR_OUTCOME_UNKNOWN || (code == ERROR_LIMIT_REACHED && !is_mqtt_5(session)));
+    if (transport_traits_of(session->transport)->closes_after_refusal)
+        return emit_refusal_closes(code, session->closes_at_limit);
+    return session->is_durable &&
+           (code == ERROR_CLUSTER_ROUTING || code == ERROR_CLUSTER_REPARTITION);
 }
 
 void publish_fence(struct emitter *emitter, struct session *session, const struct emit *refused,

@@ -62,6 +62,7 @@ static void take_login(struct sessions *sessions, struct session *session, struc
     login->renewal = NULL;
     session->transport = login->transport;
     session->window = login->window;
+    session->closes_at_limit = login->closes_at_limit;
     session->credential = login->credential;
     session->owner = login->owner;
     session->hello_correlation = login->hello_correlation;

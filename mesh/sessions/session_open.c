@@ -178,6 +178,7 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
     session->supports_packs = hello->takes_packs;
     session->supports_pieces = hello->takes_pieces;
     session->window = hello->window;
+    session->closes_at_limit = hello->closes_at_limit;
     session->supports_deltas = hello->takes_pieces && hello->takes_deltas;
     session->can_move = hello->can_move;
     session->has_cookie = opening->has_cookie;

@@ -100,6 +100,7 @@ struct session {
     uint8_t transport;        /* enum mesh_transport; see transport_traits_of */
     bool can_move;            /* its client supports failover to other nodes */
     bool returns_at_once;     /* its client reconnects as soon as its connection is lost */
+    bool closes_at_limit;     /* as in HELLO */
     bool has_cookie;          /* it logged in with a cookie, which each connection resends */
     bool has_served;          /* it has registered a handler of any kind */
     bool has_missed;          /* a request to it ended while it was disconnected */

@@ -26,7 +26,8 @@ struct transport_traits {
     /* It gets GOODBYE when its login expires or is revoked. Other connections are only closed,
      * because released JavaScript clients do not reconnect after GOODBYE. */
     bool receives_login_end;
-    bool has_certificates; /* a frame's `owner` comes from a TLS certificate, not a CURVE key */
+    bool closes_after_refusal; /* of an emitted message; see emit_refusal_closes */
+    bool has_certificates;     /* a frame's `owner` comes from a TLS certificate, not a CURVE key */
 };
 
 const struct transport_traits *transport_traits_of(enum mesh_transport transport);

@@ -28,7 +28,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (21, "will", "groups", False, True, 8192),
         (22, "will_value", "bytes", False, False, 32768),
         (23, "will_delay_s", "uint", False, False, 4294967295),
-        (24, "window", "uint", False, False, 65535)],
+        (24, "window", "uint", False, False, 65535),
+        (25, "closes_at_limit", "bool", False, False, 0)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),

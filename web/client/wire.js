@@ -78,6 +78,7 @@ export const TABLES = {
         '22 will_value bytes 32768',
         '23 will_delay_s uint 4294967295',
         '24 window uint 65535',
+        '25 closes_at_limit bool',
     ],
     client_welcome: [
         '1 version! uint 255',

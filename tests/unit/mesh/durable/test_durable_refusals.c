@@ -8,7 +8,7 @@ static uint32_t open_mqtt(uint32_t node, const char *environment)
 {
     const struct client_hello hello = {.version_min = 1,
                                        .version_max = 1,
-                                       .environment = span_text(environment),
+                                       .closes_at_limit = strcmp(environment, "MQTT 5.0") != 0,
                                        .name = span_text("source"),
                                        .expiry_s = DEVICES_HOUR_S};
     uint32_t client = cluster_connect(node);
