@@ -49,6 +49,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
     case MEMBER_EVENT_JOINED:
         if (member == NULL)
             break; /* one frame reported both its join and its replacement: REPLACED is next */
+        features_member_joined(&mesh->context.features, event->instance, member->version);
         directory_member_joined(mesh->directory, event->instance);
         topics_member_joined(mesh->topics, event->instance);
         services_node_joined(mesh->services, event->instance, span_text(member->name),
@@ -62,6 +63,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
                                 event->kind == MEMBER_EVENT_SUSPECTED);
         break;
     case MEMBER_EVENT_FAILED:
+        features_member_gone(&mesh->context.features, event->instance);
         directory_member_failed(mesh->directory, event->instance);
         topics_member_lost(mesh->topics, event->instance, false);
         services_node_gone(mesh->services, event->instance, EVENT_MEMBER_FAILED);
@@ -70,6 +72,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
         break;
     case MEMBER_EVENT_LEFT:
     case MEMBER_EVENT_REPLACED:
+        features_member_gone(&mesh->context.features, event->instance);
         directory_member_gone(mesh->directory, event->instance);
         topics_member_lost(mesh->topics, event->instance, true);
         services_node_gone(mesh->services, event->instance,

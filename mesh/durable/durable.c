@@ -252,11 +252,8 @@ uint32_t durable_sessions_due(const struct durable *durable)
 {
     const struct durable_peer *peer;
     bool has_peer = false;
-    for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        /* is_current follows a new member only with the next tick. */
-        has_peer = peer->is_member && (peer->is_current ||
-                                       topics_peer_is_current(durable->env.topics, peer->instance));
-    }
+    for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers, &slot)) != NULL;)
+        has_peer = peer->is_member && peer->has_streams;
     bool can_replicate = has_peer && durable->env.context->config->copies_number > 0;
     return durable->unhosted + (can_replicate ? durable->unreplicated : 0);
 }
@@ -275,7 +272,7 @@ static void doubt_network(struct durable *durable)
     }
 }
 
-/* Learns which members support named sessions, and forgets those that were lost long ago. */
+/* Drops members that have stopped responding, and forgets those that were lost long ago. */
 static void review_peers(struct durable *durable)
 {
     struct durable_peer *peer;
@@ -284,12 +281,7 @@ static void review_peers(struct durable *durable)
         if (!peer->is_member) {
             if (peer->in.replicas == 0 && durable_now_ns(durable) - peer->lost_ns > kept_ms * MS_NS)
                 peer_stream_destroy(durable, peer);
-        } else if (!peer->is_current) {
-            peer->is_current = topics_peer_is_current(durable->env.topics, peer->instance);
-            durable->has_new_peers = durable->has_new_peers || peer->is_current;
-            if (peer->is_current)
-                peer_stream_activate(durable, peer);
-        } else if (durable->sync.phase != SYNC_PROBING &&
+        } else if (peer->has_streams && durable->sync.phase != SYNC_PROBING &&
                    peer_stream_has_timed_out(durable, peer)) {
             replicator_drop_peer(durable, peer, 0);
             doubt_network(durable);
@@ -320,8 +312,7 @@ enum error durable_from_node(struct durable *durable, uint64_t instance,
     struct durable_peer *peer = durable_peer_of(durable, instance);
     if (peer == NULL || !peer->is_member)
         return ERROR_OK;
-    durable->has_new_peers = durable->has_new_peers || !peer->is_current;
-    durable->has_work = peer->is_current = true;
+    durable->has_work = true;
     session_file_restored(durable);
     return message->kind == KIND_REPLICATE ? replica_store_receive(durable, peer, message)
                                            : receive_acknowledgment(durable, peer, message);
@@ -334,6 +325,11 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer == NULL || peer->is_member)
         return;
     peer->is_member = true;
+    if (!peer->has_streams &&
+        features_of_peer(&durable->env.context->features, instance, FEATURE_EMIT)) {
+        peer->has_streams = durable->has_new_peers = true;
+        peer_stream_activate(durable, peer);
+    }
     durable->is_tick_due = durable->has_work = true;
     if (peer->lost_ns == 0)
         return;

@@ -135,7 +135,7 @@ struct durable_peer {
     uint64_t instance;
     uint32_t slot;
     bool is_member;
-    bool is_current;   /* it is known to support these streams */
+    bool has_streams;  /* FEATURE_EMIT; kept while it is not a member */
     bool had_replicas; /* here, when it was lost */
     bool is_gone;      /* it never returns */
     uint64_t lost_ns;  /* when it ceased to be a member */

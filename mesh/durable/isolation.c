@@ -52,7 +52,7 @@ static bool has_contact(const struct durable *durable)
     if (is_recent(durable, durable->emitter->heard_ns))
         return true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (peer->is_member && peer->is_current && peer->sync.answered == peer->sync.probe)
+        if (peer->is_member && peer->has_streams && peer->sync.answered == peer->sync.probe)
             return true;
     }
     for (uint32_t slot = 0; (session = next_client(durable, &slot)) != NULL;) {
@@ -113,7 +113,7 @@ static bool awaits_member(const struct durable *durable)
     if (durable_now_ns(durable) >= durable->isolation.rejoin_ns)
         return false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (peer->is_member && peer->is_current && !peer_sync_is_current(durable, peer))
+        if (peer->is_member && peer->has_streams && !peer_sync_is_current(durable, peer))
             return true;
     }
     return false;
@@ -144,7 +144,7 @@ bool isolation_holds_wills(const struct durable *durable)
         return false;
     /* Clients prove nothing if the network came back before this node noticed its loss. */
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (!peer->is_member || !peer->is_current)
+        if (!peer->is_member || !peer->has_streams)
             continue;
         if (!peer->out.has_failed)
             return false;

@@ -283,9 +283,9 @@ void peer_stream_flush(struct durable *durable)
         struct durable_peer *peer = CONTAINER_OF(at, struct durable_peer, in_active);
         next = at->next;
         /* Members of earlier releases get none of these messages. */
-        if (peer->is_member && peer->is_current)
+        if (peer->is_member && peer->has_streams)
             flush_peer(durable, peer);
-        if (!peer->is_member || !peer->is_current || !awaits_answer(peer))
+        if (!peer->is_member || !peer->has_streams || !awaits_answer(peer))
             list_remove(&durable->active, at);
     }
     if (durable->active.count > 0)

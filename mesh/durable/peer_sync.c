@@ -27,7 +27,7 @@ void peer_sync_begin(struct durable *durable, bool may_be_dead)
     durable->sync.began_ns = durable_now_ns(durable);
     durable->has_work = true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (!peer->is_member || !peer->is_current)
+        if (!peer->is_member || !peer->has_streams)
             continue;
         peer->sync.is_awaited = true;
         peer->out.progress_ns = durable->sync.began_ns; /* it is not to blame for a stall here */
@@ -40,7 +40,7 @@ void peer_sync_rejoin(struct durable *durable)
     struct durable_peer *peer;
     peer_sync_begin(durable, true);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (!peer->is_member && peer->is_current && durable->by_key.count > 0)
+        if (!peer->is_member && peer->has_streams && durable->by_key.count > 0)
             peer->sync.is_awaited = true; /* it is probed when it joins */
     }
 }
@@ -71,7 +71,7 @@ void peer_sync_probe_members(struct durable *durable)
 {
     struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (peer->is_member && peer->is_current)
+        if (peer->is_member && peer->has_streams)
             peer_sync_probe(durable, peer);
     }
 }
@@ -82,7 +82,7 @@ void peer_sync_count_answers(struct durable *durable)
     uint32_t members = 1;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
         members +=
-            peer->is_member && (!peer->is_current || peer->sync.answered == peer->sync.probe);
+            peer->is_member && (!peer->has_streams || peer->sync.answered == peer->sync.probe);
     durable->sync.lacks_answers = members < durable->env.context->config->min_members;
 }
 

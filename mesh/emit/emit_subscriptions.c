@@ -43,8 +43,9 @@ void emit_subscriptions_init(struct emitter *emitter)
 static bool may_register(const struct emitter *emitter)
 {
     uint32_t count = directory_registrations(emitter->env.directory);
-    return count < (topics_has_older_member(emitter->env.topics) ? REGISTRATIONS_OF_OLDER_MAX
-                                                                 : INTERESTS_MAX);
+    return count < (features_of_all(&emitter->env.context->features, FEATURE_EMIT)
+                        ? INTERESTS_MAX
+                        : REGISTRATIONS_OF_OLDER_MAX);
 }
 
 static struct directory_entry node_entry_of(const struct emitter *emitter,

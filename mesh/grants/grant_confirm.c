@@ -207,17 +207,12 @@ static bool begin_round(struct grants *grants, struct pending_grants *pending)
     records_renumber(pending);
     pending->members_hash = hash_members(grants);
     pending->enforcing = pending->older = 0;
-    pending->retry_ms = RETRY_MS_MIN;
-    return true;
-}
-
-/* Stops awaiting the older members. One that has just joined may not be known as such at first. */
-static void skip_older_members(struct grants *grants, struct pending_grants *pending)
-{
     for (const struct tracked_node *at = NULL; (at = next_awaited(pending, at)) != NULL;) {
-        if (grant_log_is_older(grants->env.topics, at->instance))
+        if (!features_of_peer(&context->features, at->instance, FEATURE_GRANTS))
             pending->older += reply_tracker_end(&pending->replies, at->instance, ERROR_OK);
     }
+    pending->retry_ms = RETRY_MS_MIN;
+    return true;
 }
 
 static void send_checks(struct grants *grants, const struct pending_grants *pending)
@@ -262,7 +257,6 @@ static void advance(struct grants *grants, struct pending_grants *pending)
         grant_confirm_fail(grants, pending, span_text("memory.queues is full"));
         return;
     }
-    skip_older_members(grants, pending);
     if (is_confirmed(grants, pending)) {
         grant_log_confirmed(grants->env.topics);
         succeed(grants, pending);

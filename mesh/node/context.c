@@ -38,6 +38,7 @@ bool context_init(struct context *context, const struct mesh_config *config)
     context->instance = instance_draw(config->random_seed);
     context->mesh_hash = envelope_mesh_name_hash(span_text(config->cluster));
     limits_set(&context->memory, config);
+    features_init(&context->features, &context->memory, config->version, context->instance);
     arena_init(&context->scratch, &context->memory);
     random_init(&context->random, config->random_seed, CONTEXT_STREAM_CORE);
     context->deadlines = memory_new(&context->memory, MEMORY_TABLES, timer_wheel_bytes());
@@ -54,6 +55,7 @@ bool context_init(struct context *context, const struct mesh_config *config)
 
 void context_clear(struct context *context)
 {
+    features_clear(&context->features);
     arena_clear(&context->scratch);
     if (context->links != NULL)
         links_destroy(&context->links);

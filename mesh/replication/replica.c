@@ -63,7 +63,7 @@ static bool is_behind(const struct replica *replica)
     return replica->have < replica->known_head || !replica->is_complete;
 }
 
-/* A writer learns what this node supports only from its pulls, so it needs one even if its whole
+/* A writer of 0.4.0 learns what this node supports only from its pulls, so it needs one even if its whole
  * log has come through other peers. */
 static bool must_pull(const struct replica *replica, const struct log *log)
 {

@@ -50,8 +50,7 @@ struct log_writer {
     bool is_unreachable; /* a write timed out waiting for a link to it */
     uint64_t wanted;     /* collection waits until `replica.have` reaches this position */
     struct topic_limits limits;
-    uint8_t reads;        /* the highest entry type that it supports; 0: not announced */
-    bool is_older;        /* has shown that it does not support receipts */
+    bool ignores_grants;  /* it lacks FEATURE_GRANTS; kept while it is not a member */
     bool may_lack_grants; /* was dead when a grant write was confirmed: grant_log.h */
     /* highest correlation of its SETs and REMOVEs; detects duplicates */
     uint64_t last_number;
@@ -129,11 +128,10 @@ struct sequencers {
 struct topic_quota {
     uint64_t bytes;             /* sum of topic_quota_cost over all topics */
     struct topic_limits limits; /* the smallest limits of the serving members */
-    bool has_older;             /* a serving member announces no limits (release 0.1) */
-    bool supports_deltas;       /* all live members support TOPIC_ENTRY_PIECE */
-    bool lacks_receipts; /* a live member is older than 0.4.0: no receipts, TTLs or amendments */
-    bool peer_stores_messages; /* a serving peer supports TOPIC_ENTRY_MESSAGE */
-    uint64_t logged_ns;        /* when a refusal was last logged; 0: never */
+    bool lacks_limits;          /* a serving member announces no limits (release 0.1) */
+    bool has_receipts_gap;      /* no receipts were stored since the members last changed */
+    bool peer_stores_messages;  /* a serving peer supports TOPIC_ENTRY_MESSAGE */
+    uint64_t logged_ns;         /* when a refusal was last logged; 0: never */
 };
 
 /* State of history_merge.c. */
@@ -285,5 +283,10 @@ struct topics {
     bool has_logged_parts; /* the ring may hold entries that older members must not get */
     uint64_t value_checked_ns, value_logged_ns; /* see sample_value in writes.c; 0: never */
 };
+
+static inline bool topics_have_receipts(const struct topics *topics)
+{
+    return features_of_all(&topics->context->features, FEATURE_RECEIPTS);
+}
 
 #endif

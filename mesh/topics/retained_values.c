@@ -76,7 +76,7 @@ const char *retained_values_admit(struct topics *topics, const struct retained_v
     if (clears)
         return NULL;
     *code = ERROR_VERSION_MISMATCH;
-    if (value->ttl_ms != 0 && topics->quota.lacks_receipts)
+    if (value->ttl_ms != 0 && !topics_have_receipts(topics))
         return sequencer_unsupported;
     *code = ERROR_LIMIT_REACHED;
     return topic_quota_admit(topics, topic, value->path, value->value.bytes);

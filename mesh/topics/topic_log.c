@@ -345,8 +345,7 @@ enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
 {
     struct log_pull pull;
     struct replica *replica;
-    if (schema_decode(&log_pull_schema, message->fields, &pull) == ERROR_OK)
-        topic_quota_pull_received(topics, peer, pull.reads);
+    topic_quota_pull_received(topics, peer);
     enum pull_verdict verdict =
         replica_set_pull_received(&topics->replicas, peer, message, &pull, &replica);
     if (verdict != PULL_CHUNK)

@@ -108,11 +108,6 @@ void topics_pull_ended(struct topics *topics);
 /* Returns whether this node has every topic and sequences its share. */
 bool topics_are_synced(const struct topics *topics);
 
-/* Returns whether a member has shown that it is of release 0.4.0 or later, and so supports emitted
- * messages and durable sessions; and whether any live member has shown that it is older. */
-bool topics_peer_is_current(struct topics *topics, uint64_t instance);
-bool topics_has_older_member(const struct topics *topics);
-
 /* Returns whether `writes.min_members` serve. Otherwise this node refuses writes. */
 bool topics_has_min_members(const struct topics *topics);
 

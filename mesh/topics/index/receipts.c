@@ -311,7 +311,7 @@ struct topic_receipt receipts_fields_of(const struct topics *topics, const struc
 
 uint64_t receipts_gapless_ms(const struct topics *topics)
 {
-    return topics->quota.lacks_receipts ? 0 : age_of(topics, topics->receipts.gap_ms);
+    return topics_have_receipts(topics) ? age_of(topics, topics->receipts.gap_ms) : 0;
 }
 
 uint64_t receipts_complete_ms(const struct topics *topics)

@@ -594,7 +594,7 @@ enum error topic_merge_write_copy(struct topics *topics, const struct topic *top
     uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
     bool has_ttl =
         (expiry_index_has(topic) || (topic_tree_has_value(topic) && topic->is_emitted)) &&
-        !topics->quota.lacks_receipts;
+        topics_have_receipts(topics);
     struct topic_entry entry =
         has_ttl ? topic_merge_entry_with_ttl(topics, topic, parts) : topic_merge_entry_of(topic);
     topics->has_logged_parts = topics->has_logged_parts || has_ttl;

@@ -36,10 +36,8 @@ struct topic_limits topic_quota_own(const struct topics *topics)
 }
 
 void topic_quota_limits_received(struct topics *topics, struct log_writer *log_writer,
-                                 uint64_t bytes_max, uint64_t entries_max, uint8_t reads)
+                                 uint64_t bytes_max, uint64_t entries_max)
 {
-    log_writer->reads = reads;
-    log_writer->is_older = reads < TOPIC_ENTRY_STUB;
     log_writer->limits = (struct topic_limits){.bytes = bytes_max, .count = entries_max};
     topic_quota_members_changed(topics);
 }
@@ -56,24 +54,18 @@ static void drop_logged_parts(struct topics *topics)
     topics->has_logged_parts = false;
 }
 
-void topic_quota_member_back(struct topics *topics)
+void topic_quota_member_joined(struct topics *topics, const struct log_writer *log_writer)
 {
-    if (topics->expiry.count > 0)
+    topic_quota_members_changed(topics);
+    if (log_writer->died_ns == 0 || topics->expiry.count > 0)
         drop_logged_parts(topics);
 }
 
-void topic_quota_pull_received(struct topics *topics, uint64_t peer, uint8_t reads)
+void topic_quota_pull_received(struct topics *topics, uint64_t peer)
 {
-    struct log_writer *log_writer = log_writers_find(topics, peer);
-    bool is_older = reads < TOPIC_ENTRY_STUB;
-    if (log_writer == NULL || !log_writer->is_live) {
+    const struct log_writer *log_writer = log_writers_find(topics, peer);
+    if (log_writer == NULL || !log_writer->is_live)
         drop_logged_parts(topics);
-    } else if (is_older ? !log_writer->is_older : log_writer->reads != reads) {
-        log_writer->is_older = is_older;
-        if (!is_older) /* an older one announces it only when it collects */
-            log_writer->reads = reads;
-        topic_quota_members_changed(topics);
-    }
 }
 
 void topic_quota_members_changed(struct topics *topics)
@@ -82,36 +74,33 @@ void topic_quota_members_changed(struct topics *topics)
     struct topic_limits smallest = topic_quota_own(topics);
     const struct log_writer *log_writer;
     uint32_t number = 0;
-    if (quota->lacks_receipts)
+    const struct features *features = &topics->context->features;
+    if (quota->has_receipts_gap)
         receipts_note_gap(topics, 0);
-    quota->has_older = quota->peer_stores_messages = quota->lacks_receipts = false;
-    quota->supports_deltas = true;
+    quota->has_receipts_gap = !topics_have_receipts(topics);
+    quota->lacks_limits = quota->peer_stores_messages = false;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
-        if (log_writer->is_live && log_writer->reads < TOPIC_ENTRY_PIECE)
-            quota->supports_deltas = false;
-        if (log_writer->is_live && log_writer->is_older)
-            quota->lacks_receipts = true;
         if (!log_writer->is_live || log_writer->replica.have == 0)
             continue;
-        if (log_writer->reads >= TOPIC_ENTRY_MESSAGE)
+        if (features_of_peer(features, log_writer->instance, FEATURE_HISTORIES))
             quota->peer_stores_messages = true;
-        if (log_writer->limits.bytes == 0 || log_writer->limits.count == 0) {
-            quota->has_older = true;
+        if (!features_of_peer(features, log_writer->instance, FEATURE_TOPIC_LIMITS))
+            quota->lacks_limits = true;
+        if (log_writer->limits.bytes == 0 || log_writer->limits.count == 0)
             continue;
-        }
         if (log_writer->limits.bytes < smallest.bytes)
             smallest.bytes = log_writer->limits.bytes;
         if (log_writer->limits.count < smallest.count)
             smallest.count = log_writer->limits.count;
     }
-    if (quota->has_older) {
+    if (quota->lacks_limits) {
         smallest.bytes -= smallest.bytes / RESERVED;
         smallest.count -= smallest.count / RESERVED;
     }
     quota->limits = smallest;
-    if (quota->lacks_receipts && topics->expiry.count > 0)
+    if (!topics_have_receipts(topics) && topics->expiry.count > 0)
         topics->expiry.was_downgraded = true;
-    if (!quota->supports_deltas)
+    if (!features_of_all(features, FEATURE_PIECES))
         drop_logged_parts(topics);
 }
 
@@ -124,7 +113,7 @@ static struct topic_limits used(const struct topics *topics)
     struct topic_limits used = {.bytes = topics->quota.bytes,
                                 .count =
                                     topics->tree.count - of_histories - topics->tombstones.count};
-    if (!topics->quota.has_older) {
+    if (!topics->quota.lacks_limits) {
         used.count -= topics->grants.count;
         return used;
     }

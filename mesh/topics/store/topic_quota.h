@@ -18,16 +18,17 @@ uint64_t topic_quota_cost(const struct topic *topic);
 /* Returns this node's configured limits. */
 struct topic_limits topic_quota_own(const struct topics *topics);
 
-/* Stores a member's limits (0: none announced) and the highest entry type that it supports. */
+/* Stores a member's limits (0: none announced). */
 void topic_quota_limits_received(struct topics *topics, struct log_writer *log_writer,
-                                 uint64_t bytes_max, uint64_t entries_max, uint8_t reads);
+                                 uint64_t bytes_max, uint64_t entries_max);
 
-/* Recomputes the limits and delta support after a node joined, left or began to serve.
+/* Recomputes the limits after a node joined, left or began to serve.
  * O(members). */
 void topic_quota_members_changed(struct topics *topics);
 
-/* Records what a peer's LOG_PULL reveals about its release, before the pull is served. */
-void topic_quota_pull_received(struct topics *topics, uint64_t peer, uint8_t reads);
+/* Call before serving a LOG_PULL. A peer that is no member yet may be of any release, so it gets a
+ * snapshot instead of entries that it might reject. */
+void topic_quota_pull_received(struct topics *topics, uint64_t peer);
 
 /* Returns NULL if a value of that size fits. Otherwise counts the refusal and returns a static
  * message for LIMIT_REACHED. `topic` is NULL or a tombstone if the SET creates it. O(1). */
@@ -37,8 +38,8 @@ const char *topic_quota_admit(struct topics *topics, const struct topic *topic, 
 /* Returns the usage of the tighter limit in percent. It can exceed 100 after a partition. */
 uint32_t topic_quota_percent(const struct topics *topics);
 
-/* Makes a returning member catch up by snapshot if values expire: the TTLs in the ring are as old
- * as its absence. */
-void topic_quota_member_back(struct topics *topics);
+/* Recomputes the limits, and makes a new member catch up by snapshot. A returning one does so if
+ * values expire, because the TTLs in the ring are as old as its absence. */
+void topic_quota_member_joined(struct topics *topics, const struct log_writer *log_writer);
 
 #endif

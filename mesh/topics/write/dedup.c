@@ -129,7 +129,7 @@ bool dedup_admit(struct topics *topics, struct topic_set *set, struct topic_resu
         replay_result(receipt, result);
         return false;
     }
-    if (topics->quota.lacks_receipts) {
+    if (!topics_have_receipts(topics)) {
         set->producer = (struct session_id){0};
         return !dedup_is_required(set) || refuse(result, ERROR_VERSION_MISMATCH, dedup_unsupported);
     }

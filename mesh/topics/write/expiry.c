@@ -44,7 +44,7 @@ bool expiry_has_caught_up(const struct topics *topics)
 
 static bool should_resend(const struct topics *topics, const struct topic *topic)
 {
-    return topics->expiry.was_downgraded && !topics->quota.lacks_receipts &&
+    return topics->expiry.was_downgraded && topics_have_receipts(topics) &&
            topics->context->now_ns - topic->expires_ns >= PATIENCE_NS;
 }
 

@@ -42,12 +42,6 @@ bool grant_log_is_collecting(const struct topics *topics)
     return sequencer_map_is_collecting(topics);
 }
 
-bool grant_log_is_older(struct topics *topics, uint64_t instance)
-{
-    const struct log_writer *log_writer = log_writers_find(topics, instance);
-    return log_writer != NULL && log_writer->is_older;
-}
-
 void grant_log_confirmed(struct topics *topics)
 {
     struct log_writer *log_writer;
@@ -55,7 +49,7 @@ void grant_log_confirmed(struct topics *topics)
     if (topics->context->config->min_members <= 1)
         return;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
-        if (log_writer->is_live || log_writer->is_older || log_writer == &topics->own)
+        if (log_writer->is_live || log_writer->ignores_grants || log_writer == &topics->own)
             continue;
         log_writer->may_lack_grants = true;
         grant_log_warn_member(topics, log_writer->instance); /* its link may still carry entries */

@@ -28,9 +28,6 @@ bool grant_log_is_joining(const struct topics *topics);
 /* Returns whether this node is collecting logs, and so may not know all members yet. */
 bool grant_log_is_collecting(const struct topics *topics);
 
-/* Returns whether the member is of a release that stores records but grants nothing by them. */
-bool grant_log_is_older(struct topics *topics, uint64_t instance);
-
 /* Records that this node has confirmed a write, which the dead members may lack. */
 void grant_log_confirmed(struct topics *topics);
 

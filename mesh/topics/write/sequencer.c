@@ -222,13 +222,14 @@ static bool can_log_delta(const struct topics *topics, const struct topic *topic
 {
     const struct session_id no_session = {0};
     struct session_id owner = topic->owner == NULL ? no_session : topic->owner->session;
-    return topics->quota.supports_deltas && entry->n > 1 && session_id_equal(owner, entry->creator);
+    bool has_pieces = features_of_all(&topics->context->features, FEATURE_PIECES);
+    return has_pieces && entry->n > 1 && session_id_equal(owner, entry->creator);
 }
 
 static enum error write_entry(struct topics *topics, struct topic_entry *entry,
                               const struct topic_set *set, uint64_t ttl_ms)
 {
-    bool is_emitted = set->is_emitted && !topics->quota.lacks_receipts;
+    bool is_emitted = set->is_emitted && topics_have_receipts(topics);
     if (!dedup_is_identified(set) && ttl_ms == 0 && !is_emitted)
         return topic_merge_write(topics, entry);
     struct topic_parts parts = {.ttl_ms = ttl_ms};
@@ -247,7 +248,7 @@ static enum error write_entry(struct topics *topics, struct topic_entry *entry,
 static enum error write_keeping_ttl(struct topics *topics, struct topic_entry *entry,
                                     const struct topic_set *set, uint64_t left_ms)
 {
-    if (left_ms == 0 || !topics->quota.lacks_receipts)
+    if (left_ms == 0 || topics_have_receipts(topics))
         return write_entry(topics, entry, set, left_ms);
     enum error error = write_entry(topics, entry, set, 0);
     if (error == ERROR_OK)
@@ -334,7 +335,7 @@ static void execute_set(struct topics *topics, const struct topic_set *set, stru
         refuse(result, code, errmsg);
         return;
     }
-    if (topics->quota.lacks_receipts && sequencer_needs_upgrade(set)) {
+    if (!topics_have_receipts(topics) && sequencer_needs_upgrade(set)) {
         refuse(result, ERROR_VERSION_MISMATCH, sequencer_unsupported);
         return;
     }
@@ -390,7 +391,7 @@ void sequencer_clear_owner(struct topics *topics, const struct topic *topic)
         .remove_with_session = true,
         .rights = TOPIC_PERMISSION_UPDATE | TOPIC_PERMISSION_MODIFY,
         .era = eras_current(topics),
-        .ttl_ms = topics->quota.lacks_receipts ? 0 : expiry_index_left_ms(topics, topic),
+        .ttl_ms = topics_have_receipts(topics) ? expiry_index_left_ms(topics, topic) : 0,
     };
     struct topic_result result;
     if (target == topics->own.instance) {

@@ -338,8 +338,7 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
     struct log_writer *log_writer = log_writers_find(topics, peer);
     if (log_writer == NULL || !log_writer->is_live || log_writer->replica.have < fields.head)
         return ERROR_OK; /* the peer retries */
-    topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max,
-                                fields.reads);
+    topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max);
     persist_discard_if_stale(topics, fields.forgotten); /* before reporting the file's head */
     if (topics->sequencers.is_open && fields.term > topics->term)
         begin_age(topics, fields.term); /* the cluster restarted without that file */
@@ -402,8 +401,7 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
         return ERROR_OK; /* late */
     log_writer->collect = COLLECT_ANSWERED;
     log_writer->may_lack_grants = false; /* it has read GRANTS_SUSPEND, which was sent earlier */
-    topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max,
-                                fields.reads);
+    topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max);
     persist_discard_if_stale(topics, fields.forgotten);
     eras_learn_age(topics, fields.term);
     topics->sequencers.has_crashed_peer |= fields.has_crashed;

@@ -83,7 +83,8 @@ void write_acks_update(struct topics *topics)
 static bool can_confirm(const struct topics *topics, const struct log_writer *log_writer)
 {
     return log_writer != NULL && log_writer->is_live && log_writer->replica.have > 0 &&
-           (log_writer->reads >= TOPIC_ENTRY_MESSAGE || !topics->quota.peer_stores_messages);
+           (features_of_peer(&topics->context->features, log_writer->instance, FEATURE_HISTORIES) ||
+            !topics->quota.peer_stores_messages);
 }
 
 /* Sends the query behind the entries, even on a congested link. Returns whether it was sent. */

@@ -86,32 +86,18 @@ static void deny(struct topics *topics, struct session *session, uint64_t correl
     pending_writes_reply(topics, session, correlation, &result);
 }
 
-/* Fails a SET whose must-understand fields the sequencer may not support. Returns whether it
- * did. */
-static bool refuse_unsupported(struct topics *topics, struct pending_write *operation,
-                               uint64_t target, const char *text)
-{
-    const struct log_writer *log_writer = log_writers_find(topics, target);
-    if (log_writer == NULL || log_writer->reads >= TOPIC_ENTRY_STUB)
-        return false;
-    if (log_writer->is_older)
-        finish_code(topics, operation, ERROR_VERSION_MISMATCH, text);
-    else
-        finish_code(topics, operation, ERROR_CLUSTER_REPARTITION, pending_was_not_sent);
-    return true;
-}
-
 /* Forwards a SET. If the sequencer is unreachable, parks it until the link is back or a
  * failover. */
 static void forward_set(struct topics *topics, struct pending_write *operation, uint64_t target,
                         const struct topic_set *set, struct span body)
 {
     const struct context *context = topics->context;
-    if (sequencer_needs_upgrade(set)
-            ? refuse_unsupported(topics, operation, target, sequencer_unsupported)
-            : dedup_is_required(set) &&
-                  refuse_unsupported(topics, operation, target, dedup_unsupported))
+    if ((sequencer_needs_upgrade(set) || dedup_is_required(set)) &&
+        !features_of_peer(&context->features, target, FEATURE_RECEIPTS)) {
+        finish_code(topics, operation, ERROR_VERSION_MISMATCH,
+                    sequencer_needs_upgrade(set) ? sequencer_unsupported : dedup_unsupported);
         return;
+    }
     struct topic_set timed = *set;
     timed.until_ms = peer_clock_until_ms(context, links_of_instance(context->links, target),
                                          set->until_ms * MS_NS);
@@ -123,7 +109,7 @@ static void forward_set(struct topics *topics, struct pending_write *operation, 
                                 .is_copied = set->is_emitted,
                                 .body = body};
     operation->until_ms = set->until_ms;
-    operation->is_identified = dedup_is_identified(set) && !topics->quota.lacks_receipts;
+    operation->is_identified = dedup_is_identified(set) && topics_have_receipts(topics);
     if (pending_writes_forward(topics, operation, target, &outgoing, set->path))
         return;
     bool is_kept = operation->bytes != NULL ||

@@ -71,9 +71,10 @@ void writers_treat_as_older(uint32_t node)
     uint64_t older = mesh_instance(cluster_nodes[node].mesh);
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
         struct topics *topics = cluster_nodes[i].mesh->topics;
-        if (i != node)
-            topic_quota_limits_received(topics, log_writers_find(topics, older), 1 << 20, 1000,
-                                        TOPIC_ENTRY_PIECE);
+        if (i == node)
+            continue;
+        features_member_joined(&topics->context->features, older, "0.3.0");
+        topic_quota_members_changed(topics);
     }
 }
 

@@ -333,10 +333,7 @@ Test(dedup, inconsistent_identities_are_refused)
 
 Test(dedup, an_older_member_disables_retries_until_it_has_left)
 {
-    uint64_t older = mesh_instance(cluster_nodes[T].mesh);
-    for (uint32_t node = X; node <= S; node++)
-        topic_quota_limits_received(topics_of(node), log_writers_find(topics_of(node), older),
-                                    1 << 20, 1000, TOPIC_ENTRY_PIECE);
+    writers_treat_as_older(T);
     cr_assert_eq(write_at(X, attempt(TOPIC_SET_MESSAGE, 2), "m").code, ERROR_OK);
     cr_assert_eq(topics_of(X)->receipts.slots.count, 0);
     struct topic_set set = retry(attempt(TOPIC_SET_MESSAGE, 2));

@@ -1,0 +1,48 @@
+/* features.h - what the releases of the live members support. It follows from the version in the
+ * member record, which all releases gossip, so it is known from the moment that a member joins.
+ * Memory: a hash map entry for each member of an older release. */
+#ifndef WEFT_MESH_NODE_FEATURES_H
+#define WEFT_MESH_NODE_FEATURES_H
+
+#include "mesh/base/hashmap.h"
+
+/* features.c has the release that introduced each. */
+enum feature {
+    FEATURE_TOPIC_LIMITS = 1 << 0, /* announces its topic limits, and merges beyond them */
+    FEATURE_HISTORIES = 1 << 1,    /* stores message histories */
+    FEATURE_PIECES = 1 << 2,       /* reads appended pieces, and entries with parts */
+    FEATURE_LENIENT_ACL = 1 << 3,  /* skips unknown permissions instead of refusing the document */
+    FEATURE_RECEIPTS = 1 << 4,     /* write deduplication, TTLs and amendments */
+    FEATURE_GRANTS = 1 << 5,
+    FEATURE_EMIT = 1 << 6, /* emitted messages and named sessions */
+};
+
+/* Sets of enum feature. */
+struct features {
+    uint32_t lacked_here; /* by this node, when a test runs it as an older release */
+    uint32_t lacked_by_any;
+    struct hashmap lacked_by_peer;
+    uint32_t lacking_peers[32]; /* counts, by the feature's bit */
+};
+
+/* Returns the features of a release. A later or unreadable version has all of them. */
+uint32_t features_of_version(const char *version);
+
+void features_init(struct features *features, struct memory *memory, const char *version,
+                   uint64_t salt);
+void features_clear(struct features *features);
+
+/* Record a change of the members. Call them before any other module learns of it. */
+void features_member_joined(struct features *features, uint64_t instance, const char *version);
+void features_member_gone(struct features *features, uint64_t instance);
+
+/* Returns whether this node and that live member both support the feature. */
+bool features_of_peer(const struct features *features, uint64_t instance, enum feature feature);
+
+/* Returns whether all live members, including this node, support the feature. */
+static inline bool features_of_all(const struct features *features, enum feature feature)
+{
+    return (features->lacked_by_any & feature) == 0;
+}
+
+#endif
