@@ -186,6 +186,7 @@ static struct world *world_of(const struct run_options *options)
         world->disk_topics = disk_topics_new(world->nodes_count);
     world->ignores_wall = options->ignores_wall;
     world->asks_in_a_row = options->asks;
+    world->older = options->older;
     world->topic_memory = (uint64_t)options->topic_kib * 1024;
     return world;
 }

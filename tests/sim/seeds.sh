@@ -36,5 +36,11 @@ simulate --seed 1 --runs "$devices" --minutes 0.5 --emit
 for nodes in 2 3 5; do
     simulate --seed 1 --runs "$devices" --minutes 0.5 --mqtt --nodes "$nodes"
 done
+for older in 0.3.0 0.4.0; do
+    for workload in '' --movers --shared --messages; do
+        simulate --seed 1 --runs 10 --minutes 0.5 --older "$older" $workload
+    done
+done
+simulate --seed 1 --runs 3 --minutes 0.5 --older 0.4.0 --mqtt
 simulate --seed 1 --runs 5 --nodes 20 --minutes 1
 exit "$failed"

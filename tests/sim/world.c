@@ -239,7 +239,8 @@ static void configure(struct world *world, struct world_node *n)
     n->config.name = n->name;
     n->config.cluster = "sim";
     n->config.zone = "";
-    n->config.version = version;
+    n->config.version =
+        world->older != NULL && (n - world->nodes) % 2 == 1 ? world->older : version;
     n->config.anonymous_roles = WORLD_ROLE;
     n->config.auth_chain = world->auth_chain;
     n->config.auth_timeout_abstains = world->auth_silence_abstains;
