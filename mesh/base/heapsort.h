@@ -34,8 +34,8 @@ static inline void heapsort_sift(uint8_t *heap, size_t count, size_t item_bytes,
     }
 }
 
-/* Selects the `limit` smallest items of a series (top-k), in O(log limit) per item. `offered` is the
- * number of earlier calls, and `limit` is at least 1. Sort the kept items afterwards. */
+/* Selects the `limit` smallest items of a series (top-k), in O(log limit) per item. `offered` is
+ * the number of earlier calls, and `limit` is at least 1. Sort the kept items afterwards. */
 static inline void heapsort_offer(void *items, size_t limit, size_t item_bytes, size_t offered,
                                   const void *item, heapsort_compare *compare)
 {

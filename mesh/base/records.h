@@ -1,5 +1,5 @@
-/* records.h - fixed-capacity pool of records with generation-tagged ids. Other tables refer to a record
- * by its slot; clients and other nodes by its number. Numbers are not reused soon, so a late
+/* records.h - fixed-capacity pool of records with generation-tagged ids. Other tables refer to a
+ * record by its slot; clients and other nodes by its number. Numbers are not reused soon, so a late
  * response finds no record.
  * Memory: one block of MEMORY_TABLES, allocated at startup and committed on use. Records do not
  * move. */

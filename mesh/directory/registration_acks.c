@@ -1,5 +1,6 @@
-/* registration_acks.c - the pull follows the entries in the same queue, so the peer has read them when
- * it replies. If their push was dropped, it reports a lower head and the request is retried. */
+/* registration_acks.c - the pull follows the entries in the same queue, so the peer has read them
+ * when it replies. If their push was dropped, it reports a lower head and the request is
+ * retried. */
 #include "mesh/directory/registration_acks.h"
 
 #include "mesh/replication/replica_set.h"

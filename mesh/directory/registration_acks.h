@@ -1,5 +1,5 @@
-/* registration_acks.h - delays the confirmation of a registration until all live nodes have replicated
- * it, so that requests on any node find the handler.
+/* registration_acks.h - delays the confirmation of a registration until all live nodes have
+ * replicated it, so that requests on any node find the handler.
  *
  *   REGISTER -> log_append -> LOG_ENTRIES, then LOG_PULL of our own log, with our head
  *   LOG_ENTRIES without entries, with the peer's head -> registration_acks_next

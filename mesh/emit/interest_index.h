@@ -62,8 +62,8 @@ bool interest_index_add(struct interest_index *index, const struct handler *hand
                         struct interest **interest);
 void interest_index_remove(struct interest_index *index, struct interest *interest);
 
-/* Returns the nodes whose selectors match a parsed path, linked by `trie.next` and valid until the next
- * call. A leading wildcard does not match a leading `$`. */
+/* Returns the nodes whose selectors match a parsed path, linked by `trie.next` and valid until the
+ * next call. A leading wildcard does not match a leading `$`. */
 struct selector_node *interest_index_match(struct interest_index *index, struct span path);
 
 /* Returns whether a selector that matches the path is subject to that exception. */

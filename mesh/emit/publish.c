@@ -310,8 +310,8 @@ static enum error publish(struct emitter *emitter, struct session *session,
     return ERROR_OK;
 }
 
-/* Returns whether the client may resend a message of level 1 or 2 after this refusal. The client of a
- * durable session resends if it misses the error. */
+/* Returns whether the client may resend a message of level 1 or 2 after this refusal. The client of
+ * a durable session resends if it misses the error. */
 static bool may_be_resent(const struct session *session, enum error code)
 {
     if (transport_traits_of(session->transport)->closes_after_refusal)

@@ -1,5 +1,5 @@
-/* session_routes.h - addressed delivery. A route holds the pending targets of one session in order, and
- * follows the session through the directory:
+/* session_routes.h - addressed delivery. A route holds the pending targets of one session in order,
+ * and follows the session through the directory:
  *
  *     flowing --refused, or the host is lost--> parked --another host or epoch--> flowing, resent
  *                                                      --ended, or no host for 10 s--> given up

@@ -63,8 +63,8 @@ static bool is_behind(const struct replica *replica)
     return replica->have < replica->known_head || !replica->is_complete;
 }
 
-/* A writer of 0.4.0 learns what this node supports only from its pulls, so it needs one even if its whole
- * log has come through other peers. */
+/* A writer of 0.4.0 learns what this node supports only from its pulls, so it needs one even if its
+ * whole log has come through other peers. */
 static bool must_pull(const struct replica *replica, const struct log *log)
 {
     return is_behind(replica) ||

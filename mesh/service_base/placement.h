@@ -9,7 +9,8 @@ enum { PLACEMENT_RANKED_MAX = 16 };
 
 typedef bool placement_filter_fn(const void *self, uint64_t instance);
 
-/* Fills in up to `limit` eligible live members, best first, and returns their number. O(members). */
+/* Fills in up to `limit` eligible live members, best first, and returns their number.
+ * O(members). */
 uint32_t placement_rank(const struct peers *peers, uint8_t bucket, placement_filter_fn *is_eligible,
                         const void *self, uint64_t instances[], uint32_t limit);
 

@@ -74,9 +74,11 @@ TEXT_CASES = [
      "mesh/filter may not include mesh/topics"),
     (layers, {"mesh/membership/a.c": '#include "mesh/filter/log.h"\n', "mesh/filter/log.h": ""},
      "mesh/membership may not include mesh/filter"),
-    (layers, {"mesh/sessions/a.c": '#include "mesh/service_base/r.h"\n', "mesh/service_base/r.h": ""},
+    (layers, {"mesh/sessions/a.c": '#include "mesh/service_base/r.h"\n',
+              "mesh/service_base/r.h": ""},
      "mesh/sessions may not include mesh/service_base"),
-    (layers, {"mesh/service_base/a.c": '#include "mesh/directory/o.h"\n#include "mesh/sessions/s.h"\n',
+    (layers, {"mesh/service_base/a.c":
+              '#include "mesh/directory/o.h"\n#include "mesh/sessions/s.h"\n',
               "mesh/directory/o.h": "", "mesh/sessions/s.h": ""}, ""),
     (layers, {"mesh/topics/a.c": '#include "mesh/mesh.h"\n', "mesh/mesh.h": ""},
      "that points up"),

@@ -197,15 +197,20 @@ static void check_combination(struct argp_state *state, const struct arguments *
         argp_error(state, "--emit and --mqtt take at most %d nodes", INCIDENTS_NODES_MAX - 1);
 }
 
+static void choose_subject(struct argp_state *state, struct arguments *arguments,
+                           enum world_subject subject)
+{
+    if (arguments->run.subject != SUBJECT_MIXTURE)
+        argp_error(state, "--%s and --%s do not go together", subject_name(arguments->run.subject),
+                   subject_name(subject));
+    arguments->run.subject = subject;
+}
+
 static error_t parse(int key, char *text, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
     if (key > KEY_SUBJECT && key < KEY_SUBJECT + SUBJECTS) {
-        if (arguments->run.subject != SUBJECT_MIXTURE)
-            argp_error(state, "--%s and --%s do not go together",
-                       subject_name(arguments->run.subject),
-                       subject_name((enum world_subject)(key - KEY_SUBJECT)));
-        arguments->run.subject = (enum world_subject)(key - KEY_SUBJECT);
+        choose_subject(state, arguments, (enum world_subject)(key - KEY_SUBJECT));
         return 0;
     }
     switch (key) {

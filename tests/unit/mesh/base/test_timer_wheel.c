@@ -23,14 +23,14 @@ Test(timer_wheel, are_due_not_before_their_time_and_a_tick_after)
     for (size_t s = 0; s < sizeof starts / sizeof starts[0]; s++) {
         for (size_t i = 0; i < sizeof spans / sizeof spans[0]; i++) {
             struct timer_wheel *deadlines = deadlines_new(starts[s]);
-            struct deadline entry = {0};
+            struct deadline entry = {.owner = deadlines};
             uint64_t at_ns = starts[s] + spans[i];
             timer_wheel_set(deadlines, &entry, at_ns);
             cr_assert(timer_wheel_is_set(&entry));
             cr_assert_null(timer_wheel_next_due(deadlines, at_ns - 1));
             cr_assert_eq(timer_wheel_next_due(deadlines, at_ns + tick_ns), &entry);
             cr_assert(!timer_wheel_is_set(&entry));
-            cr_assert_eq(entry.slot, 7);
+            cr_assert_eq(entry.owner, deadlines);
             cr_assert_eq(timer_wheel_earliest_ns(deadlines), UINT64_MAX);
             free(deadlines);
         }
