@@ -3,7 +3,8 @@
     _plant.py check            checks the table: the lines to find stand once in their file
     _plant.py copy FILE COPY   writes a copy of a source with all its bugs
     _plant.py names COPY       writes what takes the place of planted.c: the bugs' names
-    _plant.py list             prints the table for _planted.sh, a line for each bug
+    _plant.py list [BUG..]     prints the table for _planted.sh, a line for each bug
+    _plant.py found BUG TEXT   records in the table the seed and faults that find a bug
 """
 
 from __future__ import annotations
@@ -106,15 +107,29 @@ def write_copy(copy: str, text: str) -> None:
         path.write_text(text)
 
 
+def record_seed(root: pathlib.Path, name: str, found: str) -> None:
+    """Replaces the bug's `found` line, or adds one before its first place."""
+    bug = next(bug for bug in read_table(root) if bug.name == name)
+    lines = (root / TABLE).read_text().splitlines(keepends=True)
+    head = slice(bug.line, bug.places[0].line - 1)
+    kept = [line for line in lines[head] if not line.startswith("found ")]
+    lines[head] = [*kept, f"found {found}\n"]
+    (root / TABLE).write_text("".join(lines))
+
+
 def main(arguments: list[str]) -> int:
     """Does what the first argument says; returns the exit code."""
     root = pathlib.Path(__file__).resolve().parents[2]
     errors: list[str] = []
     if arguments == ["check"]:
         errors = list(check(root))
-    elif arguments == ["list"]:
-        for bug in read_table(root):
+    elif arguments[:1] == ["list"]:
+        bugs = {bug.name: bug for bug in read_table(root)}
+        errors = [f"{TABLE} has no bug {name}" for name in arguments[1:] if name not in bugs]
+        for bug in (bugs[name] for name in arguments[1:] or bugs if name in bugs):
             print("|".join([bug.name, *(bug.fields.get(name, "") for name in FIELDS), bug.what]))
+    elif len(arguments) == 3 and arguments[0] == "found":
+        record_seed(root, arguments[1], arguments[2])
     elif len(arguments) == 3 and arguments[0] == "copy":
         text, errors = plant(root, read_table(root), arguments[1])
         if not errors:

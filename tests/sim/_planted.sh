@@ -7,9 +7,16 @@
 # in each of them.
 # A few bugs are rare, and took most of the time: planted_bugs.txt says where one was found last.
 # That is tried first, then its weather. What changes the core's chances makes it old, never wrong.
+#
+# usage: _planted.sh [--update] [BUG..]
+# With --update, the seeds that were found are written to the table. Without names, all bugs run.
 set -u
 
-simulator=$WEFT_BIN/weftsim_bugs
+here=$(dirname "$0") update=''
+[ "${1:-}" != --update ] || { update=yes; shift; }
+simulator=${WEFT_BIN:-$here/../../build/release/bin}/weftsim_bugs
+[ -x "$simulator" ] || { echo "$simulator is missing: build it, or set WEFT_BIN" >&2; exit 2; }
+bugs=$(/usr/bin/python3 -B "$here/_plant.py" list "$@") || exit 2
 most=1200 least=4 largest=64 failed=0
 weathers=(swarm F2 F5,F13)
 
@@ -41,11 +48,13 @@ found() {
 while IFS='|' read -r bug invariant options last what; do
     if found "$bug" "$options" $last; then
         echo "bug $bug, $invariant, $what: found by $by"
+        [ -z "$update" ] || /usr/bin/python3 -B "$here/_plant.py" found "$bug" "${by#* seed }" ||
+            failed=1
     else
         echo "bug $bug, $invariant, $what: NOT FOUND in $most seeds"
         failed=1
     fi
-done < <(/usr/bin/python3 -B "$(dirname "$0")/_plant.py" list)
+done <<<"$bugs"
 for faults in "${weathers[@]}"; do
     if ! "$simulator" --seed 1 --runs 20 --minutes 0.5 --faults "$faults" >/dev/null 2>&1; then
         echo "the build with bugs fails without one: $faults"
