@@ -14,7 +14,8 @@ set(heavy allocations attack authentication browser browser_tokens chaos dashboa
 # Those that mix programs of earlier releases with today's (tests/release/).
 set(released released_append released_expiry released_files released_grants released_hooks
   released_http released_library released_logins released_mesh released_restarts released_rooms
-  released_ctl_emit released_durable released_emit released_scripts released_tools shared_released)
+  released_ctl_emit released_durable released_emit released_scripts released_tools shared_released
+  released_storage)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
   foreach(name IN LISTS released)

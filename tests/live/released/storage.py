@@ -1,0 +1,97 @@
+"""The formats that 0.4.0 introduced open in this build: the state file, the sessions file, backups,
+and the topics file's stubs, amendments, grants and ages."""
+
+import json
+import os
+import pathlib
+import subprocess
+
+import _mqtt
+from _mesh import BIN, check
+from _releases import for_releases, run_with_releases
+from released_files import run_ctl, stop
+
+
+def files(mesh, folder):
+    os.makedirs(f"{mesh.folder}/{folder}", exist_ok=True)
+    return _mqtt.settings(f"topics.file={mesh.folder}/{folder}/topics")
+
+
+def start(mesh, folder, programs=BIN):
+    node = _mqtt.start(mesh, "a", *files(mesh, folder), programs=programs)
+    mesh.wait_ready(node)
+    return node
+
+
+def rows(release, node, *words):
+    text = run_ctl(release.programs, "-s", node.clients, "-o", "jsonl", *words)
+    return [json.loads(line) for line in text.splitlines()]
+
+
+def contents(release, node):
+    return {"history": rows(release, node, "topic", "history", "chat"),
+            "grants": rows(release, node, "grant", "ls"),
+            "topics": {row["path"]: (row["version"], row.get("ttl_ms", 0) > 0)
+                       for row in rows(release, node, "topic", "ls")}}
+
+
+def write_files(mesh, release):
+    """Fills the folder `old` with the release's node, and returns what it served last."""
+    node = start(mesh, "old", release.programs)
+    rows(release, node, "topic", "keep", "chat", "--last", "6")
+    rows(release, node, "topic", "publish", "chat", "trimmed to a stub")
+    stop(node)
+    node = start(mesh, "old", release.programs)  # begins a new age, and a new run of messages
+    for text in ("one", "two", "three", "four", "secret", "draft"):
+        rows(release, node, "topic", "publish", "chat", text)
+    *_, secret, draft = rows(release, node, "topic", "history", "chat")
+    rows(release, node, "topic", "erase", "chat", secret["version"])
+    rows(release, node, "topic", "replace", "chat", draft["version"], "final")
+    rows(release, node, "topic", "set", "--ttl", "1h", "expiring", "v")
+    rows(release, node, "grant", "set", "ada", "channel=7,9")
+    device = _mqtt.connect(node, "device", persistent=True)
+    device.subscribe("data/+", 2)
+    device.disconnect()
+    writer = _mqtt.connect(node)
+    writer.publish("data/a", b"level 1", 1)
+    writer.publish("data/b", b"level 2", 2, retain=True)
+    before = contents(release, node)
+    check([row["value"] for row in before["history"]][-2:] == ["four", "final"] and
+          len(before["grants"]) == 1 and before["topics"]["expiring"][1], f"all is there: {before}")
+    stop(node)
+    return before
+
+
+def check_whole(release, node, before):
+    check(contents(release, node) == before, f"{before}, not {contents(release, node)}")
+    writer = _mqtt.connect(node)
+    writer.publish("data/c", b"new", 1)
+    _mqtt.expect_messages(_mqtt.resume(node, "device"), writer, [b"level 1", b"level 2", b"new"])
+    reader = _mqtt.connect(node)
+    reader.subscribe("data/b")
+    check(reader.message().payload == b"level 2", "the retained message is kept")
+    check("damaged" not in node.log(), "no file counts as damaged")
+
+
+@for_releases(since="0.4.0")
+def a_volume_is_continued(mesh, release):
+    before = write_files(mesh, release)
+    magics = {path.read_bytes()[:8] for path in pathlib.Path(mesh.folder, "old").iterdir()}
+    check(magics >= {b"WEFTTOP1", b"WEFTSTA1", b"WEFTSES1"}, f"each format is there: {magics}")
+    node = start(mesh, "old")
+    check_whole(release, node, before)
+    rows(release, node, "topic", "publish", "chat", "next")
+    number = rows(release, node, "topic", "history", "chat")[-1]["number"]
+    check(number == 10, f"the state file shows a clean stop, so no number is skipped: {number}")
+
+
+@for_releases(since="0.4.0")
+def a_backup_is_restored(mesh, release):
+    before, backup = write_files(mesh, release), f"{mesh.folder}/backup"
+    for programs, words in ((release.programs, [*files(mesh, "old"), "--backup"]),
+                            (BIN, ["--verify"]), (BIN, [*files(mesh, "new"), "--restore"])):
+        subprocess.run([os.path.join(programs, "weftd"), *words, backup], check=True)
+    check_whole(release, start(mesh, "new"), before)
+
+
+run_with_releases([a_volume_is_continued, a_backup_is_restored])
