@@ -548,7 +548,7 @@ static const struct subcommand subcommands[] = {
      "  weftctl topic sub 'jobs/+' --group workers --delivery 1 --name w1 --expiry 1h\n\n"
      "Prints each topic's value (`snapshot` in JSON), then each event: value, removed, or "
      "unsubscribed with a reason. `resync` in JSON: values before this one may be missing. With "
-     "--last, retained messages are recovered after a reconnection or failover. The event `missed` "
+     "--last, history entries are recovered after a reconnection or failover. The event `missed` "
      "reports how many were no longer retained.\n",
      topic_sub_options, cmd_subscribe_topics},
     {"topic", "publish", "PATH VALUE", 2, 2, SUBCOMMAND_ACTION, "publish a message",
@@ -565,13 +565,13 @@ static const struct subcommand subcommands[] = {
      "It travels only to nodes with subscribers (`topic sub --emitted`). VALUE - is standard "
      "input, unmodified. Exit 4: a subscriber's inbox was full.\n",
      topic_emit_options, cmd_emit_run},
-    {"topic", "erase", "PATH VERSION", 2, 2, SUBCOMMAND_ACTION, "erase a retained message",
+    {"topic", "erase", "PATH VERSION", 2, 2, SUBCOMMAND_ACTION, "erase a history entry",
      "  weftctl topic erase chat/7 3-6731a0c19e02b7d4-17\n\n"
      "`topic history -o wide` shows the versions. Erasure is final. Exit 3: the message is erased "
      "or not retained.\n",
      topic_erase_options, cmd_history_amend},
     {"topic", "replace", "PATH VERSION VALUE", 3, 3, SUBCOMMAND_ACTION,
-     "replace the value of a retained message",
+     "replace the value of a history entry",
      "  weftctl topic replace chat/7 3-6731a0c19e02b7d4-17 'hello, world'\n\n"
      "The message keeps its version, number, time and author. VALUE - is standard input, "
      "unmodified. Exit 3: the message is erased or not retained.\n",
@@ -585,7 +585,7 @@ static const struct subcommand subcommands[] = {
      "  weftctl topic unkeep 'chat/**'\n", NULL, cmd_history_unkeep},
     {"topic", "rules", NULL, 0, 0, SUBCOMMAND_LISTING, "list the retention rules",
      "  weftctl topic rules\n", NULL, cmd_history_rules},
-    {"topic", "history", "PATH", 1, 1, SUBCOMMAND_LISTING, "print the retained messages of a path",
+    {"topic", "history", "PATH", 1, 1, SUBCOMMAND_LISTING, "print the message history of a path",
      "  weftctl topic history chat/7\n"
      "  weftctl topic history chat/7 --limit 20 --before 3-6731a0c19e02b7d4-17\n"
      "  weftctl topic history chat/7 -o jsonl >chat\n\n"
@@ -596,7 +596,7 @@ static const struct subcommand subcommands[] = {
      "export topics and retention rules as JSON lines",
      "  weftctl topic export >topics\n"
      "  weftctl topic export 'prices/**' | weftctl -s other-node topic import -\n\n"
-     "Copies values and rules to another cluster. It skips retained messages, grants, the "
+     "Copies values and rules to another cluster. It skips message histories, grants, the "
      "shared configuration, and topics that are removed with the session that created them. For a "
      "backup, use `weftd --backup`. Exit 3: no topic matches.\n",
      NULL, cmd_backup_export},

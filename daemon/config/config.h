@@ -204,7 +204,7 @@ enum config_type {
       "topics and larger values fail with `LIMIT_REACHED`. Set it equally on all nodes, "          \
       "because the smallest value applies.")                                                       \
     X(HISTORY, "memory.history", SIZE64, mesh.history_memory_max, 1048576, 1099511627776,          \
-      "Memory for retained messages, each counted as path, value and 160 bytes. At the limit "     \
+      "Memory for history entries, each counted as path, value and 160 bytes. At the limit "       \
       "the largest paths lose their oldest messages. Set it equally on all nodes.")                \
     X(GRANTS, "memory.grants", SIZE64, mesh.grant_memory_max, 1048576, 1099511627776,              \
       "Memory for grant records, each counted as principal, names, values and 142 bytes. At the "  \
