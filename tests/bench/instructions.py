@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """instructions.py - counts the instructions that one more request costs its caller's node, and the
-source files that they are in. Valgrind counts them, so other load on the machine changes nothing.
+source files that they are in; likewise for an MQTT message between two clients of one node.
+Valgrind counts them, but other load on the machine can change how many messages share a frame.
 
     tests/bench/instructions.py [FOLDER...]     folders of programs, to compare; default: WEFT_BIN
 
@@ -8,6 +9,7 @@ Build with WEFT_LTO=ON, as releases are. Two runs differ only in the number of r
 there is no warm-up. What starting and stopping costs is the same in both, and falls out."""
 
 import collections
+import functools
 import os
 import re
 import signal
@@ -17,6 +19,7 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 os.environ.setdefault("WEFT_BIN", os.path.join(HERE, "..", "..", "build", "release", "bin"))
 sys.path.insert(0, os.path.join(HERE, "..", "live"))
+import _mqtt  # noqa: E402
 from _mesh import BIN, Mesh, check  # noqa: E402
 
 REQUESTS = (20_000, 60_000)
@@ -66,17 +69,44 @@ def run(programs, requests, outstanding):
         return by_file(report)
 
 
+def run_mqtt(programs: str, messages: int, qos: int) -> collections.Counter:
+    """Counts what a node does while one client publishes to another, in batches of 100."""
+    with Mesh() as mesh:
+        report = os.path.join(mesh.folder, "callgrind.out")
+        a = mesh.run("a", ["valgrind", "--tool=callgrind", f"--callgrind-out-file={report}",
+                           os.path.join(programs, "weftd"), "--port", "0", "--mqtt",
+                           "--set", "mqtt.port=0"])
+        a.mqtt = "127.0.0.1", int(a.wait_log(r" listening .* mqtt=\S+:(\d+)", LIMIT_S).group(1))
+        a.wait_log(r" ready\b", LIMIT_S)
+        reader, writer = _mqtt.connect(a), _mqtt.connect(a)
+        reader.subscribe("plant/+/power", qos)
+        batch = b"".join(_mqtt.publish_packet(_mqtt.V5, "plant/7/power", b"x" * 64, qos, number + 1)
+                         for number in range(100))
+        for _ in range(messages // 100):
+            writer.send(batch)
+            received = [reader.receive() for _ in range(100)]
+            if qos > 0:
+                reader.send(b"".join(_mqtt.ack_packet(_mqtt.PUBACK, got.id) for got in received))
+                for _ in received:
+                    writer.expect(_mqtt.PUBACK)
+        a.signal(signal.SIGTERM)
+        a.wait_exit(LIMIT_S)
+        return by_file(report)
+
+
 def main():
+    loads = {f"{n} outstanding": functools.partial(run, outstanding=n) for n in OUTSTANDING}
+    loads.update({f"MQTT QoS {qos}": functools.partial(run_mqtt, qos=qos) for qos in (0, 1)})
     for programs in sys.argv[1:] or [BIN]:
-        for outstanding in OUTSTANDING:
-            few, many = (run(programs, requests, outstanding) for requests in REQUESTS)
+        for name, load in loads.items():
+            few, many = (load(programs, requests) for requests in REQUESTS)
             added = REQUESTS[1] - REQUESTS[0]
             cost = {file: (many[file] - few[file]) / added for file in many}
             own = sorted((file for file in cost if cost[file] >= 0.5 and re.search(
                 r"/(daemon|mesh|proto)/[^/]+(/[^/]+)?\.[ch]$", file or "")),
                 key=cost.get, reverse=True)
-            print(f"{programs}: {outstanding} outstanding: {sum(cost.values()):.0f} instructions a "
-                  f"request, {sum(cost[file] for file in own):.0f} of them in {len(own)} files of "
+            print(f"{programs}: {name}: {sum(cost.values()):.0f} instructions "
+                  f"each, {sum(cost[file] for file in own):.0f} of them in {len(own)} files of "
                   f"weft", flush=True)
             if len(sys.argv) < 3:
                 for file in own:

@@ -9,7 +9,7 @@ import sys
 sys.path.insert(0, os.path.dirname(__file__))
 from _mesh import check, wait_until  # noqa: E402
 from _python import LIMIT_S, weft  # noqa: E402
-from _releases import run_with_releases, start, start_mesh  # noqa: E402
+from _releases import for_releases, run_with_releases, start, start_mesh  # noqa: E402
 
 COUNT = 16  # each node sequences some of them
 
@@ -31,6 +31,7 @@ def rows(mesh, node, selector):
     return mesh.ctl(node, "-o", "jsonl", "topic", "ls", selector, code=None)[0].splitlines()
 
 
+@for_releases(before="0.4.0")
 def values_expire_after_an_older_member_has_left(mesh, release):
     a, b = start_mesh(mesh, release, ("new", "new"))
     draft = asyncio.run(write(a))
@@ -61,5 +62,16 @@ def values_expire_after_an_older_member_has_left(mesh, release):
     mesh.ctl(a, "topic", "set", "--ttl", "1h", "accepted", "v")
 
 
+@for_releases(since="0.4.0")
+def values_expire_while_a_released_member_stays(mesh, release):
+    nodes = start_mesh(mesh, release, ("new", "old"))
+    asyncio.run(write(nodes[0]))
+    for node in nodes:
+        wait_until(lambda n=node: not rows(mesh, n, "short/**"), f"they expire at {node.name}")
+        check(len(rows(mesh, node, "long/**")) == COUNT, f"the others stay at {node.name}")
+        check(mesh.counters(node)["log_rejected"] == 0, f"{node.name} has rejected no entry")
+
+
 if __name__ == "__main__":
-    run_with_releases([values_expire_after_an_older_member_has_left])
+    run_with_releases([values_expire_after_an_older_member_has_left,
+                       values_expire_while_a_released_member_stays])

@@ -250,7 +250,9 @@ def the_topics_file_is_read_and_continued(mesh, release):
     check(contents(ctl) == before, f"all is as it was: {before}, not {contents(ctl)}")
     ctl("topic", "publish", "chat/7", "three")
     after = contents(ctl)
-    check([json.loads(line)["number"] for line in after[2].splitlines()] == [1, 2, 3],
+    # A state file reveals the crash, and then the numbers of messages that may be lost are skipped.
+    third = 10_000_003 if release.is_at_least("0.4.0") else 3
+    check([json.loads(line)["number"] for line in after[2].splitlines()] == [1, 2, third],
           f"numbers continue: {after[2]}")
     stop(node)
     check(contents(open_file("new")[1]) == after, "old and new records survive a restart")
