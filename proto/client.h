@@ -54,8 +54,9 @@ struct client_hello {
     struct span will;      /* one group of struct emit, performed if the connection is lost */
     struct span will_value;
     uint32_t will_delay_s;
-    uint16_t window;      /* unacknowledged deliveries allowed; 0: 1,024 */
-    bool closes_at_limit; /* from a front end whose protocol cannot refuse a single message */
+    uint16_t window;            /* unacknowledged deliveries allowed; 0: 1,024 */
+    bool closes_at_limit;       /* from a front end whose protocol cannot refuse a single message */
+    struct session_id previous; /* with a name: the session whose connection was lost */
 };
 
 /* KIND_WELCOME, the answer to HELLO. Body: groups of struct node_address: all known members, this
@@ -85,7 +86,8 @@ struct client_welcome {
 /* KIND_REFUSED: the sender opens no session (or admits no member) on this connection. Body: groups
  * of struct node_address to try instead; may be empty. */
 struct client_refused {
-    uint16_t code; /* enum error */
+    uint8_t reason; /* NO_SUCH_SESSION: the enum close_reason of a GOODBYE that the client missed */
+    uint16_t code;  /* enum error */
     struct span text;
 };
 

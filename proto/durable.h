@@ -53,6 +53,9 @@ enum durable_op_type {
                             was considered dead, and has emitted the will or served the client */
     DURABLE_SURVIVED = 11, /* these buckets of the lost host `handle`, as in its SWEEP, have been
                               continued and replicated again */
+    DURABLE_FENCE = 12, /* does nothing; its acknowledgment covers earlier messages on the link */
+    DURABLE_OVERRIDDEN = 13, /* the sender's copy has ended with this `record`, which has
+                                overrides that another copy may lack; `version` counts its relays */
 };
 
 /* Why a STATE transfers the session to its receiver. */
@@ -103,6 +106,15 @@ struct durable_record {
     struct span subscriptions;                    /* groups of struct subscription */
     struct span nodes;                            /* u64 instances: its host and its replicas */
     uint64_t placement; /* counts the changes of its host's replica targets */
+    /* what controllers have changed: stamp u64, kind u8, is_removed u8, is_granted u8, length u8,
+     * and a key of that length */
+    struct span overrides;
+};
+
+enum durable_override {
+    DURABLE_OVERRIDE_PROPERTY = 1,
+    DURABLE_OVERRIDE_ROLE = 2,
+    DURABLE_OVERRIDE_CONFLATION = 3, /* without a key; is_removed: it is off */
 };
 
 /* The value of a name in the directory. Of two sessions with one name, the one that is higher in

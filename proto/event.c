@@ -45,6 +45,7 @@ FIELDS(session_item) = {
     FIELD(session_item, 3, state, UINT, OPTIONAL, UINT8_MAX),
     FIELD(session_item, 4, reason, UINT, OPTIONAL, UINT8_MAX),
     FIELD(session_item, 5, properties, GROUPS, OPTIONAL, CLIENT_MESSAGE_BYTES_MAX),
+    FIELD(session_item, 6, hosts, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(session_item);
 

@@ -29,7 +29,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (22, "will_value", "bytes", False, False, 32768),
         (23, "will_delay_s", "uint", False, False, 4294967295),
         (24, "window", "uint", False, False, 65535),
-        (25, "closes_at_limit", "bool", False, False, 0)],
+        (25, "closes_at_limit", "bool", False, False, 0),
+        (26, "previous", "id", False, False, 0)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),
@@ -52,7 +53,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (19, "principal", "text", False, False, 256)],
     "client_refused": [
         (1, "code", "uint", True, False, 65535),
-        (2, "text", "text", False, False, 1024)],
+        (2, "text", "text", False, False, 1024),
+        (4, "reason", "uint", False, False, 255)],
     "property": [
         (1, "key", "text", True, False, 128),
         (2, "value", "text", False, False, 4096),

@@ -79,6 +79,7 @@ export const TABLES = {
         '23 will_delay_s uint 4294967295',
         '24 window uint 65535',
         '25 closes_at_limit bool',
+        '26 previous id',
     ],
     client_welcome: [
         '1 version! uint 255',
@@ -104,6 +105,7 @@ export const TABLES = {
     client_refused: [
         '1 code! uint 65535',
         '2 text text 1024',
+        '4 reason uint 255',
     ],
     property: [
         '1 key! text 128',
