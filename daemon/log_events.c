@@ -43,6 +43,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_QUEUE_FULL                                                                         \
     .texts = {"principal", "address", "why"}, .values = {NULL, NULL, "messages"},                  \
     .is_rate_limited = true
+#define NOTICES_COMMAND_REFUSED NOTICES_OVER_LIMIT
 #define NOTICES_OVER_LIMIT .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_SESSION_OPENED .texts = {"principal"}
 #define NOTICES_SESSION_CLOSED .texts = {"reason"}
@@ -135,6 +136,7 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
         break;
     case NOTICE_QUEUE_FULL:
     case NOTICE_INBOX_FULL:
+    case NOTICE_COMMAND_REFUSED:
     case NOTICE_OVER_LIMIT:
     case NOTICE_SESSION_OPENED:
     case NOTICE_SESSION_CLOSED:

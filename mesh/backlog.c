@@ -169,6 +169,8 @@ enum backlog_verdict backlog_check(struct mesh *mesh, const struct mesh_input *i
     if (!must_flush_held(mesh) &&
         ((!has_reply_capacity(session, message) && is_reading(mesh, &session->outbound)) ||
          topics_must_wait(mesh->topics, session, message, since_ns) ||
+         (message->kind == KIND_COMMAND &&
+          commands_must_wait(&mesh->services->commands, session)) ||
          (session->terms != NULL && durable_holds_input(mesh->services->durable)) ||
          emitter_must_wait(mesh->services->emitter, session, message, since_ns)))
         return BACKLOG_HOLD;

@@ -10,6 +10,7 @@
  *     - a topic update, while its subscribers lag (mesh/topics/read/subscribers.h)
  *     - an emitted message, while they do, or a link or the window is full (mesh/emit/publish.h)
  *     - a client's message, while its send queue has no space for the reply
+ *     - a command, while too many earlier ones wait for other nodes (mesh/commands/commands.h)
  *     - a client's message over its session's rate limit (mesh/sessions/rate_limits.h)
  *     - a client's frame, while a node without seeds starts (lifecycle_holds_clients)
  *     - a request from a node that is not yet known as a member
@@ -78,7 +79,7 @@ bool backlog_may_wait(const struct mesh *mesh, const struct mesh_input *input, u
 static inline bool backlog_must_check(const struct session *session, const struct message *message)
 {
     return message->kind == KIND_SET || message->kind == KIND_EMIT || message->kind == KIND_ACK ||
-           session->emitted_subscriptions > 0 ||
+           message->kind == KIND_COMMAND || session->emitted_subscriptions > 0 ||
            session->outbound.others >= session->admission_threshold;
 }
 

@@ -127,6 +127,10 @@
     X(commands_received,                                                                           \
       "Session control commands and queries received from clients of this node.")                  \
     X(commands_applied, "Times that a command was applied to a session on this node.")             \
+    X(commands_incomplete, "Commands by filter whose result was incomplete.")                      \
+    X(commands_refused, "Commands refused because too many were waiting for other nodes.")         \
+    X(session_tombstones_evicted,                                                                  \
+      "Records of sessions closed by a controller that were dropped early, at their limit.")       \
     X(topic_updates, "Topic updates and messages sequenced by this node.")                         \
     X(topic_updates_forwarded, "Topic updates forwarded to their sequencer.")                      \
     X(topic_updates_parked, "Topic updates held in a queue until they could be sequenced.")        \

@@ -152,6 +152,9 @@ enum mesh_denial {
     X(QUEUE_FULL, info, "queue-full", "principal address why messages session",                    \
       "A session was closed as a slow consumer. At most 20 lines per minute.", "")                 \
     /* texts: principal, address, why; values: id */                                               \
+    X(COMMAND_REFUSED, info, "command-refused", "principal address why session",                   \
+      "Too many commands were waiting for other nodes. At most 20 lines per minute.", "")          \
+    /* texts: principal, address, why; values: id */                                               \
     X(OVER_LIMIT, info, "over-limit", "principal address why session",                             \
       "A session exceeded its rate limit. Logged once per session. At most 20 lines per "          \
       "minute.", "")                                                                               \

@@ -2,6 +2,7 @@
 #include "mesh/services.h"
 
 #include "mesh/auth/auth_handlers.h"
+#include "mesh/commands/command_commit.h"
 #include "mesh/commands/command_dedup.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/events/event_sender.h"
@@ -39,6 +40,8 @@ struct services *services_new(struct context *context, struct sessions *sessions
                                          .directory = directory,
                                          .topics = topics,
                                          .peers = &services->peers,
+                                         .lost_nodes = &services->lost_nodes,
+                                         .tombstones = &services->tombstones,
                                          .status = &services->status};
     struct requests *requests = &services->requests;
     struct commands *commands = &services->commands;
@@ -46,6 +49,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     struct auth *auth = &services->auth;
     auth->requests = commands->requests = requests;
     commands->failover = failover;
+    tombstones_init(&services->env);
     commands->on_timeout = commands_due;
     requests->on_timeout = request_recovery_due;
     distribute_env(services);
@@ -107,6 +111,8 @@ void services_destroy(struct services **services)
     session_replicas_destroy(&self->failover.replicas);
     command_gather_clear(&self->commands);
     command_jobs_clear(&self->commands);
+    command_commit_clear(&self->commands);
+    tombstones_clear(&self->env);
     grant_confirm_clear(&self->grants);
     listeners_clear(&self->events);
     event_subscriptions_clear(&self->events);
@@ -130,6 +136,7 @@ void services_node_joined(struct services *services, uint64_t instance, struct s
         durable_node_joined(services->durable, instance);
         listeners_notify(&services->events, EVENT_MEMBER_JOINED, node);
     }
+    lost_nodes_returned(&services->env, instance);
     event_subscriptions_node_joined(&services->events, instance);
     session_replicator_members_changed(&services->failover);
 }
@@ -147,6 +154,7 @@ void services_node_suspected(struct services *services, uint64_t instance, bool 
 void services_node_gone(struct services *services, uint64_t instance, enum event_member event_type)
 {
     struct node *node = peers_find(&services->peers, instance);
+    lost_nodes_gone(&services->env, instance, event_type != EVENT_MEMBER_FAILED);
     event_subscriptions_node_gone(&services->events, instance);
     durable_node_gone(services->durable, instance, event_type != EVENT_MEMBER_FAILED);
     if (node == NULL || instance == services->env.context->instance)
@@ -254,6 +262,8 @@ void services_update(struct services *services)
     event_sender_update(&services->events);
     room_watchers_update(&services->presence);
     session_replicator_update(&services->failover);
+    if (services->commands.held.count > 0)
+        commands_update(&services->commands);
 }
 
 static void end_session(struct services *services, struct session *session, bool is_final)

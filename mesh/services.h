@@ -14,9 +14,13 @@
 #include "mesh/grants/grants.h"
 #include "mesh/presence/presence.h"
 #include "mesh/requests/requests.h"
+#include "mesh/service_base/lost_nodes.h"
+#include "mesh/service_base/tombstones.h"
 
 struct services {
     struct service_env env;
+    struct lost_nodes lost_nodes;
+    struct tombstones tombstones;
     struct peers peers;
     struct node_status status;
     struct requests requests;

@@ -1,6 +1,9 @@
 /* command_apply.c - the effect of each mutating verb on a session. */
 #include "mesh/commands/command_apply.h"
 
+#include "mesh/durable/named_control.h"
+#include "mesh/service_base/tombstones.h"
+#include "mesh/sessions/session_overrides.h"
 #include "mesh/topics/topics.h"
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -85,17 +88,25 @@ enum error command_apply_read(struct command_effect *effect, const struct comman
     return ERROR_OK;
 }
 
+void command_apply_close(struct commands *commands, struct session *session, struct span text)
+{
+    const uint8_t *proof = named_control_proof(commands->durable, session);
+    if (proof != NULL)
+        tombstones_add(&commands->env, session->id, proof, text);
+    sessions_close(commands->env.sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, text);
+}
+
 enum error command_apply(struct commands *commands, const struct command_effect *effect,
                          struct session *session, uint32_t *removed)
 {
     struct sessions *sessions = commands->env.sessions;
     enum error error = ERROR_OK;
     if (effect->verb == COMMAND_CLOSE)
-        sessions_close(sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, effect->text);
+        command_apply_close(commands, session, effect->text);
     else if (effect->verb == COMMAND_SET_PROPERTIES)
-        error = sessions_change_properties(sessions, session, &effect->properties.set);
+        error = session_overrides_change_properties(sessions, session, &effect->properties.set);
     else if (effect->verb == COMMAND_CHANGE_ROLES)
-        error = sessions_change_roles(sessions, session, &effect->remove, &effect->add);
+        error = session_overrides_change_roles(sessions, session, &effect->remove, &effect->add);
     else if (effect->verb == COMMAND_SUBSCRIBE)
         error = permissions_allow_subscription(sessions_permissions(sessions),
                                                &session->permissions, effect->selector)
@@ -104,7 +115,7 @@ enum error command_apply(struct commands *commands, const struct command_effect 
     else if (effect->verb == COMMAND_UNSUBSCRIBE)
         error = topics_unsubscribe(commands->env.topics, session, effect->selector);
     else
-        *removed += sessions_set_conflated(sessions, session, effect->is_conflated);
+        error = session_overrides_set_conflated(sessions, session, effect->is_conflated, removed);
     if (error == ERROR_OK)
         count(commands->env.context, COUNTER_commands_applied);
     return error;

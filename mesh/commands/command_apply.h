@@ -35,6 +35,9 @@ enum error command_apply_read(struct command_effect *effect, const struct comman
 enum error command_apply(struct commands *commands, const struct command_effect *effect,
                          struct session *session, uint32_t *removed);
 
+/* Closes a session for a controller, and leaves a tombstone if it could be resumed. */
+void command_apply_close(struct commands *commands, struct session *session, struct span text);
+
 /* Returns about how many bytes applying it copies, so that a slice of many sessions can end. */
 size_t command_apply_weight(const struct command_effect *effect, const struct session *session);
 

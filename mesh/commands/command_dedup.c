@@ -1,14 +1,14 @@
-/* command_dedup.c - a ring in order of time, indexed by command id.
+/* command_dedup.c - a table indexed by command id, with the answered commands in order of time.
  *
- * (A1) an entry leaves the ring when it is a minute old and has its result
+ * (A1) an entry stays until it has its result
  * (A2) memory for the result is reserved first: without it, the command is refused and has no
  *      effect */
 #include "mesh/commands/command_dedup.h"
 
 #include "mesh/base/hashmap.h"
 
-/* No command lives for a minute. 16,384 entries allow 270 commands a second from all other
- * nodes. */
+/* No command lives for a minute. A coordinator never sends an id again, so a duplicate is a
+ * repeated frame, which follows the original long before 16,384 other commands have evicted it. */
 #define RETENTION_NS (UINT64_C(60) * 1000000000)
 enum {
     COMMAND_DEDUP_MAX = 16384,
@@ -17,6 +17,7 @@ enum {
 };
 
 struct entry {
+    struct list_node link; /* in `answered` or `unused`; in neither while it runs */
     struct hashmap_key id;
     uint64_t at_ns;
     bool has_reply;
@@ -26,8 +27,9 @@ struct entry {
 
 struct command_dedup {
     struct context *context;
-    uint32_t first, count;
-    size_t bytes; /* reserved for all results */
+    struct list answered, unused;
+    uint32_t touched; /* entries from here on were never used */
+    size_t bytes;     /* reserved for all results */
     struct hashmap by_id;
     struct entry entries[COMMAND_DEDUP_MAX];
 };
@@ -44,13 +46,13 @@ struct command_dedup *command_dedup_new(struct context *context)
 
 static void evict_oldest(struct command_dedup *dedup)
 {
-    struct entry *entry = &dedup->entries[dedup->first];
+    struct entry *entry = CONTAINER_OF(dedup->answered.first, struct entry, link);
+    list_remove(&dedup->answered, &entry->link);
     hashmap_remove(&dedup->by_id, entry->id);
     memory_free(&dedup->context->memory, MEMORY_QUEUES, entry->reply, entry->capacity);
     dedup->bytes -= entry->capacity;
     *entry = (struct entry){0};
-    dedup->first = (dedup->first + 1) % COMMAND_DEDUP_MAX;
-    dedup->count--;
+    list_append(&dedup->unused, &entry->link);
 }
 
 void command_dedup_destroy(struct command_dedup **dedup)
@@ -58,8 +60,9 @@ void command_dedup_destroy(struct command_dedup **dedup)
     struct command_dedup *self = *dedup;
     if (self == NULL)
         return;
-    while (self->count > 0)
-        evict_oldest(self);
+    for (uint32_t i = 0; i < self->touched; i++)
+        memory_free(&self->context->memory, MEMORY_QUEUES, self->entries[i].reply,
+                    self->entries[i].capacity);
     hashmap_clear(&self->by_id);
     memory_free(&self->context->memory, MEMORY_TABLES, self, sizeof *self);
     *dedup = NULL;
@@ -68,9 +71,25 @@ void command_dedup_destroy(struct command_dedup **dedup)
 static void evict_expired(struct command_dedup *dedup)
 {
     uint64_t now_ns = dedup->context->now_ns;
-    while (dedup->count > 0 && dedup->entries[dedup->first].has_reply &&
-           now_ns - dedup->entries[dedup->first].at_ns >= RETENTION_NS)
+    const struct entry *oldest;
+    while ((oldest = LIST_ITEM(dedup->answered.first, struct entry, link)) != NULL &&
+           now_ns - oldest->at_ns >= RETENTION_NS)
         evict_oldest(dedup);
+}
+
+/* Evicts answered commands until there is space for another. Returns the buffer for its result, or
+ * NULL. */
+static uint8_t *make_space(struct command_dedup *dedup, size_t reply_bytes)
+{
+    for (;;) {
+        bool fits = dedup->by_id.count < COMMAND_DEDUP_MAX &&
+                    reply_bytes <= COMMAND_DEDUP_BYTES_MAX - dedup->bytes;
+        uint8_t *buffer =
+            fits ? memory_new(&dedup->context->memory, MEMORY_QUEUES, reply_bytes) : NULL;
+        if (buffer != NULL || dedup->answered.count == 0)
+            return buffer;
+        evict_oldest(dedup);
+    }
 }
 
 static struct hashmap_key command_key(struct span id)
@@ -91,14 +110,17 @@ enum command_dedup_verdict command_dedup_begin(struct command_dedup *dedup, stru
     *entry = hashmap_get(&dedup->by_id, key);
     if (*entry != HASHMAP_NONE)
         return dedup->entries[*entry].has_reply ? COMMAND_DEDUP_DONE : COMMAND_DEDUP_RUNNING;
-    if (dedup->count == COMMAND_DEDUP_MAX || reply_bytes > COMMAND_DEDUP_BYTES_MAX - dedup->bytes)
-        return COMMAND_DEDUP_FULL;
-    uint8_t *buffer = memory_new(memory, MEMORY_QUEUES, reply_bytes);
-    *entry = (dedup->first + dedup->count) % COMMAND_DEDUP_MAX;
+    uint8_t *buffer = make_space(dedup, reply_bytes);
+    struct entry *unused = LIST_ITEM(dedup->unused.first, struct entry, link);
+    *entry = unused != NULL ? (uint32_t)(unused - dedup->entries) : dedup->touched;
     if (buffer == NULL || !hashmap_put(&dedup->by_id, key, *entry)) {
         memory_free(memory, MEMORY_QUEUES, buffer, reply_bytes);
         return COMMAND_DEDUP_FULL;
     }
+    if (unused != NULL)
+        list_remove(&dedup->unused, &unused->link);
+    else
+        dedup->touched++;
     dedup->entries[*entry] = (struct entry){
         .id = key,
         .at_ns = dedup->context->now_ns,
@@ -106,7 +128,6 @@ enum command_dedup_verdict command_dedup_begin(struct command_dedup *dedup, stru
         .capacity = reply_bytes,
     };
     dedup->bytes += reply_bytes;
-    dedup->count++;
     return COMMAND_DEDUP_FRESH;
 }
 
@@ -123,6 +144,7 @@ void command_dedup_store(struct command_dedup *dedup, uint32_t entry, const stru
     require(!writer.is_bad);
     own->reply_bytes = own->capacity - writer.left;
     own->has_reply = true;
+    list_append(&dedup->answered, &own->link);
 }
 
 void command_dedup_recall(struct command_dedup *dedup, uint32_t entry, struct outgoing *message)
@@ -139,7 +161,7 @@ void command_dedup_recall(struct command_dedup *dedup, uint32_t entry, struct ou
 void command_dedup_check(const struct command_dedup *dedup)
 {
     size_t bytes = 0;
-    for (uint32_t i = 0; i < dedup->count; i++)
-        bytes += dedup->entries[(dedup->first + i) % COMMAND_DEDUP_MAX].capacity;
-    require(bytes == dedup->bytes && dedup->count == dedup->by_id.count);
+    for (uint32_t i = 0; i < dedup->touched; i++)
+        bytes += dedup->entries[i].capacity;
+    require(bytes == dedup->bytes && dedup->touched - dedup->unused.count == dedup->by_id.count);
 }

@@ -1,5 +1,6 @@
 /* command_dedup.h - at-most-once execution of other nodes' mutating commands. Their ids and results
- * are retained for a minute, and a duplicate gets the first result, byte for byte.
+ * are retained for a minute, or until later ones need the space, and a duplicate gets the first
+ * result, byte for byte.
  * Memory: a fixed table; the results are in MEMORY_QUEUES, within a limit. */
 #ifndef WEFT_MESH_COMMANDS_COMMAND_DEDUP_H
 #define WEFT_MESH_COMMANDS_COMMAND_DEDUP_H
@@ -13,7 +14,7 @@ enum command_dedup_verdict {
     COMMAND_DEDUP_FRESH,   /* apply it, then call command_dedup_store */
     COMMAND_DEDUP_RUNNING, /* begun, without a result yet: the node gets that one result */
     COMMAND_DEDUP_DONE,    /* command_dedup_recall returns the result */
-    COMMAND_DEDUP_FULL,    /* too many within a minute: not recorded, do not apply it */
+    COMMAND_DEDUP_FULL,    /* too many are running: not recorded, do not apply it */
 };
 
 struct command_dedup *command_dedup_new(struct context *context);
@@ -24,7 +25,7 @@ void command_dedup_destroy(struct command_dedup **dedup);
 enum command_dedup_verdict command_dedup_begin(struct command_dedup *dedup, struct span id,
                                                size_t reply_bytes, uint32_t *entry);
 
-/* Stores the result of a command, until a minute after it began. */
+/* Stores the result of a command, which may then be evicted. */
 void command_dedup_store(struct command_dedup *dedup, uint32_t entry, const struct result *result,
                          struct span rows);
 

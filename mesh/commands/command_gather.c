@@ -4,10 +4,12 @@
  * (G2) with an expected count, nothing is applied unless every member replied in the first round
  * (G3) the first round ends before any member releases what it pinned
  * (G4) a requester that matches its own CLOSE is closed after the result, unless a stall has
- *      delayed that beyond the deadline; it then counts as failed */
+ *      delayed that beyond the deadline; it then counts as failed
+ * (G5) a result by filter is complete only if no member refused, and the last round had no gap */
 #include "mesh/commands/command_gather.h"
 
 #include "mesh/commands/command_apply.h"
+#include "mesh/commands/command_coverage.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/commands/command_query.h"
 #include "mesh/service_base/authorize.h"
@@ -17,6 +19,15 @@
 /* The replies of all nodes together. One may have RESULT_ROWS_BYTES_MAX of rows, and each has
  * counts and a name. This leaves 24 KiB of a client message for the fields of the result. */
 enum { PARTS_BYTES_MAX = 1000 * 1024 };
+
+enum { PAUSE_MS_MAX = 100 }; /* between rounds or attempts; a handover takes a few milliseconds */
+
+/* What a member has reported in the rounds so far. */
+struct member_part {
+    struct tracked_node tracked;
+    uint64_t arrivals; /* 0: it runs a release without follow-up rounds */
+    uint32_t matched, applied, failed, removed;
+};
 
 bool command_gather_init(struct commands *commands)
 {
@@ -45,8 +56,20 @@ static bool has_share(const struct commands *commands, const struct session *ses
     return own < PENDING_PER_SESSION_MAX;
 }
 
-struct pending_command *command_gather_alloc(struct commands *commands,
-                                             const struct session *session,
+static void refuse_at_limit(struct commands *commands, struct session *session,
+                            uint64_t correlation)
+{
+    static const char why[] =
+        "too many commands on this node are waiting for other nodes, or memory.queues is full";
+    struct span texts[3] = {command_apply_author(session).principal, {0}, span_text(why)};
+    (void)properties_find(&session->properties, subject_key_text(KEY_CLIENT_IP), &texts[1]);
+    count(commands->env.context, COUNTER_commands_refused);
+    outbox_notice(commands->env.context->outbox, NOTICE_COMMAND_REFUSED,
+                  (uint64_t[4]){session->id.instance, session->id.serial}, texts);
+    commands_refuse(commands, session, correlation, ERROR_LIMIT_REACHED, why);
+}
+
+struct pending_command *command_gather_alloc(struct commands *commands, struct session *session,
                                              const struct message *command, const struct node *only,
                                              uint32_t timeout_ms)
 {
@@ -54,20 +77,25 @@ struct pending_command *command_gather_alloc(struct commands *commands,
     struct memory *memory = &context->memory;
     struct pending_command *pending =
         has_share(commands, session) ? records_take(commands->pending) : NULL;
-    if (pending == NULL)
+    if (pending == NULL) {
+        refuse_at_limit(commands, session, command->correlation);
         return NULL;
+    }
     *pending = (struct pending_command){
         .record = pending->record,
         .requester = session->slot,
         .correlation = command->correlation,
         .started_ns = context->now_ns,
+        .ends_ns = context->now_ns + timeout_ms * MS_NS,
+        .order = ++commands->issued,
         .deadline = deadline_make(commands->on_timeout, commands),
         .fields_bytes = command->fields.bytes,
         .body_bytes = command->body.bytes,
         .fields = memory_new(memory, MEMORY_QUEUES, command->fields.bytes + command->body.bytes),
     };
     if (pending->fields == NULL || !reply_tracker_init(&pending->replies, commands->env.peers, only,
-                                                       sizeof(struct tracked_node))) {
+                                                       sizeof(struct member_part))) {
+        refuse_at_limit(commands, session, command->correlation);
         command_gather_release(commands, pending);
         return NULL;
     }
@@ -90,6 +118,20 @@ void command_gather_release(struct commands *commands, struct pending_command *p
     records_release(commands->pending, pending);
 }
 
+bool command_gather_pause(struct commands *commands, struct pending_command *pending,
+                          uint64_t until_ns)
+{
+    struct context *context = commands->env.context;
+    uint64_t wait_ns = (context->now_ns - pending->started_ns) / 4;
+    uint64_t at_ns =
+        context->now_ns + (wait_ns < PAUSE_MS_MAX * MS_NS ? wait_ns : PAUSE_MS_MAX * MS_NS);
+    if (at_ns >= until_ns)
+        return false;
+    pending->is_paused = true;
+    timer_wheel_set(context->deadlines, &pending->deadline, at_ns);
+    return true;
+}
+
 void command_gather_decode(const struct pending_command *pending, struct command *command,
                            struct span *body)
 {
@@ -108,10 +150,9 @@ uint32_t command_gather_left_ms(const struct commands *commands,
     return (uint32_t)((left_ns + MS_NS - 1) / MS_NS);
 }
 
-/* Discards the replies and changes the number, for a second round to the same nodes. */
+/* Discards the replies and changes the number, for another round to the same nodes. */
 static void reset_round(struct pending_command *pending)
 {
-    require(pending->replies.waiting == 0);
     reply_tracker_reset(&pending->replies);
     records_renumber(pending); /* a duplicate reply to the first round must not count now */
     pending->rows_bytes = 0;
@@ -119,6 +160,7 @@ static void reset_round(struct pending_command *pending)
     pending->matched = pending->applied = pending->failed = 0;
     pending->total = pending->removed = 0;
     pending->first_error = ERROR_OK;
+    pending->gaps &= RESULT_GAP_UNREPLICATED; /* the next round reports the others anew */
 }
 
 /* Reserves `bytes` more for replies. Returns false beyond the limit, or without memory. */
@@ -176,6 +218,33 @@ static uint64_t took_us(const struct commands *commands, const struct pending_co
     return (commands->env.context->now_ns - pending->started_ns) / 1000;
 }
 
+/* Notes what a node may have missed, and adds its counts of the earlier rounds to `part`. */
+static void note_coverage(struct pending_command *pending, const struct result *result,
+                          struct node_answer *part)
+{
+    struct member_part *member = reply_tracker_find(&pending->replies, part->instance);
+    if (pending->phase != COMMAND_APPLY_PINNED) /* that round looks at no new session */
+        member->arrivals = result->arrivals;
+    if (pending->is_counting) {
+        pending->gaps |= (uint8_t)(result->gaps & ~RESULT_GAP_MOVING);
+        return;
+    }
+    pending->gaps |= result->gaps;
+    /* A session that left before the command began was at its new node in time. Doubling the time
+     * allows for the two clocks. */
+    if (result->departed_ms != 0 && result->departed_ms / 2 <= part->took_us / 1000 + 1)
+        pending->gaps |= RESULT_GAP_MOVING;
+    if (pending->is_follow_up && pending->expect_max > 0 && part->matched > 0) {
+        part->code = ERROR_CLUSTER_ROUTING;
+        part->text = span_text("matching sessions arrived after they were counted; try again");
+        part->matched = 0;
+    }
+    part->matched = member->matched += part->matched;
+    part->applied = member->applied += part->applied;
+    part->failed = member->failed += part->failed;
+    part->removed = member->removed += part->removed;
+}
+
 /* Adds a node's reply, if it is pending. */
 static void record_reply(struct commands *commands, struct pending_command *pending,
                          const struct node *node, const struct result *result, struct span rows)
@@ -195,6 +264,8 @@ static void record_reply(struct commands *commands, struct pending_command *pend
         .took_us = took_us(commands, pending),
         .rows = rows,
     };
+    if (pending->members != 0)
+        note_coverage(pending, result, &part);
     append_reply(commands, pending, &part);
 }
 
@@ -212,10 +283,12 @@ static void run_locally(struct commands *commands, struct pending_command *pendi
 {
     struct command_result own;
     bool is_known = true;
-    if (command_apply_is_change(command->verb))
+    if (command_apply_is_change(command->verb)) {
         is_known = command_jobs_run_local(commands, pending, command, message, &own);
-    else
+    } else {
         command_query(commands, command, &own);
+        command_coverage_report(commands, command, &own.result);
+    }
     if (is_known)
         record_reply(commands, pending, node, &own.result, own.rows);
 }
@@ -229,7 +302,14 @@ static void send_to_nodes(struct commands *commands, struct pending_command *pen
         const struct node *node = peers_find(commands->env.peers, tracked->instance);
         struct command forwarded;
         commands_prepare(commands, pending, command, &forwarded);
-        if (tracked->instance == commands->env.context->instance)
+        if (pending->is_follow_up) {
+            forwarded.arrived_after = ((const struct member_part *)tracked)->arrivals;
+            forwarded.dry_run = pending->expect_max > 0; /* only counted sessions may change */
+        }
+        if (pending->is_follow_up && forwarded.arrived_after == 0)
+            fail_node(commands, pending, node,
+                      "runs a release before 0.5.0, which can miss sessions that change nodes");
+        else if (tracked->instance == commands->env.context->instance)
             run_locally(commands, pending, node, &forwarded, message);
         else if (!commands_forward(commands, pending, node, &forwarded, message->body))
             fail_node(commands, pending, node, "can't be reached now");
@@ -256,6 +336,7 @@ static void start_second_round(struct commands *commands, struct pending_command
     }
     reset_round(pending);
     pending->phase = COMMAND_APPLY_PINNED;
+    pending->is_counting = false;
     timer_wheel_set(context->deadlines, &pending->deadline, pending->ends_ns);
     send_to_nodes(commands, pending, &command, &message); /* all are there: see may_apply */
 }
@@ -293,6 +374,10 @@ static bool may_apply(const struct commands *commands, const struct pending_comm
         command_result_refuse(
             reply, pending->first_error,
             "a member could not evaluate the filter; nothing was changed anywhere");
+    else if (pending->gaps != 0)
+        command_result_refuse(reply, ERROR_CLUSTER_ROUTING,
+                              "the matches cannot be counted while sessions await adoption or the "
+                              "members change; nothing was changed anywhere");
     else if (pending->matched > pending->expect_max)
         command_result_refuse(reply, ERROR_LIMIT_REACHED,
                               "more sessions match than expected; nothing was changed anywhere");
@@ -311,7 +396,7 @@ static void close_requester(struct commands *commands, struct session_id request
     if (session == NULL)
         return;
     count(commands->env.context, COUNTER_commands_applied);
-    sessions_close(commands->env.sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, reason);
+    command_apply_close(commands, session, reason);
 }
 
 static void close_requester_if_matched(struct commands *commands,
@@ -359,6 +444,26 @@ static void spare_requester(struct commands *commands, struct pending_command *p
     }
 }
 
+/* Explains why a command by filter is incomplete although every member has replied. The sessions
+ * that it missed appear as one more node that did not answer, which clients of every release can
+ * display. Returns whether there are any. */
+static bool append_gap(struct commands *commands, struct pending_command *pending)
+{
+    if (pending->members == 0 || pending->first_error != ERROR_OK)
+        return false;
+    const struct node *silent =
+        pending->is_counting ? NULL : command_coverage_silent_node(commands);
+    uint8_t gaps = silent != NULL ? RESULT_GAP_STRANDED : pending->gaps;
+    if (gaps != 0)
+        append_reply(
+            commands, pending,
+            &(struct node_answer){.node = silent != NULL ? peers_name(silent) : span_text("?"),
+                                  .instance = silent != NULL ? silent->instance : 0,
+                                  .code = ERROR_CLUSTER_ROUTING,
+                                  .text = span_text(command_coverage_errmsg(gaps))});
+    return gaps != 0;
+}
+
 /* Sends the result, which may be an error set in `reply`, and releases the command. */
 static void send_result(struct commands *commands, struct pending_command *pending,
                         struct command_result *reply)
@@ -373,11 +478,14 @@ static void send_result(struct commands *commands, struct pending_command *pendi
     result->failed = pending->failed;
     result->total = pending->total;
     result->removed = pending->removed;
-    result->nodes_asked = pending->replies.count;
+    result->nodes_asked = pending->replies.count + append_gap(commands, pending);
     result->nodes_answered = pending->replied;
     if (command_apply_is_change(pending->verb))
         result->id = span_of(pending->id, sizeof pending->id);
-    result->is_complete = pending->replied == pending->replies.count;
+    result->is_complete = pending->replied == result->nodes_asked &&
+                          (pending->members == 0 || pending->first_error == ERROR_OK);
+    if (pending->members != 0 && !result->is_complete)
+        count(context, COUNTER_commands_incomplete);
     result->took_us = took_us(commands, pending);
     reply->rows = arena_copy(&context->scratch, span_of(pending->rows, pending->rows_bytes));
     if (reply->rows.data == NULL) { /* the counts are still right */
@@ -392,23 +500,86 @@ static void send_result(struct commands *commands, struct pending_command *pendi
     command_gather_release(commands, pending);
 }
 
-/* Once each node has replied or failed, starts the second round or sends the result. */
-static void finish_if_done(struct commands *commands, struct pending_command *pending)
+/* Returns when the current round ends at the latest: see G3. */
+static uint64_t round_ends_ns(const struct pending_command *pending)
 {
-    struct command_result reply = {.result = {.code = ERROR_OK}};
-    bool is_counted = pending->replies.waiting == 0 && pending->expect_max > 0 &&
-                      pending->phase != COMMAND_APPLY_PINNED;
-    if (is_counted && may_apply(commands, pending, &reply) && pending->phase == COMMAND_PIN)
-        start_second_round(commands, pending, &reply);
-    if (pending->replies.waiting == 0)
-        send_result(commands, pending, &reply);
+    uint64_t pinned_ns = pending->started_ns + FIRST_ROUND_MS_MAX * MS_NS;
+    return pending->phase == COMMAND_PIN && pinned_ns < pending->ends_ns ? pinned_ns
+                                                                         : pending->ends_ns;
 }
 
-/* Returns the time of the first round: see G3. */
-static uint32_t round_ms(const struct command *command, uint32_t timeout_ms)
+/* Schedules another round if that can close a gap. None begins in the second half of the timeout,
+ * where it might not finish, and its counts would be lost. */
+static bool plan_round(struct commands *commands, struct pending_command *pending)
 {
-    bool has_two = command->expect_max > 0 && !command->dry_run;
-    return has_two && timeout_ms > FIRST_ROUND_MS_MAX ? FIRST_ROUND_MS_MAX : timeout_ms;
+    uint64_t half_ns = (round_ends_ns(pending) - pending->started_ns) / 2;
+    return (pending->gaps & (RESULT_GAP_MOVING | RESULT_GAP_SETTLING)) != 0 &&
+           pending->first_error == ERROR_OK &&
+           command_gather_pause(commands, pending, pending->started_ns + half_ns);
+}
+
+/* Sends the result after the last round, unless the matches were only pinned. */
+static void conclude_rounds(struct commands *commands, struct pending_command *pending)
+{
+    struct command_result reply = {.result = {.code = ERROR_OK}};
+    if (pending->is_counting && pending->expect_max > 0 && may_apply(commands, pending, &reply) &&
+        pending->phase == COMMAND_PIN) {
+        start_second_round(commands, pending, &reply);
+        if (pending->replies.waiting > 0 || plan_round(commands, pending))
+            return;
+    }
+    send_result(commands, pending, &reply);
+}
+
+/* Continues once each node has replied or failed. */
+static void finish_if_done(struct commands *commands, struct pending_command *pending)
+{
+    if (pending->replies.waiting == 0 && !pending->is_paused && !plan_round(commands, pending))
+        conclude_rounds(commands, pending);
+}
+
+/* Tracks the members as they are now. Returns false if the counts so far would be lost. */
+static bool update_members(struct commands *commands, struct pending_command *pending)
+{
+    struct reply_tracker replies;
+    uint64_t members = command_coverage_members(commands);
+    if (members == pending->members && have_all_replied(commands, pending))
+        return true;
+    if (!pending->is_counting ||
+        !reply_tracker_init(&replies, commands->env.peers, NULL, sizeof(struct member_part)))
+        return false;
+    reply_tracker_clear(&pending->replies, &commands->env.context->memory);
+    pending->replies = replies;
+    pending->members = members;
+    return true;
+}
+
+/* Repeats a round that only counted, or follows up on one that changed sessions. Returns false if
+ * that is no longer possible. */
+static bool start_next_round(struct commands *commands, struct pending_command *pending)
+{
+    struct context *context = commands->env.context;
+    struct command command;
+    struct span body;
+    command_gather_decode(pending, &command, &body);
+    const struct message message = {.fields = span_of(pending->fields, pending->fields_bytes),
+                                    .body = arena_copy(&context->scratch, body)};
+    if (context->now_ns >= round_ends_ns(pending) || message.body.bytes < body.bytes ||
+        !is_still_authorized(commands, pending) ||
+        !session_match_narrow(&commands->env,
+                              sessions_at(commands->env.sessions, pending->requester),
+                              &command.filter) ||
+        !update_members(commands, pending))
+        return false;
+    reset_round(pending);
+    if (!pending->is_counting) {
+        pending->is_follow_up = true;
+        pending->phase = COMMAND_AT_ONCE;
+        random_bytes(&context->random, pending->id, sizeof pending->id);
+    }
+    timer_wheel_set(context->deadlines, &pending->deadline, round_ends_ns(pending));
+    send_to_nodes(commands, pending, &command, &message);
+    return true;
 }
 
 void command_gather_start(struct commands *commands, struct session *session,
@@ -416,19 +587,19 @@ void command_gather_start(struct commands *commands, struct session *session,
                           const struct node *only, uint32_t timeout_ms)
 {
     struct pending_command *pending =
-        command_gather_alloc(commands, session, message, only, round_ms(command, timeout_ms));
-    if (pending == NULL) {
-        commands_refuse(
-            commands, session, message->correlation, ERROR_LIMIT_REACHED,
-            "too many commands on this node are waiting for other nodes, or memory.queues is full");
+        command_gather_alloc(commands, session, message, only, timeout_ms);
+    if (pending == NULL)
         return;
-    }
+    bool is_change = command_apply_is_change(command->verb);
     pending->is_to_all = true;
     pending->verb = command->verb;
-    pending->ends_ns = pending->started_ns + timeout_ms * MS_NS;
-    pending->expect_max = command_apply_is_change(command->verb) ? command->expect_max : 0;
+    pending->expect_max = is_change ? command->expect_max : 0;
     if (pending->expect_max > 0 && !command->dry_run)
         pending->phase = COMMAND_PIN;
+    pending->is_counting = !is_change || command->dry_run || pending->expect_max > 0;
+    if (is_change || command->verb == COMMAND_LIST_SESSIONS)
+        pending->members = command_coverage_members(commands);
+    timer_wheel_set(commands->env.context->deadlines, &pending->deadline, round_ends_ns(pending));
     send_to_nodes(commands, pending, command, message);
     finish_if_done(commands, pending);
 }
@@ -474,7 +645,7 @@ void command_gather_local_reply(struct commands *commands, uint64_t number,
 {
     struct pending_command *pending = records_find(commands->pending, number);
     if (pending != NULL) {
-        pending->closes_requester = !session_id_is_none(closes);
+        pending->closes_requester |= !session_id_is_none(closes);
         command_gather_reply(commands, pending,
                              peers_find(commands->env.peers, commands->env.context->instance),
                              &reply->result, reply->rows);
@@ -492,6 +663,14 @@ void command_gather_node_lost(struct commands *commands, struct pending_command 
 
 void command_gather_due(struct commands *commands, struct pending_command *pending)
 {
+    if (pending->is_paused) {
+        pending->is_paused = false;
+        if (start_next_round(commands, pending))
+            finish_if_done(commands, pending);
+        else
+            conclude_rounds(commands, pending);
+        return;
+    }
     const struct tracked_node *tracked = NULL;
     while ((tracked = reply_tracker_next(&pending->replies, tracked)) != NULL) {
         if (tracked->state == REPLY_PENDING) /* a node that left the mesh failed then */

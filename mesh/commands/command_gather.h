@@ -5,6 +5,7 @@
  *     two rounds   COMMAND pin -> every member counts; if not too many match: COMMAND apply pinned
  *
  * A mutating command by filter takes two rounds if the client states how many sessions it expects.
+ * Follow-up rounds reach the sessions that were between two nodes (command_coverage.h).
  * command_jobs.h and command_query.h are the members' side. Nodes know a command by its
  * records_number.
  * Memory: a fixed table (mesh/base/records.h); commands and replies are in MEMORY_QUEUES. */
@@ -15,7 +16,7 @@
 #include "mesh/commands/commands.h"
 #include "mesh/service_base/reply_tracker.h"
 
-/* A command waits some milliseconds. Beyond these numbers the client gets LIMIT_REACHED. */
+/* A command waits some milliseconds. Beyond these numbers further ones stay in the backlog. */
 enum {
     PENDING_COMMANDS_MAX = 1024,
     PENDING_PER_SESSION_MAX = 64, /* each may hold a result of 1 MB */
@@ -34,8 +35,16 @@ struct pending_command {
     size_t fields_bytes, body_bytes;
     uint8_t id[COMMAND_ID_BYTES];
     struct reply_tracker replies;
-    uint64_t ends_ns;                                  /* to all: the end of all rounds together */
-    uint32_t replied;                                  /* reachable nodes that have replied */
+    uint64_t ends_ns;  /* the end of all rounds or attempts together */
+    bool is_paused;    /* `deadline` starts the next round or attempt */
+    uint64_t order;    /* by id: among the commands that this node has issued */
+    uint64_t hint;     /* by id: the instance to try next; 0: look the session up */
+    bool is_overtaken; /* by id: a later command has changed the session, so this one must not */
+    uint64_t members;  /* by filter: as in struct command */
+    uint8_t gaps;      /* by filter: bits of enum result_gap */
+    bool is_counting;  /* by filter: this round changes nothing, so it can simply be repeated */
+    bool is_follow_up; /* by filter: this round is only for sessions that have arrived meanwhile */
+    uint32_t replied;  /* reachable nodes that have replied */
     uint32_t matched, applied, failed, total, removed; /* sums over the replies */
     enum error first_error;                            /* in any reply; ERROR_OK: none */
     bool is_redirected;                                /* by id: a second node was tried */
@@ -50,12 +59,16 @@ bool command_gather_init(struct commands *commands); /* false: no memory */
 void command_gather_clear(struct commands *commands);
 
 /* Copies a session's command, sets its deadline, and tracks every member, or just `only` if it is
- * not NULL. Returns NULL if too many are pending, or there is no memory. */
-struct pending_command *command_gather_alloc(struct commands *commands,
-                                             const struct session *session,
+ * not NULL. If too many are pending, or there is no memory, refuses it and returns NULL. */
+struct pending_command *command_gather_alloc(struct commands *commands, struct session *session,
                                              const struct message *command, const struct node *only,
                                              uint32_t timeout_ms);
 void command_gather_release(struct commands *commands, struct pending_command *pending);
+
+/* Schedules the next round or attempt, soon at first. Returns false if that would be after
+ * until_ns. */
+bool command_gather_pause(struct commands *commands, struct pending_command *pending,
+                          uint64_t until_ns);
 
 /* Decodes the stored command. The spans are valid until the release. */
 void command_gather_decode(const struct pending_command *pending, struct command *command,
@@ -89,7 +102,7 @@ void command_gather_local_reply(struct commands *commands, uint64_t number,
 void command_gather_node_lost(struct commands *commands, struct pending_command *pending,
                               const struct node *node, const char *reason);
 
-/* Ends the round at its deadline. Nodes that have not replied count as failed. */
+/* Ends a pause, or a round at its deadline. Nodes that have not replied count as failed. */
 void command_gather_due(struct commands *commands, struct pending_command *pending);
 
 #endif

@@ -3,12 +3,16 @@
  * (J1) the sessions are matched at one instant; one that closes before its slice counts as failed
  * (J2) a slice is limited in sessions and bytes, and other input is handled before the next one
  * (J3) the requester's own session is not closed here: its coordinator closes it after the result
- * (J4) a change for another node begins once per command id, and its first result is retained */
+ * (J4) a change for another node begins once per command id, and its first result is retained
+ * (J5) a session that is changing nodes is left to a follow-up round, or else counts as failed */
 #include "mesh/commands/command_jobs.h"
 
 #include "mesh/commands/command_apply.h"
-#include "mesh/commands/command_dedup.h"
+#include "mesh/commands/command_commit.h"
+#include "mesh/commands/command_coverage.h"
+#include "mesh/durable/named_control.h"
 #include "mesh/failover/failover.h"
+#include "mesh/service_base/session_lookup.h"
 #include "mesh/service_base/session_match.h"
 
 enum {
@@ -23,24 +27,22 @@ enum {
 struct command_job {
     struct record record;
     bool is_pinned;
-    struct deadline deadline;    /* running: the next slice; pinned: expiry */
-    uint64_t from;               /* instance of the coordinator */
-    uint64_t correlation;        /* its number for the command */
+    struct deadline deadline; /* running: the next slice; pinned: expiry */
+    struct command_origin origin;
     struct session_id requester; /* if this node coordinates */
-    uint32_t entry;              /* for another node: its entry in command_dedup.h */
     uint8_t id[COMMAND_ID_BYTES];
     uint8_t *bytes; /* the command's fields, then its body */
     size_t fields_bytes, body_bytes;
     struct matching matching;
-    uint64_t ends_ns; /* sessions that are not changed by then count as failed */
-    uint32_t at;      /* ids before this one are done */
-    uint32_t applied, failed, removed;
-    bool closes_requester; /* the requester's own session matches a CLOSE: see J3 */
+    uint64_t ends_ns;     /* sessions that are not changed by then count as failed */
+    uint32_t at;          /* ids before this one are done */
+    struct result result; /* so far */
+    struct commit_needs needs;
 };
 
 /* A command that is to begin. Its parts live until the call returns. */
 struct job_start {
-    uint64_t from, correlation;
+    struct command_origin origin;
     struct session_id requester;
     const struct command *command; /* with its id */
     const struct message *message; /* fields and body, as they came */
@@ -86,8 +88,8 @@ static struct command_job *alloc_job(struct commands *commands, const struct job
     }
     *job = (struct command_job){
         .record = job->record,
-        .from = start->from,
-        .correlation = start->correlation,
+        .origin = start->origin,
+        .needs = command_commit_begin(commands, start->command->timeout_ms),
         .requester = start->requester,
         .ends_ns = commands->env.context->now_ns + start->command->timeout_ms * MS_NS,
         .matching = *matching,
@@ -128,29 +130,50 @@ static bool is_done(const struct command_job *job)
     return !job->is_pinned && job->at == job->matching.count;
 }
 
+/* Leaves a session to the next round (J5), for which it counts as a new arrival if it stays here.
+ * `session` is NULL if it has left or ended since it matched. */
+static void skip_session(struct commands *commands, struct command_job *job, struct session_id id,
+                         struct session *session)
+{
+    uint64_t owner = session_lookup_owner(&commands->env, id);
+    bool has_next_round = job->result.arrivals != 0;
+    if (session != NULL)
+        sessions_note_arrival(commands->env.sessions, session);
+    if (has_next_round && (session != NULL || owner != 0)) {
+        job->result.gaps |= RESULT_GAP_MOVING;
+        job->result.matched--;
+    } else {
+        job->result.failed++;
+    }
+}
+
 /* Changes the next slice of sessions. */
 static void run_slice(struct commands *commands, struct command_job *job)
 {
     struct command command;
     struct command_effect effect;
     size_t bytes = 0;
-    bool is_own = job->from == commands->env.context->instance;
+    bool is_own = job->origin.instance == commands->env.context->instance;
     read_command(job, &command, &effect);
     for (uint32_t i = 0; i < SLICE_SESSIONS && bytes < SLICE_BYTES && !is_done(job); i++) {
         struct session_id id = job->matching.ids[job->at++];
-        struct session *session = sessions_find(commands->env.sessions, id);
-        if (session != NULL && is_own && effect.verb == COMMAND_CLOSE &&
-            session_id_equal(id, job->requester)) {
-            job->closes_requester = true;
-            job->applied++;
-            continue;
+        struct session *session = session_lookup_local(&commands->env, id);
+        if (session == NULL || named_control_is_moving(commands->durable, session)) {
+            skip_session(commands, job, id, session);
+        } else if (is_own && effect.verb == COMMAND_CLOSE && session_id_equal(id, job->requester)) {
+            job->origin.closes = id;
+            job->result.applied++;
+        } else {
+            bytes += command_apply_weight(&effect, session);
+            command_commit_note(commands, &job->needs, session);
+            bool is_applied =
+                command_apply(commands, &effect, session, &job->result.removed) == ERROR_OK;
+            job->result.applied += is_applied;
+            job->result.failed += !is_applied;
         }
-        bytes += session == NULL ? 0 : command_apply_weight(&effect, session);
-        bool is_applied =
-            session != NULL && command_apply(commands, &effect, session, &job->removed) == ERROR_OK;
-        job->applied += is_applied;
-        job->failed += !is_applied;
     }
+    if (effect.verb == COMMAND_CLOSE)
+        directory_push(commands->env.directory); /* the tombstones precede the result */
     /* Due with the next tick, so that waiting input is handled first. */
     if (!is_done(job))
         timer_wheel_set(commands->env.context->deadlines, &job->deadline,
@@ -170,6 +193,7 @@ static struct command_job *start_job(struct commands *commands, const struct job
                               "is full; nothing was changed");
         return NULL;
     }
+    job->result = reply->result;
     run_slice(commands, job);
     return job;
 }
@@ -186,6 +210,7 @@ static void pin_matches(struct commands *commands, const struct job_start *start
         return;
     }
     job->is_pinned = true;
+    job->result = reply->result;
     timer_wheel_set(commands->env.context->deadlines, &job->deadline,
                     commands->env.context->now_ns + PIN_MS * MS_NS);
 }
@@ -195,7 +220,7 @@ static struct command_job *find_pinned(const struct commands *commands,
 {
     struct command_job *job = NULL;
     while ((job = records_next(commands->jobs, job)) != NULL) {
-        if (job->is_pinned && job->from == start->from &&
+        if (job->is_pinned && job->origin.instance == start->origin.instance &&
             memcmp(job->id, start->command->id.data, COMMAND_ID_BYTES) == 0)
             return job;
     }
@@ -222,29 +247,25 @@ static void audit_job(struct commands *commands, const struct command_job *job)
     struct command_effect effect;
     read_command(job, &command, &effect);
     struct command_author author = command_apply_remote_author(&command);
-    if (job->from == commands->env.context->instance) {
+    if (job->origin.instance == commands->env.context->instance) {
         const struct session *requester = sessions_find(commands->env.sessions, job->requester);
         author = requester != NULL ? command_apply_author(requester)
                                    : (struct command_author){.session = job->requester};
     }
-    command_apply_audit_matching(commands, &author, &effect, command.filter, job->applied);
+    command_apply_audit_matching(commands, &author, &effect, command.filter, job->result.applied);
 }
 
-/* Builds the result of a completed job, and frees the job. */
-static void finish_job(struct commands *commands, struct command_job *job,
-                       struct command_result *reply)
+/* Frees a completed job. Returns true if *reply can go to *origin now, and false if it is held. */
+static bool finish_job(struct commands *commands, struct command_job *job,
+                       struct command_origin *origin, struct command_result *reply)
 {
-    require(is_done(job));
-    *reply = (struct command_result){
-        .result = {.node = span_text(commands->env.context->config->name),
-                   .matched = job->matching.count,
-                   .applied = job->applied,
-                   .failed = job->failed,
-                   .removed = job->removed},
-    };
-    require(job->applied + job->failed == job->matching.count);
+    require(is_done(job) && job->result.applied + job->result.failed == job->result.matched);
+    *reply = (struct command_result){.result = job->result};
+    *origin = job->origin;
     audit_job(commands, job);
+    bool is_held = command_commit_hold(commands, &job->needs, origin, reply);
     release_job(commands, job);
+    return !is_held;
 }
 
 /* Finds the sessions to change: in the second round the pinned ones that still match, else all that
@@ -263,14 +284,6 @@ static bool find_matching(struct commands *commands, const struct job_start *sta
     return false;
 }
 
-static void reply_with_count(const struct commands *commands, uint32_t count,
-                             struct command_result *reply)
-{
-    *reply = (struct command_result){
-        .result = {.node = span_text(commands->env.context->config->name), .matched = count},
-    };
-}
-
 /* Returns whether the command revokes something that a failover must not restore. */
 static bool is_revoking(const struct command *command)
 {
@@ -278,38 +291,54 @@ static bool is_revoking(const struct command *command)
            (command->verb == COMMAND_CHANGE_ROLES && command->remove_roles.bytes > 0);
 }
 
-/* Runs this node's part. Returns the job if more slices follow. Returns NULL if *reply is the
- * result; *closes_requester is then set if the requester's own session must be closed. */
-static struct command_job *run_command(struct commands *commands, const struct job_start *start,
-                                       struct command_result *reply, bool *closes_requester)
+/* Runs this node's part. Returns true if *reply is the result for start->origin, and false if
+ * commands_deliver gets it later. */
+static bool run_command(struct commands *commands, struct job_start *start,
+                        struct command_result *reply)
 {
-    struct matching matching = {0};
-    struct filter *filter = NULL;
     const struct command *command = start->command;
+    struct matching matching = {.arrived_after = command->arrived_after};
+    struct filter *filter = NULL;
     bool is_found = session_match_parse(&commands->env, command->filter, &filter, reply) &&
                     find_matching(commands, start, filter, &matching, reply);
     bool only_counts = command->dry_run || command->phase == COMMAND_PIN;
-    if (is_found && !only_counts && is_revoking(command))
-        failover_end_matching(commands->failover,
-                              filter); /* the local replicas do not have the change */
+    struct stranded_command stranded = {.filter = filter,
+                                        .revokes = !only_counts && is_revoking(command),
+                                        .closes = !only_counts && command->verb == COMMAND_CLOSE,
+                                        .text = command->text};
+    if (is_found && (!only_counts || command->arrived_after != 0))
+        failover_match_stranded(commands->failover, &stranded);
     filter_destroy(&filter);
-    if (!is_found) {
-        session_match_clear(&commands->env, &matching);
-        return NULL;
+    if (is_found) {
+        *reply = (struct command_result){
+            .result = {.node = span_text(commands->env.context->config->name),
+                       .matched = matching.count,
+                       .gaps = stranded.gaps}};
+        command_coverage_report(commands, command, &reply->result);
     }
-    if (only_counts) {
-        reply_with_count(commands, matching.count, reply);
-        if (!command->dry_run)
-            pin_matches(commands, start, &matching, reply);
-        session_match_clear(&commands->env, &matching);
-        return NULL;
+    if (is_found && !only_counts) {
+        struct command_job *job = start_job(commands, start, &matching, reply);
+        return job == NULL || (is_done(job) && finish_job(commands, job, &start->origin, reply));
     }
-    struct command_job *job = start_job(commands, start, &matching, reply);
-    if (job == NULL || !is_done(job))
-        return job;
-    *closes_requester = job->closes_requester;
-    finish_job(commands, job, reply);
-    return NULL;
+    if (is_found && !command->dry_run)
+        pin_matches(commands, start, &matching, reply);
+    session_match_clear(&commands->env, &matching);
+    return true;
+}
+
+/* Counts the matching sessions, and pins them in a first round. A duplicate is harmless: it counts
+ * again, or finds what is pinned. A repeated round has another correlation, and pins anew. */
+static void count_matches(struct commands *commands, struct job_start *start,
+                          struct command_result *reply)
+{
+    struct command_job *pinned = find_pinned(commands, start);
+    if (pinned != NULL && pinned->origin.correlation >= start->origin.correlation) {
+        *reply = (struct command_result){.result = pinned->result};
+        return;
+    }
+    if (pinned != NULL)
+        release_job(commands, pinned);
+    require(run_command(commands, start, reply));
 }
 
 bool command_jobs_run_local(struct commands *commands, struct pending_command *pending,
@@ -317,28 +346,18 @@ bool command_jobs_run_local(struct commands *commands, struct pending_command *p
                             struct command_result *reply)
 {
     struct job_start start = {
-        .from = commands->env.context->instance,
-        .correlation = records_number(pending),
+        .origin = {.instance = commands->env.context->instance,
+                   .correlation = records_number(pending)},
         .requester = command->asker,
         .command = command,
         .message = message,
     };
-    return run_command(commands, &start, reply, &pending->closes_requester) == NULL;
-}
-
-/* Counts the matching sessions, and pins them in a first round. A duplicate is harmless: it counts
- * again, or finds what is pinned. */
-static void count_for_node(struct commands *commands, const struct node *node,
-                           const struct job_start *start)
-{
-    struct command_result reply;
-    bool is_ignored;
-    const struct command_job *pinned = find_pinned(commands, start);
-    if (pinned != NULL)
-        reply_with_count(commands, pinned->matching.count, &reply);
-    else
-        require(run_command(commands, start, &reply, &is_ignored) == NULL);
-    commands_reply_to_node(commands, node, start->correlation, &reply);
+    if (command->phase == COMMAND_PIN)
+        count_matches(commands, &start, reply);
+    else if (!run_command(commands, &start, reply))
+        return false;
+    pending->closes_requester |= !session_id_is_none(start.origin.closes);
+    return true;
 }
 
 enum error command_jobs_from_node(struct commands *commands, const struct node *node,
@@ -347,11 +366,8 @@ enum error command_jobs_from_node(struct commands *commands, const struct node *
     struct command_effect effect;
     struct strbuf errmsg;
     struct command_result reply;
-    uint32_t entry;
-    bool is_ignored;
     struct job_start start = {
-        .from = node->instance,
-        .correlation = message->correlation,
+        .origin = {.instance = node->instance, .correlation = message->correlation},
         .command = command,
         .message = message,
     };
@@ -360,38 +376,14 @@ enum error command_jobs_from_node(struct commands *commands, const struct node *
         command_apply_read(&effect, command, message->body, &errmsg) != ERROR_OK)
         return ERROR_INVALID_MESSAGE; /* its coordinator has checked the same */
     if (command->dry_run || command->phase == COMMAND_PIN) {
-        count_for_node(commands, node, &start);
-        return ERROR_OK;
+        count_matches(commands, &start, &reply);
+        commands_reply_to_node(commands, node, message->correlation, &reply);
+    } else if (commands_begin_once(commands, node, message->correlation, command->id, REPLY_BYTES,
+                                   &start.origin.entry) &&
+               run_command(commands, &start, &reply)) {
+        commands_deliver(commands, &start.origin, &reply);
     }
-    if (!commands_begin_once(commands, node, message->correlation, command->id, REPLY_BYTES,
-                             &entry))
-        return ERROR_OK;
-    struct command_job *job = run_command(commands, &start, &reply, &is_ignored);
-    if (job != NULL) {
-        job->entry = entry;
-        return ERROR_OK;
-    }
-    command_dedup_store(commands->dedup, entry, &reply.result, reply.rows);
-    commands_reply_to_node(commands, node, message->correlation, &reply);
     return ERROR_OK;
-}
-
-/* Sends the result of a job to its coordinator. */
-static void finish_and_reply(struct commands *commands, struct command_job *job)
-{
-    struct command_result reply;
-    uint64_t from = job->from, correlation = job->correlation;
-    uint32_t entry = job->entry;
-    struct session_id closes = job->closes_requester ? job->requester : (struct session_id){0};
-    finish_job(commands, job, &reply);
-    if (from == commands->env.context->instance) {
-        command_gather_local_reply(commands, correlation, closes, &reply);
-        return;
-    }
-    const struct node *node = peers_find(commands->env.peers, from);
-    command_dedup_store(commands->dedup, entry, &reply.result, reply.rows);
-    if (node != NULL)
-        commands_reply_to_node(commands, node, correlation, &reply);
 }
 
 /* Runs the next slice of a job, or releases what it pinned. */
@@ -404,15 +396,17 @@ static void wake_job(struct deadline *due)
         return;
     }
     if (commands->env.context->now_ns >= job->ends_ns) { /* the requester already has its result */
-        job->applied -= job->closes_requester;           /* J3: it is still open */
-        job->closes_requester = false;
-        job->failed = job->matching.count - job->applied;
+        job->result.applied -= !session_id_is_none(job->origin.closes); /* J3: it is still open */
+        job->origin.closes = (struct session_id){0};
+        job->result.failed = job->result.matched - job->result.applied;
         job->at = job->matching.count;
     } else {
         run_slice(commands, job);
     }
-    if (is_done(job))
-        finish_and_reply(commands, job);
+    struct command_origin origin;
+    struct command_result reply;
+    if (is_done(job) && finish_job(commands, job, &origin, &reply))
+        commands_deliver(commands, &origin, &reply);
 }
 
 void command_jobs_check(const struct commands *commands)
@@ -422,6 +416,7 @@ void command_jobs_check(const struct commands *commands)
     while ((job = records_next(commands->jobs, job)) != NULL) {
         require(timer_wheel_is_set(&job->deadline));
         require(job->at <= job->matching.count);
-        require(job->applied + job->failed == job->at);
+        require(job->result.matched - job->result.applied - job->result.failed ==
+                job->matching.count - job->at);
     }
 }

@@ -2,11 +2,14 @@
 #include "mesh/commands/commands.h"
 
 #include "mesh/commands/command_apply.h"
+#include "mesh/commands/command_commit.h"
+#include "mesh/commands/command_coverage.h"
 #include "mesh/commands/command_dedup.h"
 #include "mesh/commands/command_explain.h"
 #include "mesh/commands/command_gather.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/commands/command_query.h"
+#include "mesh/durable/named_control.h"
 #include "mesh/node/links.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/service_base/authorize.h"
@@ -14,6 +17,10 @@
 #include "mesh/service_base/session_lookup.h"
 
 enum { TIMEOUT_DEFAULT_MS = 10000 }; /* as for requests: enough for a mesh under load */
+
+/* A held command also holds its client's pings, and clients give up on a node that is silent for
+ * 5 s. This still outlasts the 2 s for which a silent replica delays results. */
+enum { STUCK_MS = 3000 };
 
 static struct outgoing result_message(const struct command_result *reply, uint64_t correlation)
 {
@@ -59,6 +66,8 @@ void commands_prepare(const struct commands *commands, const struct pending_comm
     forwarded->asker = author.session;
     forwarded->principal = author.principal;
     forwarded->phase = pending->phase;
+    forwarded->members = pending->members;
+    forwarded->arrived_after = 0;
     forwarded->expect_max = 0; /* this node adds up the counts */
 }
 
@@ -213,6 +222,25 @@ enum error commands_from_session(struct commands *commands, struct session *sess
     return ERROR_OK;
 }
 
+bool commands_must_wait(const struct commands *commands, const struct session *session)
+{
+    const struct pending_command *pending = NULL;
+    uint64_t own_ns = 0, any_ns = 0;
+    uint32_t own = 0, all = records_count(commands->pending);
+    while (all >= PENDING_PER_SESSION_MAX &&
+           (pending = records_next(commands->pending, pending)) != NULL) {
+        any_ns = pending->started_ns > any_ns ? pending->started_ns : any_ns;
+        if (pending->requester != session->slot)
+            continue;
+        own_ns = pending->started_ns > own_ns ? pending->started_ns : own_ns;
+        own++;
+    }
+    if (own < PENDING_PER_SESSION_MAX && all < PENDING_COMMANDS_MAX)
+        return false;
+    uint64_t progress_ns = own == PENDING_PER_SESSION_MAX ? own_ns : any_ns;
+    return commands->env.context->now_ns - progress_ns < STUCK_MS * MS_NS;
+}
+
 const struct command *commands_deferred(const struct commands *commands)
 {
     return commands->deferred.is_open ? &commands->deferred.command : NULL;
@@ -237,6 +265,30 @@ void commands_reply_to_node(struct commands *commands, const struct node *node,
     struct outgoing message = result_message(reply, correlation);
     /* If it cannot be sent, the requester's node times the command out. */
     (void)peers_send(commands->env.peers, node, &message);
+}
+
+void commands_deliver(struct commands *commands, const struct command_origin *origin,
+                      struct command_result *reply)
+{
+    const struct node *node = peers_find(commands->env.peers, origin->instance);
+    if (origin->instance != commands->env.context->instance) {
+        command_dedup_store(commands->dedup, origin->entry, &reply->result, reply->rows);
+        commands_reply_to_node(commands, node, origin->correlation, reply);
+        return;
+    }
+    struct pending_command *pending = records_find(commands->pending, origin->correlation);
+    if (pending != NULL && !pending->is_to_all)
+        commands_by_id_reply(commands, pending, node, reply);
+    else
+        command_gather_local_reply(commands, origin->correlation, origin->closes, reply);
+}
+
+void commands_update(struct commands *commands)
+{
+    struct command_origin origin;
+    struct command_result reply;
+    while (command_commit_next(commands, &origin, &reply))
+        commands_deliver(commands, &origin, &reply);
 }
 
 static void resend_reply(struct commands *commands, const struct node *node, uint64_t correlation,
@@ -266,7 +318,7 @@ bool commands_begin_once(struct commands *commands, const struct node *node, uin
     case COMMAND_DEDUP_FULL:
         command_result_refuse(
             &reply, ERROR_LIMIT_REACHED,
-            "more commands within a minute than a node can track; nothing was done");
+            "16,384 commands are running on this node, or memory.queues is full; nothing was done");
         commands_reply_to_node(commands, node, correlation, &reply);
         return false;
     }
@@ -302,6 +354,7 @@ enum error commands_from_node(struct commands *commands, const struct node *node
         command.verb == COMMAND_EXPLAIN)
         return commands_by_id_from_node(commands, node, &command, message);
     command_query(commands, &command, &reply);
+    command_coverage_report(commands, &command, &reply.result);
     commands_reply_to_node(commands, node, message->correlation, &reply);
     return ERROR_OK;
 }
@@ -344,23 +397,28 @@ void commands_session_ended(struct commands *commands, const struct session *ses
     }
 }
 
+static void resume_by_id(struct commands *commands, struct pending_command *pending);
+
 void commands_due(struct deadline *due)
 {
     struct commands *commands = due->owner;
     struct pending_command *pending = CONTAINER_OF(due, struct pending_command, deadline);
     if (pending->is_to_all)
         command_gather_due(commands, pending);
+    else if (pending->is_paused)
+        resume_by_id(commands, pending);
     else
         commands_by_id_unanswered(commands, pending);
 }
 
 /* Commands by id run locally, or go to the node that session_lookup.h finds.
  *
- * (C1) a local session is never looked up elsewhere
+ * (C1) a local session is never looked up elsewhere, unless it is changing nodes
  * (C2) NO_SUCH_SESSION is returned only after the whole lookup
  * (C3) a result is queued before the session is closed, so a session that closes itself gets it
  * (C4) an invalid command is refused before any peer gets it
- * (C5) a change that was sent and has no result ends with OUTCOME_UNKNOWN */
+ * (C5) a change that was sent and has no result ends with OUTCOME_UNKNOWN
+ * (C6) one requester's changes of a session take effect in order, also when they are retried */
 
 /* Enough for a result without rows, with any of our texts. */
 enum { REPLY_BYTES = 512 };
@@ -368,6 +426,13 @@ enum { REPLY_BYTES = 512 };
 static void make_not_found(struct command_result *reply, enum error code)
 {
     command_result_refuse(reply, code, session_lookup_errmsg(code));
+}
+
+/* Returns the session if a command can run on it here and now. */
+static struct session *find_settled(const struct commands *commands, struct session_id id)
+{
+    struct session *session = session_lookup_local(&commands->env, id);
+    return session == NULL || named_control_is_moving(commands->durable, session) ? NULL : session;
 }
 
 static void make_success(struct commands *commands, const struct command_effect *effect,
@@ -417,8 +482,10 @@ static void apply_close(struct commands *commands, const struct command_effect *
                         struct session *session, const struct command_result *reply)
 {
     uint32_t removed = 0;
-    if (effect->verb == COMMAND_CLOSE && reply->result.code == ERROR_OK)
-        (void)command_apply(commands, effect, session, &removed);
+    if (effect->verb != COMMAND_CLOSE || reply->result.code != ERROR_OK)
+        return;
+    (void)command_apply(commands, effect, session, &removed);
+    directory_push(commands->env.directory); /* the tombstone precedes all other news of the end */
 }
 
 /* Answers a query about a local session, for a requester that is authorized for all of it. */
@@ -440,24 +507,52 @@ static void read_local(struct commands *commands, struct session *requester,
     commands_reply(commands, requester, correlation, &reply);
 }
 
-static void change_local(struct commands *commands, struct session *requester,
+/* Applies a local requester's change, except for a close. */
+static void change_local(struct commands *commands, const struct session *requester,
                          struct session *session, const struct command_effect *effect,
-                         uint64_t correlation)
+                         struct command_result *reply)
 {
-    struct command_result reply;
-    make_success(commands, effect, session, &reply);
-    if (apply_change(commands, effect, session, &reply)) {
+    make_success(commands, effect, session, reply);
+    if (apply_change(commands, effect, session, reply)) {
         /* Not earlier: a change of the requester itself moves its principal in memory. */
         struct command_author author = command_apply_author(requester);
         command_apply_audit_one(commands, &author, effect, session);
     }
-    commands_reply(commands, requester, correlation, &reply);
-    apply_close(commands, effect, session, &reply);
+}
+
+/* Iterates over the requester's other commands for the same session, from NULL to NULL. */
+static struct pending_command *next_sibling(const struct commands *commands,
+                                            const struct pending_command *pending,
+                                            struct pending_command *other)
+{
+    do
+        other = records_next(commands->pending, other);
+    while (other != NULL && (other == pending || other->requester != pending->requester ||
+                             !session_id_equal(other->session, pending->session)));
+    return other;
+}
+
+/* Returns whether running the command on that node now keeps the order (C6). */
+static bool has_turn(const struct commands *commands, const struct pending_command *pending,
+                     uint64_t instance)
+{
+    struct pending_command *other = NULL;
+    while ((other = next_sibling(commands, pending, other)) != NULL) {
+        bool is_earlier = other->order < pending->order;
+        if (other->is_paused ? is_earlier
+                             : !is_earlier || other->replies.nodes->instance != instance)
+            return false;
+    }
+    return true;
 }
 
 static void finish_by_id(struct commands *commands, struct pending_command *pending,
                          struct command_result *reply)
 {
+    struct pending_command *other = NULL;
+    bool has_changed = reply->result.applied > 0 || reply->result.code == ERROR_OUTCOME_UNKNOWN;
+    while (has_changed && (other = next_sibling(commands, pending, other)) != NULL)
+        other->is_overtaken |= other->order < pending->order;
     reply->result.owner = 0;
     reply->result.took_us = (commands->env.context->now_ns - pending->started_ns) / 1000;
     commands_reply(commands, sessions_at(commands->env.sessions, pending->requester),
@@ -490,40 +585,119 @@ void commands_by_id_unanswered(struct commands *commands, struct pending_command
     fail_by_id(commands, pending, true);
 }
 
-static void send_by_id(struct commands *commands, struct pending_command *pending,
-                       const struct node *node, const struct command *command, struct span body)
+static void pause_by_id(struct commands *commands, struct pending_command *pending)
 {
-    struct command forwarded;
-    commands_prepare(commands, pending, command, &forwarded);
-    pending->replies.nodes->instance = node->instance;
-    reply_tracker_reset(&pending->replies);
-    if (!commands_forward(commands, pending, node, &forwarded, body))
+    if (!command_gather_pause(commands, pending, pending->ends_ns))
         fail_by_id(commands, pending, false);
 }
 
-static void forward_by_id(struct commands *commands, struct session *requester,
-                          const struct command *command, const struct message *message,
-                          uint32_t timeout_ms)
+/* Runs a pending command on a local session. */
+static void run_by_id(struct commands *commands, struct pending_command *pending,
+                      struct session *session, const struct command *command, struct span body)
 {
-    enum error code;
+    const struct command_origin origin = {.instance = commands->env.context->instance,
+                                          .correlation = records_number(pending)};
+    struct commit_needs needs = command_commit_begin(commands, command->timeout_ms);
+    struct command_effect effect;
     struct command_result reply;
-    const struct node *node = session_lookup_node(&commands->env, command->session, &code);
-    if (node == NULL) {
+    struct strbuf errmsg;
+    if (command_apply_is_change(command->verb)) {
+        require(command_apply_read(&effect, command, body, &errmsg) == ERROR_OK); /* as before */
+        command_commit_note(commands, &needs, session);
+        change_local(commands, sessions_at(commands->env.sessions, pending->requester), session,
+                     &effect, &reply);
+        apply_close(commands, &effect, session, &reply);
+    } else {
+        query_by_id(commands, session, command, &reply);
+    }
+    if (!command_commit_hold(commands, &needs, &origin, &reply))
+        finish_by_id(commands, pending, &reply);
+}
+
+/* Runs the command here, sends it to the session's node, or pauses it. */
+static void attempt_by_id(struct commands *commands, struct pending_command *pending,
+                          const struct command *command, struct span body)
+{
+    const struct service_env *env = &commands->env;
+    struct session *here = find_settled(commands, pending->session);
+    const struct node *node =
+        peers_find(env->peers, here != NULL ? env->context->instance : pending->hint);
+    struct command_result reply;
+    struct command forwarded;
+    enum error code = ERROR_CLUSTER_ROUTING;
+    if (node == NULL)
+        node = session_lookup_node(env, pending->session, &code);
+    if (node == NULL && session_lookup_local(env, pending->session) == NULL) {
         make_not_found(&reply, code);
-        commands_reply(commands, requester, message->correlation, &reply);
+        finish_by_id(commands, pending, &reply);
         return;
     }
-    struct pending_command *pending =
-        command_gather_alloc(commands, requester, message, node, timeout_ms);
-    if (pending == NULL) {
-        commands_refuse(
-            commands, requester, message->correlation, ERROR_LIMIT_REACHED,
-            "too many commands on this node are waiting for other nodes, or memory.queues is full");
+    if (node == NULL || !has_turn(commands, pending, node->instance)) {
+        pause_by_id(commands, pending);
         return;
     }
+    commands_prepare(commands, pending, command, &forwarded);
+    pending->replies.nodes->instance = node->instance;
+    reply_tracker_reset(&pending->replies);
+    if (here != NULL)
+        run_by_id(commands, pending, here, &forwarded, body);
+    else if (!commands_forward(commands, pending, node, &forwarded, body))
+        fail_by_id(commands, pending, false);
+}
+
+/* Checks the permission again. Without it, ends the command and returns false. */
+static bool reauthorize(struct commands *commands, struct pending_command *pending)
+{
+    struct command command;
+    struct strbuf errmsg;
+    struct span body;
+    command_gather_decode(pending, &command, &body);
+    if (authorize_command(&commands->env, sessions_at(commands->env.sessions, pending->requester),
+                          &command, &errmsg))
+        return true;
+    struct command_result reply = {
+        .result = {.code = ERROR_ACCESS_DENIED, .text = strbuf_span(&errmsg)}};
+    finish_by_id(commands, pending, &reply);
+    return false;
+}
+
+static void retry_by_id(struct commands *commands, struct pending_command *pending)
+{
+    struct context *context = commands->env.context;
+    struct command command;
+    struct span body;
+    command_gather_decode(pending, &command, &body);
+    /* The command may be released before the pull ends. */
+    struct span copy = arena_copy(&context->scratch, body);
+    if (copy.data == NULL || pending->is_overtaken || context->now_ns >= pending->ends_ns)
+        fail_by_id(commands, pending, false);
+    else
+        attempt_by_id(commands, pending, &command, copy);
+}
+
+/* Ends a pause. The command gets a new id, because a node repeats its MOVED for the old one. */
+static void resume_by_id(struct commands *commands, struct pending_command *pending)
+{
+    struct context *context = commands->env.context;
+    pending->is_paused = false;
+    random_bytes(&context->random, pending->id, sizeof pending->id);
+    records_renumber(pending);
+    timer_wheel_set(context->deadlines, &pending->deadline, pending->ends_ns);
+    if (reauthorize(commands, pending))
+        retry_by_id(commands, pending);
+}
+
+static void start_by_id(struct commands *commands, struct session *requester,
+                        const struct command *command, const struct message *message,
+                        uint32_t timeout_ms)
+{
+    struct pending_command *pending = command_gather_alloc(
+        commands, requester, message, peers_next(commands->env.peers, NULL), timeout_ms);
+    if (pending == NULL)
+        return;
     pending->verb = command->verb;
     pending->session = command->session;
-    send_by_id(commands, pending, node, command, message->body);
+    attempt_by_id(commands, pending, command, message->body);
 }
 
 /* Returns what is wrong with the command, whichever session it names. NULL: nothing. */
@@ -557,13 +731,20 @@ enum error commands_by_id_from_session(struct commands *commands, struct session
         if (error != ERROR_OK)
             return error == ERROR_INVALID_ARGUMENT ? ERROR_OK : error;
     }
-    struct session *here = session_lookup_local(&commands->env, command->session);
-    if (here == NULL)
-        forward_by_id(commands, requester, command, message, timeout_ms);
-    else if (is_change)
-        change_local(commands, requester, here, &effect, message->correlation);
-    else
+    bool closes_self =
+        command->verb == COMMAND_CLOSE && session_id_equal(command->session, requester->id);
+    struct session *here = closes_self ? session_lookup_local(&commands->env, requester->id)
+                                       : find_settled(commands, command->session);
+    if (here == NULL || (is_change && !closes_self && command_commit_may_wait(commands, here))) {
+        start_by_id(commands, requester, command, message, timeout_ms);
+    } else if (is_change) {
+        struct command_result reply;
+        change_local(commands, requester, here, &effect, &reply);
+        commands_reply(commands, requester, message->correlation, &reply);
+        apply_close(commands, &effect, here, &reply);
+    } else {
         read_local(commands, requester, here, command, message->correlation);
+    }
     return ERROR_OK;
 }
 
@@ -573,6 +754,8 @@ static void make_moved(const struct commands *commands, struct session_id id,
 {
     make_not_found(reply, ERROR_MOVED);
     reply->result.owner = session_lookup_owner(&commands->env, id);
+    if (session_lookup_local(&commands->env, id) != NULL)
+        reply->result.gaps = RESULT_GAP_MOVING;
 }
 
 /* Applies a change for another node, once for each command id. */
@@ -583,7 +766,9 @@ static enum error change_from_node(struct commands *commands, const struct node 
     struct command_effect effect;
     struct strbuf errmsg;
     struct command_result reply;
-    uint32_t entry;
+    struct command_origin origin = {.instance = node->instance,
+                                    .correlation = message->correlation};
+    struct commit_needs needs = command_commit_begin(commands, command->timeout_ms);
     if (command->id.bytes != COMMAND_ID_BYTES ||
         command_apply_read(&effect, command, message->body, &errmsg) != ERROR_OK)
         return ERROR_INVALID_MESSAGE; /* that node has checked the same */
@@ -593,15 +778,17 @@ static enum error change_from_node(struct commands *commands, const struct node 
         make_success(commands, &effect, session, &reply);
     size_t bytes = schema_measure(&result_schema, &reply.result) + reply.rows.bytes;
     if (!commands_begin_once(commands, node, message->correlation, command->id,
-                             bytes < REPLY_BYTES ? REPLY_BYTES : bytes, &entry))
+                             bytes < REPLY_BYTES ? REPLY_BYTES : bytes, &origin.entry))
         return ERROR_OK;
     struct command_author author = command_apply_remote_author(command);
-    if (session != NULL && apply_change(commands, &effect, session, &reply))
-        command_apply_audit_one(commands, &author, &effect, session);
-    command_dedup_store(commands->dedup, entry, &reply.result, reply.rows);
-    commands_reply_to_node(commands, node, message->correlation, &reply);
-    if (session != NULL)
+    if (session != NULL) {
+        command_commit_note(commands, &needs, session);
+        if (apply_change(commands, &effect, session, &reply))
+            command_apply_audit_one(commands, &author, &effect, session);
         apply_close(commands, &effect, session, &reply);
+    }
+    if (!command_commit_hold(commands, &needs, &origin, &reply))
+        commands_deliver(commands, &origin, &reply);
     return ERROR_OK;
 }
 
@@ -609,7 +796,7 @@ enum error commands_by_id_from_node(struct commands *commands, const struct node
                                     const struct command *command, const struct message *message)
 {
     struct command_result reply;
-    struct session *session = session_lookup_local(&commands->env, command->session);
+    struct session *session = find_settled(commands, command->session);
     if (validate_by_id(command) != NULL)
         return ERROR_INVALID_MESSAGE;
     if (command_apply_is_change(command->verb))
@@ -622,38 +809,31 @@ enum error commands_by_id_from_node(struct commands *commands, const struct node
     return ERROR_OK;
 }
 
-/* Tries the owner that `previous` named, or else the node in the session id, if the requester is
- * still authorized. */
+/* Tries the owner that `previous` named, or else the node in the session id. Starts over if the
+ * session is still on its way, or has come here. */
 static void handle_moved(struct commands *commands, struct pending_command *pending,
-                         const struct node *previous, uint64_t owner)
+                         const struct node *previous, const struct result *moved)
 {
     struct command_result reply;
-    struct command command;
-    struct strbuf errmsg;
-    struct span body;
     enum error code;
-    command_gather_decode(pending, &command, &body);
-    if (!authorize_command(&commands->env, sessions_at(commands->env.sessions, pending->requester),
-                           &command, &errmsg)) {
-        reply = (struct command_result){
-            .result = {.code = ERROR_ACCESS_DENIED, .text = strbuf_span(&errmsg)}};
-        finish_by_id(commands, pending, &reply);
+    if (!reauthorize(commands, pending))
+        return;
+    if (moved->gaps != 0 || session_lookup_local(&commands->env, pending->session) != NULL) {
+        pending->is_redirected = false;
+        pending->hint = 0;
+        pause_by_id(commands, pending);
         return;
     }
-    const struct node *node = session_lookup_next(&commands->env, pending->session, previous, owner,
-                                                  pending->is_redirected, &code);
+    const struct node *node = session_lookup_next(&commands->env, pending->session, previous,
+                                                  moved->owner, pending->is_redirected, &code);
     if (node == NULL) {
         make_not_found(&reply, code);
         finish_by_id(commands, pending, &reply);
         return;
     }
     pending->is_redirected = true;
-    /* The command may be released before the pull ends. */
-    struct span copy = arena_copy(&commands->env.context->scratch, body);
-    if (copy.data == NULL)
-        fail_by_id(commands, pending, false);
-    else
-        send_by_id(commands, pending, node, &command, copy);
+    pending->hint = node->instance;
+    retry_by_id(commands, pending);
 }
 
 void commands_by_id_reply(struct commands *commands, struct pending_command *pending,
@@ -662,7 +842,7 @@ void commands_by_id_reply(struct commands *commands, struct pending_command *pen
     if (!reply_tracker_end(&pending->replies, node->instance, (enum error)reply->result.code))
         return;
     if (reply->result.code == ERROR_MOVED)
-        handle_moved(commands, pending, node, reply->result.owner);
+        handle_moved(commands, pending, node, &reply->result);
     else
         finish_by_id(commands, pending, reply);
 }

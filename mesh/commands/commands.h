@@ -18,16 +18,27 @@ struct deferred_command {
     uint64_t correlation;
 };
 
+/* Where the result of this node's part of a change goes. */
+struct command_origin {
+    uint64_t instance;        /* of the coordinator, which may be this node */
+    uint64_t correlation;     /* its number for the command */
+    uint32_t entry;           /* for another node: in command_dedup.h */
+    struct session_id closes; /* a local requester that its own command closes after the result */
+};
+
 struct commands {
     struct service_env env;
     struct requests *requests;
     struct failover *failover;
-    const struct durable *durable;
+    struct durable *durable;
     const struct emitter *emitter;
     struct records *pending; /* commands that wait for other nodes */
     deadline_fn *on_timeout; /* of those: commands_due */
     struct command_dedup *dedup;
     struct records *jobs;
+    uint64_t issued;          /* counts the pending commands so far */
+    struct list held;         /* results that wait for replicas; see command_commit.h */
+    struct list_node *unsent; /* the first of them whose records are not all sent */
     struct deferred_command deferred;
 };
 
@@ -35,6 +46,13 @@ struct commands {
  * get its RESULT; an error means a malformed message. */
 enum error commands_from_session(struct commands *commands, struct session *session,
                                  const struct message *message);
+
+/* Returns whether a session's next command should stay in the backlog until earlier ones have
+ * finished. O(pending commands). */
+bool commands_must_wait(const struct commands *commands, const struct session *session);
+
+/* Sends the held results whose changes have been replicated. */
+void commands_update(struct commands *commands);
 
 /* Handles COMMAND from another node. An error is a protocol violation. */
 enum error commands_from_node(struct commands *commands, const struct node *node,
@@ -82,13 +100,18 @@ void commands_refuse_strbuf(struct commands *commands, struct session *session,
 void commands_reply_to_node(struct commands *commands, const struct node *node,
                             uint64_t correlation, const struct command_result *reply);
 
+/* Passes the result of this node's part of a change to its coordinator. */
+void commands_deliver(struct commands *commands, const struct command_origin *origin,
+                      struct command_result *reply);
+
 /* Deduplicates another node's change; reply_bytes is the maximum size of its result. Returns true
  * with an entry for command_dedup_store. Returns false for a duplicate or a full table; the node's
  * reply is then taken care of. */
 bool commands_begin_once(struct commands *commands, const struct node *node, uint64_t correlation,
                          struct span id, size_t reply_bytes, uint32_t *entry);
 
-/* Commands by id run on the node that hosts the session. After MOVED, one more node is tried. */
+/* Commands by id run on the node that hosts the session. After MOVED, one more node is tried.
+ * While the session is changing nodes, the command pauses and starts over. */
 
 /* Starts a local session's command. Returns ERROR_INVALID_MESSAGE, without a RESULT, if the groups
  * are malformed. */

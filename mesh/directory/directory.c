@@ -385,6 +385,29 @@ bool directory_has_lost_interest(const struct directory *directory, uint64_t ins
     return host != NULL && host->shard->lost_ns != 0 && host->shard->pseudo > 0;
 }
 
+void directory_push(struct directory *directory)
+{
+    if (directory->log.pushed < log_head(&directory->log))
+        log_push(&directory->log);
+}
+
+bool directory_all_stranded(const struct directory *directory, uint64_t instance,
+                            bool (*holds)(const void *owner, struct session_id id),
+                            const void *owner)
+{
+    const struct host *host = host_find(directory, instance);
+    for (uint32_t i = 0; host != NULL && i < host->shard->tables_count; i++) {
+        const struct hosted *table = host->shard->tables[i];
+        struct session_id id = {.instance = table->origin};
+        struct session_value value;
+        for (uint32_t at = 0; session_index_next(&table->serials, &at, &id.serial, &value);) {
+            if (directory_takeovers_find(&directory->index, id) == host->shard && !holds(owner, id))
+                return false;
+        }
+    }
+    return true;
+}
+
 bool directory_has_log(const struct directory *directory, uint64_t instance, uint64_t version)
 {
     const struct host *host = host_find(directory, instance);

@@ -54,6 +54,15 @@ enum error directory_handler_unregistered(struct directory *directory, enum hand
 enum error directory_put(struct directory *directory, const struct directory_entry *entry);
 void directory_delete(struct directory *directory, const struct directory_entry *entry);
 
+/* Sends this node's new entries now, so that they precede whatever it sends next. */
+void directory_push(struct directory *directory);
+
+/* Returns whether `holds` is true for each session that a lost node has listed, and that no other
+ * node has claimed since. O(its sessions). */
+bool directory_all_stranded(const struct directory *directory, uint64_t instance,
+                            bool (*holds)(const void *owner, struct session_id id),
+                            const void *owner);
+
 /* Returns all nodes' registrations at exactly that path, in shards of any visibility; NULL:
  * none. */
 const struct handler_path *directory_registered_at(const struct directory *directory, uint8_t kind,

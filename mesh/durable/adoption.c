@@ -42,8 +42,7 @@ static struct session *restore_session(struct durable *durable, const struct dur
 {
     struct sessions *sessions = durable->env.sessions;
     const struct client_hello terms = terms_of(record);
-    struct session *session =
-        session_named_restore(sessions, record->session, record->properties, &terms);
+    struct session *session = session_named_restore(sessions, record, &terms);
     if (session == NULL)
         return NULL;
     struct recipient *recipient = recipient_get(durable->emitter, session);
@@ -66,7 +65,7 @@ static struct session *reuse_session(struct durable *durable, struct named *froz
     struct recipient *recipient = named_recipient(durable, frozen);
     const struct client_hello terms = terms_of(record);
     if (!handover_claim(durable, session, record->epoch) ||
-        !session_named_update(durable->env.sessions, session, record->properties, &terms))
+        !session_named_update(durable->env.sessions, session, record, &terms))
         return NULL;
     replicator_forget(durable, frozen);
     named_destroy(durable, frozen);
@@ -151,6 +150,8 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     if (session == NULL)
         return false;
     session->window = record.window;
+    session->is_retired = false;
+    sessions_note_arrival(durable->env.sessions, session);
     struct recipient *recipient = recipient_find(durable->emitter, session);
     const struct durable_peer *source = named->replica.source;
     state_codec_restore_intents(durable, recipient, named->replica.intents);
@@ -234,14 +235,17 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
                                                    .level = entry->level});
     }
     marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
-    uint32_t epoch = state_codec_record(durable, replica).epoch;
+    const struct durable_record record = state_codec_record(durable, replica);
+    uint32_t epoch = record.epoch;
+    if (session_id_equal(into->id, replica->id))
+        session_named_merge(durable->env.sessions, into->session, &record);
     if (session_id_equal(into->id, replica->id) && epoch == into->host.name.base_epoch &&
         into->host.name.base_version != 0 && replica->version > into->host.name.base_version)
         release_keys(durable, recipient, replica->replica.intents);
     /* No epoch may recur, not even one of the other host's. */
     if (session_id_equal(into->id, replica->id) && epoch >= into->session->epoch &&
-        handover_claim(durable, into->session, epoch))
-        named_changed(durable, into, RECIPIENT_CHANGED_RECORD);
+        into->session->phase == SESSION_PHASE_OPEN)
+        (void)handover_reclaim(durable, into, epoch);
     into->host.adopted_from = 0;
     count(durable->env.context, COUNTER_sessions_merged);
     named_destroy(durable, replica);

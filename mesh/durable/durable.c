@@ -19,6 +19,7 @@
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/session_routes.h"
+#include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
 
@@ -86,11 +87,25 @@ static void note_number(struct durable *durable, uint64_t number)
     durable->seen.ns = now_ns;
 }
 
+/* Ends this node's copy of a session that a controller has closed on another one. */
+static void on_tombstone(struct durable *durable, struct session_id id)
+{
+    struct session *session = sessions_find(durable->env.sessions, id);
+    if (session != NULL && session->terms != NULL)
+        named_wake(durable, durable->by_slot[session->slot]);
+    else if (session != NULL && !sessions_is_remnant(session))
+        (void)tombstones_enforce(&durable->env, session);
+}
+
 static void on_name_registered(void *self, const struct handler *handler)
 {
     struct durable *durable = self;
     struct name_entry entry = {.instance = handler->shard->writer, .session = handler->session};
     struct name_key key;
+    struct session_id closed;
+    if (entry.instance != durable->env.context->instance &&
+        tombstones_parse(handler_index_path(handler->path), &closed))
+        on_tombstone(durable, closed);
     if (!name_index_parse(handler_index_path(handler->path), &key) ||
         schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
         return;
@@ -495,7 +510,8 @@ void durable_flush(struct durable *durable)
 {
     if (!durable->has_output)
         return;
-    bool has_waiters = durable->urgent.count + durable->placing.count > 0;
+    bool has_waiters =
+        durable->urgent.count + durable->placing.count > 0 || durable->awaited == durable->ticket;
     replicator_flush(durable);
     peer_stream_flush(durable);
     durable->has_output = false;

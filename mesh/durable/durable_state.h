@@ -123,6 +123,7 @@ struct named {
 struct oust {
     struct name_key key;
     uint64_t number, version;
+    struct span record; /* if not empty, it is DURABLE_OVERRIDDEN instead */
 };
 
 /* The buckets of a lost host that this node or its predecessors have continued. */
@@ -258,6 +259,7 @@ struct durable {
     bool reports_buckets; /* it has a file, and has had a session */
 
     uint64_t ticket;     /* covers the changes since the last flush */
+    uint64_t awaited;    /* the last ticket for which a command waits */
     struct list urgent;  /* sessions with changes that something waits for */
     struct list lazy;    /* with others, which are written by lazy_ns */
     struct list placing; /* whose holders differ from their targets */

@@ -53,6 +53,15 @@ bool handover_claim(struct durable *durable, struct session *session, uint32_t a
     return true;
 }
 
+bool handover_reclaim(struct durable *durable, struct named *named, uint32_t above)
+{
+    if (!handover_claim(durable, named->session, above))
+        return false;
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+    durable->hooks.opened(durable->hooks.owner, named->session);
+    return true;
+}
+
 /* ---- the sender ---- */
 
 void handover_send(struct durable *durable, struct named *named, uint64_t instance,
@@ -85,6 +94,8 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
         struct durable_peer *peer = durable_peer_of(durable, instance);
         require(peer != NULL); /* the operation came from its stream */
         named->host.transfer.is_released = true;
+        named->session->is_retired = true;
+        sessions_note_departure(durable->env.sessions, named->session);
         named->host.transfer.stream = peer->in.stream;
         peer_sync_probe(durable, peer);
         name_index_unregister(durable, named);
@@ -171,11 +182,10 @@ static void stop_refusing(struct durable *durable, struct named *named)
     struct recipient *recipient = named_recipient(durable, named);
     if (recipient->has_refused || directory_locate(durable->env.directory, named->id).instance !=
                                       durable->env.context->instance) {
-        if (!handover_claim(durable, named->session, named->session->epoch)) {
+        if (!handover_reclaim(durable, named, named->session->epoch)) {
             durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
             return;
         }
-        named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
     }
     recipient->is_refusing = recipient->has_refused = false;
 }

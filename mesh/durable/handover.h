@@ -33,6 +33,10 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
  * pending messages again. Returns false without memory. */
 bool handover_claim(struct durable *durable, struct session *session, uint32_t above);
 
+/* Like handover_claim, for a session that is hosted here already. Replicas learn the new epoch, and
+ * so do listeners, which may have seen another copy. */
+bool handover_reclaim(struct durable *durable, struct named *named, uint32_t above);
+
 /* Queues a settlement for the session's changes so far and a new barrier. */
 void handover_settle(struct durable *durable, struct named *named, struct settlement settlement);
 

@@ -7,12 +7,14 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/replicator.h"
+#include "mesh/durable/state_codec.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/following.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
+#include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
@@ -22,6 +24,7 @@ enum {
     EMITS_MS = 2000,   /* .. for the answers to its messages .. */
     WILL_MS = 7000,    /* .. and for that to its will, whose write may outwait a lost sequencer */
     ENDING_MS = 30000, /* other members of its groups may take this long to acknowledge */
+    REPORTED_BYTES_MAX = 32 * 1024 * 1024, /* for all absent nodes, which may never return */
 };
 
 void hosting_connected(struct durable *durable, struct named *named)
@@ -116,12 +119,38 @@ static void report_gone(struct durable *durable, const struct named *named)
     }
 }
 
+/* A copy may end, for example by expiry, while its client continues the session on a node that is
+ * paused or cut off. No merge will follow, so such nodes get a controller's changes on their
+ * return. */
+static void report_overrides(struct durable *durable, const struct named *named)
+{
+    const struct hosted_part *host = &named->host;
+    const struct durable_peer *peer;
+    struct oust oust = {.key = named->key};
+    if (named->session->overrides.bytes == 0 || !host->is_stored || !host->is_ending ||
+        named->session->is_retired)
+        return;
+    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        bool may_have_copy = peer->out.has_failed || peer->instance == host->adopted_from ||
+                             (holders.has_same_session && peer->instance == holders.live.instance);
+        if (!may_have_copy || peer->is_gone || !peer->has_streams ||
+            peer->out.ousts.bytes > REPORTED_BYTES_MAX / durable->peers.count)
+            continue;
+        if (oust.record.bytes == 0)
+            oust.record = state_codec_encode_record(durable, named);
+        if (oust.record.bytes > 0)
+            peer_stream_oust(durable, peer->instance, &oust);
+    }
+}
+
 static void destroy(struct durable *durable, struct named *named)
 {
     const struct hosted_part *host = &named->host;
     named->session->reason = host->reason;
     if (host->is_will_out) /* a login has stopped waiting for it */
         window_withdraw(durable->emitter, named->id);
+    report_overrides(durable, named);
     replicator_forget(durable, named);
     if (host->transfer.instance != 0) /* its groups' messages have gone with it */
         inbox_clear(&durable->emitter->store, named_inbox(durable, named));
@@ -141,6 +170,8 @@ bool hosting_disconnected(struct durable *durable, struct named *named)
         if (mesh_config_lists(config->banned, config->banned_count,
                               session_table_principal(session)))
             will_drop(durable, named);
+        if (session->reason == CLOSE_REASON_CLOSED_BY_CONTROLLER)
+            session->is_retired = true;
         fanout_session_ended(&session->outbound);
         following_stop(durable->emitter, recipient);
         if (host->is_connected)
@@ -255,6 +286,14 @@ static void advance_offline(struct durable *durable, struct named *named)
     }
 }
 
+/* Closes the session if a controller has closed another copy of it. A frozen one is left to the
+ * node that receives it, which then has the messages of its groups. */
+static bool enforce_tombstone(struct durable *durable, struct named *named)
+{
+    return !named->session->is_retired && named->host.transfer.instance == 0 &&
+           tombstones_enforce(&durable->env, named->session);
+}
+
 void hosting_advance(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -264,8 +303,11 @@ void hosting_advance(struct durable *durable, struct named *named)
         return;
     if (now_ns >= host->taker.until_ns)
         host->taker.instance = 0;
+    bool was_frozen = host->transfer.instance != 0;
+    if (enforce_tombstone(durable, named))
+        return;
     enum handover_verdict verdict = handover_review(durable, named);
-    if (verdict == HANDOVER_WAITS)
+    if (verdict == HANDOVER_WAITS || (was_frozen && enforce_tombstone(durable, named)))
         return;
     if (verdict != HANDOVER_STAYS) {
         host->outlast_ns = 0;

@@ -14,6 +14,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/session_routes.h"
 #include "mesh/node/peer_clock.h"
+#include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
 
@@ -210,7 +211,9 @@ static void resume(struct durable *durable, struct named_login *login, struct na
     struct durable_name *name = &named->host.name;
     uint64_t highest = name_index_find(durable, &named->key, named->id).number;
     if (!session_named_resume(durable->env.sessions, named->session, login->session)) {
-        refuse(durable, login, ERROR_LIMIT_REACHED, no_memory);
+        refuse(durable, login, ERROR_LIMIT_REACHED,
+               "memory.properties is full, or the login and a controller's changes together "
+               "exceed 32 roles or 128 properties");
         return;
     }
     named_login_destroy(durable, login);
@@ -319,7 +322,12 @@ static bool try_login(struct durable *durable, struct named_login *login)
 
 void named_login_advance(struct durable *durable, struct named_login *login)
 {
+    struct client_refused closed;
     if (!is_waiting(login)) {
+        named_login_destroy(durable, login);
+    } else if (tombstones_refusal(&durable->env, login->session->terms->previous, login->key.bytes,
+                                  &closed)) {
+        sessions_reject_with(durable->env.sessions, login->session, &closed);
         named_login_destroy(durable, login);
     } else if (durable->stage >= DURABLE_LEAVING) {
         refuse(durable, login, ERROR_NOT_READY,

@@ -94,9 +94,12 @@ void peer_stream_oust(struct durable *durable, uint64_t instance, const struct o
     struct durable_peer *peer = durable_peer_of(durable, instance);
     if (peer == NULL || peer->is_gone)
         return;
-    struct oust *stored = chain_push(&durable->emitter->chains, &peer->out.ousts, sizeof *stored);
+    struct oust *stored = chain_push(&durable->emitter->chains, &peer->out.ousts,
+                                     sizeof *stored + oust->record.bytes);
     require_memory(stored);
     *stored = *oust;
+    if (oust->record.bytes > 0)
+        stored->record.data = memcpy(stored + 1, oust->record.data, oust->record.bytes);
     peer->out.has_new_ousts = true;
     peer_stream_activate(durable, peer);
 }
@@ -181,7 +184,9 @@ static void write_ousts(struct durable *durable, struct durable_peer *peer)
     peer->out.has_new_ousts = false;
     while ((oust = chain_next(&peer->out.ousts, &cursor)) != NULL)
         op_stream_write(peer_stream_writer(durable, peer, false),
-                        &(struct durable_op){.type = DURABLE_OUSTED,
+                        &(struct durable_op){.type = oust->record.bytes > 0 ? DURABLE_OVERRIDDEN
+                                                                            : DURABLE_OUSTED,
+                                             .record = oust->record,
                                              .bytes = name_key_span(&oust->key),
                                              .number = oust->number,
                                              .version = oust->version});

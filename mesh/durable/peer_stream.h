@@ -23,7 +23,7 @@ struct op_writer *peer_stream_writer(struct durable *durable, struct durable_pee
 /* Writes one operation that nothing waits for. Does nothing unless the instance is a member. */
 void peer_stream_send(struct durable *durable, uint64_t instance, const struct durable_op *op);
 
-/* Queues DURABLE_OUSTED, which is kept until the peer is a member and acknowledges it. */
+/* Queues a copy of the oust, which is kept until the peer is a member and acknowledges it. */
 void peer_stream_oust(struct durable *durable, uint64_t instance, const struct oust *oust);
 
 /* Makes the next flush attend to the peer. */

@@ -11,6 +11,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
+#include "mesh/sessions/session_named.h"
 
 /* Marks all replicas of the peer as stale, or drops those that still are. O(sessions). */
 static void visit_stale(struct durable *durable, const struct durable_peer *peer, bool drops)
@@ -58,6 +59,29 @@ static void apply_oust(struct durable *durable, const struct durable_op *op)
         hosting_ousted(durable, named, op->version);
 }
 
+/* Merges the overrides of a copy that has ended, and relays them if the session has moved on. */
+static void apply_overrides(struct durable *durable, const struct durable_op *op)
+{
+    enum { RELAYS_MAX = 4 }; /* directories that lag could otherwise pass them in a circle */
+    struct span group = op->record;
+    struct name_key key;
+    struct durable_record record;
+    enum error error;
+    if (!schema_group_next(&durable_record_schema, &group, &record, &error) ||
+        !name_index_parse(record.key, &key))
+        return;
+    const struct name_holders holders = name_index_find(durable, &key, record.session);
+    const struct named *named = named_find_key(durable, &key);
+    uint64_t next = holders.has_same_session ? holders.live.instance : 0;
+    if (named != NULL && session_id_equal(named->id, record.session)) {
+        session_named_merge(durable->env.sessions, named->session, &record);
+        next = named->host.transfer.instance;
+    }
+    if (op->version < RELAYS_MAX)
+        peer_stream_oust(durable, next,
+                         &(struct oust){.version = op->version + 1, .record = op->record});
+}
+
 static void apply_op(struct durable *durable, struct durable_peer *peer,
                      const struct durable_op *op)
 {
@@ -92,7 +116,10 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
     case DURABLE_OUSTED:
         apply_oust(durable, op);
         break;
-    default: /* of a later version */
+    case DURABLE_OVERRIDDEN:
+        apply_overrides(durable, op);
+        break;
+    default: /* DURABLE_FENCE, or of a later version */
         break;
     }
 }

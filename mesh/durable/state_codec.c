@@ -60,6 +60,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .will_in_ms = left_ms(durable, host->will_ns),
         .grace_ms = left_ms(durable, host->grace_ns),
         .placement = durable->placement,
+        .overrides = named->session->overrides,
     };
 }
 
@@ -72,7 +73,8 @@ static size_t measure_record(const struct durable *durable, const struct named *
     size_t nested = properties_measure(&session->properties, &all_keys) +
                     emit_subscriptions_measure(durable->emitter, session) +
                     DURABLE_NODES_MAX * sizeof(uint64_t);
-    return 2 * nested + session->terms->will.bytes + session->terms->will_value.bytes + 256;
+    return 2 * nested + session->overrides.bytes + session->terms->will.bytes +
+           session->terms->will_value.bytes + 256;
 }
 
 static struct span write_record(const struct durable *durable, const struct named *named,
@@ -93,6 +95,17 @@ static struct span write_record(const struct durable *durable, const struct name
     before = *writer;
     schema_group_encode(&durable_record_schema, &record, writer);
     return written(writer, &before);
+}
+
+struct span state_codec_encode_record(const struct durable *durable, const struct named *named)
+{
+    size_t bytes = measure_record(durable, named);
+    void *buffer = arena_new(&durable->env.context->scratch, bytes);
+    struct writer writer;
+    if (buffer == NULL)
+        return (struct span){0};
+    writer_init(&writer, buffer, bytes);
+    return write_record(durable, named, &writer);
 }
 
 static struct span write_intents(const struct recipient *recipient, struct writer *writer)

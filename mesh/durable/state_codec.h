@@ -15,6 +15,9 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
                        const struct state_cursor *since, uint8_t rank,
                        enum durable_transfer transfer);
 
+/* Encodes a hosted session's record in scratch memory. Empty without memory. */
+struct span state_codec_encode_record(const struct durable *durable, const struct named *named);
+
 /* Returns whether a STATE operation is well-formed. */
 bool state_codec_is_valid(const struct durable_op *op);
 

@@ -6,7 +6,7 @@
  *     updated                      yes              updated, if the properties differ
  *     disconnected, reconnected    yes              the same, if the state differs
  *     closed, left                 yes              the same, and the record is removed
- *     any, of another node         yes              failed_over first
+ *     any, of another node         yes              failed_over first; nothing from a former host
  *     none until the last slice    yes              left, or closed without a reason, as a resync
  *
  * Backpressure: events fill at most half of the client's queue, and slices are requested while less
@@ -247,6 +247,7 @@ static bool remember_session(struct event_service *events, struct event_feed *fe
     struct event_snapshot_session *session = event_snapshot_at(snapshot, number);
     session->state = item->state;
     session->seen = feed->epoch;
+    session->hosts = item->hosts;
     event_snapshot_store(&feed->subscription->snapshot, number, item->properties);
     return true;
 }
@@ -314,8 +315,18 @@ static bool update_known(struct event_service *events, struct event_feed *feed, 
     if (!deliver_reachable(events, feed, number, item))
         return false;
     event_snapshot_at(&feed->subscription->snapshot, number)->seen = feed->epoch;
+    event_snapshot_at(&feed->subscription->snapshot, number)->hosts = item->hosts;
     return deliver_state(events, feed, number, item, is_resync) &&
            deliver_properties(events, feed, number, item, is_resync);
+}
+
+/* Returns whether the item comes from a node that the session has left. Both nodes report a session
+ * while it moves, and their feeds are not ordered. */
+static bool is_outdated(const struct event_snapshot_session *session,
+                        const struct session_item *item)
+{
+    return item->hosts != 0 && item->hosts < session->hosts &&
+           CONTAINER_OF(session->list, struct event_feed, sessions)->state != FEED_LOST;
 }
 
 /* Applies one item. Returns false if the client's queue is too full. */
@@ -327,7 +338,7 @@ static bool apply_item(struct event_service *events, struct event_feed *feed,
     bool is_there = number != EVENT_SNAPSHOT_NONE;
     bool is_over = item->event == EVENT_SESSION_CLOSED || item->event == EVENT_SESSION_LEFT;
     if (is_there && event_snapshot_at(snapshot, number)->list != &feed->sessions) {
-        if (is_over)
+        if (is_over || is_outdated(event_snapshot_at(snapshot, number), item))
             return true; /* it has moved to another node, and lives there */
         if (!deliver_failover(events, feed, number, item))
             return false;
@@ -471,6 +482,27 @@ static bool deliver_lost(struct event_service *events, struct event_feed *feed, 
     return true;
 }
 
+/* Reports a lost node's session as gone, unless the directory has it on a live node. That node's
+ * report was then overtaken by one without an epoch, or the session does not match the filter
+ * there. A resync of its feed settles which. */
+static bool deliver_gone(struct event_service *events, struct event_feed *feed, uint32_t number)
+{
+    struct event_snapshot_session *session =
+        event_snapshot_at(&feed->subscription->snapshot, number);
+    struct event_feed *host = event_receiver_find(
+        feed->subscription, directory_locate(events->env.directory, session->id).instance);
+    uint32_t next = session->next;
+    if (host == NULL || host->state == FEED_LOST)
+        return deliver_lost(events, feed, number, EVENT_SNAPSHOT_GONE);
+    if (!deliver_failover(events, host, number,
+                          &(struct session_item){.id = session->id, .state = session->state}))
+        return false;
+    session->seen = 0;
+    feed->swept = next;
+    mark_lagging(events, host, LAGGING_WAIT_NS);
+    return true;
+}
+
 static bool sweep_session(struct event_service *events, struct event_feed *feed, uint32_t number)
 {
     switch (feed->sweep) {
@@ -479,7 +511,7 @@ static bool sweep_session(struct event_service *events, struct event_feed *feed,
     case FEED_SWEEP_UNREACHABLE:
         return deliver_lost(events, feed, number, EVENT_SNAPSHOT_UNREACHABLE);
     case FEED_SWEEP_GONE:
-        return deliver_lost(events, feed, number, EVENT_SNAPSHOT_GONE);
+        return deliver_gone(events, feed, number);
     case FEED_SWEEP_NONE:
         break;
     }

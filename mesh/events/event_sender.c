@@ -276,6 +276,7 @@ static bool make_item(struct event_service *events, const struct event_stream *s
         .event = (uint8_t)type,
         .state = (uint8_t)sessions_state(session),
         .reason = (uint8_t)session->reason,
+        .hosts = session->epoch + 1,
     };
     if (type == EVENT_SESSION_CLOSED || type == EVENT_SESSION_LEFT)
         return true;

@@ -33,6 +33,7 @@ struct event_snapshot_session {
     uint32_t retained_bytes;
     uint32_t next, previous; /* numbers in the feed's list; next: also in the free list */
     uint32_t seen;           /* the last epoch of the feed that contained it */
+    uint32_t hosts;          /* as in the last struct session_item */
     uint8_t state;           /* enum session_state */
     uint8_t reach;           /* enum event_snapshot_reach */
 };

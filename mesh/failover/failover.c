@@ -16,8 +16,10 @@
 #include "mesh/base/records.h"
 #include "mesh/failover/session_replicas.h"
 #include "mesh/failover/session_snapshot.h"
+#include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_import.h"
+#include "mesh/sessions/session_overrides.h"
 
 enum {
     ARRIVALS_MAX = 16384, /* clients of a lost node that come at once; 5 MiB */
@@ -118,6 +120,8 @@ static struct session *session_of(struct failover *failover, const struct arriva
 static void release_arrival(struct failover *failover, struct arrival *arrival)
 {
     session_of(failover, arrival)->arrival = 0;
+    (void)session_overrides_load(failover->env.sessions, session_of(failover, arrival),
+                                 (struct span){0});
     timer_wheel_cancel(failover->env.context->deadlines, &arrival->deadline);
     free_best(failover->env.context, arrival);
     records_release(failover->arrivals->records, arrival);
@@ -150,6 +154,19 @@ static void refuse_permanently(struct failover *failover, struct arrival *arriva
     refuse_arrival(
         failover, arrival, ERROR_NO_SUCH_SESSION,
         "no node has such a session, or the token or key does not match it; open a new session");
+}
+
+/* Sends the client the reason if a controller has closed its session. Returns whether it did. */
+static bool refuse_if_closed(struct failover *failover, struct arrival *arrival)
+{
+    struct session *session = session_of(failover, arrival);
+    struct client_refused refused;
+    if (!tombstones_refusal(&failover->env, arrival->id, arrival->token_hash, &refused))
+        return false;
+    count(failover->env.context, COUNTER_sessions_not_resumed);
+    release_arrival(failover, arrival);
+    sessions_reject_with(failover->env.sessions, session, &refused);
+    return true;
 }
 
 /* Closes the connection without a reply. The client reconnects, here or elsewhere. */
@@ -319,6 +336,8 @@ static void advance_arrival(struct failover *failover, struct arrival *arrival)
     struct session_location location = directory_locate(failover->env.directory, arrival->id);
     uint64_t now_ns = failover->env.context->now_ns;
     bool is_known = false;
+    if (refuse_if_closed(failover, arrival))
+        return;
     if (location.epoch_highest <= arrival->epoch && arrival->epoch < UINT32_MAX)
         is_known = query_record(failover, arrival, &location);
     else
@@ -401,6 +420,7 @@ bool failover_open(struct failover *failover, struct session *session)
     require(arrival != NULL && arrival->state == ARRIVAL_WELCOMED);
     struct session_record record = read_best(failover, arrival);
     if (sessions_find(failover->env.sessions, arrival->id) != NULL ||
+        tombstones_has(&failover->env, arrival->id) ||
         session_snapshot_is_expired(failover->env.context, &record) ||
         session_import_prepare(failover->env.sessions, session, session->epoch, &record) !=
             ERROR_OK ||
@@ -530,18 +550,23 @@ void failover_error_from_node(struct failover *failover, uint64_t instance,
     advance_arrival(failover, arrival);
 }
 
-void failover_end_matching(struct failover *failover, const struct filter *filter)
+void failover_match_stranded(struct failover *failover, struct stranded_command *command)
 {
     struct arrival *arrival = NULL;
-    struct filter_budget budget;
-    filter_budget_share(&budget, failover->env.filters, failover->env.context->now_ns);
-    session_replicas_end_matching(failover, filter, &budget);
+    filter_budget_share(&command->budget, failover->env.filters, failover->env.context->now_ns);
+    session_replicas_match_stranded(failover, command);
     while ((arrival = records_next(failover->arrivals->records, arrival)) != NULL) {
-        if (arrival->state > ARRIVAL_WELCOMED || arrival->queried_ns == 0 || arrival->best == NULL)
+        /* A live owner applies the command itself, and sends the new record. */
+        if (arrival->state > ARRIVAL_WELCOMED || arrival->best == NULL ||
+            (arrival->queried_ns == 0 && peers_find(failover->env.peers, arrival->from) != NULL))
             continue;
         struct session_record record = read_best(failover, arrival);
-        if (session_snapshot_matches(failover, &record, filter, &budget))
+        if (!session_snapshot_matches(failover, &record, command->filter, &command->budget))
+            continue;
+        if (command->revokes)
             drop_arrival(failover, arrival); /* its client reconnects, and finds no replica */
+        else
+            command->gaps |= RESULT_GAP_MOVING;
     }
 }
 

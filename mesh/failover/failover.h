@@ -46,9 +46,19 @@ void failover_error_from_node(struct failover *failover, uint64_t instance,
  * full. */
 void failover_follow(struct failover *failover, struct session *session);
 
-/* Ends the matching sessions of lost nodes, which a command that closes sessions or revokes roles
- * finds nowhere else. Their clients must then open new ones. O(replicas of lost nodes). */
-void failover_end_matching(struct failover *failover, const struct filter *filter);
+/* What a command by filter does with the sessions of lost nodes, which exist only as replicas. */
+struct stranded_command {
+    const struct filter *filter;
+    struct filter_budget budget;
+    bool revokes;     /* they must not fail over, because a replica would undo the command */
+    bool closes;      /* they also get a tombstone .. */
+    struct span text; /* .. with this text */
+    uint8_t gaps;     /* the result: bits of enum result_gap */
+};
+
+/* Ends the matching sessions of lost nodes, or reports that the command misses them. Fills in the
+ * budget. O(replicas). */
+void failover_match_stranded(struct failover *failover, struct stranded_command *command);
 
 /* Records that this node stalled or was declared dead, so its replicas may be stale. */
 void failover_held_dead(struct failover *failover);

@@ -15,6 +15,7 @@
 #include "mesh/failover/session_snapshot.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/service_base/placement.h"
+#include "mesh/service_base/tombstones.h"
 
 static bool is_other(const void *except, uint64_t instance)
 {
@@ -298,21 +299,36 @@ void session_replicas_end(struct failover *failover, struct session_id session)
         drop_replica(failover->replicas, replica);
 }
 
-void session_replicas_end_matching(struct failover *failover, const struct filter *filter,
-                                   struct filter_budget *budget)
+static void match_stranded(struct failover *failover, struct session_replica *replica,
+                           struct stranded_command *command)
 {
-    struct session_replicas *replicas = failover->replicas;
+    struct session_location location = directory_locate(failover->env.directory, replica->session);
+    struct span rest = span_of(replica->group, replica->bytes), group;
+    struct session_record record;
+    enum error error;
+    /* Otherwise the session continues on a live node, where it may no longer match. */
+    bool is_newest = location.is_host_down && location.epoch_highest <= replica->epoch &&
+                     is_valid(failover, replica);
+    if ((!is_newest && !command->revokes) ||
+        !session_snapshot_next(&rest, &record, &group, &error) ||
+        !session_snapshot_matches(failover, &record, command->filter, &command->budget))
+        return;
+    if (command->closes && is_newest && !command->budget.is_spent)
+        tombstones_add(&failover->env, replica->session, record.token_hash.data, command->text);
+    if (command->revokes)
+        drop_replica(failover->replicas, replica);
+    else
+        command->gaps |= RESULT_GAP_STRANDED;
+}
+
+void session_replicas_match_stranded(struct failover *failover, struct stranded_command *command)
+{
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
-        struct session_replica *next, *replica = replica_of(replicas->buckets[i].first);
-        for (; replica != NULL; replica = next) {
-            struct span rest = span_of(replica->group, replica->bytes), group;
-            struct session_record record;
-            enum error error;
+        struct session_replica *next, *replica = replica_of(failover->replicas->buckets[i].first);
+        for (; replica != NULL && (command->gaps & RESULT_GAP_STRANDED) == 0; replica = next) {
             next = replica_of(replica->link.next);
-            if (peers_find(failover->env.peers, replica->from) == NULL &&
-                session_snapshot_next(&rest, &record, &group, &error) &&
-                session_snapshot_matches(failover, &record, filter, budget))
-                drop_replica(replicas, replica);
+            if (peers_find(failover->env.peers, replica->from) == NULL)
+                match_stranded(failover, replica, command);
         }
     }
 }

@@ -47,9 +47,8 @@ struct span session_replicas_find(const struct failover *failover, struct sessio
 /* Drops the replica of a session that has ended here; its previous node may have sent one. */
 void session_replicas_end(struct failover *failover, struct session_id session);
 
-/* Drops the replicas of sessions that match, and whose node is lost. */
-void session_replicas_end_matching(struct failover *failover, const struct filter *filter,
-                                   struct filter_budget *budget);
+/* Implements failover_match_stranded for the replicas whose node is lost. */
+void session_replicas_match_stranded(struct failover *failover, struct stranded_command *command);
 
 void session_replicas_check(const struct failover *failover);
 

@@ -319,6 +319,8 @@ static size_t send_first_due(struct failover *failover, struct bucket *bucket)
 void session_replicator_ended(struct failover *failover, struct session *session)
 {
     struct bucket *bucket = bucket_of(failover, session);
+    if (session_import_continues_elsewhere(failover->env.sessions, session))
+        sessions_note_departure(failover->env.sessions, session);
     if (!session->replica.is_listed)
         return;
     if (!session_import_continues_elsewhere(failover->env.sessions, session))
@@ -440,6 +442,35 @@ uint32_t session_replicator_count(const struct failover *failover, const struct 
     return count;
 }
 
+static uint64_t find_unsent(const struct failover *failover, uint64_t buckets)
+{
+    uint64_t unsent = 0;
+    for (; buckets != 0; buckets &= buckets - 1) {
+        int number = __builtin_ctzll(buckets);
+        const struct bucket *bucket = &failover->replicator->buckets[number];
+        for (uint32_t i = 0; bucket->due > 0 && i < bucket->target_count; i++) {
+            if (!bucket->targets[i].is_former && link_to(failover, &bucket->targets[i]) != NULL)
+                unsent |= UINT64_C(1) << number;
+        }
+    }
+    return unsent;
+}
+
+uint64_t session_replicator_expedite(struct failover *failover, uint64_t buckets)
+{
+    if (find_unsent(failover, buckets) == 0)
+        return 0;
+    schedule_send(failover->replicator, true);
+    session_replicator_update(failover);
+    return find_unsent(failover, buckets);
+}
+
+uint64_t session_replicator_target(const struct failover *failover, uint32_t bucket, uint32_t index)
+{
+    const struct bucket *of = &failover->replicator->buckets[bucket];
+    return index < of->target_count ? of->targets[index].instance : 0;
+}
+
 uint32_t session_replicator_waiting(const struct failover *failover)
 {
     uint32_t waiting = 0;
@@ -520,6 +551,8 @@ enum error session_replicator_handover(struct failover *failover, const struct n
         group = session_replicas_find(failover, take.session, &age_ms);
         if (!is_record_of(group, &take, &record))
             group = (struct span){0};
+        else
+            sessions_note_departure(failover->env.sessions, NULL);
     }
     bool is_leaving =
         session == NULL && directory_locate(failover->env.directory, take.session).instance ==

@@ -28,6 +28,14 @@ void session_replicator_update(struct failover *failover);
 /* Returns how many members have the session's newest record, as far as this node knows. */
 uint32_t session_replicator_count(const struct failover *failover, const struct session *session);
 
+/* Sends the due records of these buckets, a bit for each, without waiting for more changes. Returns
+ * the buckets that still have records for a node whose link is up. */
+uint64_t session_replicator_expedite(struct failover *failover, uint64_t buckets);
+
+/* Returns a bucket's replica node with that index, former ones included; 0 after the last. */
+uint64_t session_replicator_target(const struct failover *failover, uint32_t bucket,
+                                   uint32_t index);
+
 /* Returns how many records wait to be sent; 0 if there is no other member. */
 uint32_t session_replicator_waiting(const struct failover *failover);
 

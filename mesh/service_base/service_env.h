@@ -30,6 +30,8 @@ struct service_env {
     struct topics *topics;
     struct filter_engine *filters;
     struct peers *peers;
+    struct lost_nodes *lost_nodes;
+    struct tombstones *tombstones;
     const struct node_status *status;
 };
 

@@ -1,10 +1,12 @@
 /* session_lookup.c - directory lookups for requests and commands by session id. */
 #include "mesh/service_base/session_lookup.h"
 
+#include "mesh/service_base/tombstones.h"
+
 struct session *session_lookup_local(const struct service_env *env, struct session_id id)
 {
     struct session *session = sessions_find(env->sessions, id);
-    return session == NULL || sessions_drain_has_moved(session) ? NULL : session;
+    return session == NULL || sessions_is_remnant(session) ? NULL : session;
 }
 
 const struct node *session_lookup_node(const struct service_env *env, struct session_id id,
@@ -14,8 +16,11 @@ const struct node *session_lookup_node(const struct service_env *env, struct ses
     uint64_t self = env->context->instance;
     uint64_t owner = directory_find_session(env->directory, id, &is_host_down);
     *code = owner != 0 && owner != self ? ERROR_CLUSTER_ROUTING : ERROR_NO_SUCH_SESSION;
-    if (is_host_down)
+    /* A remnant here may be the only live entry while the session's new node is lost. */
+    if (is_host_down || (owner == self && sessions_find(env->sessions, id) != NULL)) {
+        *code = tombstones_has(env, id) ? ERROR_NO_SUCH_SESSION : ERROR_CLUSTER_ROUTING;
         return NULL;
+    }
     if (owner == 0)
         owner = id.instance;
     return owner == self ? NULL : peers_find(env->peers, owner);
@@ -25,6 +30,9 @@ const struct node *session_lookup_next(const struct service_env *env, struct ses
                                        const struct node *previous, uint64_t owner,
                                        bool is_redirected, enum error *code)
 {
+    *code = ERROR_NO_SUCH_SESSION;
+    if (tombstones_has(env, id))
+        return NULL;
     uint64_t next = owner != 0 && owner != previous->instance ? owner : id.instance;
     const struct node *node = next == previous->instance ? NULL : peers_find(env->peers, next);
     bool is_nowhere = owner == 0 && node == NULL;

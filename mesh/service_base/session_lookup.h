@@ -1,14 +1,14 @@
 /* session_lookup.h - finds the node that hosts a session: the one in the directory, or else the one
  * in the session id, because the directory may lag. After a "moved" reply, one more node is tried.
  *
- * (C2) NO_SUCH_SESSION is returned only if the directory does not know the id, and the node in the
- *      id is this one, is gone, or replied "moved" */
+ * (C2) NO_SUCH_SESSION is returned only if the session has a tombstone, or if the directory does
+ *      not know the id, and the node in the id is this one, is gone, or replied "moved" */
 #ifndef WEFT_MESH_SERVICE_BASE_SESSION_LOOKUP_H
 #define WEFT_MESH_SERVICE_BASE_SESSION_LOOKUP_H
 
 #include "mesh/service_base/service_env.h"
 
-/* Returns the local session; NULL if there is none, or it has moved and is only draining here. */
+/* Returns the local session; NULL if there is none, or only a remnant (sessions_is_remnant). */
 struct session *session_lookup_local(const struct service_env *env, struct session_id id);
 
 /* Returns the node to try, or NULL with NO_SUCH_SESSION or CLUSTER_ROUTING in *code. */

@@ -41,22 +41,31 @@ static enum error parse_or_reject(struct service_env *env, struct session *sessi
 
 /* Many backends share the session of a token, so one call with `all` must not end the others. The
  * exclusion is part of the filter text, which nodes of all releases understand. */
-enum error session_match_validate(struct service_env *env, struct session *session,
-                                  struct span *text, uint64_t correlation)
+bool session_match_narrow(struct service_env *env, const struct session *session, struct span *text)
 {
     static const char rest[] =
         ") and not ($Transport is 'http' and $Environment is '" ENVIRONMENT_OF_CALLS "')";
-    enum error error = parse_or_reject(env, session, *text, correlation);
-    if (error != ERROR_OK || !transport_traits_of(session->transport)->spares_api_sessions)
-        return error;
+    if (!transport_traits_of(session->transport)->spares_api_sessions)
+        return true;
     size_t bytes = 1 + text->bytes + sizeof rest - 1;
     uint8_t *narrowed = arena_new(&env->context->scratch, bytes);
     if (narrowed == NULL)
-        return ERROR_LIMIT_REACHED;
+        return false;
     narrowed[0] = '(';
     memcpy(narrowed + 1, text->data, text->bytes);
     memcpy(narrowed + 1 + text->bytes, rest, sizeof rest - 1);
     *text = span_of(narrowed, bytes);
+    return true;
+}
+
+enum error session_match_validate(struct service_env *env, struct session *session,
+                                  struct span *text, uint64_t correlation)
+{
+    enum error error = parse_or_reject(env, session, *text, correlation);
+    if (error != ERROR_OK || !transport_traits_of(session->transport)->spares_api_sessions)
+        return error;
+    if (!session_match_narrow(env, session, text))
+        return ERROR_LIMIT_REACHED;
     return parse_or_reject(env, session, *text, correlation); /* it may be beyond a limit now */
 }
 
@@ -80,9 +89,10 @@ static bool append_id(struct service_env *env, struct matching *matching, struct
 }
 
 static bool test_session(const struct filter *filter, const struct session *session,
-                         struct filter_budget *budget)
+                         const struct matching *matching, struct filter_budget *budget)
 {
-    return session != NULL && !sessions_drain_has_moved(session) &&
+    return session != NULL && !sessions_is_remnant(session) &&
+           (matching->arrived_after == 0 || session->arrived > matching->arrived_after) &&
            filter_matches(filter, session->properties.subject, budget);
 }
 
@@ -118,7 +128,7 @@ static bool find_pinned(struct service_env *env, const struct filter_pins *pins,
         struct session_id id;
         if (!parse_id(filter_pin(pins, i), &id))
             continue; /* no session has such an id */
-        if (test_session(pins->filter, sessions_find(env->sessions, id), budget))
+        if (test_session(pins->filter, sessions_find(env->sessions, id), matching, budget))
             has_memory = append_id(env, matching, id);
     }
     return has_memory;
@@ -135,7 +145,7 @@ static bool find_of_principals(struct service_env *env, const struct filter_pins
         while (has_memory && !budget->is_spent &&
                (session = session_table_principals_next(env->sessions, principal, session)) !=
                    NULL) {
-            if (test_session(pins->filter, session, budget))
+            if (test_session(pins->filter, session, matching, budget))
                 has_memory = append_id(env, matching, session->id);
         }
     }
@@ -149,7 +159,7 @@ static bool find_among_all(struct service_env *env, const struct filter *filter,
     bool has_memory = true;
     while (has_memory && !budget->is_spent &&
            (session = sessions_next(env->sessions, session)) != NULL) {
-        if (!test_session(filter, session, budget))
+        if (!test_session(filter, session, matching, budget))
             continue;
         has_memory = append_id(env, matching, session->id);
     }
@@ -199,7 +209,7 @@ bool session_match_recheck(struct service_env *env, const struct filter *filter,
     uint32_t kept = 0;
     filter_budget_share(&budget, env->filters, env->context->now_ns);
     for (uint32_t i = 0; i < matching->count && !budget.is_spent; i++) {
-        if (test_session(filter, sessions_find(env->sessions, matching->ids[i]), &budget))
+        if (test_session(filter, sessions_find(env->sessions, matching->ids[i]), matching, &budget))
             matching->ids[kept++] = matching->ids[i];
     }
     matching->count = kept;

@@ -11,6 +11,7 @@ struct filter;
 struct matching {
     struct session_id *ids; /* of matching sessions, the oldest first */
     uint32_t count, capacity;
+    uint64_t arrived_after; /* set by the caller: only later arrivals match; 0: any session */
 };
 
 /* Parses a filter that another node has validated. On failure, sets the error in `reply`. */
@@ -22,6 +23,10 @@ bool session_match_parse(struct service_env *env, struct span text, struct filte
  * *text is narrowed to exclude the sessions of such calls, and is valid until the pull ends. */
 enum error session_match_validate(struct service_env *env, struct session *session,
                                   struct span *text, uint64_t correlation);
+
+/* Narrows a filter as session_match_validate does. Returns false without memory. */
+bool session_match_narrow(struct service_env *env, const struct session *session,
+                          struct span *text);
 
 /* Fills a zeroed struct with the matching sessions. If the filter fixes $SessionId or $Principal,
  * only those sessions are tested, in the order of its values. Returns false, with the error in

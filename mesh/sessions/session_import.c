@@ -4,6 +4,7 @@
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_lifecycle.h"
+#include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
 
 bool session_import_is_elsewhere(struct sessions *sessions, const struct client_hello *hello)
@@ -95,6 +96,11 @@ static enum error restore_properties(struct sessions *sessions, struct session *
     }
     if (properties_store(&restored, memory, &set) != ERROR_OK)
         return ERROR_LIMIT_REACHED;
+    /* The former node's record lacks what a controller has changed here meanwhile. */
+    if (!session_overrides_carry(sessions, session, &restored)) {
+        properties_clear(&restored, memory);
+        return ERROR_LIMIT_REACHED;
+    }
     properties_clear(&session->properties, memory);
     session->properties = restored;
     return ERROR_OK;
@@ -126,6 +132,7 @@ void session_import_open(struct sessions *sessions, struct session *session)
 {
     require(session->phase == SESSION_PHASE_ARRIVING && !session_id_is_none(session->id));
     sessions->arriving--;
+    sessions_note_arrival(sessions, session);
     session_lifecycle_open(sessions, session);
     rate_limits_on_import(sessions, session);
 }
@@ -143,6 +150,7 @@ void session_import_update(struct sessions *sessions, struct session *session,
     if (mesh_config_is_revoked(sessions->context->config, session->credential))
         reauth_revoke(sessions, session, 0);
     (void)sessions_set_conflated(sessions, session, record->is_conflated);
+    session_overrides_restore_conflation(session);
     session_table_update_permissions(sessions, session);
     sessions_changed(sessions, session, SESSION_CHANGED_PROPERTIES);
     sessions_changed(sessions, session, SESSION_CHANGED_ROLES);

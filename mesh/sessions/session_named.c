@@ -4,6 +4,7 @@
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
+#include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
 
 /* Opens a session that has no connection. */
@@ -25,6 +26,7 @@ void session_named_park(struct sessions *sessions, struct session *session)
     }
     send_queue_clear(&session->outbound);
     session_table_init_queue(sessions, session);
+    session_overrides_restore_conflation(session);
     session_table_free_renewal(sessions, &session->renewal);
     session->credential = 0;
     session->goodbye = (struct span){0};
@@ -82,7 +84,8 @@ bool session_named_resume(struct sessions *sessions, struct session *session, st
 {
     require(session->phase == SESSION_PHASE_OPEN && session->is_connection_lost);
     require(login->phase == SESSION_PHASE_OPENING && login->terms != NULL);
-    if (!keep_identity(sessions, session, login))
+    if (!keep_identity(sessions, session, login) ||
+        !session_overrides_carry(sessions, session, &login->properties))
         return false;
     uint32_t connection = login->connection;
     take_login(sessions, session, login);
@@ -113,16 +116,19 @@ static bool restore_properties(struct sessions *sessions, struct properties *pro
     return properties_store(properties, &sessions->context->memory, &set) == ERROR_OK;
 }
 
-struct session *session_named_restore(struct sessions *sessions, struct session_id id,
-                                      struct span properties, const struct client_hello *terms)
+struct session *session_named_restore(struct sessions *sessions,
+                                      const struct durable_record *record,
+                                      const struct client_hello *terms)
 {
+    const struct session_id id = record->session;
     const struct hashmap_key key = {.high = id.instance, .low = id.serial};
     if (session_id_is_none(id) || hashmap_get(&sessions->by_id, key) != HASHMAP_NONE)
         return NULL;
     struct session *session = session_table_allocate_offline(sessions);
     if (session == NULL)
         return NULL;
-    if (!restore_properties(sessions, &session->properties, properties) ||
+    if (!restore_properties(sessions, &session->properties, record->properties) ||
+        !session_overrides_load(sessions, session, record->overrides) ||
         !session_terms_set(sessions, session, terms) ||
         !hashmap_put(&sessions->by_id, key, session->slot)) {
         session_table_release(sessions, session, false);
@@ -136,13 +142,14 @@ struct session *session_named_restore(struct sessions *sessions, struct session_
 }
 
 bool session_named_update(struct sessions *sessions, struct session *session,
-                          struct span properties, const struct client_hello *terms)
+                          const struct durable_record *record, const struct client_hello *terms)
 {
     struct memory *memory = &sessions->context->memory;
     struct session_terms *former = session->terms;
     struct properties restored = {0};
     require(session->phase == SESSION_PHASE_OPEN && session->is_connection_lost);
-    if (!restore_properties(sessions, &restored, properties) ||
+    if (!restore_properties(sessions, &restored, record->properties) ||
+        !session_overrides_load(sessions, session, record->overrides) ||
         !session_terms_set(sessions, session, terms)) {
         properties_clear(&restored, memory);
         return false;
@@ -154,6 +161,20 @@ bool session_named_update(struct sessions *sessions, struct session *session,
     session_table_principals_add(sessions, session);
     session_table_update_permissions(sessions, session);
     return true;
+}
+
+void session_named_merge(struct sessions *sessions, struct session *session,
+                         const struct durable_record *record)
+{
+    struct properties values = {0};
+    if (record->overrides.bytes == 0)
+        return;
+    bool is_merged = restore_properties(sessions, &values, record->properties) &&
+                     session_overrides_merge(sessions, session, record->overrides, &values);
+    properties_clear(&values, &sessions->context->memory);
+    if (!is_merged)
+        sessions_close(sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER,
+                       span_text("changes on two nodes exceed the limit of roles or properties"));
 }
 
 void session_named_discard(struct sessions *sessions, struct session *session)

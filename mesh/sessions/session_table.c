@@ -113,6 +113,13 @@ void session_table_free_terms(struct sessions *sessions, struct session_terms *t
                     sizeof *terms + terms->will.bytes + terms->will_value.bytes);
 }
 
+void session_table_free_overrides(struct sessions *sessions, struct span *overrides)
+{
+    memory_free(&sessions->context->memory, MEMORY_PROPERTIES, (void *)(uintptr_t)overrides->data,
+                overrides->bytes);
+    *overrides = (struct span){0};
+}
+
 void session_table_release(struct sessions *sessions, struct session *session, bool is_closing)
 {
     uint32_t connection = session->connection;
@@ -123,6 +130,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
     session_table_free_renewal(sessions, &session->renewal);
     session_table_free_terms(sessions, session->terms);
     session->terms = NULL;
+    session_table_free_overrides(sessions, &session->overrides);
     if (!session->is_connection_lost)
         hashmap_remove(&sessions->by_connection, connection_key(connection));
     if (!session_id_is_none(session->id))

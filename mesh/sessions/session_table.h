@@ -49,6 +49,7 @@ struct sessions {
     uint32_t connections_closing;
     uint32_t disconnected; /* number of open sessions without a connection */
     uint32_t opening, arriving;
+    struct session_moves moves;
     uint64_t expired_ns; /* for reauth.c: when logins last expired .. */
     uint32_t expired;    /* .. and how many at that timestamp */
     uint32_t first_event, last_event;
@@ -86,6 +87,7 @@ void session_table_mark_closing(struct sessions *sessions, uint32_t connection);
 
 /* Frees a renewal and cancels its timer; accepts NULL. */
 void session_table_free_renewal(struct sessions *sessions, struct renewal **renewal);
+void session_table_free_overrides(struct sessions *sessions, struct span *overrides);
 void session_table_free_terms(struct sessions *sessions, struct session_terms *terms);
 
 /* Frees the slot. With is_closing, late frames from its connection are tolerated. */

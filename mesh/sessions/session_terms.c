@@ -22,6 +22,7 @@ bool session_terms_set(struct sessions *sessions, struct session *session,
     writer_span(&writer, hello->will_value);
     terms->expiry_s = grant_expiry(sessions, hello->expiry_s);
     terms->will_delay_s = hello->will_delay_s;
+    terms->previous = hello->previous;
     terms->is_fresh = hello->is_fresh;
     terms->has_will = hello->will.bytes > 0;
     terms->will = span_of(terms->bytes, hello->will.bytes);

@@ -7,6 +7,7 @@
 
 /* What the last HELLO of a named session requested, and its GOODBYE. */
 struct session_terms {
+    struct session_id previous;
     uint32_t expiry_s; /* as granted */
     uint32_t will_delay_s;
     bool is_fresh;

@@ -106,9 +106,12 @@ struct session {
     bool has_missed;          /* a request to it ended while it was disconnected */
     bool is_over_rate;        /* exceeding its rate limit has been logged */
     bool is_durable; /* it has a name and an expiry, so its inbox outlives its connection */
+    bool is_retired; /* a named session that a controller has closed, or another node has taken */
     uint8_t changes; /* pending bits of enum session_change */
     struct send_queue outbound; /* to its client; use sessions_send */
     struct properties properties;
+    struct span overrides; /* owned; see session_overrides.h */
+    uint64_t arrived;      /* its number among the arrivals from other nodes; 0: it opened here */
     /* when its properties last changed, and the bytes rewritten at that timestamp */
     uint64_t rewritten_ns, rewritten_bytes;
     struct permission_set permissions;         /* what its roles, claims and grants allow */
@@ -168,6 +171,13 @@ struct session_event {
     enum session_event_kind kind;
     struct session *session;
     uint8_t changes; /* CHANGED: bits of enum session_change */
+};
+
+/* The sessions that have changed nodes, so that a command by filter can follow them. */
+struct session_moves {
+    uint64_t arrivals;    /* the last number that an arrival got; starts at 1 */
+    uint64_t departed;    /* the highest number of a session that has left again */
+    uint64_t departed_ns; /* when a session last left; 0: none has */
 };
 
 struct sessions;
@@ -293,6 +303,10 @@ bool sessions_next_event(struct sessions *sessions, struct session_event *event)
 void sessions_reject(struct sessions *sessions, struct session *session, enum error code,
                      struct span text);
 
+/* Like sessions_reject, with all fields of REFUSED. */
+void sessions_reject_with(struct sessions *sessions, struct session *session,
+                          const struct client_refused *refused);
+
 /* Sends REFUSED to a connection that has no session, and closes it. */
 void sessions_refuse(struct sessions *sessions, uint32_t connection, uint64_t correlation,
                      enum error code, struct span text);
@@ -311,6 +325,19 @@ static inline bool sessions_drain_has_moved(const struct session *session)
 {
     return session->leaving.state >= SESSION_MOVED;
 }
+
+/* Returns whether the session has moved or was closed, and stays only to finish its work here.
+ * Commands and filters do not see it. */
+static inline bool sessions_is_remnant(const struct session *session)
+{
+    return session->is_retired || sessions_drain_has_moved(session);
+}
+
+/* Record that a session has come from another node, or continues on one. For a departure, NULL
+ * stands for a replica from which the session of a lost node is resumed. */
+void sessions_note_arrival(struct sessions *sessions, struct session *session);
+void sessions_note_departure(struct sessions *sessions, const struct session *session);
+const struct session_moves *sessions_moves(const struct sessions *sessions);
 
 /* Sends MOVE, which asks the client to migrate. mesh/lifecycle.h schedules the drain. */
 void sessions_drain_send_move(struct sessions *sessions, struct session *session);

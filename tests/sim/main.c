@@ -36,6 +36,7 @@ enum option_key {
     KEY_MEASURE,
     KEY_ALONE,
     KEY_ASKS,
+    KEY_CONTROL,
     KEY_TOPIC_MEMORY,
     KEY_OLDER,
     KEY_SUBJECT, /* and an enum world_subject */
@@ -93,6 +94,7 @@ static const struct argp_option options[] = {
      "native clients emit and subscribe at all levels, while one node after another fails", 0},
     {"mqtt", KEY_SUBJECT + SUBJECT_MQTT, NULL, 0,
      "the same with MQTT clients, durable sessions, takeovers and wills", 0},
+    {"control", KEY_CONTROL, NULL, 0, "as --mqtt, and controllers change and close sessions", 0},
     {"trace", KEY_TRACE, "FILE", 0, "write what happens, a line each, to FILE", 0},
     {"bug", KEY_BUG, "NAME", 0,
      "weftsim_bugs only: switch on this bug of tests/sim/planted_bugs.txt", 0},
@@ -128,6 +130,13 @@ static uint64_t number(struct argp_state *state, const char *text, const char *w
         argp_error(state, "--%s takes a number from %" PRIu64 " to %" PRIu64 ", not '%s'", what,
                    least, most, text);
     return value;
+}
+
+static error_t choose_control(struct run_options *run)
+{
+    run->subject = SUBJECT_MQTT;
+    run->has_controllers = true;
+    return 0;
 }
 
 static const char *release(struct argp_state *state, const char *text)
@@ -229,6 +238,8 @@ static error_t parse(int key, char *text, struct argp_state *state)
     case KEY_MINUTES:
         arguments->run.ms = minutes(state, text);
         return 0;
+    case KEY_CONTROL:
+        return choose_control(&arguments->run);
     case KEY_ASKS:
         arguments->run.asks = (uint32_t)number(state, text, "asks", 1, 1000);
         return 0;
@@ -292,7 +303,8 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
     if (arguments->run.topic_kib > 0)
         snprintf(memory, sizeof memory, " --topic-memory %" PRIu32, arguments->run.topic_kib);
     if (arguments->run.subject != SUBJECT_MIXTURE)
-        snprintf(subject, sizeof subject, " --%s", subject_name(arguments->run.subject));
+        snprintf(subject, sizeof subject, " --%s",
+                 arguments->run.has_controllers ? "control" : subject_name(arguments->run.subject));
     snprintf(line, bytes,
              "replay: weftsim --seed %" PRIu64 " --nodes %" PRIu32
              " --minutes %g --faults %s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",

@@ -185,6 +185,7 @@ static struct world *world_of(const struct run_options *options)
         (options->subject == SUBJECT_EXPIRY && options->seed % 2 == 1))
         world->disk_topics = disk_topics_new(world->nodes_count);
     world->ignores_wall = options->ignores_wall;
+    world->has_controllers = options->has_controllers;
     world->asks_in_a_row = options->asks;
     world->older = options->older;
     world->topic_memory = (uint64_t)options->topic_kib * 1024;

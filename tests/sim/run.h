@@ -19,6 +19,7 @@ struct run_options {
     uint32_t topic_kib; /* each node's memory of topics, to be filled; 0: never full */
     const char *older;  /* as in struct world */
     uint32_t faults;    /* a bit for each kind that may be on */
+    bool has_controllers;
     enum world_subject subject;
     bool is_swarm;     /* the seed draws which are */
     bool ignores_wall; /* wall clocks never jump: for the comparison with a run in which they do */

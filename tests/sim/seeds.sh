@@ -35,6 +35,7 @@ simulate --seed 1 --runs 60 --minutes 0.5 --expiry
 simulate --seed 1 --runs "$devices" --minutes 0.5 --emit
 for nodes in 2 3 5; do
     simulate --seed 1 --runs "$devices" --minutes 0.5 --mqtt --nodes "$nodes"
+    simulate --seed 1 --runs 10 --minutes 0.5 --control --nodes "$nodes"
 done
 for older in 0.3.0 0.4.0; do
     for workload in '' --movers --shared --messages; do

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/command.h"
+#include "tests/sim/devices/check_control.h"
 #include "tests/sim/movers.h"
 
 enum {
@@ -101,7 +102,8 @@ void check_names_replaced(struct fleet *fleet, const struct device *device)
     bool are_both_gone = twin->state == DEVICE_AWAY && twin->ending == ENDING_REPLACED &&
                          twin->ended_ns >= device->attempt_ns &&
                          twin->opened_ns >= twin->attempt_ns && device->state == DEVICE_OPEN;
-    if (fleet_has_node_failed(fleet, device->node, device->life))
+    if (fleet_has_node_failed(fleet, device->node, device->life) ||
+        check_control_may_have_closed(fleet, device))
         return;
     fleet_verify(
         fleet, PROMISE_UNIQUE, !are_both_gone, fleet_impairment_since(fleet, device->attempt_ns),

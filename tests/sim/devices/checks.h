@@ -7,7 +7,13 @@
 #include "tests/sim/devices/fleet.h"
 
 /* Bits 28 to 31 of an observer's correlation. */
-enum checks_question { QUESTION_GRANT = 1, QUESTION_VALUES, QUESTION_NAMES, QUESTION_WATCH };
+enum checks_question {
+    QUESTION_GRANT = 1,
+    QUESTION_VALUES,
+    QUESTION_NAMES,
+    QUESTION_WATCH,
+    QUESTION_CONTROL
+};
 enum { QUESTION_SHIFT = 28, QUESTION_MASK = (1 << QUESTION_SHIFT) - 1 };
 
 /* check_deliveries.c: delivery, order and duplicates outside groups (I61, I62, I67) */

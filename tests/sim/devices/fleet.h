@@ -178,6 +178,7 @@ struct fleet {
     struct sim_clients *clients; /* the observers */
     struct incidents incidents;
     struct ledger ledger;
+    struct control *control; /* see check_control.h */
     struct promises promises;
     struct device devices[DEVICES_MAX];
     uint32_t count, first_line;

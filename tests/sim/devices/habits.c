@@ -1,10 +1,12 @@
 #include "tests/sim/devices/habits.h"
 
 /* Device 0 is the witness: it never leaves, and subscribes to all wills. Device 1 has its name
- * under another principal. With --mqtt, the last two may be twins, which compete for one name. */
+ * under another principal. With --mqtt, the last two may be twins, which compete for one name.
+ * With --control, there are up to three such pairs. */
 
 #include <stdio.h>
 
+#include "tests/sim/devices/check_control.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/device.h"
 
@@ -112,7 +114,7 @@ void habits_draw(struct fleet *fleet)
     uint32_t pairs = 2 + fleet_draw(fleet, 3);
     bool has_twins = fleet->world->subject == SUBJECT_MQTT && fleet_chance(fleet, 40);
     draw_settings(fleet);
-    fleet->count = 2 * (pairs + has_twins);
+    fleet->count = fleet->world->has_controllers ? DEVICES_MAX : 2 * (pairs + has_twins);
     for (uint32_t i = 0; i < fleet->count; i++) {
         fleet->devices[i].index = i;
         fleet->devices[i].is_twin = i >= 2 * pairs;
@@ -292,6 +294,8 @@ void habits_on_due(void *state, struct world *world, uint32_t line)
     else if (device->state == DEVICE_OPEN && is_active(fleet))
         act(fleet, device);
     device_flush(fleet, device);
+    if (is_active(fleet)) /* mostly during a login, when the session may be between two nodes */
+        check_control_act(fleet, device, device->attempt_ns == world->now_ns ? 70 : 10);
     clients_wake_in(world, line,
                     1 + fleet_draw(fleet, 2 * (is_active(fleet) ? fleet->pause_ms : IDLE_MS)));
 }
@@ -301,6 +305,7 @@ void habits_rush(struct fleet *fleet)
     fleet_update(fleet);
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct device *device = &fleet->devices[i];
+        check_control_act(fleet, device, 60);
         if (device->state != DEVICE_OPEN || device->is_twin)
             continue;
         if (fleet_chance(fleet, 70))

@@ -23,6 +23,8 @@
     X(ACCESS, "access")       /* nothing is delivered after a revocation */                        \
     X(PRESENT, "present")     /* a session is resumed if and only if it exists */                  \
     X(UNIQUE, "unique")       /* a name has one connection and one session */                      \
+    X(CLOSED, "closed")       /* a session that was reported as closed is gone */                  \
+    X(CHANGED, "changed")     /* a change that was reported as applied lasts */                    \
     X(SERVICE, "service")     /* calls are answered; errors and disconnects have a cause */        \
     X(WILL, "will")           /* a will that is due is published once, and not early */            \
     X(NO_WILL, "nowill")      /* no other will is published */                                     \

@@ -1,5 +1,6 @@
 #include "tests/sim/devices/settle.h"
 
+#include "tests/sim/devices/check_control.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/device.h"
 #include "tests/sim/devices/habits.h"
@@ -51,6 +52,7 @@ static void verify_all(struct fleet *fleet, bool is_trial)
     check_deliveries_settle(fleet);
     check_retained_settle(fleet);
     check_names_settle(fleet);
+    check_control_settle(fleet);
     fleet->is_trial = false;
 }
 
@@ -60,6 +62,7 @@ static bool is_complete(struct fleet *fleet)
     fleet->unanswered = 0;
     check_retained_ask(fleet);
     check_names_ask(fleet);
+    check_control_ask(fleet);
     world_run_ms(fleet->world, ANSWER_MS);
     fleet_update(fleet);
     verify_all(fleet, true);

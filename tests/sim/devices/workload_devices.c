@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/devices/check_control.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/device.h"
 #include "tests/sim/devices/front_ends.h"
@@ -25,6 +26,8 @@ static void on_heard(void *state, struct world *world, uint32_t client,
         check_access_heard(state, message);
     else if (question == QUESTION_NAMES)
         check_names_heard(state, message);
+    else if (question == QUESTION_CONTROL)
+        check_control_heard(state, message);
     else
         check_retained_heard(state, client, message);
 }
@@ -55,6 +58,7 @@ static void *create(struct world *world, const struct faults *faults, struct sim
                                                                   .on_lost = device_on_lost,
                                                                   .on_due = habits_on_due});
     habits_draw(fleet);
+    check_control_init(fleet);
     world->front_ends = front_ends_new(world->nodes_count);
     if (world->subject == SUBJECT_MQTT && fleet_chance(fleet, FILES_PERCENT))
         world->disk_topics = disk_topics_new(world->nodes_count);
@@ -71,6 +75,7 @@ static void destroy(void *state)
     if (fleet == NULL)
         return;
     front_ends_destroy(&fleet->world->front_ends);
+    check_control_clear(fleet);
     ledger_clear(&fleet->ledger);
     free(fleet->wills);
     free(fleet);

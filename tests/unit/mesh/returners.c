@@ -106,7 +106,15 @@ void returners_move(struct returner *returner, uint32_t node)
 
 static struct result command(uint32_t asker, const struct command *command)
 {
-    return cluster_command(asker, command, ++correlation);
+    struct result result;
+    cluster_say(asker, KIND_COMMAND, ++correlation, &command_schema, command, (struct span){0});
+    /* The result of a change waits 2 s for a silent replica. */
+    for (int i = 0; i < 30 && cluster_find(asker, KIND_RESULT, correlation) == NULL; i++)
+        cluster_wait_ms(100);
+    const struct message *message = cluster_find(asker, KIND_RESULT, correlation);
+    cr_assert_not_null(message);
+    cr_assert_eq(schema_decode(&result_schema, message->fields, &result), ERROR_OK);
+    return result;
 }
 
 const char *returners_property(uint32_t asker, const struct returner *returner, const char *key)

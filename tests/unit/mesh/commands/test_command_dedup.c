@@ -85,17 +85,16 @@ Test(command_dedup, is_remembered_for_a_minute_and_not_forgotten_at_work)
     cr_assert_eq(start(1, &other), COMMAND_DEDUP_FRESH, "old, and answered now");
 }
 
-Test(command_dedup, past_its_limit_nothing_is_begun)
+Test(command_dedup, at_its_limit_only_answered_commands_make_way)
 {
     uint32_t entry, number = 0;
-    while (start(number, &entry) == COMMAND_DEDUP_FRESH) {
-        answer(entry, number, "");
+    while (start(number, &entry) == COMMAND_DEDUP_FRESH)
         number++;
-    }
     cr_assert_eq(number, 16384);
     cr_assert_eq(start(number, &entry), COMMAND_DEDUP_FULL);
+    cr_assert_eq(start(5, &entry), COMMAND_DEDUP_RUNNING);
+    answer(entry, 5, "");
     cr_assert_eq(start(5, &entry), COMMAND_DEDUP_DONE);
-    context.now_ns += 60 * S_NS;
     cr_assert_eq(start(number, &entry), COMMAND_DEDUP_FRESH);
 }
 

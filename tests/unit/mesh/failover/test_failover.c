@@ -222,6 +222,16 @@ Test(failover, brings_roles_that_changed_at_the_old_node_behind_the_claim)
     cr_assert_str_eq(returners_property(client.connection, &client, "$Roles"), "\"trader\"");
 }
 
+Test(failover, keeps_its_own_changes_when_the_old_node_sends_another_record)
+{
+    uint32_t near = cluster_open(0, NULL, NULL);
+    stay_unheard();
+    returners_change_roles(client.connection, &client, "new", "");
+    returners_change_roles(near, &client, "old", "");
+    hear_again();
+    cr_assert_str_eq(returners_property(client.connection, &client, "$Roles"), "\"new\",\"old\"");
+}
+
 Test(failover, ends_a_session_that_the_old_node_closed_behind_the_claim)
 {
     uint32_t near = cluster_open(0, NULL, NULL);
@@ -534,7 +544,7 @@ Test(failover, happens_only_when_the_client_comes)
     cr_assert(returners_stay(&client));
 }
 
-Test(failover, outlives_a_close_on_the_other_side_of_a_split)
+Test(failover, ends_after_a_close_on_the_other_side_of_a_split)
 {
     struct command end = {.verb = COMMAND_CLOSE, .session = client.session};
     uint32_t other_side = cluster_open(0, NULL, NULL);
@@ -547,8 +557,8 @@ Test(failover, outlives_a_close_on_the_other_side_of_a_split)
     cr_assert_eq(cluster_command(other_side, &end, 60).code, ERROR_OK);
     cluster_heal(0);
     cluster_wait_ms(10000);
-    cr_assert_eq(returners_hosted(1), 1, "the side where the client was last wins");
-    cr_assert(returners_stay(&client));
+    cr_assert_eq(returners_hosted(1), 0);
+    cr_assert_not_null(cluster_find(client.connection, KIND_GOODBYE, 0));
 }
 
 Test(failover, is_told_to_listeners)

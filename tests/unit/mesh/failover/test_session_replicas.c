@@ -255,7 +255,8 @@ static void end_matching(const char *text)
         struct filter *filter;
         struct command_result answer;
         cr_assert(session_match_parse(&services->env, span_text(text), &filter, &answer));
-        failover_end_matching(&services->failover, filter);
+        failover_match_stranded(&services->failover,
+                                &(struct stranded_command){.filter = filter, .revokes = true});
         filter_destroy(&filter);
     }
 }

@@ -1,0 +1,159 @@
+/* command_commit.c - tickets commit in order, so one list suffices: overdue results come first,
+ * then those with a ticket, and last those whose records are not sent yet. */
+#include "mesh/commands/command_commit.h"
+
+#include "mesh/durable/named_control.h"
+#include "mesh/failover/session_replicas.h"
+#include "mesh/failover/session_replicator.h"
+
+struct held_result {
+    struct list_node link;
+    struct deadline deadline; /* not set: it is overdue */
+    struct commit_needs needs;
+    uint64_t unsent; /* of needs.buckets */
+    uint64_t ticket;
+    struct command_origin origin;
+    struct result result;
+    size_t rows_bytes;
+    uint8_t rows[];
+};
+
+/* The last quarter of the timeout is left for the result's way to the coordinator. */
+struct commit_needs command_commit_begin(const struct commands *commands, uint32_t timeout_ms)
+{
+    uint64_t now_ns = commands->env.context->now_ns;
+    return (struct commit_needs){.since_ns = now_ns,
+                                 .until_ns = now_ns + timeout_ms * MS_NS / 4 * 3};
+}
+
+bool command_commit_may_wait(const struct commands *commands, const struct session *session)
+{
+    return session->terms != NULL || (commands->env.peers->count > 1 && session->replica.is_listed);
+}
+
+void command_commit_note(struct commands *commands, struct commit_needs *needs,
+                         const struct session *session)
+{
+    if (!command_commit_may_wait(commands, session))
+        return;
+    if (session->terms != NULL) {
+        needs->has_replicas |= named_control_changed(commands->durable, session);
+        return;
+    }
+    needs->buckets |= UINT64_C(1) << session_replicas_bucket(session->id);
+    if (session->handover.until_ns > commands->env.context->now_ns)
+        needs->has_replicas |= named_control_fence(commands->durable, session->handover.instance);
+}
+
+static void mark_unconfirmed(struct command_result *reply)
+{
+    if (session_id_is_none(reply->result.session))
+        reply->result.gaps |= RESULT_GAP_UNREPLICATED;
+    else
+        command_result_refuse(reply, ERROR_OUTCOME_UNKNOWN,
+                              "the session's node executed the command, but its replicas have not "
+                              "confirmed that, so a failover may undo it; try again");
+}
+
+static void unlink_held(struct commands *commands, struct held_result *held)
+{
+    if (commands->unsent == &held->link)
+        commands->unsent = held->link.next;
+    list_remove(&commands->held, &held->link);
+}
+
+static void free_held(struct commands *commands, struct held_result *held)
+{
+    unlink_held(commands, held);
+    timer_wheel_cancel(commands->env.context->deadlines, &held->deadline);
+    memory_free(&commands->env.context->memory, MEMORY_QUEUES, held,
+                sizeof *held + held->rows_bytes);
+}
+
+static void expire_held(struct deadline *due)
+{
+    struct commands *commands = due->owner;
+    struct held_result *held = CONTAINER_OF(due, struct held_result, deadline);
+    unlink_held(commands, held);
+    list_prepend(&commands->held, &held->link);
+}
+
+bool command_commit_hold(struct commands *commands, const struct commit_needs *needs,
+                         const struct command_origin *origin, struct command_result *reply)
+{
+    struct context *context = commands->env.context;
+    if (reply->result.code != ERROR_OK || (!needs->has_replicas && needs->buckets == 0))
+        return false;
+    struct held_result *held =
+        memory_new(&context->memory, MEMORY_QUEUES, sizeof *held + reply->rows.bytes);
+    if (held == NULL) {
+        mark_unconfirmed(reply);
+        return false;
+    }
+    *held = (struct held_result){.deadline = deadline_make(expire_held, commands),
+                                 .needs = *needs,
+                                 .unsent = needs->buckets,
+                                 .origin = *origin,
+                                 .result = reply->result,
+                                 .rows_bytes = reply->rows.bytes};
+    if (reply->rows.bytes > 0)
+        memcpy(held->rows, reply->rows.data, reply->rows.bytes);
+    list_append(&commands->held, &held->link);
+    if (commands->unsent == NULL)
+        commands->unsent = &held->link;
+    timer_wheel_set(context->deadlines, &held->deadline, needs->until_ns);
+    return true;
+}
+
+/* Returns whether any replica node of the buckets will acknowledge. */
+static bool fence_buckets(struct commands *commands, uint64_t buckets)
+{
+    bool is_fenced = false;
+    for (; buckets != 0; buckets &= buckets - 1) {
+        uint32_t bucket = (uint32_t)__builtin_ctzll(buckets), index = 0;
+        uint64_t target;
+        while ((target = session_replicator_target(commands->failover, bucket, index++)) != 0)
+            is_fenced |= named_control_fence(commands->durable, target);
+    }
+    return is_fenced;
+}
+
+static void assign_tickets(struct commands *commands)
+{
+    for (; commands->unsent != NULL; commands->unsent = commands->unsent->next) {
+        struct held_result *held = CONTAINER_OF(commands->unsent, struct held_result, link);
+        held->unsent = session_replicator_expedite(commands->failover, held->unsent);
+        if (held->unsent != 0)
+            return;
+        if (fence_buckets(commands, held->needs.buckets) || held->needs.has_replicas)
+            held->ticket = named_control_ticket(commands->durable);
+    }
+}
+
+bool command_commit_next(struct commands *commands, struct command_origin *origin,
+                         struct command_result *reply)
+{
+    assign_tickets(commands);
+    struct held_result *held = LIST_ITEM(commands->held.first, struct held_result, link);
+    if (held == NULL || &held->link == commands->unsent)
+        return false;
+    bool is_overdue = !timer_wheel_is_set(&held->deadline);
+    if (!is_overdue && !named_control_has_committed(commands->durable, held->ticket))
+        return false;
+    *origin = held->origin;
+    reply->result = held->result;
+    reply->rows =
+        arena_copy(&commands->env.context->scratch, span_of(held->rows, held->rows_bytes));
+    /* If this node was considered dead, the session may have failed over before the change. */
+    if (is_overdue || named_control_was_absent(commands->durable, held->needs.since_ns) ||
+        reply->rows.bytes < held->rows_bytes)
+        mark_unconfirmed(reply);
+    free_held(commands, held);
+    return true;
+}
+
+void command_commit_clear(struct commands *commands)
+{
+    while (commands->held.first != NULL)
+        free_held(commands, CONTAINER_OF(commands->held.first, struct held_result, link));
+}

@@ -1,0 +1,23 @@
+/* command_coverage.h - finds out whether a command by filter may have missed sessions. Members
+ * evaluate the filter at different times, so a session can leave one node before its turn and reach
+ * another after it. Others have no live host at all. See docs/internals/sessions.md. */
+#ifndef WEFT_MESH_COMMANDS_COMMAND_COVERAGE_H
+#define WEFT_MESH_COMMANDS_COMMAND_COVERAGE_H
+
+#include "mesh/commands/commands.h"
+
+/* Returns `members` for a command: a digest of the live members, never 0. O(members). */
+uint64_t command_coverage_members(const struct commands *commands);
+
+/* Fills in `gaps`, `arrivals` and `departed_ms`, at the instant of the filter's evaluation. */
+void command_coverage_report(const struct commands *commands, const struct command *command,
+                             struct result *result);
+
+/* Returns a lost node that may only be paused or cut off, and that has sessions which were neither
+ * continued elsewhere nor closed; NULL if there is none. O(its sessions). */
+const struct node *command_coverage_silent_node(const struct commands *commands);
+
+/* Returns the explanation for bits of enum result_gap. */
+const char *command_coverage_errmsg(uint8_t gaps);
+
+#endif

@@ -1,0 +1,81 @@
+/* named_control.c - commands wait for the same tickets as emitted messages do. */
+#include "mesh/durable/named_control.h"
+
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/peer_stream.h"
+
+bool named_control_is_moving(const struct durable *durable, const struct session *session)
+{
+    const struct named *named = durable->by_slot[session->slot];
+    if (durable_holds_input(durable))
+        return named == NULL ? session->replica.is_listed : named->host.is_stored;
+    if (named == NULL)
+        return false;
+    if (named->host.transfer.instance != 0 || durable->stage == DURABLE_LEFT)
+        return true;
+    if (named->host.contested_ns == 0 || !named_recipient(durable, named)->is_refusing)
+        return false;
+    /* The sender of a handover is listed for a moment longer too, but with a lower number. */
+    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+    return holders.has_same_session && holders.live.name.number >= named->host.name.number;
+}
+
+uint8_t named_control_gaps(const struct durable *durable)
+{
+    if (durable->stage >= DURABLE_STOPPING)
+        return RESULT_GAP_MOVING;
+    if (durable->unhosted == 0)
+        return 0;
+    return durable->sync.lacks_members ? RESULT_GAP_STRANDED : RESULT_GAP_SETTLING;
+}
+
+const uint8_t *named_control_proof(const struct durable *durable, const struct session *session)
+{
+    const struct named *named = durable->by_slot[session->slot];
+    if (named != NULL)
+        return named->key.bytes;
+    return session->reconnect_ms > 0 ? session->token_hash : NULL;
+}
+
+bool named_control_fence(struct durable *durable, uint64_t instance)
+{
+    struct durable_peer *peer = durable_peer_of(durable, instance);
+    if (peer == NULL || !peer->is_member || !peer->has_streams || peer->out.has_failed)
+        return false;
+    const struct op_chunk *last = peer->out.ops.last;
+    if (last == NULL || peer->out.ops.is_sealed || last->ticket == 0)
+        op_stream_write(peer_stream_writer(durable, peer, true),
+                        &(struct durable_op){.type = DURABLE_FENCE});
+    return true;
+}
+
+bool named_control_changed(struct durable *durable, const struct session *session)
+{
+    struct named *named = durable->by_slot[session->slot];
+    if (!named->host.is_stored)
+        return false;
+    named_store(durable, named); /* an adopted session may not have its new replicas yet */
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+    /* The sender of a handover would continue its own copy if this node failed now. */
+    if (named->host.contested_ns != 0)
+        (void)named_control_fence(durable,
+                                  name_index_find(durable, &named->key, named->id).live.instance);
+    return named->host.holder_count > 0 || named->host.must_place;
+}
+
+uint64_t named_control_ticket(struct durable *durable)
+{
+    durable->has_output = true;
+    return durable->awaited = durable->ticket;
+}
+
+bool named_control_has_committed(const struct durable *durable, uint64_t ticket)
+{
+    return ticket <= durable->emitter->committed;
+}
+
+bool named_control_was_absent(const struct durable *durable, uint64_t since_ns)
+{
+    return durable->sync.may_be_dead && durable->sync.began_ns >= since_ns;
+}

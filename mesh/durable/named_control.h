@@ -1,0 +1,33 @@
+/* named_control.h - what session control needs from this directory: whether a session may be
+ * changed here, and when a change has reached the nodes that could continue the session. */
+#ifndef WEFT_MESH_DURABLE_NAMED_CONTROL_H
+#define WEFT_MESH_DURABLE_NAMED_CONTROL_H
+
+#include "mesh/durable/durable.h"
+
+/* Returns whether another node may have a newer copy of a local session, so that a command must
+ * wait: the session is in transfer, is about to merge, or this node has just stalled. */
+bool named_control_is_moving(const struct durable *durable, const struct session *session);
+
+/* Returns bits of enum result_gap for the sessions that await adoption here, or soon elsewhere. */
+uint8_t named_control_gaps(const struct durable *durable);
+
+/* Returns the proof for a session's tombstone (tombstones.h); NULL if no client can resume it. */
+const uint8_t *named_control_proof(const struct durable *durable, const struct session *session);
+
+/* Makes the current ticket cover a change of a named session. Returns false if it has no replicas
+ * to wait for. */
+bool named_control_changed(struct durable *durable, const struct session *session);
+
+/* Makes the current ticket wait until a member has read all that this node has sent it so far.
+ * Returns false for a member that is known to be silent, or that runs a release before 0.4.0. */
+bool named_control_fence(struct durable *durable, uint64_t instance);
+
+/* Returns the current ticket, and makes sure that an input follows when it has committed. */
+uint64_t named_control_ticket(struct durable *durable);
+bool named_control_has_committed(const struct durable *durable, uint64_t ticket);
+
+/* Returns whether other nodes may have considered this one dead since that time. */
+bool named_control_was_absent(const struct durable *durable, uint64_t since_ns);
+
+#endif

@@ -1,0 +1,64 @@
+/* lost_nodes.c - a small table, searched linearly. */
+#include "mesh/service_base/lost_nodes.h"
+
+/* A node that refuses connections is declared dead well within this time. An older refusal had
+ * another cause, such as a proxy's restart. */
+#define REFUSAL_NS (10000 * MS_NS)
+
+static struct lost_node *find_lost(const struct service_env *env, uint64_t instance)
+{
+    for (uint32_t i = 0; i < LOST_NODES_MAX && instance != 0; i++) {
+        if (env->lost_nodes->all[i].node.instance == instance)
+            return &env->lost_nodes->all[i];
+    }
+    return NULL;
+}
+
+void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_permanent)
+{
+    const struct node *node = peers_find(env->peers, instance);
+    struct lost_node *all = env->lost_nodes->all, *lost = find_lost(env, instance);
+    uint64_t now_ns = env->context->now_ns;
+    if (is_permanent && lost != NULL)
+        *lost = (struct lost_node){0};
+    if (is_permanent || node == NULL || instance == env->context->instance)
+        return;
+    lost = all;
+    for (uint32_t i = 1; i < LOST_NODES_MAX; i++) {
+        if (all[i].lost_ns < lost->lost_ns)
+            lost = &all[i];
+    }
+    *lost = (struct lost_node){
+        .node = *node,
+        .lost_ns = now_ns,
+        .is_vacated = node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS,
+    };
+}
+
+void lost_nodes_returned(const struct service_env *env, uint64_t instance)
+{
+    struct lost_node *lost = find_lost(env, instance);
+    if (lost == NULL)
+        return;
+    *lost = (struct lost_node){0};
+    env->lost_nodes->returned_ns = env->context->now_ns;
+}
+
+void lost_nodes_refused(const struct service_env *env, uint64_t instance)
+{
+    struct node *node = peers_find(env->peers, instance);
+    struct lost_node *lost = find_lost(env, instance);
+    if (node != NULL)
+        node->refused_ns = env->context->now_ns;
+    if (lost != NULL)
+        lost->is_vacated = true;
+}
+
+bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns)
+{
+    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+        if (env->lost_nodes->all[i].lost_ns > lost_ns)
+            return true;
+    }
+    return env->lost_nodes->returned_ns > returned_ns;
+}

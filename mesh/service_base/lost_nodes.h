@@ -1,0 +1,32 @@
+/* lost_nodes.h - the members that were declared dead and may return. Such a node may only be paused
+ * or cut off, and then it still has sessions that no command can reach.
+ * Memory: fixed size. When the table is full, the earliest loss is forgotten. */
+#ifndef WEFT_MESH_SERVICE_BASE_LOST_NODES_H
+#define WEFT_MESH_SERVICE_BASE_LOST_NODES_H
+
+#include "mesh/service_base/service_env.h"
+
+enum { LOST_NODES_MAX = 64 };
+
+struct lost_node {
+    struct node node; /* as it was in peers.h; instance 0: the entry is free */
+    uint64_t lost_ns;
+    bool is_vacated; /* its process has ended, or all its sessions have moved or were closed */
+};
+
+struct lost_nodes {
+    struct lost_node all[LOST_NODES_MAX];
+    uint64_t returned_ns; /* when one of them last became a member again; 0: never */
+};
+
+/* Record membership changes. Call lost_nodes_gone while peers.h still has the node. */
+void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_permanent);
+void lost_nodes_returned(const struct service_env *env, uint64_t instance);
+
+/* Records that a node's host has refused a connection, which shows that its process has ended. */
+void lost_nodes_refused(const struct service_env *env, uint64_t instance);
+
+/* Returns whether a node is lost, or has returned, since that time. */
+bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns);
+
+#endif

@@ -1,0 +1,166 @@
+/* tombstones.c - an entry has the kind of names. Its path is a letter and the session id, and its
+ * value the proof and the controller's text. Nodes up to 0.4.0 replicate it without using it. */
+#include "mesh/service_base/tombstones.h"
+
+#include "mesh/service_base/lost_nodes.h"
+
+enum {
+    LETTER_CLOSED = 'c',
+    PATH_BYTES = 17,
+    REASON_BYTES_MAX = 128,  /* every node stores the text once for each session */
+    TOMBSTONES_MAX = 131072, /* of one node: twice the default of sessions.max */
+    SWEPT_AT_ONCE = 512,     /* about half a millisecond of work */
+    SWEEP_MS = 10000,
+    KEPT_MS_MIN = 60000,      /* transfers have ended by then, and a returning node has caught up */
+    ABSENCE_MS = 3600 * 1000, /* a node that is lost for longer no longer keeps tombstones alive */
+};
+
+struct written {
+    struct session_id id;
+    uint64_t at_ns;
+};
+
+/* The pseudo-session differs from the closed one, whose end would remove the entry. */
+static struct directory_entry entry_of(const struct service_env *env, struct session_id id,
+                                       uint8_t path[PATH_BYTES])
+{
+    struct writer writer;
+    writer_init(&writer, path, PATH_BYTES);
+    writer_u8(&writer, LETTER_CLOSED);
+    writer_u64(&writer, id.instance);
+    writer_u64(&writer, id.serial);
+    return (struct directory_entry){
+        .session = {.instance = env->context->instance, .serial = ~id.serial},
+        .handler_kind = OWNERSHIP_KIND_NAME,
+        .path = span_of(path, PATH_BYTES)};
+}
+
+bool tombstones_parse(struct span path, struct session_id *id)
+{
+    struct reader reader;
+    reader_init(&reader, path);
+    if (path.bytes != PATH_BYTES || reader_u8(&reader) != LETTER_CLOSED)
+        return false;
+    id->instance = reader_u64(&reader);
+    id->serial = reader_u64(&reader);
+    return true;
+}
+
+static void remove_oldest(const struct service_env *env)
+{
+    struct tombstones *tombstones = env->tombstones;
+    const struct written *oldest = chain_front(&tombstones->written);
+    uint8_t path[PATH_BYTES];
+    const struct directory_entry entry = entry_of(env, oldest->id, path);
+    directory_delete(env->directory, &entry);
+    chain_pop(&tombstones->pool, &tombstones->written);
+    tombstones->count--;
+}
+
+static uint64_t ago_ns(const struct service_env *env, uint64_t ms)
+{
+    return env->context->now_ns > ms * MS_NS ? env->context->now_ns - ms * MS_NS : 0;
+}
+
+/* Removes the tombstones that neither a returning client nor a returning node can need. */
+static void sweep_tombstones(struct deadline *due)
+{
+    const struct service_env *env = due->owner;
+    bool awaits_node = lost_nodes_any_since(env, ago_ns(env, ABSENCE_MS), ago_ns(env, KEPT_MS_MIN));
+    uint64_t kept_ms = awaits_node ? ABSENCE_MS : KEPT_MS_MIN;
+    uint64_t before_ns = ago_ns(env, kept_ms + env->context->config->session_reconnect_ms);
+    const struct written *oldest;
+    uint32_t left = SWEPT_AT_ONCE;
+    while ((oldest = chain_front(&env->tombstones->written)) != NULL && oldest->at_ns < before_ns &&
+           --left > 0)
+        remove_oldest(env);
+    chain_pool_trim(&env->tombstones->pool);
+    if (oldest != NULL)
+        timer_wheel_set(env->context->deadlines, due,
+                        env->context->now_ns + (left == 0 ? 0 : SWEEP_MS * MS_NS));
+}
+
+void tombstones_init(struct service_env *env)
+{
+    chain_pool_init(&env->tombstones->pool, &env->context->memory, MEMORY_DIRECTORY);
+    env->tombstones->sweep = deadline_make(sweep_tombstones, env);
+}
+
+void tombstones_clear(const struct service_env *env)
+{
+    timer_wheel_cancel(env->context->deadlines, &env->tombstones->sweep);
+    chain_clear(&env->tombstones->pool, &env->tombstones->written);
+    chain_pool_trim(&env->tombstones->pool);
+}
+
+void tombstones_add(const struct service_env *env, struct session_id id, const uint8_t *proof,
+                    struct span text)
+{
+    struct tombstones *tombstones = env->tombstones;
+    struct context *context = env->context;
+    uint8_t path[PATH_BYTES], value[TOMBSTONE_PROOF_BYTES + REASON_BYTES_MAX];
+    struct directory_entry entry = entry_of(env, id, path);
+    struct writer writer;
+    text.bytes = text.bytes < REASON_BYTES_MAX ? text.bytes : REASON_BYTES_MAX;
+    while (text.bytes > 0 && !span_is_text(text))
+        text.bytes--;
+    writer_init(&writer, value, sizeof value);
+    writer_span(&writer, span_of(proof, TOMBSTONE_PROOF_BYTES));
+    writer_span(&writer, text);
+    entry.value = span_of(value, sizeof value - writer.left);
+    if (tombstones->count == TOMBSTONES_MAX) {
+        count(context, COUNTER_session_tombstones_evicted);
+        remove_oldest(env);
+    }
+    struct written *written = chain_push(&tombstones->pool, &tombstones->written, sizeof *written);
+    if (written != NULL) {
+        *written = (struct written){id, context->now_ns};
+        tombstones->count++;
+    }
+    if (written == NULL || directory_put(env->directory, &entry) != ERROR_OK)
+        count(context, COUNTER_session_tombstones_evicted);
+    if (!timer_wheel_is_set(&tombstones->sweep))
+        timer_wheel_set(context->deadlines, &tombstones->sweep,
+                        context->now_ns + KEPT_MS_MIN * MS_NS);
+}
+
+/* Returns the proof and sets *text, or returns NULL. A close is final, so it does not matter
+ * whether the tombstone's writer is still alive. */
+static const uint8_t *find_tombstone(const struct service_env *env, struct session_id id,
+                                     struct span *text)
+{
+    uint8_t bytes[PATH_BYTES];
+    const struct handler_path *path =
+        directory_registered_at(env->directory, OWNERSHIP_KIND_NAME, entry_of(env, id, bytes).path);
+    if (path == NULL || path->count == 0)
+        return NULL;
+    struct span value = handler_index_value(path->at[0]);
+    if (value.bytes < TOMBSTONE_PROOF_BYTES)
+        return NULL;
+    *text = span_of(value.data + TOMBSTONE_PROOF_BYTES, value.bytes - TOMBSTONE_PROOF_BYTES);
+    return span_is_text(*text) ? value.data : NULL;
+}
+
+bool tombstones_has(const struct service_env *env, struct session_id id)
+{
+    struct span text;
+    return find_tombstone(env, id, &text) != NULL;
+}
+
+bool tombstones_enforce(const struct service_env *env, struct session *session)
+{
+    struct span text;
+    if (find_tombstone(env, session->id, &text) == NULL)
+        return false;
+    sessions_close(env->sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, text);
+    return true;
+}
+
+bool tombstones_refusal(const struct service_env *env, struct session_id id, const uint8_t *proof,
+                        struct client_refused *refused)
+{
+    *refused = (struct client_refused){.code = ERROR_NO_SUCH_SESSION,
+                                       .reason = CLOSE_REASON_CLOSED_BY_CONTROLLER};
+    const uint8_t *expected = find_tombstone(env, id, &refused->text);
+    return expected != NULL && memcmp(expected, proof, TOMBSTONE_PROOF_BYTES) == 0;
+}

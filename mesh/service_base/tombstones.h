@@ -1,0 +1,42 @@
+/* tombstones.h - directory entries for the sessions that a controller has closed. A paused node, a
+ * replica or a transfer in progress may still have a copy of such a session. Whichever node hosts
+ * that copy closes it when it sees the tombstone, and a client that returns receives the reason.
+ * Memory: about 250 bytes of MEMORY_DIRECTORY on every node for each tombstone. */
+#ifndef WEFT_MESH_SERVICE_BASE_TOMBSTONES_H
+#define WEFT_MESH_SERVICE_BASE_TOMBSTONES_H
+
+#include "mesh/queue/chain.h"
+#include "mesh/service_base/service_env.h"
+
+enum { TOMBSTONE_PROOF_BYTES = 16 };
+
+/* Those that this node has written. */
+struct tombstones {
+    struct chain_pool pool;
+    struct chain written; /* the oldest first */
+    uint32_t count;
+    struct deadline sweep;
+};
+
+/* `env` must not move. */
+void tombstones_init(struct service_env *env);
+void tombstones_clear(const struct service_env *env);
+
+/* Writes a tombstone. `proof` identifies the session's client, the only one that may read the text:
+ * it has TOMBSTONE_PROOF_BYTES of the hash of its token, or of its principal and name. */
+void tombstones_add(const struct service_env *env, struct session_id id, const uint8_t *proof,
+                    struct span text);
+
+bool tombstones_has(const struct service_env *env, struct session_id id);
+
+/* Closes a local session if it has a tombstone, and returns whether it did. */
+bool tombstones_enforce(const struct service_env *env, struct session *session);
+
+/* Returns whether the client with this proof has a tombstone, and if so fills in its REFUSED. */
+bool tombstones_refusal(const struct service_env *env, struct session_id id, const uint8_t *proof,
+                        struct client_refused *refused);
+
+/* Converts a directory path of OWNERSHIP_KIND_NAME. Returns false if it is not a tombstone. */
+bool tombstones_parse(struct span path, struct session_id *id);
+
+#endif

@@ -1,0 +1,312 @@
+/* session_overrides.c - each operation unpacks the list, changes it, and packs it again. */
+#include "mesh/sessions/session_overrides.h"
+
+#include "mesh/sessions/session_table.h"
+#include "proto/durable.h"
+
+enum {
+    /* A controller can remove all that a login has supplied, and set as much again. */
+    OVERRIDES_MAX = 2 * (PROPERTIES_ALL_MAX + ROLES_MAX),
+    HEAD_BYTES = 12,
+};
+
+_Static_assert((HEAD_BYTES + PROPERTY_KEY_BYTES_MAX) * OVERRIDES_MAX <= UINT16_MAX,
+               "they fit into a record");
+
+struct override {
+    struct span key;
+    uint64_t stamp; /* Unix time in ms, and above that of the override that it replaced */
+    uint8_t kind;   /* enum durable_override */
+    bool is_removed;
+    bool is_granted; /* the last login supplied the role or property too */
+};
+
+struct overrides {
+    size_t count;
+    struct override items[OVERRIDES_MAX];
+};
+
+static struct override *find_override(struct overrides *list, uint8_t kind, struct span key)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->items[i].kind == kind && span_equal(list->items[i].key, key))
+            return &list->items[i];
+    }
+    return NULL;
+}
+
+static bool is_valid(const struct override *item)
+{
+    if (item->kind == DURABLE_OVERRIDE_ROLE)
+        return client_role_is_valid(item->key);
+    if (item->kind != DURABLE_OVERRIDE_PROPERTY)
+        return item->kind == DURABLE_OVERRIDE_CONFLATION && item->key.bytes == 0;
+    enum key key = subject_key_of(item->key);
+    return key == KEY_USER ? properties_key_is_valid(item->key)
+                           : key == KEY_COUNTRY || key == KEY_LANGUAGE || key == KEY_LATITUDE ||
+                                 key == KEY_LONGITUDE;
+}
+
+/* The bytes may come from another node or a file, so invalid rows are skipped. */
+static void unpack(struct overrides *list, struct span packed)
+{
+    struct reader reader;
+    list->count = 0;
+    for (reader_init(&reader, packed); reader.left > 0 && list->count < OVERRIDES_MAX;) {
+        struct override *item = &list->items[list->count];
+        item->stamp = reader_u64(&reader);
+        item->kind = reader_u8(&reader);
+        item->is_removed = reader_u8(&reader) != 0;
+        item->is_granted = reader_u8(&reader) != 0;
+        item->key = reader_span(&reader, reader_u8(&reader));
+        if (reader.is_bad)
+            return;
+        list->count += is_valid(item);
+    }
+}
+
+/* Packs the list into a new block. Returns false without memory. */
+static bool pack(struct sessions *sessions, const struct overrides *list, struct span *packed)
+{
+    struct writer writer;
+    size_t bytes = 0;
+    for (size_t i = 0; i < list->count; i++)
+        bytes += HEAD_BYTES + list->items[i].key.bytes;
+    *packed = (struct span){0};
+    void *block =
+        bytes == 0 ? NULL : memory_new(&sessions->context->memory, MEMORY_PROPERTIES, bytes);
+    if (block == NULL)
+        return bytes == 0;
+    writer_init(&writer, block, bytes);
+    for (size_t i = 0; i < list->count; i++) {
+        const struct override *item = &list->items[i];
+        writer_u64(&writer, item->stamp);
+        writer_u8(&writer, item->kind);
+        writer_u8(&writer, item->is_removed);
+        writer_u8(&writer, item->is_granted);
+        writer_u8(&writer, (uint8_t)item->key.bytes);
+        writer_span(&writer, item->key);
+    }
+    *packed = span_of(block, bytes);
+    return true;
+}
+
+/* Gives the session the new block if the change has succeeded, and otherwise frees that. */
+static enum error conclude(struct sessions *sessions, struct session *session, struct span packed,
+                           enum error error)
+{
+    session_table_free_overrides(sessions, error == ERROR_OK ? &session->overrides : &packed);
+    if (error == ERROR_OK)
+        session->overrides = packed;
+    return error;
+}
+
+/* Returns a free entry, or NULL. A full list forgets its oldest removal of something that the login
+ * does not supply anyway. */
+static struct override *add_override(struct overrides *list)
+{
+    struct override *oldest = NULL;
+    if (list->count < OVERRIDES_MAX)
+        return &list->items[list->count++];
+    for (struct override *item = list->items; item < list->items + OVERRIDES_MAX; item++) {
+        if (item->is_removed && !item->is_granted &&
+            (oldest == NULL || item->stamp < oldest->stamp))
+            oldest = item;
+    }
+    return oldest;
+}
+
+static bool is_present(const struct properties *properties, uint8_t kind, struct span key)
+{
+    struct span value = {0};
+    if (kind == DURABLE_OVERRIDE_CONFLATION)
+        return true;
+    if (kind == DURABLE_OVERRIDE_PROPERTY)
+        return properties_find(properties, key, &value);
+    (void)properties_find(properties, subject_key_text(KEY_ROLES), &value);
+    return roles_text_has(value, key);
+}
+
+/* Records a change that is about to be made. Returns false if the list is full. */
+static bool note_change(const struct sessions *sessions, const struct session *session,
+                        struct overrides *list, struct override change)
+{
+    if (session->terms == NULL && session->arrival == 0)
+        return true;
+    struct override *item = find_override(list, change.kind, change.key);
+    uint64_t wall_ms = sessions->context->wall_ms;
+    change.stamp = item != NULL && item->stamp >= wall_ms ? item->stamp + 1 : wall_ms;
+    /* An unnamed session has no further login that could withdraw a role. */
+    change.is_granted =
+        item != NULL
+            ? item->is_granted
+            : session->terms != NULL && is_present(&session->properties, change.kind, change.key);
+    item = item != NULL ? item : add_override(list);
+    if (item != NULL)
+        *item = change;
+    return item != NULL;
+}
+
+enum error session_overrides_change_properties(struct sessions *sessions, struct session *session,
+                                               const struct property_set *changes)
+{
+    struct overrides list;
+    struct span packed;
+    bool fits = true;
+    unpack(&list, session->overrides);
+    for (size_t i = 0; i < changes->count && fits; i++)
+        fits = note_change(sessions, session, &list,
+                           (struct override){.kind = DURABLE_OVERRIDE_PROPERTY,
+                                             .key = changes->items[i].key,
+                                             .is_removed = changes->items[i].is_absent});
+    if (!fits || !pack(sessions, &list, &packed))
+        return ERROR_LIMIT_REACHED;
+    return conclude(sessions, session, packed,
+                    sessions_change_properties(sessions, session, changes));
+}
+
+enum error session_overrides_change_roles(struct sessions *sessions, struct session *session,
+                                          const struct roles *remove, const struct roles *add)
+{
+    struct overrides list;
+    struct span packed;
+    bool fits = true;
+    unpack(&list, session->overrides);
+    for (size_t i = 0; i < remove->count + add->count && fits; i++) {
+        struct override change = {.kind = DURABLE_OVERRIDE_ROLE, .is_removed = i < remove->count};
+        change.key = change.is_removed ? remove->names[i] : add->names[i - remove->count];
+        fits = note_change(sessions, session, &list, change);
+    }
+    if (!fits || !pack(sessions, &list, &packed))
+        return ERROR_LIMIT_REACHED;
+    return conclude(sessions, session, packed,
+                    sessions_change_roles(sessions, session, remove, add));
+}
+
+enum error session_overrides_set_conflated(struct sessions *sessions, struct session *session,
+                                           bool is_conflated, uint32_t *removed)
+{
+    const struct override change = {.kind = DURABLE_OVERRIDE_CONFLATION,
+                                    .is_removed = !is_conflated};
+    struct overrides list;
+    struct span packed;
+    unpack(&list, session->overrides);
+    if (!note_change(sessions, session, &list, change) || !pack(sessions, &list, &packed))
+        return ERROR_LIMIT_REACHED;
+    *removed += sessions_set_conflated(sessions, session, is_conflated);
+    return conclude(sessions, session, packed, ERROR_OK);
+}
+
+/* Applies the overrides to `into`, with the property values of `values`. A controller that adds a
+ * role of the login only undoes its removal, so that role is left to the login. */
+static enum error impose(struct sessions *sessions, const struct overrides *list,
+                         const struct properties *values, struct properties *into)
+{
+    struct property_set changes = {.count = 0};
+    struct roles roles;
+    struct span before = {0};
+    char text[ROLES_TEXT_BYTES_MAX];
+    (void)properties_find(into, subject_key_text(KEY_ROLES), &before);
+    bool fits = roles_parse(&roles, before) == ERROR_OK;
+    for (size_t i = 0; i < list->count && fits; i++) {
+        if (list->items[i].kind == DURABLE_OVERRIDE_ROLE && list->items[i].is_removed)
+            roles_remove(&roles, list->items[i].key);
+    }
+    for (size_t i = 0; i < list->count && fits; i++) {
+        const struct override *item = &list->items[i];
+        struct property property = {.key = item->key};
+        if (item->kind == DURABLE_OVERRIDE_ROLE && !item->is_removed && !item->is_granted)
+            fits = roles_add(&roles, item->key) == ERROR_OK;
+        if (item->kind != DURABLE_OVERRIDE_PROPERTY)
+            continue;
+        property.is_absent =
+            item->is_removed || !properties_find(values, item->key, &property.value);
+        if (!property.is_absent || is_present(into, item->kind, item->key))
+            fits = properties_set_add(&changes, &property);
+    }
+    if (!fits ||
+        !properties_set_add(&changes, &(struct property){.key = subject_key_text(KEY_ROLES),
+                                                         .value = roles_print(&roles, text)}))
+        return ERROR_LIMIT_REACHED;
+    return properties_change(into, &sessions->context->memory, &changes);
+}
+
+bool session_overrides_carry(struct sessions *sessions, struct session *session,
+                             struct properties *next)
+{
+    struct overrides list;
+    struct span packed;
+    size_t kept = 0;
+    if (session->overrides.bytes == 0)
+        return true;
+    unpack(&list, session->overrides);
+    for (size_t i = 0; i < list.count; i++) {
+        struct override item = list.items[i];
+        bool is_granted = session->terms != NULL && is_present(next, item.kind, item.key);
+        if (item.is_removed || item.kind != DURABLE_OVERRIDE_ROLE)
+            item.is_granted = is_granted;
+        if (is_granted || !item.is_granted) /* otherwise the login has withdrawn the role */
+            list.items[kept++] = item;
+    }
+    list.count = kept;
+    return pack(sessions, &list, &packed) &&
+           conclude(sessions, session, packed,
+                    impose(sessions, &list, &session->properties, next)) == ERROR_OK;
+}
+
+void session_overrides_restore_conflation(struct session *session)
+{
+    struct overrides list;
+    unpack(&list, session->overrides);
+    const struct override *item = find_override(&list, DURABLE_OVERRIDE_CONFLATION, span_text(""));
+    if (item != NULL)
+        (void)conflation_switch(&session->outbound, !item->is_removed);
+}
+
+bool session_overrides_load(struct sessions *sessions, struct session *session, struct span packed)
+{
+    struct overrides list;
+    unpack(&list, packed);
+    if (!pack(sessions, &list, &packed))
+        return false;
+    (void)conclude(sessions, session, packed, ERROR_OK);
+    session_overrides_restore_conflation(session);
+    return true;
+}
+
+bool session_overrides_merge(struct sessions *sessions, struct session *session, struct span packed,
+                             const struct properties *values)
+{
+    struct overrides own, other;
+    size_t later = 0;
+    unpack(&own, session->overrides);
+    unpack(&other, packed);
+    for (size_t i = 0; i < other.count; i++) {
+        struct override item = other.items[i], *known = find_override(&own, item.kind, item.key);
+        if (known != NULL && known->stamp >= item.stamp)
+            continue;
+        bool is_granted = known != NULL ? known->is_granted
+                                        : is_present(&session->properties, item.kind, item.key);
+        bool is_added = item.kind == DURABLE_OVERRIDE_ROLE && !item.is_removed;
+        if (is_added && item.is_granted && !is_granted)
+            continue; /* this copy's login has withdrawn the role */
+        known = known != NULL ? known : add_override(&own);
+        if (known == NULL)
+            return false;
+        *known = item;
+        known->is_granted = is_added ? item.is_granted : is_granted;
+        item.is_granted = false; /* this copy may have removed the role */
+        other.items[later++] = item;
+    }
+    other.count = later;
+    if (later == 0)
+        return true;
+    if (!pack(sessions, &own, &packed) ||
+        conclude(sessions, session, packed,
+                 impose(sessions, &other, values, &session->properties)) != ERROR_OK)
+        return false;
+    session_overrides_restore_conflation(session);
+    session_table_update_permissions(sessions, session);
+    sessions_changed(sessions, session, SESSION_CHANGED_PROPERTIES | SESSION_CHANGED_ROLES);
+    return true;
+}

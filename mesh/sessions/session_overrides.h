@@ -1,0 +1,40 @@
+/* session_overrides.h - a controller's changes to a session, and the record of what they touched.
+ *
+ * A named session gets its roles and properties anew with each login, and two nodes can have copies
+ * of it that must merge. Its overrides therefore list each role and property that a controller has
+ * set or removed, and the conflation switch, with a timestamp: they prevail over a login, and in a
+ * merge the later one wins. An unnamed session has overrides only just after a failover, while its
+ * former node may still send a record.
+ * Memory: one block of MEMORY_PROPERTIES, in the format of `overrides` in proto/durable.h. The
+ * values stay in the session's properties. */
+#ifndef WEFT_MESH_SESSIONS_SESSION_OVERRIDES_H
+#define WEFT_MESH_SESSIONS_SESSION_OVERRIDES_H
+
+#include "mesh/sessions/sessions.h"
+
+/* Like the functions of sessions.h with these names, and record the change. An error changes
+ * nothing. */
+enum error session_overrides_change_properties(struct sessions *sessions, struct session *session,
+                                               const struct property_set *changes);
+enum error session_overrides_change_roles(struct sessions *sessions, struct session *session,
+                                          const struct roles *remove, const struct roles *add);
+enum error session_overrides_set_conflated(struct sessions *sessions, struct session *session,
+                                           bool is_conflated, uint32_t *removed);
+
+/* Imposes the session's overrides on the properties that are about to replace its own. Returns
+ * false at the limit of roles, properties or memory. */
+bool session_overrides_carry(struct sessions *sessions, struct session *session,
+                             struct properties *next);
+
+/* Restores the conflation switch after the session's queue was reset, or took a record's switch. */
+void session_overrides_restore_conflation(struct session *session);
+
+/* Replaces the overrides by those of a record. Returns false without memory. */
+bool session_overrides_load(struct sessions *sessions, struct session *session, struct span packed);
+
+/* Takes over the later overrides of another copy of the session, which has these properties.
+ * Returns false at the limit of roles, properties or memory. */
+bool session_overrides_merge(struct sessions *sessions, struct session *session, struct span packed,
+                             const struct properties *values);
+
+#endif

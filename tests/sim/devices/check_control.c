@@ -1,0 +1,312 @@
+#include "tests/sim/devices/check_control.h"
+
+/* A command writes one register of a session: a property, a role, the conflation switch, or whether
+ * it is closed. The final value must come from the last write that was reported as done, or from
+ * one that may have followed it. There are many registers, so that a later write seldom hides a
+ * lost one. The checker knows sessions only from listings. */
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "mesh/base/require.h"
+#include "proto/command.h"
+#include "tests/sim/devices/checks.h"
+
+enum {
+    REGISTER_ROLES = 48, /* properties come before */
+    REGISTER_UNCONFLATED = REGISTER_ROLES + 12,
+    REGISTER_CLOSED,
+    REGISTERS,
+    LISTING = REGISTERS,
+    TIMEOUT_MS = 6000,
+    LATE_MS = TIMEOUT_MS + 1500, /* a command without a result may take effect this late (I34) */
+};
+
+struct order {
+    struct session_id session; /* none: by filter */
+    const char *principal;     /* by filter; NULL: all named sessions */
+    uint32_t target, value;    /* the register, or LISTING */
+    uint64_t sent_ns;
+    uint64_t over_ns; /* it takes no effect after this time */
+    bool is_done;     /* it was reported as applied to every session that it addresses */
+};
+
+struct sighting {
+    struct session_id id;
+    char principal[8];
+    uint64_t first_ns;
+    uint32_t listing; /* the last one that had it */
+    uint32_t values[REGISTERS];
+};
+
+struct control {
+    struct order *orders; /* [number - 1] */
+    struct sighting *sessions;
+    uint32_t orders_count, sessions_count;
+    uint32_t final_listing;
+};
+
+void check_control_init(struct fleet *fleet)
+{
+    if (!fleet->world->has_controllers)
+        return;
+    fleet->control = calloc(1, sizeof *fleet->control);
+    require(fleet->control != NULL);
+}
+
+void check_control_clear(struct fleet *fleet)
+{
+    if (fleet->control == NULL)
+        return;
+    free(fleet->control->orders);
+    free(fleet->control->sessions);
+    free(fleet->control);
+}
+
+/* Returns the array with space for one more item. It doubles at each power of two. */
+static void *grow(void *items, size_t count, size_t bytes)
+{
+    if ((count & (count - 1)) != 0)
+        return items;
+    void *grown = realloc(items, (2 * count + 1) * bytes);
+    require(grown != NULL);
+    return grown;
+}
+
+/* ---- commands --------------------------------------------------------------------------------*/
+
+/* Sets the verb and its arguments, and returns the body. */
+static struct span encode_write(const struct order *order, struct command *command,
+                                uint8_t room[64])
+{
+    char key[16], value[16];
+    struct writer writer;
+    writer_init(&writer, room, 64);
+    snprintf(key, sizeof key, "r%" PRIu32, order->target);
+    snprintf(value, sizeof value, "%" PRIu32, order->value);
+    if (order->target < REGISTER_ROLES) {
+        command->verb = COMMAND_SET_PROPERTIES;
+        schema_group_encode(&property_schema,
+                            &(struct property){.key = span_text(key),
+                                               .value = span_text(order->value == 0 ? "" : value),
+                                               .is_absent = order->value == 0},
+                            &writer);
+        return span_of(room, 64 - writer.left);
+    }
+    if (order->target < REGISTER_UNCONFLATED) {
+        command->verb = COMMAND_CHANGE_ROLES;
+        schema_group_encode(&role_schema, &(struct role){span_text(key)}, &writer);
+        *(order->value != 0 ? &command->add_roles : &command->remove_roles) =
+            span_of(room, 64 - writer.left);
+    } else {
+        command->verb = order->target == REGISTER_CLOSED ? COMMAND_CLOSE : COMMAND_SET_CONFLATED;
+        command->is_conflated = order->value == 0;
+    }
+    return (struct span){0};
+}
+
+/* Sends the command through an observer, even one whose node is impaired. */
+static void send_order(struct fleet *fleet, struct order order)
+{
+    struct control *control = fleet->control;
+    struct command command = {
+        .verb = COMMAND_LIST_SESSIONS, .session = order.session, .timeout_ms = TIMEOUT_MS};
+    char filter[48] = "has $Name";
+    uint8_t room[64];
+    uint32_t nodes = fleet->world->nodes_count, observer = fleet_draw(fleet, nodes);
+    for (uint32_t i = 0; i < nodes && fleet->clients->all[observer].state != CLIENT_OPEN; i++)
+        observer = (observer + 1) % nodes;
+    struct span body =
+        order.target == LISTING ? (struct span){0} : encode_write(&order, &command, room);
+    if (order.principal != NULL)
+        snprintf(filter, sizeof filter, "$Principal is '%s'", order.principal);
+    if (session_id_is_none(order.session)) {
+        command.filter = span_text(filter);
+        command.expect_max = fleet_chance(fleet, 20) ? 100 : 0;
+    }
+    command.keys = span_text("$Principal,$Roles,*U");
+    order.sent_ns = fleet->world->now_ns;
+    order.over_ns = UINT64_MAX;
+    control->orders = grow(control->orders, control->orders_count, sizeof order);
+    control->orders[control->orders_count++] = order;
+    world_note(fleet->world, "c%u at n%u sets r%u of %016" PRIx64 " (%s) to %u, expecting %u",
+               control->orders_count, observer, order.target, order.session.serial, filter,
+               order.value, command.expect_max);
+    fleet_ask(fleet, observer, KIND_COMMAND,
+              QUESTION_CONTROL << QUESTION_SHIFT | control->orders_count, &command_schema, &command,
+              body);
+}
+
+static struct session_id newest_session(const struct control *control, const char *principal)
+{
+    for (uint32_t i = control->sessions_count; i > 0; i--)
+        if (strcmp(control->sessions[i - 1].principal, principal) == 0)
+            return control->sessions[i - 1].id;
+    return (struct session_id){0};
+}
+
+void check_control_act(struct fleet *fleet, const struct device *device, uint32_t percent)
+{
+    if (fleet->control == NULL || !fleet_chance(fleet, percent))
+        return;
+    if (fleet_chance(fleet, 15)) {
+        send_order(fleet, (struct order){.target = LISTING});
+        return;
+    }
+    struct order order = {.principal = device->principal,
+                          .target = fleet_draw(fleet, REGISTER_CLOSED),
+                          .value = fleet_chance(fleet, 70)};
+    if (order.target < REGISTER_ROLES)
+        order.value *= fleet->control->orders_count + 1;
+    if (device->is_twin && fleet_chance(fleet, 15))
+        order =
+            (struct order){.principal = device->principal, .target = REGISTER_CLOSED, .value = 1};
+    else if (fleet_chance(fleet, 30))
+        order.principal = NULL;
+    if (fleet_chance(fleet, 60))
+        order.session = newest_session(fleet->control, device->principal);
+    send_order(fleet, order);
+}
+
+bool check_control_may_have_closed(const struct fleet *fleet, const struct device *device)
+{
+    for (uint32_t i = 0; fleet->control != NULL && i < fleet->control->orders_count; i++) {
+        const struct order *order = &fleet->control->orders[i];
+        if (order->target == REGISTER_CLOSED && order->over_ns >= device->attempt_ns &&
+            strcmp(order->principal, device->principal) == 0)
+            return true;
+    }
+    return false;
+}
+
+void check_control_ask(struct fleet *fleet)
+{
+    if (fleet->control == NULL)
+        return;
+    send_order(fleet, (struct order){.target = LISTING});
+    fleet->control->final_listing = fleet->control->orders_count;
+    fleet->unanswered++;
+}
+
+/* ---- results ---------------------------------------------------------------------------------*/
+
+static void read_property(struct sighting *session, const struct property *property)
+{
+    char key[16], value[256];
+    snprintf(key, sizeof key, "%.*s", (int)property->key.bytes, (const char *)property->key.data);
+    snprintf(value, sizeof value, "%.*s", (int)property->value.bytes,
+             property->value.bytes == 0 ? "" : (const char *)property->value.data);
+    if (strcmp(key, "$Principal") == 0) {
+        snprintf(session->principal, sizeof session->principal, "%.7s", value);
+    } else if (strcmp(key, "$Roles") == 0) {
+        for (const char *role = value; (role = strstr(role, "\"r")) != NULL; role += 2)
+            session->values[strtoul(role + 2, NULL, 10) % REGISTERS] = 1;
+    } else if (key[0] == 'r') {
+        session->values[strtoul(key + 1, NULL, 10) % REGISTERS] =
+            (uint32_t)strtoul(value, NULL, 10);
+    }
+}
+
+static void read_row(struct fleet *fleet, struct session_row *row, uint32_t listing)
+{
+    struct control *control = fleet->control;
+    struct property property;
+    enum error error;
+    uint32_t at = 0;
+    while (at < control->sessions_count && !session_id_equal(control->sessions[at].id, row->id))
+        at++;
+    if (at == control->sessions_count) {
+        control->sessions =
+            grow(control->sessions, control->sessions_count++, sizeof(struct sighting));
+        control->sessions[at] = (struct sighting){.id = row->id, .first_ns = fleet->world->now_ns};
+    }
+    struct sighting *session = &control->sessions[at];
+    if (listing < session->listing)
+        return;
+    session->listing = listing;
+    memset(session->values, 0, sizeof session->values);
+    session->values[REGISTER_UNCONFLATED] = !row->is_conflated;
+    while (schema_group_next(&property_schema, &row->properties, &property, &error))
+        read_property(session, &property);
+}
+
+void check_control_heard(struct fleet *fleet, const struct message *message)
+{
+    struct control *control = fleet->control;
+    uint32_t number = message->correlation & QUESTION_MASK;
+    struct span body = message->body;
+    struct result result;
+    struct node_answer part;
+    struct session_row row;
+    enum error error;
+    if (message->kind != KIND_RESULT ||
+        schema_decode(&result_schema, message->fields, &result) != ERROR_OK)
+        return;
+    struct order *order = &control->orders[number - 1];
+    order->is_done = result.code == ERROR_OK && result.failed == 0 &&
+                     (result.is_complete || !session_id_is_none(order->session));
+    order->over_ns = fleet->world->now_ns + (order->is_done ? 0 : LATE_MS * MS_NS);
+    world_note(fleet->world, "c%u is %s by %.*s: %s, applied %u", number,
+               order->is_done ? "done" : "not done", (int)result.node.bytes,
+               result.node.bytes == 0 ? "" : (const char *)result.node.data,
+               error_name(result.code), result.applied);
+    fleet->unanswered -= number == control->final_listing && order->is_done;
+    while (order->target == LISTING && schema_group_next(&node_answer_schema, &body, &part, &error))
+        while (schema_group_next(&session_row_schema, &part.rows, &row, &error))
+            read_row(fleet, &row, number);
+}
+
+/* ---- verdicts --------------------------------------------------------------------------------*/
+
+static bool addresses(const struct order *order, const struct sighting *session)
+{
+    if (!session_id_is_none(order->session))
+        return session_id_equal(order->session, session->id);
+    return order->principal == NULL || strcmp(order->principal, session->principal) == 0;
+}
+
+static void verify_session(struct fleet *fleet, const struct sighting *session)
+{
+    const struct control *control = fleet->control;
+    const struct order *last[REGISTERS] = {NULL};
+    uint64_t written_ns[REGISTERS] = {
+        0}; /* the latest time at which the final value may have been */
+    for (uint32_t i = 0; i < control->orders_count; i++) {
+        const struct order *order = &control->orders[i];
+        if (order->target == LISTING || !addresses(order, session))
+            continue;
+        if (order->is_done && session->first_ns <= order->sent_ns &&
+            (session->values[REGISTER_CLOSED] == 0 || order->target == REGISTER_CLOSED))
+            last[order->target] = order;
+        if (order->value == session->values[order->target] &&
+            order->over_ns > written_ns[order->target])
+            written_ns[order->target] = order->over_ns;
+    }
+    for (uint32_t target = 0; target < REGISTERS; target++) {
+        const struct order *order = last[target];
+        if (order == NULL)
+            continue;
+        fleet_verify(
+            fleet, target == REGISTER_CLOSED ? PROMISE_CLOSED : PROMISE_CHANGED,
+            written_ns[target] >= order->sent_ns,
+            fleet->incidents.beyond_ns >= order->sent_ns ? WAIVER_BEYOND : WAIVER_NONE,
+            "session %016" PRIx64 " of %s has r%u = %u, although c%u of %.3f s set it to %u",
+            session->id.serial, session->principal, target, session->values[target],
+            (unsigned)(order - control->orders) + 1, (double)order->sent_ns / 1e9, order->value);
+    }
+}
+
+void check_control_settle(struct fleet *fleet)
+{
+    const struct control *control = fleet->control;
+    for (uint32_t i = 0; control != NULL && i < control->sessions_count; i++) {
+        struct sighting *session = &control->sessions[i];
+        bool has_ended = session->listing != control->final_listing;
+        if (has_ended && (fleet->is_trial || session->values[REGISTER_CLOSED] != 0))
+            continue;
+        session->values[REGISTER_CLOSED] = has_ended;
+        verify_session(fleet, session);
+    }
+}

@@ -1,0 +1,161 @@
+/* test_named_control.c - commands to durable sessions, at the moments that the simulator seldom
+ * meets. */
+#include <stdio.h>
+
+#include "tests/unit/mesh/durable/devices.h"
+
+TestSuite(named_control, .init = devices_begin, .fini = cluster_end);
+
+static void send_tag(uint32_t client, uint64_t correlation, struct command command,
+                     struct property property)
+{
+    uint8_t body[64];
+    struct writer writer;
+    writer_init(&writer, body, sizeof body);
+    schema_group_encode(&property_schema, &property, &writer);
+    command.verb = COMMAND_SET_PROPERTIES;
+    cluster_say(client, KIND_COMMAND, correlation, &command_schema, &command,
+                span_of(body, sizeof body - writer.left));
+}
+
+#define SITE(text) ((struct property){.key = span_text("site"), .value = span_text(text)})
+#define NAMED(...) ((struct command){.filter = span_text("has $Name"), __VA_ARGS__})
+
+static struct result await_result(uint32_t client, uint64_t correlation)
+{
+    struct result result;
+    for (int i = 0; i < 1100 && cluster_find(client, KIND_RESULT, correlation) == NULL; i++)
+        cluster_wait_ms(10);
+    const struct message *message = cluster_find(client, KIND_RESULT, correlation);
+    cr_assert_not_null(message);
+    cr_assert_eq(schema_decode(&result_schema, message->fields, &result), ERROR_OK);
+    return result;
+}
+
+static uint32_t count_matching(uint32_t client, const char *filter)
+{
+    const struct command list = {.verb = COMMAND_LIST_SESSIONS, .filter = span_text(filter)};
+    cluster_wait_ms(500);
+    cluster_forget(client);
+    return cluster_command(client, &list, 99).matched;
+}
+
+static void release_all(void)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        memset(cluster_nodes[node].waits_to, 0, sizeof cluster_nodes[node].waits_to);
+    cluster_release();
+}
+
+/* The session leaves node 0 before the command arrives there, for node 1, which has answered. */
+static struct result slip_between_nodes(uint32_t controller, uint32_t expect_max)
+{
+    cluster_disconnect(devices_open(0, DURABLE()));
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    send_tag(controller, 1, NAMED(.expect_max = expect_max), SITE("north"));
+    (void)devices_resume(1, DURABLE());
+    release_all();
+    return await_result(controller, 1);
+}
+
+Test(named_control, a_follow_up_round_reaches_a_session_that_slipped_between_two_nodes)
+{
+    devices_start(3);
+    uint32_t controller = emitters_open(2);
+    struct result result = slip_between_nodes(controller, 0);
+    cr_assert(result.is_complete && result.matched == 1 && result.applied == 1);
+    cr_assert_eq(count_matching(controller, "has site"), 1);
+}
+
+Test(named_control, a_session_that_was_not_counted_is_not_changed_and_leaves_the_result_incomplete)
+{
+    devices_start(3);
+    uint32_t controller = emitters_open(2);
+    cr_assert_not(slip_between_nodes(controller, 5).is_complete);
+    cr_assert_eq(count_matching(controller, "has site"), 0);
+}
+
+Test(named_control, commands_wait_for_a_handover_and_keep_their_order)
+{
+    devices_start(3);
+    uint32_t controller = emitters_open(2), device = devices_open(0, DURABLE());
+    const struct command by_id = {.session = cluster_clients[device].session};
+    cluster_disconnect(device);
+    cluster_wait_ms(100);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    (void)devices_hello(1, DURABLE());
+    cluster_wait_ms(10);
+    send_tag(controller, 1, by_id, SITE("north"));
+    cluster_wait_ms(400);
+    cr_assert_null(cluster_find(controller, KIND_RESULT, 1));
+    release_all();
+    send_tag(controller, 2, by_id, SITE("south"));
+    cr_assert_eq(await_result(controller, 1).code, ERROR_OK);
+    cr_assert_eq(await_result(controller, 2).code, ERROR_OK);
+    cr_assert_eq(count_matching(controller, "site is 'south'"), 1);
+}
+
+Test(named_control, a_change_that_no_replica_confirms_in_time_has_an_unknown_outcome)
+{
+    devices_start(2);
+    uint32_t controller = emitters_open(0), device = devices_open(0, DURABLE());
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    send_tag(controller, 1,
+             (struct command){.session = cluster_clients[device].session, .timeout_ms = 500},
+             SITE("north"));
+    cr_assert_eq(await_result(controller, 1).code, ERROR_OUTCOME_UNKNOWN);
+}
+
+Test(named_control, a_change_outlives_an_adopted_copy_that_expires)
+{
+    devices_start(3);
+    uint32_t controller = emitters_open(2);
+    (void)devices_open(0, (struct device){.expiry_s = 4});
+    cluster_cut_off(0);
+    devices_await_adoption(1);
+    send_tag(controller, 1, NAMED(), SITE("north"));
+    cr_assert_eq(await_result(controller, 1).applied, 1);
+    cluster_wait_ms(6000);
+    cr_assert_eq(count_matching(controller, "has $Name"), 0);
+    cluster_heal(0);
+    cluster_wait_ms(10000);
+    cr_assert_eq(count_matching(controller, "has site"), 1);
+}
+
+Test(named_control, any_number_of_keys_can_be_removed_over_time)
+{
+    devices_start(1);
+    uint32_t controller = emitters_open(0);
+    cluster_disconnect(devices_open(0, DURABLE()));
+    send_tag(controller, 1, NAMED(), SITE("north"));
+    for (int i = 0; i < 500; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "job%d", i);
+        cluster_forget(controller);
+        send_tag(controller, 1, NAMED(),
+                 (struct property){.key = span_text(key), .is_absent = true});
+        cr_assert_eq(await_result(controller, 1).applied, 1);
+    }
+    (void)devices_resume(0, DURABLE());
+    cr_assert_eq(count_matching(controller, "has site"), 1);
+}
+
+Test(named_control, a_tombstone_outlasts_a_partition_and_then_expires)
+{
+    devices_start(3);
+    uint32_t controller = emitters_open(2), device = devices_open(0, DURABLE());
+    cluster_disconnect(device);
+    cluster_cut_off(0);
+    devices_await_adoption(1);
+    cluster_say(controller, KIND_COMMAND, 1, &command_schema, &NAMED(.verb = COMMAND_CLOSE),
+                (struct span){0});
+    cr_assert(await_result(controller, 1).is_complete);
+    cluster_disconnect(controller);
+    cluster_wait_ms(200000);
+    cluster_heal(0);
+    cluster_wait_ms(40000);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+    uint64_t entries = devices_total(COUNTER_log_entries_out);
+    cluster_wait_ms(80000);
+    cr_assert_gt(devices_total(COUNTER_log_entries_out), entries, "its removal");
+}
