@@ -1,0 +1,30 @@
+"""One controller tags 100,000 sessions of another node by ID, without waiting for any result."""
+
+import asyncio
+import time
+
+import _partitions
+from _fleet import leave_offline, listing, with_clients
+from _mesh import check, run_tests
+from _mqtt_nodes import Nodes
+from _python import LIMIT_S
+
+SESSIONS = 100000
+
+
+@with_clients
+async def all_sessions_get_their_tag(mesh, connect):
+    a, b = Nodes(mesh, 2, f"sessions.max={2 * SESSIONS}")
+    leave_offline(b, SESSIONS)
+    backend = await connect(a)
+    ids = [row.id for digit in "0123456789abcdef" for row in (await listing(
+        backend, f"has $Name and $SessionId matches '.{{32}}{digit}'", limit=16000)).rows]
+    began = time.monotonic()
+    await asyncio.gather(*(backend.set_properties(each, {"site": "north"}, timeout=LIMIT_S)
+                           for each in ids))
+    print(f"{len(ids)} commands in {time.monotonic() - began:.1f} s")
+    check((await listing(backend, "has site", limit=1)).matched == SESSIONS, "all are tagged")
+
+
+_partitions.enter_own_network()
+run_tests([], loads=[all_sessions_get_their_tag])

@@ -1,0 +1,15 @@
+"""No session escapes a successful command while nodes fail; long_soak.py has the full size."""
+
+import _partitions
+import _soak
+from _fleet import with_clients
+from _mesh import run_tests
+
+
+@with_clients
+async def no_session_escapes(mesh, connect):
+    await _soak.run(mesh, connect, 800, 2400, ["drain", "pause", "kill"], workers=16)
+
+
+_partitions.enter_own_network()
+run_tests([], loads=[no_session_escapes])
