@@ -1,0 +1,32 @@
+"""Sessions keep their IDs and properties, and a command by filter changes each of them once."""
+
+from _mesh import check
+from _python import weft
+from _soak import Workload, eventually
+
+TARGETS = 3
+FILTER = "soak is 'target'"
+
+
+class Commands(Workload):
+    async def start(self):
+        self.controller, self.round = await self.cluster.connect(), 0
+        self.ids = [(await self.cluster.connect()).session for _ in range(TARGETS)]
+        await eventually(self.are_listed, "the sessions are listed")
+        for each in self.ids:
+            await self.controller.set_properties(each, {"soak": "target", "round": "0"})
+
+    async def are_listed(self):
+        return {row.id for row in (await self.controller.list_sessions()).rows} >= set(self.ids)
+
+    async def replaced(self):
+        rows = (await self.controller.list_sessions(f"{FILTER} and round is '{self.round}'")).rows
+        check(len(rows) == TARGETS and {row.id for row in rows} == set(self.ids),
+              f"each session is listed once, with round {self.round}: {rows}")
+        self.round += 1
+        result = await self.controller.set_properties(weft.Matching(FILTER),
+                                                      {"round": str(self.round)})
+        check(result.applied == TARGETS and result.is_complete, f"all are changed: {result}")
+
+    async def finish(self):
+        return f"{self.round} commands by filter"

@@ -1,0 +1,68 @@
+"""Memory, files and the cost of a join level off.
+
+Some records of departed nodes are kept for ten minutes, or for the last 256 nodes, so the verdict
+compares the last fifth of a long run with the fifth before. Something that grows in proportion to
+the replacements rises by 29% between them. Join time is only reported, because it depends on the
+machine; the bytes that a joiner receives stand in for it."""
+
+import asyncio
+import collections
+import os
+import statistics
+
+from _machines import metrics
+from _mesh import check
+from _soak import Workload
+
+JUDGED_FROM = 450  # replacements
+TOLERANCE, NOISE_BYTES = 1.15, 8192
+JOIN_TIME = "join time, ms"
+
+
+def memory_of(node):
+    return {name.split('"')[1]: value for name, value in metrics(node).items()
+            if name.startswith("weft_memory_bytes{")}
+
+
+class Growth(Workload):
+    # By default, departed members are listed for a day, and files compacted from 64 MiB on.
+    settings = ["gossip.tombstones_max=64", "topics.purge=1m"]
+
+    async def start(self):
+        self.series = collections.defaultdict(list)
+
+    async def joined(self, node, client):
+        counters = {row.name: row.value for row in (await client.counters(node.node_name)).rows}
+        self.series[JOIN_TIME].append(1000 * node.join_s)
+        for name in ("gossip_bytes_in", "forward_bytes_in"):
+            self.series[f"joiner, {name}"].append(counters[name])
+
+    async def replaced(self):
+        if self.cluster.veteran is None:
+            return
+        for role, node in (("veteran", self.cluster.veteran), ("recent", self.cluster.nodes[0])):
+            for kind, value in (await asyncio.to_thread(memory_of, node)).items():
+                self.series[f"{role}, memory of {kind}"].append(value)
+            for suffix in ("topics", "topics.sessions", "topics.state", "shared"):
+                path = f"{node.volume}.{suffix}"
+                size = os.path.getsize(path) if os.path.exists(path) else 0
+                self.series[f"{role}, file {suffix}"].append(size)
+        if self.cluster.replacements % 100 == 0:
+            print(f"  after {self.cluster.replacements}:{self.table()}", flush=True)
+
+    def fifths(self, name):
+        values = self.series[name]
+        return [statistics.median(values[len(values) * at // 5:len(values) * (at + 1) // 5])
+                for at in range(5)]
+
+    def table(self):
+        return "".join(f"\n    {name:32}" + "".join(f"{each:11.0f}" for each in self.fifths(name))
+                       for name, values in self.series.items() if any(values))
+
+    async def finish(self):
+        if self.cluster.replacements < JUDGED_FROM:
+            return f"{len(self.series)} quantities sampled; too few replacements for a verdict"
+        growing = [name for name in self.series if name != JOIN_TIME and
+                   self.fifths(name)[4] > TOLERANCE * self.fifths(name)[3] + NOISE_BYTES]
+        check(not growing, f"these keep growing: {growing}{self.table()}")
+        return "medians of each fifth of the run" + self.table()
