@@ -5,23 +5,30 @@
 
 #include "daemon/base/clock.h"
 
-enum { RESOLVER_TEXT_BYTES = MESH_ADDRESSES_PER_SEED_MAX * ADDRESS_TEXT_BYTES };
+enum {
+    RESOLVER_ADDRESSES_MAX = 1024, /* over three times the members of the largest cluster */
+    RESOLVER_LINE_BYTES = 64,      /* enough for a numeric IPv6 address with a port */
+    RESOLVER_TEXT_BYTES = RESOLVER_ADDRESSES_MAX * RESOLVER_LINE_BYTES,
+};
 
 /* Writes all addresses of the name, one per line. If there are none, returns the reason. */
 static const char *resolve_name(const struct address *name, char text[RESOLVER_TEXT_BYTES])
 {
-    struct address found[MESH_ADDRESSES_PER_SEED_MAX];
+    struct address *found = calloc(RESOLVER_ADDRESSES_MAX, sizeof *found);
     const char *reason = "";
-    size_t count = address_resolve(name, found, MESH_ADDRESSES_PER_SEED_MAX, &reason);
     size_t used = 0;
     text[0] = '\0';
-    for (size_t i = 0; i < count; i++) {
+    if (found == NULL)
+        return "out of memory";
+    size_t count = address_resolve(name, found, RESOLVER_ADDRESSES_MAX, &reason);
+    for (size_t i = 0; i < count && used + ADDRESS_TEXT_BYTES < RESOLVER_TEXT_BYTES; i++) {
         char one[ADDRESS_TEXT_BYTES];
         address_format(&found[i], one);
         int wanted =
             snprintf(text + used, RESOLVER_TEXT_BYTES - used, "%s%s", i > 0 ? "\n" : "", one);
         used += wanted > 0 ? (size_t)wanted : 0;
     }
+    free(found);
     return reason;
 }
 
@@ -74,7 +81,7 @@ static void report_addresses(struct core_input *core, struct input_batch *batch,
 void resolver_submit(struct resolver *resolver, struct core_input *core, struct input_batch *batch,
                      uint32_t seed, const struct address *name)
 {
-    char text[RESOLVER_TEXT_BYTES];
+    char text[ADDRESS_TEXT_BYTES];
     if (address_is_numeric(name->host)) {
         address_format(name, text);
         report_addresses(core, batch, seed, text);

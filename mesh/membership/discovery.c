@@ -65,30 +65,78 @@ static bool is_found(const struct membership *membership, const struct seed *see
     return false;
 }
 
+/* Takes the next line that is not empty from the text. Returns false at its end. */
+static bool next_address(struct span *text, struct span *address)
+{
+    while (text->bytes > 0) {
+        const uint8_t *end = memchr(text->data, '\n', text->bytes);
+        *address = span_of(text->data, end == NULL ? text->bytes : (size_t)(end - text->data));
+        *text = end == NULL ? (struct span){0} : span_of(end + 1, text->bytes - address->bytes - 1);
+        if (address->bytes > 0)
+            return true;
+    }
+    return false;
+}
+
+/* A name may list many machines that are gone. A node without peers tries most of them at once,
+ * because it has only seconds to find its cluster. Others keep handshakes free for healing. */
+static bool may_dial_more(const struct membership *membership, uint32_t seed)
+{
+    uint32_t dialing = 0;
+    for (uint32_t i = 0; i < membership->join_out.count; i++)
+        dialing += membership->join_out.list[i].seed == seed;
+    bool is_searching = members_live(&membership->members) == 1;
+    return membership->join_out.count < JOIN_OUT_MAX &&
+           dialing < (is_searching ? JOIN_OUT_MAX / 4 * 3 : MESH_ADDRESSES_PER_SEED_MAX);
+}
+
+/* Dials the addresses at the positions from `first` to before `end` that lead to no member. */
+static void dial_addresses(struct membership *membership, uint32_t number, struct span addresses,
+                           uint32_t first, uint32_t end)
+{
+    struct seed *seed = &membership->seeds.list[number];
+    struct span address;
+    for (uint32_t at = 0; at < end && next_address(&addresses, &address); at++) {
+        if (at < first || is_found(membership, seed, address))
+            continue;
+        seed->is_complete = false;
+        if (!may_dial_more(membership, number))
+            return;
+        discovery_dial_start(membership, address, number);
+        seed->next = at + 1;
+    }
+}
+
 void discovery_seeds_resolved(struct membership *membership, uint32_t number, struct span addresses)
 {
     if (number >= discovery_seeds_count(membership) || membership_is_leaving(membership))
         return;
     struct seed *seed = &membership->seeds.list[number];
+    struct span rest = addresses, address;
+    uint32_t next = seed->next;
     seed->is_complete = addresses.bytes > 0;
     seed->is_resolved = true;
     seed->others = 0;
-    uint32_t count = 0;
-    size_t start = 0;
-    for (size_t end = 0; end <= addresses.bytes && count < MESH_ADDRESSES_PER_SEED_MAX; end++) {
-        if (end < addresses.bytes && addresses.data[end] != '\n')
-            continue;
-        struct span address = span_of(addresses.data + start, end - start);
-        start = end + 1;
-        count++;
-        seed->others +=
-            address.bytes > 0 &&
-            !span_equal(address, span_text(membership->context->config->gossip_address));
-        if (address.bytes == 0 || is_found(membership, seed, address))
-            continue;
-        seed->is_complete = false;
-        discovery_dial_start(membership, address, number);
+    while (seed->others < MESH_ADDRESSES_PER_SEED_MAX && next_address(&rest, &address)) {
+        if (!span_equal(address, span_text(membership->context->config->gossip_address)))
+            seed->others++;
     }
+    dial_addresses(membership, number, addresses, next, UINT32_MAX);
+    dial_addresses(membership, number, addresses, 0, next);
+}
+
+/* A name can gain addresses at any time, also those of nodes that have formed a cluster of their
+ * own because their lookups were incomplete too. */
+enum { REFRESH_MS = 15000 };
+
+static void refresh_seeds(struct membership *membership)
+{
+    struct seeds *seeds = &membership->seeds;
+    if (membership->context->now_ns - seeds->refreshed_ns < REFRESH_MS * MS_NS)
+        return;
+    seeds->refreshed_ns = membership->context->now_ns;
+    for (uint32_t seed = 0; seed < discovery_seeds_count(membership); seed++)
+        resolve_seed(membership, seed);
 }
 
 static void seed_record_address(struct membership *membership, uint32_t number, struct span address,
@@ -251,7 +299,7 @@ static void dial_candidates(struct membership *membership)
 void discovery_start(struct membership *membership)
 {
     struct join *join = &membership->join;
-    join->started_ns = membership->context->now_ns;
+    join->started_ns = membership->seeds.refreshed_ns = membership->context->now_ns;
     dial_candidates(membership);
     if (discovery_seeds_count(membership) == 0)
         membership_set_deadline(membership, &join->listen, discovery_listen_due,
@@ -308,6 +356,7 @@ void discovery_redial_due(struct deadline *due)
     probe_sweep_links(membership);
     alone_check(membership);
     expire_known_peers(membership);
+    refresh_seeds(membership);
     if (members_live(&membership->members) == 1)
         dial_candidates(membership);
     discovery_heal_partition(membership);

@@ -29,6 +29,7 @@ struct seed_address {
 struct seed {
     struct seed_address addresses[MESH_ADDRESSES_PER_SEED_MAX];
     uint32_t addresses_count;
+    uint32_t next;    /* position in a lookup's result at which dialing continues */
     uint32_t others;  /* addresses at the last lookup, excluding this node's */
     bool is_resolved; /* at least once */
     bool is_complete; /* each of its addresses is that of a live member or of this node */
@@ -36,7 +37,8 @@ struct seed {
 
 struct seeds {
     struct seed list[MESH_SEEDS_MAX];
-    uint32_t next; /* round-robin position */
+    uint32_t next;         /* round-robin position */
+    uint64_t refreshed_ns; /* when complete seeds were last resolved again */
     struct deadline deadline;
     bool is_due; /* the deadline is set */
 };
@@ -46,7 +48,8 @@ uint32_t discovery_seeds_count(const struct membership *membership);
 /* Resolves and then dials all incomplete seeds. */
 void discovery_seeds_dial_all(struct membership *membership);
 
-/* Handles a seed's addresses, one per line. Dials those without a known live member. */
+/* Handles a seed's addresses, one per line. Dials those without a known live member; if they are
+ * many, successive lookups take turns. */
 void discovery_seeds_resolved(struct membership *membership, uint32_t seed, struct span addresses);
 
 /* Records which node answered at a seed's address. Ignores invalid seed numbers. */
