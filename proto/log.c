@@ -57,11 +57,13 @@ FIELDS(log_collected) = {
     FIELD(log_collected, 6, reads, UINT, OPTIONAL, UINT8_MAX),
     FIELD(log_collected, 7, horizon_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(log_collected, 8, has_crashed, BOOL, OPTIONAL, 0),
+    FIELD(log_collected, 9, is_provisional, BOOL, OPTIONAL, 0),
 };
 SCHEMA(log_collected);
 
 FIELDS(log_head) = {
     FIELD(log_head, 1, writer, UINT, REQUIRED, UINT64_MAX),
     FIELD(log_head, 2, have, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_head, 3, file_term, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(log_head);

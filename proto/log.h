@@ -75,12 +75,15 @@ struct log_collected {
     uint8_t reads;       /* as in struct log_collect */
     uint64_t horizon_ms; /* these logs have all receipts of the cluster younger than this */
     bool has_crashed;    /* the sender does not serve clients yet, and its file is from a crash */
+    bool is_provisional; /* the sender may yet meet a cluster that has outlived its files */
 };
 
 /* A group: how much of one writer's log the sender has. */
 struct log_head {
     uint64_t writer; /* instance whose log it is */
     uint64_t have;   /* the sender has the log up to this version */
+    /* LOG_COLLECTED: the log is a file with this highest term, which may be outdated; else 0 */
+    uint64_t file_term;
 };
 
 extern const struct schema log_entries_schema;
