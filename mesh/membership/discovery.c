@@ -78,14 +78,14 @@ static bool next_address(struct span *text, struct span *address)
     return false;
 }
 
-/* A name may list many machines that are gone. A node without peers tries most of them at once,
+/* A name may list many machines that are gone. A starting node tries most of them at once,
  * because it has only seconds to find its cluster. Others keep handshakes free for healing. */
 static bool may_dial_more(const struct membership *membership, uint32_t seed)
 {
     uint32_t dialing = 0;
     for (uint32_t i = 0; i < membership->join_out.count; i++)
         dialing += membership->join_out.list[i].seed == seed;
-    bool is_searching = members_live(&membership->members) == 1;
+    bool is_searching = !membership->seed_wait.is_established;
     return membership->join_out.count < JOIN_OUT_MAX &&
            dialing < (is_searching ? JOIN_OUT_MAX / 4 * 3 : MESH_ADDRESSES_PER_SEED_MAX);
 }
@@ -123,6 +123,7 @@ void discovery_seeds_resolved(struct membership *membership, uint32_t number, st
     }
     dial_addresses(membership, number, addresses, next, UINT32_MAX);
     dial_addresses(membership, number, addresses, 0, next);
+    seed_wait_update(membership);
 }
 
 /* A name can gain addresses at any time, also those of nodes that have formed a cluster of their
@@ -222,6 +223,13 @@ static void seeds_dial_in(struct membership *membership, uint32_t ms)
                             membership->context->now_ns + ms * MS_NS);
 }
 
+void discovery_seeds_member_joined(struct membership *membership)
+{
+    seed_wait_update(membership);
+    if (!seed_wait_is_over(&membership->seed_wait))
+        seeds_dial_in(membership, 0); /* only a lookup shows whether a seed is complete */
+}
+
 void discovery_seeds_member_lost(struct membership *membership)
 {
     for (uint32_t seed = 0; seed < discovery_seeds_count(membership); seed++)
@@ -301,6 +309,7 @@ void discovery_start(struct membership *membership)
     struct join *join = &membership->join;
     join->started_ns = membership->seeds.refreshed_ns = membership->context->now_ns;
     dial_candidates(membership);
+    seed_wait_update(membership);
     if (discovery_seeds_count(membership) == 0)
         membership_set_deadline(membership, &join->listen, discovery_listen_due,
                                 join->started_ns + LISTEN_MS * MS_NS);
@@ -319,10 +328,12 @@ void discovery_listen_due(struct deadline *due)
     uint64_t alone_ns = join->started_ns + ALONE_MS * MS_NS;
     if (join->has_joined || membership_is_leaving(membership))
         return;
-    if ((join->is_called || join->peers.count > 0) && membership->context->now_ns < alone_ns)
+    if ((join->is_called || join->peers.count > 0) && membership->context->now_ns < alone_ns) {
         membership_set_deadline(membership, &join->listen, discovery_listen_due, alone_ns);
-    else
-        serve_alone(membership);
+        return;
+    }
+    seed_wait_establish(&membership->seed_wait);
+    serve_alone(membership);
 }
 
 /* The peers of the previous run are remembered as long as former members of this one. */
@@ -337,10 +348,12 @@ static void alone_check(struct membership *membership)
 {
     struct join *join = &membership->join;
     uint64_t now_ns = membership->context->now_ns;
-    if (!join->has_joined && now_ns - join->started_ns >= ALONE_MS * MS_NS)
+    if (now_ns - join->started_ns < ALONE_MS * MS_NS)
+        return;
+    seed_wait_establish(&membership->seed_wait);
+    if (!join->has_joined)
         serve_alone(membership);
-    if (join->has_joined && members_live(&membership->members) == 1 &&
-        discovery_seeds_count(membership) > 0 &&
+    if (members_live(&membership->members) == 1 && discovery_seeds_count(membership) > 0 &&
         now_ns - join->alone_logged_ns >= STILL_ALONE_MS * MS_NS)
         notice_alone(membership, NOTICE_STILL_ALONE);
 }
@@ -357,7 +370,7 @@ void discovery_redial_due(struct deadline *due)
     alone_check(membership);
     expire_known_peers(membership);
     refresh_seeds(membership);
-    if (members_live(&membership->members) == 1)
+    if (members_live(&membership->members) == 1 || !seed_wait_is_over(&membership->seed_wait))
         dial_candidates(membership);
     discovery_heal_partition(membership);
 }
@@ -444,6 +457,7 @@ static void handshake_found(struct membership *membership, const struct handshak
     if (link != NULL)
         discovery_seeds_found(membership, handshake->seed, span_text(link->gossip_address),
                               instance);
+    discovery_seeds_member_joined(membership);
 }
 
 static void handshake_end(struct membership *membership, struct handshake *handshake)

@@ -63,6 +63,9 @@ void discovery_seeds_refused(struct membership *membership, uint32_t seed, struc
  * still belong to the right mesh. */
 bool discovery_seeds_all_refuse(const struct membership *membership);
 
+/* Checks whether a new member was the last seed that a starting node waited for. */
+void discovery_seeds_member_joined(struct membership *membership);
+
 /* Marks all seeds as incomplete, because a member that is gone may have been at one of their
  * addresses, and dials them soon. */
 void discovery_seeds_member_lost(struct membership *membership);

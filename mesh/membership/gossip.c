@@ -69,11 +69,13 @@ static void swim_send(struct membership *membership, uint32_t slot, enum kind ki
     struct link *link = member_links_get(membership, slot);
     if (link == NULL)
         return;
+    struct gossip_swim swim = *fields;
+    swim.is_starting = !membership->seed_wait.is_established;
     const struct outgoing message = {
         .kind = (uint8_t)kind,
         .correlation = correlation,
         .schema = &gossip_swim_schema,
-        .fields = fields,
+        .fields = &swim,
     };
     (void)send_queue_send(&link->gossip,
                           &message); /* if the queue is full, it is lost like any frame */

@@ -24,6 +24,7 @@
 #include "mesh/membership/members.h"
 #include "mesh/membership/membership.h"
 #include "mesh/membership/probe.h"
+#include "mesh/membership/seed_wait.h"
 #include "mesh/membership/suspicion.h"
 #include "mesh/node/admission.h"
 #include "mesh/node/log_limiter.h"
@@ -66,6 +67,7 @@ struct membership {
     struct join_out join_out;
     struct join_in join_in;
     struct seeds seeds;
+    struct seed_wait seed_wait;
     struct join join;
     struct refusal refusal;
     struct log_limiter log_limiter;

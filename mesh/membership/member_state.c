@@ -47,6 +47,7 @@ static void emit_events(struct membership *membership, uint64_t instance, uint8_
     if (!was_live && is_live) {
         member_events_add(&membership->events, MEMBER_EVENT_JOINED, instance, 0);
         probe_schedule_member_joined(membership);
+        discovery_seeds_member_joined(membership);
     }
     if (from == MEMBER_SUSPECT && to == MEMBER_ALIVE)
         member_events_add(&membership->events, MEMBER_EVENT_REFUTED, instance, 0);

@@ -167,6 +167,14 @@ const struct member_verdict *membership_verdict(const struct membership *members
                                                 uint64_t instance, uint32_t n);
 const char *membership_verdict_name(enum verdict_event event);
 
+/* Return whether a starting node still waits for its seeds, and whether all of them have been
+ * members; see seed_wait.h. */
+bool membership_awaits_seeds(const struct membership *membership);
+bool membership_has_found_seeds(const struct membership *membership);
+
+/* Records that this node serves clients, so that joiners need not wait for other seeds. */
+void membership_set_ready(struct membership *membership);
+
 uint32_t membership_alive(const struct membership *membership); /* or suspect; with this node */
 uint32_t membership_in_state(const struct membership *membership, enum member_state state);
 bool membership_has_joined(const struct membership *membership); /* or is alone, and serves */

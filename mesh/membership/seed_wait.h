@@ -1,0 +1,33 @@
+/* seed_wait.h - decides when a starting node stops waiting for its seeds.
+ *
+ * Nodes that start together often reach each other before the running cluster. If that ended their
+ * wait, they would serve clients without its data. A node therefore waits until all its seeds and
+ * remembered peers are members, or until it is *established*: it has heard from an established
+ * member, has waited for as long as a node without any peer does, or is ready.
+ * Memory: fixed size, in struct membership. */
+#ifndef WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
+#define WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
+
+#include <stdbool.h>
+
+struct membership;
+
+struct seed_wait {
+    bool is_established;
+    bool has_found_all; /* all seeds and remembered peers have been members at one time */
+};
+
+/* Updates has_found_all. Call it after a lookup, and when a member has joined. */
+void seed_wait_update(struct membership *membership);
+
+static inline void seed_wait_establish(struct seed_wait *wait)
+{
+    wait->is_established = true;
+}
+
+static inline bool seed_wait_is_over(const struct seed_wait *wait)
+{
+    return wait->is_established || wait->has_found_all;
+}
+
+#endif
