@@ -1,6 +1,7 @@
 /* discovery.c - seeds, partition healing, the outgoing join handshake and name conflicts. */
 #include "mesh/membership/discovery.h"
 
+#include "mesh/membership/cluster_match.h"
 #include "mesh/membership/internal.h"
 #include "mesh/node/log_limiter.h"
 
@@ -119,7 +120,7 @@ void discovery_seeds_resolved(struct membership *membership, uint32_t number, st
     seed->others = 0;
     while (seed->others < MESH_ADDRESSES_PER_SEED_MAX && next_address(&rest, &address)) {
         if (!span_equal(address, span_text(membership->context->config->gossip_address)))
-            seed->others++;
+            seed->listed[seed->others++] = envelope_mesh_name_hash(address);
     }
     dial_addresses(membership, number, addresses, next, UINT32_MAX);
     dial_addresses(membership, number, addresses, 0, next);
@@ -490,13 +491,13 @@ static void send_join(struct membership *membership, struct handshake *handshake
     if (link == NULL)
         return;
     struct member_record record;
-    uint8_t bytes[OWN_RECORD_BYTES_MAX];
+    uint8_t bytes[OWN_RECORD_BYTES_MAX], contacts[CONTACTS_BYTES_MAX];
     struct writer writer;
     local_member_describe(membership, &record);
     writer_init(&writer, bytes, sizeof bytes);
     schema_group_encode(&member_record_schema, &record, &writer);
     require(!writer.is_bad);
-    const struct gossip_join join = {
+    struct gossip_join join = {
         .mesh = span_text(membership->context->config->cluster),
         .nonce = handshake->nonce,
         .wire_min = WIRE_VERSION_MIN,
@@ -504,6 +505,11 @@ static void send_join(struct membership *membership, struct handshake *handshake
         .members = members_live(&membership->members),
         .member = span_of(bytes, sizeof bytes - writer.left),
     };
+    if (handshake->seed == HANDSHAKE_NO_SEED || handshake->seed == HANDSHAKE_KNOWN_PEER) {
+        join.contacts =
+            cluster_match_contacts(membership, span_text(link->gossip_address), contacts);
+        handshake->has_sent_contacts = true;
+    }
     const struct outgoing message = {
         .kind = KIND_JOIN,
         .schema = &gossip_join_schema,
@@ -657,7 +663,7 @@ void discovery_dial_refused(struct membership *membership, uint32_t number, bool
     if (handshake == NULL)
         return;
     const struct link *link = links_find(membership->context->links, number);
-    if (link != NULL && is_permanent)
+    if (link != NULL && is_permanent && !handshake->has_sent_contacts)
         discovery_seeds_refused(membership, handshake->seed, span_text(link->gossip_address));
     handshake_end(membership, handshake);
     arm_timer(membership);
@@ -813,7 +819,7 @@ void discovery_name_conflict_received(struct membership *membership,
         return;
     conflict->instance = other->instance;
     conflict->incarnation = other->incarnation;
-    discovery_dial_start(membership, other->gossip_address, HANDSHAKE_NO_SEED);
+    discovery_dial_start(membership, other->gossip_address, HANDSHAKE_SAME_CLUSTER);
     membership_set_deadline(membership, &conflict->deadline, discovery_name_conflict_due,
                             membership->context->now_ns + CONFLICT_TIMEOUT_MS * MS_NS);
 }

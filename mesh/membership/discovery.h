@@ -28,9 +28,10 @@ struct seed_address {
 
 struct seed {
     struct seed_address addresses[MESH_ADDRESSES_PER_SEED_MAX];
+    uint64_t listed[MESH_ADDRESSES_PER_SEED_MAX]; /* hashes of the `others` */
     uint32_t addresses_count;
     uint32_t next;    /* position in a lookup's result at which dialing continues */
-    uint32_t others;  /* addresses at the last lookup, excluding this node's */
+    uint32_t others;  /* the first addresses of the last lookup, excluding this node's */
     bool is_resolved; /* at least once */
     bool is_complete; /* each of its addresses is that of a live member or of this node */
 };
@@ -121,6 +122,7 @@ bool discovery_has_joined(const struct membership *membership);
 
 #define HANDSHAKE_NO_SEED UINT32_MAX
 #define HANDSHAKE_KNOWN_PEER (UINT32_MAX - 1)
+#define HANDSHAKE_SAME_CLUSTER (UINT32_MAX - 2) /* that node has called, or gossip lists it */
 
 enum { JOIN_OUT_MAX = 128 };
 
@@ -132,11 +134,12 @@ enum handshake_phase {
 
 struct handshake {
     uint32_t link;
-    uint32_t seed;     /* the seed at this address, HANDSHAKE_KNOWN_PEER or HANDSHAKE_NO_SEED */
+    uint32_t seed;     /* the seed at this address, or one of the constants above */
     uint64_t instance; /* the node that answered; 0: none yet */
     uint64_t nonce;
     uint64_t step_ns, ends_ns; /* when JOIN is resent; when the handshake times out */
     enum handshake_phase phase;
+    bool has_sent_contacts; /* a refusal may concern those, even if the address is a seed by now */
 };
 
 struct join_out {

@@ -14,6 +14,7 @@
 #include "mesh/membership/join_accept.h"
 
 #include "mesh/base/strbuf.h"
+#include "mesh/membership/cluster_match.h"
 #include "mesh/membership/internal.h"
 #include "mesh/node/log_limiter.h"
 
@@ -478,7 +479,7 @@ static void handle_join(struct membership *membership, const struct join_origin 
     bool is_newcomer = !discovery_has_joined(membership);
     if (is_newcomer && (holder == membership->members.self || join->members > 1)) {
         /* This node has not joined that mesh yet, so it may neither accept nor refuse it. */
-        discovery_dial_start(membership, record->gossip_address, HANDSHAKE_NO_SEED);
+        discovery_dial_start(membership, record->gossip_address, HANDSHAKE_SAME_CLUSTER);
         return;
     }
     if (holder != MEMBER_NONE && (!holder_is_alive(membership, holder, since_ns) ||
@@ -516,7 +517,11 @@ enum error join_accept_receive(struct membership *membership, const struct envel
     error = validate_join(membership, &join, &record, &reason);
     if (error != ERROR_OK)
         join_accept_refuse(membership, &origin, error, strbuf_span(&reason));
-    else
+    else if (cluster_match_accepts(membership, &join, &record))
         handle_join(membership, &origin, &join, &record);
+    else if (membership->seed_wait.is_established) /* otherwise its seeds may yet show a match */
+        join_accept_refuse(membership, &origin, ERROR_WRONG_MESH,
+                           span_text("a former member's address now belongs to another cluster of "
+                                     "the same name; to merge the two, make it a seed"));
     return ERROR_OK;
 }

@@ -29,6 +29,11 @@ void known_peers_init(struct known_peers *peers, struct span text)
     }
 }
 
+bool known_peers_has(const struct known_peers *peers, struct span address)
+{
+    return find_address(peers, address) < peers->count;
+}
+
 void known_peers_remove(struct known_peers *peers, struct span address)
 {
     uint32_t at = find_address(peers, address);

@@ -15,6 +15,7 @@ struct known_peers {
 /* Takes the first MESH_PEERS_MAX addresses of the text. Skips empty and overlong lines. */
 void known_peers_init(struct known_peers *peers, struct span text);
 
+bool known_peers_has(const struct known_peers *peers, struct span address);
 void known_peers_remove(struct known_peers *peers, struct span address);
 
 /* Writes the addresses for the next start, and returns their size: those of live members first,

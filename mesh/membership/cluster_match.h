@@ -1,0 +1,27 @@
+/* cluster_match.h - keeps a redial from merging two clusters that merely have the same name.
+ *
+ * The address of a former member may now belong to a node of another cluster. A JOIN to an address
+ * that is no seed therefore lists the sender's *contacts*, and the receiver accepts it only if:
+ *
+ * - both know a common instance, as the sides of a partition do;
+ * - both have a common seed, or the sender is a seed or remembered peer of the receiver;
+ * - all members of one side are former members of the other, by name and address; or
+ * - the receiver has just started without seeds, and listens for its cluster.
+ *
+ * Memory: none. */
+#ifndef WEFT_MESH_MEMBERSHIP_CLUSTER_MATCH_H
+#define WEFT_MESH_MEMBERSHIP_CLUSTER_MATCH_H
+
+#include "proto/gossip.h"
+
+struct membership;
+
+/* Encodes the contacts for a JOIN to that address into `bytes`. The result is never empty. */
+struct span cluster_match_contacts(const struct membership *membership, struct span address,
+                                   uint8_t bytes[CONTACTS_BYTES_MAX]);
+
+/* Returns whether a JOIN comes from this node's cluster. One without contacts always does. */
+bool cluster_match_accepts(const struct membership *membership, const struct gossip_join *join,
+                           const struct member_record *sender);
+
+#endif
