@@ -46,7 +46,7 @@ static void table_send(struct membership *membership, uint32_t to, uint64_t mask
         if (schema_measure(&member_record_schema, &record.record) + sizeof(uint32_t) >
             writer.left) {
             swim.news = span_of(part, sizeof part - writer.left);
-            gossip_send_plain(membership, to, KIND_SWIM_SYNC, &swim);
+            gossip_send_plain(membership, to, KIND_SWIM_SYNC, 0, &swim);
             writer_init(&writer, part, sizeof part);
         }
         schema_group_encode(&member_record_schema, &record.record, &writer);
@@ -54,7 +54,7 @@ static void table_send(struct membership *membership, uint32_t to, uint64_t mask
     swim.news = span_of(part, sizeof part - writer.left);
     swim.has_more = false;
     swim.wants_table = wants_table;
-    gossip_send_plain(membership, to, KIND_SWIM_SYNC, &swim);
+    gossip_send_plain(membership, to, KIND_SWIM_SYNC, 0, &swim);
 }
 
 void anti_entropy_send_table(struct membership *membership, uint32_t slot, bool to_mesh)
@@ -107,7 +107,7 @@ static void buckets_send(struct membership *membership, uint32_t to)
     for (uint32_t i = 0; i < VIEW_BUCKETS; i++)
         writer_u64(&writer, membership->members.buckets[i]);
     const struct gossip_swim swim = {.buckets = span_of(bytes, sizeof bytes)};
-    gossip_send_plain(membership, to, KIND_SWIM_SYNC, &swim);
+    gossip_send_plain(membership, to, KIND_SWIM_SYNC, 0, &swim);
 }
 
 void anti_entropy_pull(struct membership *membership)

@@ -63,8 +63,8 @@ static void updates_write(struct membership *membership, uint32_t to, struct wri
     }
 }
 
-static void swim_send(struct membership *membership, uint32_t slot, enum kind kind,
-                      uint64_t correlation, const struct gossip_swim *fields)
+void gossip_send_plain(struct membership *membership, uint32_t slot, enum kind kind,
+                       uint64_t correlation, const struct gossip_swim *fields)
 {
     struct link *link = member_links_get(membership, slot);
     if (link == NULL)
@@ -105,13 +105,7 @@ void gossip_send(struct membership *membership, uint32_t slot, enum kind kind, u
     size_t before = writer.left;
     updates_write(membership, slot, &writer);
     swim.news = span_of(updates, before - writer.left);
-    swim_send(membership, slot, kind, correlation, &swim);
-}
-
-void gossip_send_plain(struct membership *membership, uint32_t slot, enum kind kind,
-                       const struct gossip_swim *fields)
-{
-    swim_send(membership, slot, kind, 0, fields);
+    gossip_send_plain(membership, slot, kind, correlation, &swim);
 }
 
 void gossip_notify(struct membership *membership, uint32_t slot)
@@ -129,7 +123,7 @@ void gossip_forward(struct membership *membership, uint32_t slot,
     if (writer.is_bad)
         return; /* larger than any record of a correct node */
     const struct gossip_swim swim = {.news = span_of(bytes, sizeof bytes - writer.left)};
-    swim_send(membership, slot, KIND_SWIM_NEWS, 0, &swim);
+    gossip_send_plain(membership, slot, KIND_SWIM_NEWS, 0, &swim);
 }
 
 /* Urgent updates are sent with the next tick, but rounds have a minimum interval. During a burst

@@ -34,7 +34,7 @@ void gossip_send(struct membership *membership, uint32_t slot, enum kind kind, u
 
 /* Sends a message with only the caller's updates. */
 void gossip_send_plain(struct membership *membership, uint32_t slot, enum kind kind,
-                       const struct gossip_swim *fields);
+                       uint64_t correlation, const struct gossip_swim *fields);
 
 /* Sends pending updates at once. A suspect receives its own suspicion (Lifeguard's buddy
  * system). */

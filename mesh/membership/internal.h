@@ -3,7 +3,7 @@
  *
  *   membership.c, join_accept.c              inputs
  *   member_state.c, probe.c, suspicion.c,    the SWIM state machine; mutually recursive
- *   discovery.c
+ *   roll_call.c, discovery.c
  *   anti_entropy.c, gossip.c                 outgoing messages
  *   the others                               tables
  *
@@ -24,6 +24,7 @@
 #include "mesh/membership/members.h"
 #include "mesh/membership/membership.h"
 #include "mesh/membership/probe.h"
+#include "mesh/membership/roll_call.h"
 #include "mesh/membership/seed_wait.h"
 #include "mesh/membership/suspicion.h"
 #include "mesh/node/admission.h"
@@ -58,6 +59,7 @@ struct membership {
     struct probe_schedule schedule;
     struct probes probes;
     struct indirect_probes indirect_probes;
+    struct roll_call roll_call;
     struct crashes crashes;
     struct suspects suspects;
     struct pause pause;

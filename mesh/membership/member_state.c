@@ -107,6 +107,7 @@ static void set_state(struct membership *membership, uint32_t slot, enum member_
     }
     if (to == MEMBER_SUSPECT) {
         suspicion_start(membership, slot);
+        roll_call_member_suspected(membership);
     } else {
         if (from != to)
             verdict_add(membership, slot,
@@ -114,6 +115,8 @@ static void set_state(struct membership *membership, uint32_t slot, enum member_
         suspicion_remove(membership, slot);
         suspicion_crash_answered(membership, slot);
     }
+    if (to == MEMBER_ALIVE)
+        roll_call_heard(membership, slot); /* only the member itself raises its incarnation */
     bool is_introduction = !was_live && (to == MEMBER_ALIVE || to == MEMBER_SUSPECT);
     bool is_join = is_introduction && to == MEMBER_ALIVE && from == MEMBER_UNKNOWN;
     if (!is_join || !discovery_is_reading(membership))

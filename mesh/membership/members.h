@@ -45,6 +45,7 @@ struct peer {
     bool is_misrouted;      /* that link ends at another node: no frame arrives */
     bool reports_misrouted; /* it reports the same of this node's forward link */
     bool is_link_lost;      /* this node's gossip link to it was up, and is down */
+    bool is_absent;         /* nothing has come from it since the last roll call began */
     /* Link health (probe_sweep_links): */
     bool is_relayed;     /* known alive only by indirect probes or its refutation */
     bool is_link_failed; /* and this was logged */

@@ -60,6 +60,8 @@ uint64_t suspicion_ends_ns(const struct suspicion *suspicion, const struct gossi
     uint64_t min_ns = suspicion_min_ns(config, members);
     uint64_t max_ns = min_ns * config->suspicion_max;
     uint64_t timeout_ns = max_ns - (max_ns - min_ns) / 1000 * shortening_milli[k][n];
+    if (suspicion->timeout_max_ns != 0 && timeout_ns > suspicion->timeout_max_ns)
+        timeout_ns = suspicion->timeout_max_ns;
     return suspicion->started_ns + suspicion->stalled_ns + timeout_ns;
 }
 
@@ -160,6 +162,17 @@ bool suspicion_merge(struct membership *membership, uint32_t slot,
     if (is_new)
         arm_timer(membership);
     return is_new;
+}
+
+void suspicion_shorten(struct membership *membership, uint32_t slot)
+{
+    struct suspect *suspect = suspect_find(membership, slot);
+    if (suspect == NULL || suspect->suspicion.timeout_max_ns != 0)
+        return;
+    suspect->suspicion.timeout_max_ns =
+        membership->context->now_ns - suspect->suspicion.started_ns +
+        suspicion_min_ns(membership_config(membership), members_live(&membership->members));
+    arm_timer(membership);
 }
 
 void suspicion_remove(struct membership *membership, uint32_t slot)

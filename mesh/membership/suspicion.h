@@ -19,6 +19,7 @@ struct suspicion {
     uint64_t started_ns;
     uint64_t stalled_ns; /* local stalls since then, which do not count against the suspect */
     struct witnesses accusers, refused;
+    uint64_t timeout_max_ns; /* set by suspicion_shorten; 0: none */
 };
 
 /* Returns the minimum suspicion timeout for this number of live members. */
@@ -55,6 +56,10 @@ void suspicion_start(struct membership *membership, uint32_t slot);
 /* Merges the witnesses of a record. Returns whether any was new. */
 bool suspicion_merge(struct membership *membership, uint32_t slot,
                      const struct member_record *record);
+
+/* Ends a suspicion after the minimum timeout from now at the latest, because too few members may be
+ * left to confirm it. */
+void suspicion_shorten(struct membership *membership, uint32_t slot);
 
 void suspicion_remove(struct membership *membership, uint32_t slot);
 
