@@ -279,7 +279,11 @@ uint32_t members_random(const struct members *members, struct random *random)
         if (slot != members->self && is_live(members->entries[slot].state))
             return slot;
     }
-    while (slot == members->self || !is_live(members->entries[slot].state))
+    /* The walk would nearly always end at the member that follows a long run of tombstones. */
+    uint64_t skip = members_tombstones(members) > RANDOM_TRIES
+                        ? random_below(random, members_live(members) - 1)
+                        : 0;
+    while (slot == members->self || !is_live(members->entries[slot].state) || skip-- > 0)
         slot = (slot + 1) % members->capacity;
     return slot;
 }
