@@ -57,25 +57,45 @@ static bool has_waited(const struct mesh *mesh)
            mesh->context.now_ns - mesh->synced_ns >= config->topics_wait_ms * MS_NS;
 }
 
-void lifecycle_ready_update(struct mesh *mesh)
+/* Returns whether this node has the directory, the topics (with histories and grants) and the shared
+ * configuration of all members that it knows now. */
+static bool has_cluster_state(const struct mesh *mesh)
 {
-    if (mesh->stage == MESH_JOINING && membership_has_joined(mesh->membership)) {
-        mesh->stage = MESH_SYNCING; /* membership has logged JOINED or ALONE */
-        mesh->joined_ns = mesh->context.now_ns;
-        shared_config_members_start(mesh->shared);
-    }
-    if (mesh->stage == MESH_SYNCING && directory_is_synced(mesh->directory))
+    return directory_is_synced(mesh->directory) && topics_are_synced(mesh->topics) &&
+           shared_config_members_are_synced(mesh->shared);
+}
+
+/* Moves between SYNCING and EXPECTING. A member that appears late sends the node back. */
+static void update_sync_stage(struct mesh *mesh)
+{
+    bool is_first = mesh->few_next_ns == 0;
+    if (is_first && directory_is_synced(mesh->directory))
         topics_joined(mesh->topics); /* not earlier: the session directory comes first */
-    if (mesh->stage == MESH_SYNCING && topics_are_synced(mesh->topics) &&
-        shared_config_members_are_synced(mesh->shared)) {
-        mesh->stage = MESH_EXPECTING;
+    enum mesh_stage stage = has_cluster_state(mesh) ? MESH_EXPECTING : MESH_SYNCING;
+    if (stage == mesh->stage)
+        return;
+    mesh->stage = stage;
+    if (is_first) {
         mesh->synced_ns = mesh->context.now_ns;
         mesh->few_next_ns = mesh->context.now_ns + FEW_FIRST_NS;
         log_synced(mesh);
-        report_status(mesh); /* from now on NO_HANDLER may be returned */
     }
-    if (mesh->stage != MESH_EXPECTING)
+    report_status(mesh); /* NO_HANDLER may be returned only while it is synchronized */
+}
+
+/* Files stay provisional while a silent seed may belong to a cluster that has outlived them. */
+static void confirm_files(struct mesh *mesh)
+{
+    uint64_t wait_ns = mesh->context.config->topics_wait_ms * MS_NS;
+    if (mesh->context.now_ns - mesh->synced_ns < wait_ns &&
+        !(membership_has_found_seeds(mesh->membership) && topics_are_synced(mesh->topics)))
         return;
+    topics_confirm_files(mesh->topics);
+    mesh->is_startup_over = true;
+}
+
+static void open_if_complete(struct mesh *mesh)
+{
     uint32_t alive = membership_alive(mesh->membership);
     if (alive < mesh->context.config->expect && !has_waited(mesh)) {
         warn_few_members(mesh, alive);
@@ -83,8 +103,26 @@ void lifecycle_ready_update(struct mesh *mesh)
                durable_open(mesh->services->durable, topics_restore_was_outdated(mesh->topics))) {
         mesh->stage = MESH_READY;
         sessions_set_ready(mesh->sessions, true);
+        membership_set_ready(mesh->membership);
         outbox_notice(mesh->context.outbox, NOTICE_READY, NULL, NULL);
     }
+}
+
+void lifecycle_ready_update(struct mesh *mesh)
+{
+    if (mesh->is_startup_over)
+        return;
+    if (mesh->stage == MESH_JOINING && !membership_awaits_seeds(mesh->membership)) {
+        mesh->stage = MESH_SYNCING; /* membership has logged JOINED or ALONE */
+        mesh->joined_ns = mesh->context.now_ns;
+        shared_config_members_start(mesh->shared);
+    }
+    if (mesh->stage == MESH_SYNCING || mesh->stage == MESH_EXPECTING)
+        update_sync_stage(mesh);
+    if (mesh->stage == MESH_EXPECTING)
+        open_if_complete(mesh);
+    if (mesh->stage == MESH_READY)
+        confirm_files(mesh);
 }
 
 bool lifecycle_holds_clients(const struct mesh *mesh)

@@ -6,7 +6,11 @@
 
 struct mesh;
 
-/* Advances the node through its stages up to MESH_READY, and logs each. */
+/* Advances the node through its stages up to MESH_READY, and logs each:
+ *
+ *     JOINING -> [the wait for seeds is over] -> SYNCING <-> EXPECTING -> [config.expect] -> READY
+ *
+ * A node is EXPECTING only while it has the state of every member that it knows. */
 void lifecycle_ready_update(struct mesh *mesh);
 
 /* Returns whether clients' frames wait in the backlog, because the node has no seeds and is about

@@ -7,7 +7,7 @@
 #include "proto/hash.h"
 #include "proto/kind.h"
 
-enum { GROUP_BYTES_MAX = 4 + 2 * 10 };
+enum { GROUP_BYTES_MAX = 4 + 3 * 10 };
 
 static uint64_t hash_head(struct log_head head)
 {

@@ -602,6 +602,10 @@ void shared_config_members_joined(struct shared_config *config, uint64_t instanc
         records_release(config->members, member);
         return;
     }
+    if (config->sync_deadline_ns != 0) { /* a node that is not ready yet waits for this one too */
+        config->sync_deadline_ns = config->context->now_ns + SYNC_TIMEOUT_NS;
+        config->is_synced = false;
+    }
     request_heads(config, member); /* its link may have been up before */
     schedule_poll(config);
 }

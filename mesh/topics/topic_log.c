@@ -226,6 +226,7 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
         count(topics->context, COUNTER_log_rejected);
         return is_valid ? ERROR_OK : ERROR_INVALID_MESSAGE;
     }
+    sequencer_takeover_chunk_received(topics, log_writer);
     record_receipts(topics, log_writer, receipts, &after);
     receipts_note_gap(topics, snapshot.horizon_ms);
     struct writer writer;

@@ -105,7 +105,10 @@ void topics_advance(struct topics *topics);
 void topics_flush(struct topics *topics);
 void topics_pull_ended(struct topics *topics);
 
-/* Returns whether this node has every topic and sequences its share. */
+/* Accepts the files that this node has merged as current; see store/persist.h. */
+void topics_confirm_files(struct topics *topics);
+
+/* Returns whether this node has the topics of every member, and sequences its share. O(members). */
 bool topics_are_synced(const struct topics *topics);
 
 /* Returns whether `writes.min_members` serve. Otherwise this node refuses writes. */

@@ -68,6 +68,53 @@ void log_writers_prune(struct topics *topics)
     }
 }
 
+bool log_writers_confirm_files(struct topics *topics)
+{
+    struct log_writer *log_writer;
+    bool has_files = false;
+    if (topics->persist.is_confirmed)
+        return false;
+    topics->persist.is_confirmed = true;
+    for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
+        if (log_writer->file_term == 0)
+            continue;
+        log_writer->file_term = 0;
+        log_writer->died_ns = topics->context->now_ns; /* the sequencers adopt its topics first */
+        has_files = true;
+    }
+    return has_files;
+}
+
+void log_writers_forget_removal(struct topics *topics, uint64_t term)
+{
+    if (term > topics->persist.forgotten)
+        topics->persist.forgotten = term;
+    if (topics->sequencers.is_open)
+        (void)log_writers_confirm_files(topics); /* the periodic sweep adopts them */
+}
+
+/* Each joiner keeps the logs that it is told of for ten minutes. If it passed on the empty ones
+ * too, then under steady replacement the list would name every node that has ever failed. */
+static bool is_worth_reporting(const struct log_writer *log_writer)
+{
+    bool was_member = log_writer->is_live || log_writer->lost_era != 0;
+    return was_member || log_writer->count > 0 || log_writer->receipts.count > 0;
+}
+
+uint32_t log_writers_heads(struct topics *topics, struct log_head **heads)
+{
+    uint32_t count = replica_set_heads(&topics->replicas, true, heads), kept = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct log_head head = (*heads)[i];
+        const struct log_writer *log_writer = log_writers_find(topics, head.writer);
+        if (log_writer == NULL || !is_worth_reporting(log_writer))
+            continue;
+        head.file_term = log_writer->file_term;
+        (*heads)[kept++] = head;
+    }
+    return kept;
+}
+
 void log_writers_clear(struct topics *topics)
 {
     struct log_writer *log_writer;

@@ -23,6 +23,17 @@ struct log_writer *log_writers_next(const struct topics *topics, uint32_t *numbe
  * pending write, and have left permanently or been lost for ten minutes. */
 void log_writers_prune(struct topics *topics);
 
+/* Ends the provisional state of files (store/persist.h). Returns whether there were any. */
+bool log_writers_confirm_files(struct topics *topics);
+
+/* Records that this node has forgotten a removal. It has applied that removal to its files, so a
+ * serving node confirms them, lest it discard them when a peer reports the same term. */
+void log_writers_forget_removal(struct topics *topics, uint64_t term);
+
+/* Collects the heads for LOG_COLLECTED in the scratch arena, this node's first. Returns how many
+ * there are; 0 without memory. */
+uint32_t log_writers_heads(struct topics *topics, struct log_head **heads);
+
 void log_writers_clear(struct topics *topics);
 
 #endif

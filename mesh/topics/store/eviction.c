@@ -3,6 +3,7 @@
 #include "mesh/topics/store/eviction.h"
 
 #include "common/loglinear.h"
+#include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/store/history_merge.h"
 #include "mesh/topics/store/history_store.h"
@@ -126,7 +127,7 @@ static void begin_pass(struct topics *topics)
 static void forget_history(struct topics *topics, struct history *history)
 {
     if (history->removal.term > topics->persist.forgotten)
-        topics->persist.forgotten = history->removal.term;
+        log_writers_forget_removal(topics, history->removal.term);
     history_store_destroy(topics, history);
 }
 

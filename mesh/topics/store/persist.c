@@ -163,8 +163,10 @@ bool persist_restore(struct topics *topics, struct span block)
             break;
         log_writer->replica.have = log_writer->replica.known_head = entry.position;
     }
-    if (log_writer != NULL)
+    if (log_writer != NULL) {
         log_writer->unpersisted = NULL;
+        log_writer->file_term = persist->term;
+    }
     return true;
 }
 
@@ -180,12 +182,14 @@ static void drop_entries(struct topics *topics, struct log_writer *log_writer)
         else if (topic->type == TOPIC_ENTRY_MESSAGE || topic->type == TOPIC_ENTRY_FLOOR)
             history_merge_drop(topics, topic);
         else
-            topic_merge_drop(topics, topic);
+            topic_merge_retract(topics, topic);
     }
     if (has_rule)
         history_merge_rules_changed(topics);
     if (kept == NULL)
         log_writer->replica.have = log_writer->replica.known_head = 0;
+    log_writer->file_term = log_writer->wanted = 0;
+    replica_unfollow(&log_writer->replica, &topics->log);
 }
 
 /* Rewinds the dead logs whose entries may have been listed under the file, to pull them again. */
@@ -194,28 +198,44 @@ static void rewind_dead_logs(struct topics *topics)
     struct log_writer *log_writer;
     uint32_t number = 0;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
-        if (log_writer->is_live || log_writer->elsewhere == 0)
+        if (log_writer->is_live || log_writer->instance == topics->persist.writer ||
+            (log_writer->elsewhere == 0 && log_writer->file_term == 0))
             continue;
         log_writer->replica.have = log_writer->wanted = 0;
         replica_unfollow(&log_writer->replica, &topics->log);
     }
 }
 
-void persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
+bool persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
 {
     struct persist *persist = &topics->persist;
+    struct log_writer *log_writer;
+    uint64_t entries[4] = {0};
     if (forgotten > persist->forgotten)
         persist->forgotten = forgotten;
-    if (persist->writer == 0 || persist->term >= forgotten || topics->sequencers.is_open)
-        return;
-    struct log_writer *log_writer = log_writers_find(topics, persist->writer);
-    const uint64_t values[4] = {log_writer == NULL ? 0 : log_writer->count};
-    if (log_writer != NULL)
+    if (persist->is_confirmed && topics->sequencers.is_open)
+        return false;
+    bool is_own_stale = persist->writer != 0 && persist->term < forgotten;
+    bool has_discarded = is_own_stale;
+    for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
+        bool is_stale = log_writer->instance == persist->writer
+                            ? is_own_stale
+                            : log_writer->file_term != 0 && log_writer->file_term < forgotten;
+        if (!is_stale)
+            continue;
+        entries[0] += log_writer->count;
         drop_entries(topics, log_writer);
-    rewind_dead_logs(topics);
-    persist->writer = 0;
-    persist->was_outdated = true;
-    outbox_notice(topics->context->outbox, NOTICE_TOPICS_OUTDATED, values, NULL);
+        has_discarded = true;
+    }
+    if (is_own_stale) {
+        persist->writer = 0;
+        persist->was_outdated = true;
+    }
+    if (has_discarded)
+        rewind_dead_logs(topics);
+    if (is_own_stale || entries[0] > 0) /* a peer's entries are in this node's file by now */
+        outbox_notice(topics->context->outbox, NOTICE_TOPICS_OUTDATED, entries, NULL);
+    return has_discarded;
 }
 
 void persist_joined(struct topics *topics)

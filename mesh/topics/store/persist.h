@@ -4,6 +4,11 @@
  * entries encoded as in LOG_ENTRIES. Merging is order-independent, so any sequence of whole blocks
  * is a valid state. A restored file acts as the log of a dead node: members exchange it and adopt
  * its newest entries as after any loss, see orphans.h.
+ *
+ * A file that is older than a removal which the cluster has forgotten would bring that topic back.
+ * Nodes that start together exchange their files before they can know this, so files are
+ * *provisional* at first: their entries are served, but not adopted, and can still be discarded.
+ * They are confirmed by a serving member whose own are, or else by mesh/lifecycle.c.
  * Memory: one log writer for the file. */
 #ifndef WEFT_MESH_TOPICS_STORE_PERSIST_H
 #define WEFT_MESH_TOPICS_STORE_PERSIST_H
@@ -25,8 +30,9 @@ bool persist_restore(struct topics *topics, struct span block);
 /* Restarts the adoption delay of the file's entries, when the first collection has ended. */
 void persist_joined(struct topics *topics);
 
-/* Takes a peer's highest expired tombstone term. A file older than that could resurrect removed
- * topics, so a node that admits no clients yet discards what only its file had. */
-void persist_discard_if_stale(struct topics *topics, uint64_t forgotten);
+/* Takes a peer's highest expired tombstone term, and discards the older provisional files, and this
+ * node's own if it admits no clients yet. Returns whether it did; dead logs must then be collected
+ * again. */
+bool persist_discard_if_stale(struct topics *topics, uint64_t forgotten);
 
 #endif

@@ -14,6 +14,7 @@
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/expiry_index.h"
 #include "mesh/topics/index/history.h"
+#include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/topic_owners.h"
 #include "mesh/topics/store/amendments.h"
 #include "mesh/topics/store/grant_store.h"
@@ -465,6 +466,17 @@ void topic_merge_drop(struct topics *topics, struct topic *topic)
     topic_tree_remove(&topics->tree, topic);
 }
 
+void topic_merge_retract(struct topics *topics, struct topic *topic)
+{
+    const struct topic_version version = topic->version;
+    if (!topic_tree_has_value(topic)) {
+        topic_merge_drop(topics, topic);
+        return;
+    }
+    topic_merge_end_value(topics, topic, &version);
+    topic_tree_remove(&topics->tree, topic);
+}
+
 void topic_merge_end_value(struct topics *topics, struct topic *topic,
                            const struct topic_version *version)
 {
@@ -498,7 +510,7 @@ void topic_merge_expire_tombstones(struct topics *topics)
         if (!is_expired(topics, oldest))
             return;
         if (oldest->version.term > topics->persist.forgotten)
-            topics->persist.forgotten = oldest->version.term;
+            log_writers_forget_removal(topics, oldest->version.term);
         topic_merge_drop(topics, oldest);
     }
 }

@@ -43,6 +43,9 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
 /* topic_merge_drop frees an entry locally. topic_merge_end_value turns it into a history head with
  * that version, and notifies subscribers that its value is gone. */
 void topic_merge_drop(struct topics *topics, struct topic *topic);
+
+/* The same, but subscribers learn that a value is gone. */
+void topic_merge_retract(struct topics *topics, struct topic *topic);
 void topic_merge_end_value(struct topics *topics, struct topic *topic,
                            const struct topic_version *version);
 

@@ -44,13 +44,19 @@ void orphans_request_sweep(struct topics *topics)
         orphans_restart_sweep(topics);
 }
 
+/* The entries of a provisional file stay in its log, so that they can still be discarded. */
+static bool is_adoptable(const struct log_writer *log_writer)
+{
+    return !log_writer->is_live && log_writer->file_term == 0;
+}
+
 void orphans_sweep_if_needed(struct topics *topics)
 {
     const struct log_writer *log_writer;
     uint32_t number = 0;
     bool has_orphans = false;
     while ((log_writer = log_writers_next(topics, &number)) != NULL)
-        has_orphans = has_orphans || (!log_writer->is_live && log_writer->count > 0);
+        has_orphans = has_orphans || (is_adoptable(log_writer) && log_writer->count > 0);
     if (has_orphans && !topics->sequencers.is_sweeping)
         orphans_restart_sweep(topics);
 }
@@ -68,7 +74,9 @@ static bool take_over_or_remove(struct topics *topics, struct topic *topic, enum
     const struct log_writer *log_writer = topic->log_writer;
     if (log_writer == NULL)
         return false; /* a history head; its messages are entries of their own */
-    bool is_orphan = log_writer != &topics->own && !log_writer->is_live;
+    if (log_writer->file_term != 0 && !topics->sequencers.is_open)
+        return false;
+    bool is_orphan = is_adoptable(log_writer);
     bool is_abandoned = is_orphan && topics->sequencers.state != SEQUENCING_IDLE &&
                         topics->context->now_ns - log_writer->died_ns >= SET_ORPHANS_MS * MS_NS;
     bool is_owner_gone = topic_owners_of(topic) != NULL && topic_owners_of(topic)->is_gone;

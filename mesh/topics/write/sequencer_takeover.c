@@ -138,6 +138,20 @@ void sequencer_takeover_member_lost(struct topics *topics, const struct log_writ
     collect_begin(topics);
 }
 
+/* Repeats the first collection, on a node that admits no clients yet. */
+static void join_again(struct topics *topics)
+{
+    topics->sequencers.state = SEQUENCING_JOINING;
+    topics->sequencers.gained_all = true;
+    collect_begin(topics);
+}
+
+/* Returns whether neither this node nor any member that has responded admits clients. */
+static bool is_among_starting_nodes(const struct sequencers *all)
+{
+    return !all->is_open && !all->knows_age;
+}
+
 /* A node without peers may be the one that has been apart, so it stops writing until it knows. A
  * larger cluster does not pause for every joiner. */
 void sequencer_takeover_member_joined(struct topics *topics, struct log_writer *log_writer)
@@ -149,6 +163,8 @@ void sequencer_takeover_member_joined(struct topics *topics, struct log_writer *
         collect_begin(topics);
         all->is_tentative = true;
         all->ends_ns = all->half_ns;
+    } else if (all->state == SEQUENCING_SERVING && is_among_starting_nodes(all)) {
+        join_again(topics); /* this may be its first contact with the cluster */
     }
     all->has_newcomers = all->state != SEQUENCING_IDLE;
 }
@@ -165,6 +181,13 @@ void sequencer_takeover_head_received(struct topics *topics, struct log_writer *
         sequencer_takeover_member_back(topics);
     else if (all->is_tentative && replica->writer_can_reply && replica->known_head == 0)
         log_writer->collect = COLLECT_ANSWERED; /* it does not serve yet */
+}
+
+void sequencer_takeover_chunk_received(struct topics *topics, const struct log_writer *log_writer)
+{
+    struct sequencers *all = &topics->sequencers;
+    if (all->state == SEQUENCING_JOINING && log_writer->replica.have < log_writer->wanted)
+        all->half_ns = all->ends_ns = topics->context->now_ns + SET_COLLECT_JOIN_MS * MS_NS;
 }
 
 /* Begins the age after that of `term`, and logs it. Terms spread only in entries, and a peer whose
@@ -186,11 +209,8 @@ bool sequencer_takeover_open(struct topics *topics)
         all->is_open = true;
         return true;
     }
-    if (all->has_newcomers && all->state == SEQUENCING_SERVING) {
-        all->state = SEQUENCING_JOINING;
-        all->gained_all = true;
-        collect_begin(topics);
-    }
+    if (all->has_newcomers && all->state == SEQUENCING_SERVING)
+        join_again(topics);
     if (sequencer_map_is_collecting(topics))
         return false;
     if (!all->knows_age || all->is_age_reused)
@@ -328,6 +348,17 @@ static void wake_collection(struct deadline *due)
     collect_end(topics);
 }
 
+/* Returns whether a joiner has a file that this serving node must collect, because nobody adopts
+ * its entries while files are provisional. It does so once for each joiner. */
+static bool must_collect_file(const struct topics *topics, struct log_writer *joiner, uint64_t term)
+{
+    if (topics->persist.is_confirmed || !topics->sequencers.is_open || term == 0 ||
+        joiner->has_offered_file)
+        return false;
+    joiner->has_offered_file = true;
+    return true;
+}
+
 enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t peer,
                                                const struct message *message)
 {
@@ -339,16 +370,19 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
     if (log_writer == NULL || !log_writer->is_live || log_writer->replica.have < fields.head)
         return ERROR_OK; /* the peer retries */
     topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max);
-    persist_discard_if_stale(topics, fields.forgotten); /* before reporting the file's head */
+    if (persist_discard_if_stale(topics, fields.forgotten) || /* before reporting the file's head */
+        must_collect_file(topics, log_writer, fields.term))
+        sequencer_takeover_member_back(topics);
     if (topics->sequencers.is_open && fields.term > topics->term)
         begin_age(topics, fields.term); /* the cluster restarted without that file */
     struct log_head *heads;
-    uint32_t count = replica_set_heads(&topics->replicas, true, &heads);
+    uint32_t count = log_writers_heads(topics, &heads);
     struct topic_limits own = topic_quota_own(topics);
     struct log_collected response = {.stream = LOG_TOPICS,
                                      .bytes_max = own.bytes,
                                      .entries_max = own.count,
                                      .forgotten = topics->persist.forgotten,
+                                     .is_provisional = !topics->persist.is_confirmed,
                                      .horizon_ms = receipts_complete_ms(topics),
                                      .term = topics->sequencers.is_open ? topics->term : 0,
                                      .has_crashed = !topics->sequencers.is_open &&
@@ -365,12 +399,16 @@ static void follow_head(struct topics *topics, uint64_t peer, struct log_head he
 {
     if (head.writer == topics->own.instance || head.writer == 0 || head.have == 0)
         return;
+    if (head.file_term != 0 && head.file_term < topics->persist.forgotten)
+        return; /* the peer has yet to learn that this file is outdated */
     bool is_new = log_writers_find(topics, head.writer) == NULL;
     struct log_writer *log_writer = log_writers_get(topics, head.writer);
     if (log_writer == NULL)
         return;
     if (is_new) /* retained for a while even without entries, since peers may pull it */
         log_writer->lost_ns = topics->context->now_ns;
+    if (is_new && !topics->persist.is_confirmed)
+        log_writer->file_term = head.file_term;
     if (head.have > log_writer->wanted)
         log_writer->wanted = head.have;
     if (log_writer->is_live && head.writer == peer)
@@ -399,10 +437,19 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
     if (!sequencer_map_is_collecting(topics) || message->correlation != topics->sequencers.epoch ||
         log_writer == NULL || log_writer->collect == COLLECT_ANSWERED)
         return ERROR_OK; /* late */
+    /* A peer that does not serve yet may be waiting for a seed that this node does not know. */
+    if (log_writer->replica.have == 0 && is_among_starting_nodes(&topics->sequencers) &&
+        fields.is_provisional && fields.term == 0)
+        return ERROR_OK; /* it is queried again */
     log_writer->collect = COLLECT_ANSWERED;
     log_writer->may_lack_grants = false; /* it has read GRANTS_SUSPEND, which was sent earlier */
     topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max);
-    persist_discard_if_stale(topics, fields.forgotten);
+    if (persist_discard_if_stale(topics, fields.forgotten)) {
+        sequencer_takeover_member_back(topics);
+        return ERROR_OK;
+    }
+    if (fields.term != 0 && !fields.is_provisional)
+        (void)log_writers_confirm_files(topics); /* the end of the collection starts a sweep */
     eras_learn_age(topics, fields.term);
     topics->sequencers.has_crashed_peer |= fields.has_crashed;
     if (fields.horizon_ms > topics->sequencers.horizon_ms)

@@ -4,7 +4,8 @@
  *     state       next        when
  *     IDLE        JOINING     it has joined and has all logs; it writes its first entry
  *     JOINING     SERVING     it has reached the heads of every live member, or after
- *                             SET_COLLECT_JOIN_MS
+ *                             SET_COLLECT_JOIN_MS without progress
+ *     SERVING     JOINING     a member appears before any is known to admit clients
  *     SERVING     FAILOVER    a serving member is lost, a lost one returns, a new one has served
  *                             without this node, or this node was declared dead; tentatively, for
  *                             up to SET_COLLECT_HALF_MS, when a node without peers meets one;
@@ -37,6 +38,9 @@ void sequencer_takeover_declared_dead(struct topics *topics);
  * it has served without this node, a collection begins. */
 void sequencer_takeover_member_joined(struct topics *topics, struct log_writer *log_writer);
 void sequencer_takeover_head_received(struct topics *topics, struct log_writer *log_writer);
+
+/* Extends a joiner's collection for as long as a log that it needs keeps arriving. */
+void sequencer_takeover_chunk_received(struct topics *topics, const struct log_writer *log_writer);
 
 /* Returns whether clients may be admitted. With persistence, it first collects again if members
  * have joined since the last collection, because their files may hold newer topics. */
