@@ -386,6 +386,14 @@ void replica_chunk_applied(struct replica *replica, struct log *log,
     proceed(replica, log, true);
 }
 
+void replica_pull_snapshot(struct replica *replica, struct log *log, struct span cursor)
+{
+    replica->in_snapshot = true;
+    replica->snapshot_head = VERSION_MAX; /* the chunks lower it */
+    replica->cursor = cursor;
+    pull(replica, log);
+}
+
 void replica_not_applied(struct replica *replica, struct log *log)
 {
     replica->in_snapshot = false;

@@ -94,6 +94,9 @@ void replica_applied(struct replica *replica, struct log *log, const struct log_
 void replica_chunk_applied(struct replica *replica, struct log *log,
                            const struct log_snapshot *snapshot, struct span cursor);
 
+/* Continues with a snapshot from the cursor on, because the next entry cannot be applied alone. */
+void replica_pull_snapshot(struct replica *replica, struct log *log, struct span cursor);
+
 /* Reports that the checked data was malformed or did not fit in memory. A snapshot restarts. */
 void replica_not_applied(struct replica *replica, struct log *log);
 

@@ -42,9 +42,9 @@ static bool run_is_valid(struct span body, const struct log_entries *entries)
     return error == ERROR_OK && position == entries->last + 1;
 }
 
-/* Merges entries and returns how many. Stops early when out of memory. */
+/* Merges entries and returns how many. Stops at one that fails, with its *failure. */
 static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, struct span body,
-                          uint64_t skip)
+                          uint64_t skip, enum error *failure)
 {
     struct topic_entry entry;
     enum error error;
@@ -54,7 +54,8 @@ static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, 
             skip--;
             continue;
         }
-        if (topic_merge_entry(topics, log_writer, &entry) != ERROR_OK)
+        *failure = topic_merge_entry(topics, log_writer, &entry);
+        if (*failure != ERROR_OK)
             break;
         if (entry.is_identified)
             dedup_entry_received(topics, log_writer, &entry);
@@ -88,17 +89,28 @@ static void log_writer_advanced(struct topics *topics, struct log_writer *log_wr
     writes_log_advanced(topics, log_writer);
 }
 
+static struct span set_cursor(struct log_writer *log_writer, uint64_t position)
+{
+    struct writer writer;
+    writer_init(&writer, log_writer->cursor, CURSOR_BYTES);
+    writer_u64(&writer, position);
+    return span_of(log_writer->cursor, CURSOR_BYTES);
+}
+
 static void run_apply(struct topics *topics, struct log_writer *log_writer, struct span body,
                       const struct log_entries *entries, uint64_t skip)
 {
     struct replica *replica = &log_writer->replica;
     struct log_entries done = *entries;
     uint64_t before = replica->have;
-    uint64_t merged = run_merge(topics, log_writer, body, skip);
+    enum error failure = ERROR_OK;
+    uint64_t merged = run_merge(topics, log_writer, body, skip, &failure);
     done.last = before + merged;
     if (merged > 0)
         replica_applied(replica, &topics->log, &done);
-    if (done.last < entries->last) {
+    if (failure == ERROR_NO_SUCH_TOPIC) { /* a piece without its base; snapshots have whole values */
+        replica_pull_snapshot(replica, &topics->log, set_cursor(log_writer, replica->have));
+    } else if (done.last < entries->last) {
         replica_not_applied(replica, &topics->log); /* out of memory: pulled again */
         count(topics->context, COUNTER_log_rejected);
     }
@@ -229,11 +241,7 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
     sequencer_takeover_chunk_received(topics, log_writer);
     record_receipts(topics, log_writer, receipts, &after);
     receipts_note_gap(topics, snapshot.horizon_ms);
-    struct writer writer;
-    writer_init(&writer, log_writer->cursor, CURSOR_BYTES);
-    writer_u64(&writer, after);
-    replica_chunk_applied(replica, &topics->log, &snapshot,
-                          span_of(log_writer->cursor, CURSOR_BYTES));
+    replica_chunk_applied(replica, &topics->log, &snapshot, set_cursor(log_writer, after));
     log_writer_advanced(topics, log_writer, before);
     return ERROR_OK;
 }

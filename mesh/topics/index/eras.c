@@ -17,6 +17,11 @@ uint64_t eras_current(const struct topics *topics)
     return era_of(topics->term);
 }
 
+bool eras_has_begun_since(const struct topics *topics, uint64_t term)
+{
+    return era_of(term) < era_of(topics->term + 1);
+}
+
 void eras_begin(struct topics *topics)
 {
     topics->term |= (UINT64_C(1) << ERA_BITS) - 1;

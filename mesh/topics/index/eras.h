@@ -25,6 +25,9 @@
 /* Returns the era of the highest known term. It is at least 1; on the wire, 0 means "absent". */
 uint64_t eras_current(const struct topics *topics);
 
+/* Returns whether an era has begun since that term, so that members were lost or have returned. */
+bool eras_has_begun_since(const struct topics *topics, uint64_t term);
+
 /* Makes the next new term the first of an era. */
 void eras_begin(struct topics *topics);
 

@@ -1,6 +1,6 @@
 /* topic_merge.c - last-writer-wins merge.
  *
- * (M1) A topic's version only increases.
+ * (M1) A topic's version never decreases. At the same version, a value supersedes a removal.
  * (M2) Every entry except a history head is in the list of exactly one log writer, ordered by
  *      position, and that writer's log contains it. Superseded entries are in no list, so a
  *      snapshot of a log omits them.
@@ -273,10 +273,14 @@ static enum error allocate_entry(struct topics *topics, const struct topic_entry
 }
 
 /* Merges a piece, whose base value precedes it in the same log. If the base is absent, a later
- * version from another log has superseded it, and therefore the piece too. */
+ * version from another log has superseded it, and therefore the piece too. The exception is an
+ * expiry, which supersedes only the base: ERROR_NO_SUCH_TOPIC then asks for the whole value. */
 static enum error merge_piece(struct topics *topics, struct log_writer *log_writer,
                               const struct topic_entry *entry, struct topic *topic)
 {
+    if (topic != NULL && topic->type == TOPIC_ENTRY_REMOVED && topic->version.term == entry->term &&
+        topic->version.instance == entry->instance)
+        return ERROR_NO_SUCH_TOPIC;
     if (!topic_tree_has_value(topic) || !is_successor(&topic->version, entry) ||
         topic_tree_value(topic).bytes != entry->from ||
         topic_tree_value(topic).bytes + entry->value.bytes > TOPIC_VALUE_BYTES_MAX) {
@@ -320,6 +324,14 @@ static void replace_large_value(struct topics *topics, struct topic *topic,
     rest_free(topics, block, block_bytes);
 }
 
+/* Orders an entry and a topic that have the same version; see sequencer_expire. */
+static int break_tie(const struct topic_entry *entry, const struct topic *topic)
+{
+    if (entry->type == TOPIC_ENTRY_REMOVED)
+        return topic_tree_has_value(topic) ? -1 : 0;
+    return topic->type == TOPIC_ENTRY_REMOVED ? 1 : 0;
+}
+
 enum error topic_merge_entry(struct topics *topics, struct log_writer *log_writer,
                              const struct topic_entry *entry)
 {
@@ -337,6 +349,8 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
             ? topic_tree_find_message(&topics->tree, entry->path, &version)
             : topic_tree_find(&topics->tree, is_piece ? TOPIC_ENTRY_SET : entry->type, entry->path);
     int order = topic == NULL ? 1 : topic_version_compare(&version, &topic->version);
+    if (order == 0)
+        order = break_tie(entry, topic);
     if (entry->type == TOPIC_ENTRY_AGE && order != 0 && topic != NULL)
         eras_compare_age(topics, topic, entry->term);
     if (order == 0 && topic->log_writer != NULL)

@@ -54,7 +54,7 @@ static size_t expire_value(struct topics *topics, struct topic *topic)
     uint64_t now_ns = topics->context->now_ns;
     size_t write_work = (size_t)WRITE_WORK * topics->sequencers.count;
     bool is_own = sequencer_map_find(topics, topic->path_hash) == topics->own.instance;
-    if (is_own && sequencer_remove(topics, topic_tree_path(topic)) == ERROR_OK) {
+    if (is_own && sequencer_expire(topics, topic) == ERROR_OK) {
         count(topics->context, COUNTER_topics_expired);
         return write_work;
     }

@@ -88,7 +88,7 @@ static bool take_over_or_remove(struct topics *topics, struct topic *topic, enum
     if (!is_ours && !is_abandoned)
         return false;
     *error = is_ours && is_owner_gone && topic_tree_has_value(topic)
-                 ? sequencer_remove(topics, topic_tree_path(topic))
+                 ? sequencer_expire(topics, topic)
                  : adopt_entry(topics, topic);
     return true;
 }

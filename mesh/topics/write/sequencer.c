@@ -281,6 +281,18 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
     return write_keeping_ttl(topics, entry, set, expiry_index_left_ms(topics, topic));
 }
 
+/* A file that predates a forgotten removal is recognized by its term, but sequencer_expire may begin
+ * none. That is harmless if the file's version of the value ends no later than the expired one.
+ * Otherwise, the write that brings the end forward begins the term. */
+static bool shortens_lifetime(const struct topics *topics, const struct topic *topic,
+                              const struct topic_set *set)
+{
+    if (set->remove_with_session && topic->owner == NULL)
+        return true;
+    return set->ttl_ms != 0 && set->mode != TOPIC_SET_APPEND &&
+           (!expiry_index_has(topic) || set->ttl_ms < expiry_index_left_ms(topics, topic));
+}
+
 static void write_value(struct topics *topics, const struct topic *topic,
                         const struct topic_set *set, struct span body, struct topic_result *result)
 {
@@ -312,7 +324,9 @@ static void write_value(struct topics *topics, const struct topic *topic,
     }
     bool is_regained =
         topic != NULL && sequencer_map_has_regained(topics, set->path, topic->version.term);
-    topic_merge_next_version(topics, is_regained ? NULL : topic, &entry);
+    bool is_shortened = topic != NULL && shortens_lifetime(topics, topic, set) &&
+                        eras_has_begun_since(topics, topic->version.term);
+    topic_merge_next_version(topics, is_regained || is_shortened ? NULL : topic, &entry);
     enum error error = is_append ? write_append(topics, topic, &entry, set)
                                  : write_entry(topics, &entry, set, set->ttl_ms);
     if (error != ERROR_OK) {
@@ -424,5 +438,27 @@ enum error sequencer_remove(struct topics *topics, struct span path)
         return ERROR_NO_SUCH_TOPIC;
     struct topic_entry entry = {.type = TOPIC_ENTRY_REMOVED, .path = topic_tree_path(topic)};
     topic_merge_next_version(topics, NULL, &entry); /* a new term: see persist.forgotten */
+    return topic_merge_write(topics, &entry);
+}
+
+/* A new term would outrank what another side of a partition has written, or a cluster that this
+ * node has not reached since it started. The removal therefore takes the very next version, and
+ * yields to a value that has the same. If this node wrote the value in the current era, any other
+ * sequencer's writes are in a later one. */
+enum error sequencer_expire(struct topics *topics, const struct topic *topic)
+{
+    const struct topic_version *version = &topic->version;
+    bool is_latest =
+        version->instance == topics->own.instance && !eras_has_begun_since(topics, version->term);
+    if (is_latest || version->n == UINT64_MAX ||
+        !features_of_all(&topics->context->features, FEATURE_EXACT_EXPIRY))
+        return sequencer_remove(topics, topic_tree_path(topic));
+    if (sequencer_map_must_wait(topics, topic->path_hash))
+        return ERROR_CLUSTER_REPARTITION;
+    struct topic_entry entry = {.type = TOPIC_ENTRY_REMOVED,
+                                .path = topic_tree_path(topic),
+                                .term = version->term,
+                                .instance = version->instance,
+                                .n = version->n + 1};
     return topic_merge_write(topics, &entry);
 }

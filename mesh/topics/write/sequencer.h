@@ -26,6 +26,10 @@ void sequencer_set(struct topics *topics, const struct topic_set *set, struct sp
  * ERROR_LIMIT_REACHED nothing has changed. */
 enum error sequencer_remove(struct topics *topics, struct span path);
 
+/* The same for a value whose TTL or session has ended. The removal supersedes only this version,
+ * and none that was written where this node cannot see it. */
+enum error sequencer_expire(struct topics *topics, const struct topic *topic);
+
 /* Lets the topic outlive its owner, by rewriting its value unless it has changed in the
  * meantime. */
 void sequencer_clear_owner(struct topics *topics, const struct topic *topic);
