@@ -162,6 +162,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
         op_stream_writer_init(&durable->file.writers[channel], memory, salt);
         op_stream_reader_init(&durable->file.readers[channel], &emitter->store, salt);
     }
+    mark_expiry_init(durable);
     emitter->owner = durable;
     emitter->on_changed = on_changed;
     emitter->on_finished = on_finished;
@@ -194,6 +195,7 @@ void durable_destroy(struct durable **durable)
     chain_clear(&self->emitter->chains, &self->committing);
     chain_clear(&self->emitter->chains, &self->passing);
     chain_clear(&self->emitter->chains, &self->repeating);
+    mark_expiry_clear(self);
     slots_clear(&self->named);
     slots_clear(&self->logins);
     slots_clear(&self->peers);
@@ -359,6 +361,7 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     if (peer == NULL)
         return;
     peer->is_gone = peer->is_gone || is_permanent;
+    mark_expiry_node_gone(durable, instance, peer->is_gone);
     if (peer->is_gone)
         chain_clear(&durable->emitter->chains, &peer->out.ousts);
     if (!peer->is_member)

@@ -14,6 +14,7 @@
 #define WEFT_MESH_DURABLE_DURABLE_STATE_H
 
 #include "mesh/durable/durable.h"
+#include "mesh/durable/mark_expiry.h"
 #include "mesh/durable/op_stream.h"
 #include "mesh/emit/state.h"
 #include "proto/session_record.h"
@@ -291,6 +292,7 @@ struct durable {
     } sync;
 
     struct isolation isolation;
+    struct mark_expiry mark_expiry;
 
     struct {
         struct list unsaved;

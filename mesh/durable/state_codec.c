@@ -397,6 +397,8 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
     apply_ranges(store, &replica->inbox, op);
     uint32_t omitted = apply_entries(durable, &replica->inbox, reader, op);
     apply_marks(store->pool.memory, &replica->inbox.marks, op);
+    if (op->is_whole)
+        mark_expiry_request_sweep(durable);
     if (replica->inbox.capacity > RING_KEPT)
         inbox_shrink(store, &replica->inbox);
     named_mark_unsaved(durable, named);

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-/* Each restart of a node is a new origin. A mark is needed only while its origin may retransmit,
- * so this exceeds the nodes that emit to one receiver at the same time. */
+/* Each restart of a node is a new origin. The marks of departed ones expire
+ * (mesh/durable/mark_expiry.h), so this only has to exceed the nodes that emit at the same time. */
 enum { MARKS_MAX = 1024 };
 
 /* A retry is needed until its original can no longer come, which is a matter of seconds. */
@@ -43,6 +43,7 @@ bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, ui
     mark.is_new = seq > mark.seq || (is_continued && seq == mark.seq && mark.is_new);
     if (seq > mark.seq) {
         mark.seq = seq;
+        mark.expires_s = 0;
         mark.gap_to = mark.gap_to == 0 ? seq : mark.gap_to;
         mark.changed = ++marks->changes;
     }
@@ -67,6 +68,7 @@ void marks_raise(struct marks *marks, struct memory *memory, uint64_t origin, ui
     if (seq <= mark->seq)
         return;
     mark->seq = seq;
+    mark->expires_s = 0;
     mark->changed = ++marks->changes;
 }
 
@@ -98,6 +100,7 @@ void marks_add_retry(struct marks *marks, struct memory *memory, uint64_t origin
         marks->retry_capacity = capacity;
     }
     struct mark *mark = get_mark(marks, memory, origin);
+    mark->expires_s = 0;
     mark->retried = seq > mark->retried ? seq : mark->retried;
     marks->retries[marks->retry_count++] = (struct mark_retry){origin, seq, ++marks->changes};
 }
@@ -145,6 +148,54 @@ void marks_merge(struct marks *into, struct memory *memory, const struct marks *
         marks_raise(into, memory, from->all[at].origin, from->all[at].seq);
     for (uint32_t at = 0; at < from->retry_count; at++)
         marks_add_retry(into, memory, from->retries[at].origin, from->retries[at].seq);
+}
+
+struct mark *marks_find(struct marks *marks, uint64_t origin)
+{
+    uint32_t at = find_origin(marks, origin);
+    return at < marks->count ? &marks->all[at] : NULL;
+}
+
+/* Returns an array with the least capacity that doubling would have reached for `count` items. */
+static void *shrink_array(struct memory *memory, void *items, size_t item_bytes, uint32_t count,
+                          uint32_t *capacity)
+{
+    uint32_t needed = count == 0 ? 0 : 2;
+    while (needed < count)
+        needed *= 2;
+    if (needed == *capacity)
+        return items;
+    void *smaller = NULL;
+    if (needed > 0) {
+        smaller = memory_new(memory, MEMORY_INBOXES, needed * item_bytes);
+        if (smaller == NULL)
+            return items;
+        memcpy(smaller, items, count * item_bytes);
+    }
+    memory_free(memory, MEMORY_INBOXES, items, *capacity * item_bytes);
+    *capacity = needed;
+    return smaller;
+}
+
+void marks_expire(struct marks *marks, struct memory *memory, uint32_t now_s)
+{
+    uint32_t kept = 0;
+    for (uint32_t at = 0; at < marks->count; at++) {
+        if (marks->all[at].expires_s == 0 || marks->all[at].expires_s > now_s)
+            marks->all[kept++] = marks->all[at];
+    }
+    if (kept == marks->count)
+        return;
+    marks->count = kept;
+    kept = 0;
+    for (uint32_t at = 0; at < marks->retry_count; at++) {
+        if (find_origin(marks, marks->retries[at].origin) < marks->count)
+            marks->retries[kept++] = marks->retries[at];
+    }
+    marks->retry_count = kept;
+    marks->all = shrink_array(memory, marks->all, sizeof *marks->all, marks->count, &marks->capacity);
+    marks->retries = shrink_array(memory, marks->retries, sizeof *marks->retries, marks->retry_count,
+                                  &marks->retry_capacity);
 }
 
 void marks_clear(struct marks *marks, struct memory *memory)

@@ -14,6 +14,7 @@ struct mark {
     uint64_t retried; /* the highest among the retries */
     uint64_t changed; /* marks.changes when `seq` last rose */
     bool is_new;      /* the last marks_admit was true */
+    uint32_t expires_s; /* for marks_expire; 0: never. A new message from the origin resets it */
 };
 
 struct mark_retry {
@@ -66,6 +67,12 @@ void marks_open_gaps(struct marks *marks);
 
 /* Adds what that host has received. */
 void marks_merge(struct marks *into, struct memory *memory, const struct marks *from);
+
+/* Returns the origin's record, or NULL. */
+struct mark *marks_find(struct marks *marks, uint64_t origin);
+
+/* Removes the marks whose expires_s has passed, with their retries, and frees their memory. */
+void marks_expire(struct marks *marks, struct memory *memory, uint32_t now_s);
 
 void marks_clear(struct marks *marks, struct memory *memory);
 

@@ -1,0 +1,37 @@
+/* mark_expiry.h - removes the duplicate-detection marks (mesh/emit/marks.h) of departed nodes.
+ *
+ * A mark is needed while a message with that origin can arrive again. A node that knows of such a
+ * possibility *pins* the origin with a directory entry, which also reaches nodes that join later:
+ *
+ * - The origin has just left, and its last frames may be in transit.
+ * - It was declared dead, but may only be paused or cut off, and retransmit when it returns.
+ * - A session here has an unanswered level 2 message, whose retry will keep that origin.
+ *
+ * A sweep removes the marks of origins that are neither members nor pinned. Hosts and replicas each
+ * sweep their own copy, so nothing is replicated, and marks from files expire like any others.
+ * Memory: a record for each of this node's pins, in MEMORY_TABLES. */
+#ifndef WEFT_MESH_DURABLE_MARK_EXPIRY_H
+#define WEFT_MESH_DURABLE_MARK_EXPIRY_H
+
+#include "mesh/base/timer_wheel.h"
+
+struct durable;
+
+struct mark_expiry {
+    struct list pins; /* oldest first */
+    struct deadline timer;
+    uint32_t session_slot, named_slot; /* where the running sweep continues */
+    uint64_t work;                     /* that it has done */
+    bool needs_sweep;                  /* another one must follow */
+};
+
+void mark_expiry_init(struct durable *durable);
+void mark_expiry_clear(struct durable *durable);
+
+/* Pins a member that is gone. is_permanent: it has left or was replaced, and never returns. */
+void mark_expiry_node_gone(struct durable *durable, uint64_t instance, bool is_permanent);
+
+/* Schedules a sweep, because a session has arrived whose marks may name unknown nodes. */
+void mark_expiry_request_sweep(struct durable *durable);
+
+#endif
