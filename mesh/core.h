@@ -27,7 +27,7 @@ struct mesh {
     struct backlog backlog;
     struct drain drain;
     enum mesh_stage stage;
-    bool is_startup_over; /* it has been ready, and its files are confirmed */
+    bool is_startup_over;                  /* it has been ready, and its files are confirmed */
     uint64_t started_ns;                   /* when the stage became JOINING */
     uint64_t joined_ns;                    /* when the stage became SYNCING */
     uint64_t synced_ns;                    /* when the stage became EXPECTING */

@@ -3,16 +3,17 @@
 #include "mesh/durable/mark_expiry.h"
 
 #include "mesh/durable/durable_state.h"
+#include "mesh/emit/window.h"
 
 enum {
     LETTER_ORIGIN = 'o',
     PATH_BYTES = 9,
-    PIN_S = 30,     /* after a departure, or after a sweep has last seen a reason for the pin */
-    RETURN_S = 3600, /* a node that was declared dead may return within this time .. */
+    PIN_S = 30,        /* after a departure, or after a sweep has last seen a reason for the pin */
+    RETURN_S = 3600,   /* a node that was declared dead may return within this time .. */
     RETURNING_MAX = 8, /* .. unless so many have failed since, as with preemptible machines */
-    UNKNOWN_S = 3,  /* for gossip and the directory to report an origin that a mark names first */
+    UNKNOWN_S = 3,   /* for gossip and the directory to report an origin that a mark names first */
     RETRIES_S = 600, /* for a mark that has only retries; refusals have no real origin to ask for */
-    QUEUED_S = 300, /* after the inbox has last held a message from that origin */
+    QUEUED_S = 300,  /* after the inbox has last held a message from that origin */
     SLICE_WORK = 8192, /* sessions, marks and inbox entries: less than a millisecond */
     PAUSE_MIN_MS = 1000,
     PAUSE_MAX_MS = PIN_S * 1000 / 3, /* pins are made and renewed well before others expire */

@@ -193,9 +193,10 @@ void marks_expire(struct marks *marks, struct memory *memory, uint32_t now_s)
             marks->retries[kept++] = marks->retries[at];
     }
     marks->retry_count = kept;
-    marks->all = shrink_array(memory, marks->all, sizeof *marks->all, marks->count, &marks->capacity);
-    marks->retries = shrink_array(memory, marks->retries, sizeof *marks->retries, marks->retry_count,
-                                  &marks->retry_capacity);
+    marks->all =
+        shrink_array(memory, marks->all, sizeof *marks->all, marks->count, &marks->capacity);
+    marks->retries = shrink_array(memory, marks->retries, sizeof *marks->retries,
+                                  marks->retry_count, &marks->retry_capacity);
 }
 
 void marks_clear(struct marks *marks, struct memory *memory)

@@ -10,10 +10,10 @@
 struct mark {
     uint64_t origin, seq;
     uint64_t gap_from,
-        gap_to;       /* those in between never came here; gap_to 0: the next one sets it */
-    uint64_t retried; /* the highest among the retries */
-    uint64_t changed; /* marks.changes when `seq` last rose */
-    bool is_new;      /* the last marks_admit was true */
+        gap_to;         /* those in between never came here; gap_to 0: the next one sets it */
+    uint64_t retried;   /* the highest among the retries */
+    uint64_t changed;   /* marks.changes when `seq` last rose */
+    bool is_new;        /* the last marks_admit was true */
     uint32_t expires_s; /* for marks_expire; 0: never. A new message from the origin resets it */
 };
 

@@ -5,6 +5,7 @@ static const uint32_t introduced[] = {
     [2] = FEATURE_TOPIC_LIMITS,
     [3] = FEATURE_HISTORIES | FEATURE_PIECES | FEATURE_LENIENT_ACL,
     [4] = FEATURE_RECEIPTS | FEATURE_GRANTS | FEATURE_EMIT,
+    [5] = FEATURE_EXACT_EXPIRY | FEATURE_ORIGIN_PINS,
 };
 
 uint32_t features_of_version(const char *version)

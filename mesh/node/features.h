@@ -14,7 +14,9 @@ enum feature {
     FEATURE_LENIENT_ACL = 1 << 3,  /* skips unknown permissions instead of refusing the document */
     FEATURE_RECEIPTS = 1 << 4,     /* write deduplication, TTLs and amendments */
     FEATURE_GRANTS = 1 << 5,
-    FEATURE_EMIT = 1 << 6, /* emitted messages and named sessions */
+    FEATURE_EMIT = 1 << 6,          /* emitted messages and named sessions */
+    FEATURE_EXACT_EXPIRY = 1 << 15, /* a value supersedes a removal of the same version */
+    FEATURE_ORIGIN_PINS = 1 << 14,  /* registers the origins whose marks are still needed */
 };
 
 /* Sets of enum feature. */

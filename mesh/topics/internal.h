@@ -42,9 +42,9 @@ struct log_writer {
     uint64_t died_ns;
     uint64_t lost_ns;             /* 0: it will never return */
     uint64_t lost_era, lost_head; /* of this node, when it last declared the writer dead */
-    uint64_t returned_ns; /* when it, or this node, last came back from the dead; 0: never */
-    uint64_t pushed_ns;   /* when a push was last applied, other than just after a return */
-    uint64_t file_term; /* the highest term of the provisional file that this log is; 0: none */
+    uint64_t returned_ns;  /* when it, or this node, last came back from the dead; 0: never */
+    uint64_t pushed_ns;    /* when a push was last applied, other than just after a return */
+    uint64_t file_term;    /* the highest term of the provisional file that this log is; 0: none */
     bool has_offered_file; /* this member has reported a file while ours were provisional */
     enum collect_state collect;
     bool is_retired;     /* is leaving and no longer sequences: sequencer_handover.h */

@@ -108,7 +108,8 @@ static void run_apply(struct topics *topics, struct log_writer *log_writer, stru
     done.last = before + merged;
     if (merged > 0)
         replica_applied(replica, &topics->log, &done);
-    if (failure == ERROR_NO_SUCH_TOPIC) { /* a piece without its base; snapshots have whole values */
+    if (failure ==
+        ERROR_NO_SUCH_TOPIC) { /* a piece without its base; snapshots have whole values */
         replica_pull_snapshot(replica, &topics->log, set_cursor(log_writer, replica->have));
     } else if (done.last < entries->last) {
         replica_not_applied(replica, &topics->log); /* out of memory: pulled again */
@@ -349,14 +350,27 @@ static void chunk_send(struct topics *topics, uint64_t peer, uint64_t correlatio
     log_respond_chunk(log, peer, correlation, &snapshot, span_of(chunk, bytes));
 }
 
+/* The ring of a quiet log can outlast a tombstone in another log. A joiner that replayed it would
+ * receive the value without its removal, so it gets a snapshot of the current entries instead. */
+static bool must_skip_ring(const struct topics *topics, const struct message *message,
+                           struct log_pull *pull)
+{
+    return topics->persist.forgotten != 0 && log_head(&topics->log) > 1 &&
+           message->correlation != 0 &&
+           schema_decode(&log_pull_schema, message->fields, pull) == ERROR_OK &&
+           pull->writer == topics->own.instance && pull->have == 0;
+}
+
 enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
                                    const struct message *message)
 {
     struct log_pull pull;
-    struct replica *replica;
+    struct replica *replica = NULL;
     topic_quota_pull_received(topics, peer);
     enum pull_verdict verdict =
-        replica_set_pull_received(&topics->replicas, peer, message, &pull, &replica);
+        must_skip_ring(topics, message, &pull)
+            ? PULL_CHUNK
+            : replica_set_pull_received(&topics->replicas, peer, message, &pull, &replica);
     if (verdict != PULL_CHUNK)
         return verdict == PULL_REFUSED ? ERROR_INVALID_MESSAGE : ERROR_OK;
     if (pull.cursor.bytes != 0 && pull.cursor.bytes != CURSOR_BYTES)

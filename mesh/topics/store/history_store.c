@@ -180,14 +180,20 @@ void history_store_refresh_rule(const struct topics *topics, struct history *his
     history->authors = rule != NULL && rule->authors;
 }
 
+/* Logs arrive in any order, both at a joiner and at a node that has served apart from the others. */
+static bool may_lack_rule(const struct topics *topics, const struct history *history)
+{
+    return !sequencer_map_is_synced(topics) || (!history->retains && topics->sequencers.gained_all);
+}
+
 /* Returns whether the oldest message must stay beyond the rule's count: it is undelivered, or this
- * node is joining and may lack the rule. Without a rule, messages get a grace period, because a
+ * node may lack the rule. Without a rule, messages get a grace period, because a
  * publish can overtake the rule that precedes it. */
 static bool is_needed(const struct topics *topics, const struct history *history,
                       const struct topic *oldest)
 {
     return topic_version_compare(&oldest->version, &history->delivered.version) > 0 ||
-           (!sequencer_map_is_synced(topics) && history->count <= HISTORY_MESSAGES_MAX) ||
+           (may_lack_rule(topics, history) && history->count <= HISTORY_MESSAGES_MAX) ||
            (!history->retains && history->count <= GRACE_MESSAGES && is_in_grace(topics, oldest));
 }
 

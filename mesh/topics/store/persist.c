@@ -170,14 +170,16 @@ bool persist_restore(struct topics *topics, struct span block)
     return true;
 }
 
-/* Grant records stay: they are never removed, so an old file cannot resurrect one. */
+/* Grant records stay: they are never removed, so an old file cannot resurrect one. On a serving
+ * node, so do retention rules, or it would trim the histories before it has received them again. */
 static void drop_entries(struct topics *topics, struct log_writer *log_writer)
 {
     bool has_rule = false;
     struct topic *topic, *kept = NULL;
     while ((topic = kept == NULL ? log_writer->oldest : kept->newer) != NULL) {
         has_rule = has_rule || topic->type == TOPIC_ENTRY_RULE;
-        if (topic->type == TOPIC_ENTRY_GRANT)
+        if (topic->type == TOPIC_ENTRY_GRANT ||
+            (topic->type == TOPIC_ENTRY_RULE && topics->sequencers.is_open))
             kept = topic;
         else if (topic->type == TOPIC_ENTRY_MESSAGE || topic->type == TOPIC_ENTRY_FLOOR)
             history_merge_drop(topics, topic);
