@@ -25,6 +25,7 @@ struct disk {
     struct block *blocks;
     uint32_t count, capacity;
     bool is_full;
+    bool is_outdated; /* the node has discarded entries, so the file must be rewritten */
 };
 
 struct disk_topics {
@@ -100,6 +101,7 @@ static void rewrite(struct disk_topics *disks, struct disk *disk, struct mesh *m
     uint32_t place = 0;
     size_t bytes;
     disk_clear(disk);
+    disk->is_outdated = false;
     while ((bytes = mesh_persist_all(mesh, disks->room, &place)) > 0)
         append(disk, disks->room, bytes, false);
     place = 0;
@@ -132,7 +134,7 @@ void disk_topics_due(struct world *world, const struct event_queue_event *event)
     if (event->number != 0)
         return;
     disk_topics_flush(world, event->node);
-    if (!disk->is_full && random_below(random, REWRITE_ONE_IN) == 0)
+    if (!disk->is_full && (random_below(random, REWRITE_ONE_IN) == 0 || disk->is_outdated))
         rewrite(disks, disk, mesh);
     if (disk->count > 0)
         plan(world, event->node, 1 + random_below(random, SYNC_MOST_MS), disk->count);
@@ -155,7 +157,20 @@ void disk_topics_cut(struct world *world, uint32_t node)
     disk->count = kept;
 }
 
+void disk_topics_wipe(struct world *world, uint32_t node)
+{
+    disk_clear(&world->disk_topics->all[node]);
+}
+
 void disk_topics_fill(struct world *world, uint32_t node, bool is_full)
 {
     world->disk_topics->all[node].is_full = is_full;
+}
+
+void disk_topics_on_notice(void *disks, struct world *world, uint32_t node,
+                           const struct mesh_notice *notice)
+{
+    (void)world;
+    if (notice->code == NOTICE_TOPICS_OUTDATED)
+        ((struct disk_topics *)disks)->all[node].is_outdated = true;
 }

@@ -26,7 +26,14 @@ void disk_topics_flush(struct world *world, uint32_t node);
 /* Ends a node as a power cut does. */
 void disk_topics_cut(struct world *world, uint32_t node);
 
+/* Gives a stopped node an empty disk. */
+void disk_topics_wipe(struct world *world, uint32_t node);
+
 /* Makes a disk full, or no longer: the node can write nothing then. */
 void disk_topics_fill(struct world *world, uint32_t node, bool is_full);
+
+/* A watcher's callback: schedules a new file if the node reports that the old one is outdated. */
+void disk_topics_on_notice(void *disks, struct world *world, uint32_t node,
+                           const struct mesh_notice *notice);
 
 #endif

@@ -29,6 +29,10 @@ measure vanish --runs 300 # of 100, p99 is the slowest
 at_most "known to all after" p99 5000 "$table"
 measure vanish --nodes 10000 --alone --runs 10
 at_most "known to all after" p99 8000 "$table"
+for nodes in 3 6 16 100; do
+    measure outage --nodes "$nodes"
+    at_most "known to all after" max 10 "$table"
+done
 measure split --runs 20
 at_most " s " max 15 "$table"
 measure split --nodes 300 --runs 2

@@ -88,6 +88,10 @@ static const struct argp_option options[] = {
      "a backend grants and revokes channels, and publishes to users at changing nodes", 0},
     {"expiry", KEY_SUBJECT + SUBJECT_EXPIRY, NULL, 0,
      "clients set values with a TTL, and replace and erase messages, while nodes fail", 0},
+    {"churn", KEY_SUBJECT + SUBJECT_CHURN, NULL, 0,
+     "nodes are replaced, with late seeds, simultaneous starts, old volumes and reused addresses, "
+     "instead of --faults and --minutes",
+     0},
     {"limits", KEY_SUBJECT + SUBJECT_LIMITS, NULL, 0,
      "sessions may make few calls a second, and clients make more, at changing nodes", 0},
     {"emit", KEY_SUBJECT + SUBJECT_EMIT, NULL, 0,

@@ -207,6 +207,44 @@ static bool measure_vanish(const struct measure_options *options)
     return measure_ends(options, "host lost, silence", world_vanish);
 }
 
+static bool measure_one_outage(const struct measure_options *options, uint32_t nodes, uint32_t lost)
+{
+    struct samples known = {0};
+    bool is_over = true;
+    char what[64];
+    for (uint32_t run = 0; is_over && run < choose(options->runs, 20); run++) {
+        struct world *world = quiet_world(options, options->seed + run, nodes);
+        if (world == NULL) {
+            is_over = false;
+            break;
+        }
+        world_run_ms(world, random_below(&world->random[STREAM_PHASES], 3000));
+        uint64_t from_ns = world->now_ns;
+        for (uint32_t node = 0; node < lost; node++)
+            world_vanish(world, node);
+        is_over = settle(world);
+        samples_add(&known, (double)(world->now_ns - from_ns) / 1e9);
+        end_world(&world);
+    }
+    snprintf(what, sizeof what, "%" PRIu32 " lost, known to all after", lost);
+    samples_print(&known, what, "s");
+    return is_over;
+}
+
+/* Loses an eighth of the hosts at once, then a quarter, and so on up to all but one. */
+static bool measure_outage(const struct measure_options *options)
+{
+    uint32_t nodes = choose(options->nodes, 16), previous = 0;
+    bool is_over = true;
+    print_head("many hosts lost at once, silence", nodes, choose(options->runs, 20));
+    for (uint32_t eighths = 1; is_over && eighths <= 8; eighths++) {
+        uint32_t lost = eighths == 8 ? nodes - 1 : nodes * eighths / 8;
+        is_over = lost == previous || measure_one_outage(options, nodes, lost);
+        previous = lost;
+    }
+    return is_over;
+}
+
 /* ---- splits ----------------------------------------------------------------------------------*/
 
 /* Sides of a split. Nodes 0..2 are seeds of all others. */
@@ -437,6 +475,7 @@ static bool measure_idle(const struct measure_options *options)
 
 struct deaths {
     uint64_t told, nodes; /* views that say so; nodes of which the first said so */
+    uint64_t suspicions;  /* views that have suspected such a node */
     uint8_t *is_excused;  /* [node] */
     uint64_t *last_ns;    /* [node]: when any node last reported it */
 };
@@ -446,11 +485,14 @@ static void on_notice(void *state, struct world *world, uint32_t node,
 {
     struct deaths *deaths = state;
     (void)node;
-    if (notice->code != NOTICE_MEMBER || views_state(notice->texts[1]) != VIEW_DEAD)
+    if (notice->code != NOTICE_MEMBER)
         return;
     uint32_t of = world_node_named(world, notice->texts[0]);
     if (of == UINT32_MAX || deaths->is_excused[of] || !world_is_running(world, of) ||
         world->nodes[of].instance != notice->values[0])
+        return;
+    deaths->suspicions += views_state(notice->texts[1]) == VIEW_SUSPECT;
+    if (views_state(notice->texts[1]) != VIEW_DEAD)
         return;
     deaths->told++;
     if (deaths->last_ns[of] == 0 || world->now_ns - deaths->last_ns[of] > 30000 * MS)
@@ -510,6 +552,7 @@ static bool count_deaths(const struct measure_options *options, uint64_t seed, u
     else
         world_run_ms(world, TEN_MINUTES_MS);
     sum->told += deaths.told;
+    sum->suspicions += deaths.suspicions;
     sum->nodes += deaths.nodes;
     deaths_clear(&deaths);
     end_world(&world);
@@ -526,8 +569,8 @@ static bool measure_deaths(const struct measure_options *options, const char *wh
         is_over = count_deaths(options, options->seed + run, nodes, network, has_stalls, &sum);
     double node_s = (double)(nodes - (has_stalls ? STALLING_NODES : 0)) * runs * 600;
     printf("  %-34s %" PRIu64 " healthy nodes held dead in %.0f node-seconds, by %" PRIu64
-           " views: %.2f in a million\n",
-           what, sum.nodes, node_s, sum.told, (double)sum.nodes / node_s * 1e6);
+           " views: %.2f in a million; %" PRIu64 " suspicions\n",
+           what, sum.nodes, node_s, sum.told, (double)sum.nodes / node_s * 1e6, sum.suspicions);
     fflush(stdout);
     return is_over;
 }
@@ -565,9 +608,10 @@ static const struct {
     const char *what;
     bool (*run)(const struct measure_options *);
 } experiments[] = {
-    {"crash", measure_crash}, {"vanish", measure_vanish},   {"split", measure_split},
-    {"join", measure_join},   {"idle", measure_idle},       {"stall", measure_stall},
-    {"loss", measure_loss},   {"restart", measure_restart}, {"start", measure_start},
+    {"crash", measure_crash},   {"vanish", measure_vanish},   {"split", measure_split},
+    {"join", measure_join},     {"idle", measure_idle},       {"stall", measure_stall},
+    {"loss", measure_loss},     {"restart", measure_restart}, {"start", measure_start},
+    {"outage", measure_outage},
 };
 
 bool measure_is_known(const char *what)

@@ -6,13 +6,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define MEASURE_NAMES "crash, vanish, split, join, idle, stall, loss, restart or start"
+#define MEASURE_NAMES "crash, vanish, outage, split, join, idle, stall, loss, restart or start"
 
 struct measure_options {
     const char *what;
     uint64_t seed;
     uint32_t nodes, runs; /* 0: the experiment's own choice */
-    bool is_alone;        /* membership alone; in crash, vanish, split, idle the nodes know each
+    bool is_alone; /* membership alone; in crash, vanish, outage, split, idle the nodes know each
                              other */
 };
 

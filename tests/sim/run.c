@@ -15,6 +15,7 @@
 #include "tests/sim/check_members.h"
 #include "tests/sim/check_resumes.h"
 #include "tests/sim/check_sessions.h"
+#include "tests/sim/churn/autoscaler.h"
 #include "tests/sim/disk_topics.h"
 #include "tests/sim/disks.h"
 #include "tests/sim/workload.h"
@@ -154,14 +155,18 @@ static void play(struct run *run)
     } while (world->now_ns < run->end_ns && !world_has_failed(world));
 }
 
-static void take_stock(const struct run *run)
+static void count_events(const struct run *run)
 {
-    const struct world *world = run->world;
     struct run_result *result = run->result;
-    tally_finish(&result->tally, world, run->faults);
+    tally_finish(&result->tally, run->world, run->faults);
     workload_count(run->workload, &result->tally);
     result->tally.items[TALLY_LINK_FAILED] += run->links.failed;
     result->tally.items[TALLY_EXPIRED] += run->resumes.expired;
+    result->false_deaths = run->members.false_deaths;
+}
+
+static void take_stock(const struct world *world, struct run_result *result)
+{
     memcpy(result->failed_check, world->failed_check, sizeof result->failed_check);
     result->failed_at_s = (double)world->failed_ns / 1e9;
     result->events = world->steps;
@@ -169,7 +174,18 @@ static void take_stock(const struct run *run)
     result->virtual_s = (double)world->now_ns / 1e9;
     result->gossip_bytes = world->gossip_bytes;
     result->forward_bytes = world->forward_bytes;
-    result->false_deaths = run->members.false_deaths;
+}
+
+static struct world *churning_world(const struct run_options *options)
+{
+    struct world *world = world_new(options->seed, options->nodes + AUTOSCALER_SPARE_NODES);
+    world->subject = options->subject;
+    if (options->seed % 4 != 0) {
+        world->disk_topics = disk_topics_new(world->nodes_count);
+        world_watch(world, (struct world_watcher){.state = world->disk_topics,
+                                                  .on_notice = disk_topics_on_notice});
+    }
+    return world;
 }
 
 static struct world *world_of(const struct run_options *options)
@@ -192,15 +208,10 @@ static struct world *world_of(const struct run_options *options)
     return world;
 }
 
-void run_world(const struct run_options *options, struct run_result *result)
+static void run_storms(struct world *world, const struct run_options *options,
+                       struct run_result *result)
 {
-    double started_s = wall_now_s();
-    *result = (struct run_result){0};
-    struct run run = {.world = world_of(options), .result = result};
-    FILE *trace = options->trace == NULL ? NULL : fopen(options->trace, "w");
-    if (options->trace != NULL && trace == NULL)
-        fprintf(stderr, "weftsim: cannot write the trace to %s\n", options->trace);
-    run.world->trace = trace;
+    struct run run = {.world = world, .result = result};
     run.end_ns = run.world->now_ns + options->ms * MS;
     run.faults = faults_new(run.world, options->faults, options->is_swarm);
     check_members_init(&run.members, run.world, run.faults);
@@ -213,9 +224,7 @@ void run_world(const struct run_options *options, struct run_result *result)
     check_resumes_init(&run.resumes, run.world, run.faults, run.workload);
     tally_init(&result->tally, run.world);
     play(&run);
-    take_stock(&run);
-    if (trace != NULL && fclose(trace) != 0)
-        fprintf(stderr, "weftsim: the trace in %s is not complete\n", options->trace);
+    count_events(&run);
     check_members_clear(&run.members);
     check_incarnations_clear(&run.incarnations);
     check_links_clear(&run.links);
@@ -224,6 +233,25 @@ void run_world(const struct run_options *options, struct run_result *result)
     check_resumes_clear(&run.resumes);
     workload_destroy(&run.workload);
     faults_destroy(&run.faults);
-    world_destroy(&run.world);
+}
+
+void run_world(const struct run_options *options, struct run_result *result)
+{
+    double started_s = wall_now_s();
+    bool is_churn = options->subject == SUBJECT_CHURN;
+    struct world *world = is_churn ? churning_world(options) : world_of(options);
+    FILE *trace = options->trace == NULL ? NULL : fopen(options->trace, "w");
+    if (options->trace != NULL && trace == NULL)
+        fprintf(stderr, "weftsim: cannot write the trace to %s\n", options->trace);
+    world->trace = trace;
+    *result = (struct run_result){0};
+    if (is_churn)
+        autoscaler_run(world);
+    else
+        run_storms(world, options, result);
+    take_stock(world, result);
+    if (trace != NULL && fclose(trace) != 0)
+        fprintf(stderr, "weftsim: the trace in %s is not complete\n", options->trace);
+    world_destroy(&world);
     result->wall_s = wall_now_s() - started_s;
 }
