@@ -57,8 +57,8 @@ static bool has_waited(const struct mesh *mesh)
            mesh->context.now_ns - mesh->synced_ns >= config->topics_wait_ms * MS_NS;
 }
 
-/* Returns whether this node has the directory, the topics (with histories and grants) and the shared
- * configuration of all members that it knows now. */
+/* Returns whether this node has the directory, the topics (with histories and grants) and the
+ * shared configuration of all members that it knows now. */
 static bool has_cluster_state(const struct mesh *mesh)
 {
     return directory_is_synced(mesh->directory) && topics_are_synced(mesh->topics) &&

@@ -450,6 +450,14 @@ void member_state_probe_failed(struct membership *membership, uint32_t slot, uin
     add_own_evidence(membership, slot, incarnation, false);
 }
 
+void member_state_absent(struct membership *membership, uint32_t slot)
+{
+    member_history_add(membership, slot, &(struct member_verdict){.event = VERDICT_UNANSWERED});
+    add_own_evidence(membership, slot, members_entry(&membership->members, slot).incarnation,
+                     false);
+    suspicion_shorten(membership, slot);
+}
+
 void member_state_refused(struct membership *membership, uint32_t slot)
 {
     member_history_add(membership, slot, &(struct member_verdict){.event = VERDICT_REFUSED});

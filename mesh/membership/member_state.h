@@ -33,4 +33,7 @@ void member_state_declare_dead(struct membership *membership, uint32_t slot, con
 /* Marks a member dead without disseminating it, because this node's knowledge is out of date. */
 void member_state_forget(struct membership *membership, uint32_t slot);
 
+/* Suspects a member that stayed silent throughout a roll call, with the shortest timeout. */
+void member_state_absent(struct membership *membership, uint32_t slot);
+
 #endif

@@ -65,11 +65,8 @@ static void suspect_absent(struct membership *membership)
     const struct members *members = &membership->members;
     for (uint32_t slot = members_next(members, MEMBER_NONE); slot != MEMBER_NONE;
          slot = members_next(members, slot)) {
-        if (!is_absent(members, slot) || !members_is_live(members, slot))
-            continue;
-        member_history_add(membership, slot, &(struct member_verdict){.event = VERDICT_UNANSWERED});
-        member_state_probe_failed(membership, slot, members_entry(members, slot).incarnation);
-        suspicion_shorten(membership, slot);
+        if (is_absent(members, slot) && members_is_live(members, slot))
+            membership->roll_call.on_absent(membership, slot);
     }
     if (next_helper(members, members->self) != MEMBER_NONE)
         local_health_reset(&membership->health); /* its probes did not fail for its own slowness */

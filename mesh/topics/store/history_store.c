@@ -180,7 +180,8 @@ void history_store_refresh_rule(const struct topics *topics, struct history *his
     history->authors = rule != NULL && rule->authors;
 }
 
-/* Logs arrive in any order, both at a joiner and at a node that has served apart from the others. */
+/* Logs arrive in any order, both at a joiner and at a node that has served apart from the
+ * others. */
 static bool may_lack_rule(const struct topics *topics, const struct history *history)
 {
     return !sequencer_map_is_synced(topics) || (!history->retains && topics->sequencers.gained_all);

@@ -281,9 +281,9 @@ static enum error write_append(struct topics *topics, const struct topic *topic,
     return write_keeping_ttl(topics, entry, set, expiry_index_left_ms(topics, topic));
 }
 
-/* A file that predates a forgotten removal is recognized by its term, but sequencer_expire may begin
- * none. That is harmless if the file's version of the value ends no later than the expired one.
- * Otherwise, the write that brings the end forward begins the term. */
+/* A file that predates a forgotten removal is recognized by its term, but sequencer_expire may
+ * begin none. That is harmless if the file's version of the value ends no later than the expired
+ * one. Otherwise, the write that brings the end forward begins the term. */
 static bool shortens_lifetime(const struct topics *topics, const struct topic *topic,
                               const struct topic_set *set)
 {
