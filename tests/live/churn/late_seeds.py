@@ -1,5 +1,5 @@
-"""late_seeds.py - nodes that reach the running cluster late are ready only with its state, and their
-old files remove nothing that is newer."""
+"""late_seeds.py - nodes that reach the running cluster late are ready only with its state, and
+their old files remove nothing that is newer."""
 
 import asyncio
 import signal

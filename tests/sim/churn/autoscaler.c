@@ -169,7 +169,7 @@ static void scale_up(struct autoscaler *scaler, uint32_t count)
     settle(world);
     for (uint32_t node = 0; node < world->nodes_count; node++) {
         if (world_is_running(world, node))
-            check_contents_verify(&scaler->contents, &scaler->caller, node, "old-data");
+            check_contents_verify(&scaler->contents, &scaler->caller, node, "volumes");
     }
     while (scaler->joiners_count > 0)
         check_remains_emit(&scaler->remains, &scaler->caller,

@@ -13,15 +13,18 @@ enum {
     EXPIRY_MS = 3000, /* around its deadline, a value may or may not exist */
 };
 
-static void write_topic(struct caller *caller, enum kind kind, const struct schema *schema,
+/* Returns whether the write was executed. A node that was declared dead can have one refused by the
+ * fence of mesh/topics/index/eras.h, and that one must leave no trace. */
+static bool write_topic(struct caller *caller, enum kind kind, const struct schema *schema,
                         const void *fields, struct span body)
 {
     struct topic_result result = {0};
     const struct message *answer = caller_call(caller, kind, schema, fields, body);
     if (schema_decode(&topic_result_schema, answer->fields, &result) != ERROR_OK ||
-        result.code != ERROR_OK)
+        (result.code != ERROR_OK && result.code != ERROR_CLUSTER_REPARTITION))
         world_fail(caller->world, "churn", "a write fails with %s",
                    error_name((enum error)result.code));
+    return result.code == ERROR_OK;
 }
 
 static void change_value(struct check_contents *check, struct caller *caller)
@@ -29,20 +32,20 @@ static void change_value(struct check_contents *check, struct caller *caller)
     struct random *random = &caller->world->random[STREAM_TOPICS];
     uint64_t index = random_below(random, CHECK_CONTENTS_PATHS), way = random_below(random, 4);
     const char path[] = {'v', '/', (char)('a' + index), '\0'};
-    struct expected_value *value = &check->values[index];
-    *value = (struct expected_value){0};
-    if (way == 0) {
-        write_topic(caller, KIND_REMOVE, &topic_remove_schema,
-                    &(struct topic_remove){.selector = span_text(path)}, (struct span){0});
-        return;
-    }
+    const struct topic_remove removal = {.selector = span_text(path)};
     const struct topic_set set = {
         .path = span_text(path), .type = VALUE_BINARY, .ttl_ms = way == 1 ? TTL_MS : 0};
-    value->number = ++check->written;
-    write_topic(caller, KIND_SET, &topic_set_schema, &set,
-                span_of(&value->number, sizeof value->number));
-    value->expires_ns = set.ttl_ms == 0 ? 0 : caller->world->now_ns + TTL_MS * MS_NS;
-    world_note(caller->world, "%s is %" PRIu64 ", TTL %" PRIu64, path, value->number, set.ttl_ms);
+    uint64_t number = way == 0 ? 0 : ++check->written;
+    bool is_executed = way == 0 ? write_topic(caller, KIND_REMOVE, &topic_remove_schema, &removal,
+                                              (struct span){0})
+                                : write_topic(caller, KIND_SET, &topic_set_schema, &set,
+                                              span_of(&number, sizeof number));
+    if (!is_executed)
+        return;
+    check->values[index] = (struct expected_value){
+        .number = number,
+        .expires_ns = set.ttl_ms == 0 ? 0 : caller->world->now_ns + TTL_MS * MS_NS};
+    world_note(caller->world, "%s is %" PRIu64 ", TTL %" PRIu64, path, number, set.ttl_ms);
 }
 
 void check_contents_change(struct check_contents *check, struct caller *caller, uint32_t node)
@@ -55,8 +58,9 @@ void check_contents_change(struct check_contents *check, struct caller *caller, 
         (void)caller_call(caller, KIND_KEEP, &topic_rule_schema, &rule, (struct span){0});
     for (int i = 0; i < CHANGES; i++)
         change_value(check, caller);
-    for (int i = 0; i < MESSAGES; i++, check->published++)
-        write_topic(caller, KIND_SET, &topic_set_schema, &message, span_text("hello"));
+    for (int i = 0; i < MESSAGES; i++)
+        check->published +=
+            write_topic(caller, KIND_SET, &topic_set_schema, &message, span_text("hello"));
     caller_close(caller);
 }
 

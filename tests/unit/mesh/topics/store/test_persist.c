@@ -151,3 +151,41 @@ Test(persist, a_file_that_is_older_than_forgotten_removals_is_not_used)
     client = cluster_open(0, NULL, NULL);
     cr_assert_eq(pubsub_fetch(client, "gone", value), 0, "it is not brought back elsewhere");
 }
+
+/* Node 1 has the first version in its file, and lets it expire before it reaches node 0. The next
+ * write has the same version as that removal. */
+static void expire_behind_cut(struct topic_set first, struct topic_set next, const char *expected)
+{
+    char value[64];
+    first.path = next.path = span_text("status");
+    first.type = next.type = VALUE_STRING;
+    cluster_start(0);
+    uint32_t client = cluster_open(0, NULL, NULL);
+    cr_assert_eq(pubsub_set_as(client, &first, "old").code, ERROR_OK);
+    size_t bytes = save_all(0);
+    cr_assert_eq(pubsub_set_as(client, &next, "new").code, ERROR_OK);
+    struct cluster_node *late = &cluster_nodes[1];
+    const struct mesh_input clocks = {.now_ns = cluster_now_ns, .wall_ms = UINT64_MAX / 2};
+    late->is_cut_off = true;
+    late->mesh = mesh_new(&late->config);
+    cr_assert(mesh_restore(late->mesh, &clocks, span_of(room, bytes)));
+    cluster_wait_ms(5000);
+    cr_assert_eq(cluster_count(1, COUNTER_topics_expired), 1);
+    cluster_heal(1);
+    cluster_wait_ms(10000);
+    for (uint32_t node = 0; node < 2; node++) {
+        cr_assert_eq(pubsub_fetch(cluster_open(node, NULL, NULL), "status", value), 1);
+        cr_assert_str_eq(value, expected);
+    }
+}
+
+Test(persist, the_expiry_of_an_old_version_spares_the_next_one)
+{
+    expire_behind_cut((struct topic_set){.ttl_ms = 60000}, (struct topic_set){0}, "new");
+}
+
+Test(persist, the_expiry_of_an_old_version_spares_an_appended_one)
+{
+    expire_behind_cut((struct topic_set){.ttl_ms = 60000},
+                      (struct topic_set){.mode = TOPIC_SET_APPEND}, "oldnew");
+}
