@@ -71,10 +71,10 @@ static void update_sync_stage(struct mesh *mesh)
     bool is_first = mesh->few_next_ns == 0;
     if (is_first && directory_is_synced(mesh->directory))
         topics_joined(mesh->topics); /* not earlier: the session directory comes first */
-    enum mesh_stage stage = has_cluster_state(mesh) ? MESH_EXPECTING : MESH_SYNCING;
-    if (stage == mesh->stage)
+    bool is_synced = has_cluster_state(mesh);
+    if (is_synced == (mesh->stage == MESH_EXPECTING))
         return;
-    mesh->stage = stage;
+    mesh->stage = is_synced ? MESH_EXPECTING : MESH_SYNCING;
     if (is_first) {
         mesh->synced_ns = mesh->context.now_ns;
         mesh->few_next_ns = mesh->context.now_ns + FEW_FIRST_NS;

@@ -357,11 +357,11 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
 
 void durable_node_gone(struct durable *durable, uint64_t instance, bool is_permanent)
 {
+    mark_expiry_node_gone(durable, instance, is_permanent);
     struct durable_peer *peer = durable_peer_of(durable, instance);
     if (peer == NULL)
         return;
     peer->is_gone = peer->is_gone || is_permanent;
-    mark_expiry_node_gone(durable, instance, peer->is_gone);
     if (peer->is_gone)
         chain_clear(&durable->emitter->chains, &peer->out.ousts);
     if (!peer->is_member)
