@@ -8,6 +8,7 @@ enum {
     /* One per period: 4.5 s by default. With up to 3.5 s until a first probe fails and 1.5 s of
      * suspicion, the loss is known within 10 s. */
     ROUNDS = 9,
+    CORRELATION = 1,     /* below the numbers of probes, so that no ACK completes one */
     ABSENT_MIN = 2,      /* the other members confirm the loss of a single one */
     SUSPECTED_SHARE = 8, /* with fewer than an eighth lost, enough helpers and observers remain */
 };
@@ -42,7 +43,6 @@ static uint32_t next_helper(const struct members *members, uint32_t slot)
 static void ping_absent(struct membership *membership)
 {
     const struct members *members = &membership->members;
-    uint64_t number = membership->roll_call.number;
     uint32_t helper = members_random(members, &membership->random);
     for (uint32_t slot = members_next(members, MEMBER_NONE); slot != MEMBER_NONE;
          slot = members_next(members, slot)) {
@@ -53,10 +53,10 @@ static void ping_absent(struct membership *membership)
             .target_incarnation = members_entry(members, slot).incarnation,
             .budget_ms = membership_config(membership)->period_ms,
         };
-        gossip_send_plain(membership, slot, KIND_SWIM_NEWS, number, &(struct gossip_swim){0});
+        gossip_send_plain(membership, slot, KIND_SWIM_NEWS, CORRELATION, &(struct gossip_swim){0});
         helper = next_helper(members, helper);
         if (helper != MEMBER_NONE)
-            gossip_send_plain(membership, helper, KIND_SWIM_PING_REQUEST, number, &request);
+            gossip_send_plain(membership, helper, KIND_SWIM_PING_REQUEST, CORRELATION, &request);
     }
 }
 
@@ -76,12 +76,12 @@ static void run_round(struct deadline *due)
 {
     struct membership *membership = due->owner;
     struct roll_call *call = &membership->roll_call;
-    if (call->number == 0 || membership_is_leaving(membership) ||
+    if (!call->is_running || membership_is_leaving(membership) ||
         count_absent(&membership->members) < ABSENT_MIN) {
-        call->number = 0;
+        call->is_running = false;
     } else if (call->rounds++ == ROUNDS) {
         suspect_absent(membership);
-        call->number = 0;
+        call->is_running = false;
     } else {
         ping_absent(membership);
         membership_set_deadline(membership, due, run_round,
@@ -94,7 +94,7 @@ void roll_call_start(struct membership *membership)
 {
     struct members *members = &membership->members;
     struct roll_call *call = &membership->roll_call;
-    if (call->number != 0 || members_live(members) <= ABSENT_MIN ||
+    if (call->is_running || members_live(members) <= ABSENT_MIN ||
         !member_links_is_full_mesh(membership))
         return;
     for (uint32_t slot = members_next(members, MEMBER_NONE); slot != MEMBER_NONE;
@@ -106,7 +106,7 @@ void roll_call_start(struct membership *membership)
             peer->is_absent = is_called;
     }
     call->rounds = 0;
-    call->number = probe_number(membership);
+    call->is_running = true;
     membership_set_deadline(membership, &call->deadline, run_round, membership->context->now_ns);
 }
 
@@ -126,6 +126,6 @@ void roll_call_heard(struct membership *membership, uint32_t slot)
 
 void roll_call_cancel(struct membership *membership)
 {
-    membership->roll_call.number = 0;
+    membership->roll_call.is_running = false;
     timer_wheel_cancel(membership->context->deadlines, &membership->roll_call.deadline);
 }

@@ -20,7 +20,7 @@ struct roll_call {
     void (*on_absent)(struct membership *membership, uint32_t slot); /* receives the result */
     struct deadline deadline;
     uint32_t rounds; /* of pings so far */
-    uint64_t number; /* their correlation; 0: no roll call is running */
+    bool is_running;
 };
 
 /* Starts a roll call, unless one is running. */
