@@ -30,6 +30,7 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 24, window, UINT, OPTIONAL, UINT16_MAX),
     FIELD(client_hello, 25, closes_at_limit, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 26, previous, ID, OPTIONAL, 0),
+    FIELD(client_hello, 28, takes_addresses, BOOL, OPTIONAL, 0),
 };
 SCHEMA(client_hello);
 
@@ -59,6 +60,7 @@ SCHEMA(client_welcome);
 FIELDS(client_refused) = {
     FIELD(client_refused, 1, code, UINT, REQUIRED, UINT16_MAX),
     FIELD(client_refused, 2, text, TEXT, OPTIONAL, TEXT_BYTES_MAX),
+    FIELD(client_refused, 3, retry_after_ms, UINT, OPTIONAL, UINT32_MAX),
     FIELD(client_refused, 4, reason, UINT, OPTIONAL, UINT8_MAX),
 };
 SCHEMA(client_refused);

@@ -48,6 +48,7 @@ struct client_hello {
     bool returns_at_once;  /* the client reconnects as soon as its connection is lost */
     bool takes_pieces;     /* the client understands `from` in UPDATE */
     bool takes_deltas;     /* the client understands `base_term` in UPDATE */
+    bool takes_addresses;  /* the client wants a PONG with the nodes' addresses when one joins */
     struct span name;      /* at most one session of the principal has it; empty: none */
     bool is_fresh;         /* with a name: discards the existing session */
     uint32_t expiry_s;     /* with a name: lifetime without a connection; above 0, it is durable */
@@ -89,6 +90,7 @@ struct client_refused {
     uint8_t reason; /* NO_SUCH_SESSION: the enum close_reason of a GOODBYE that the client missed */
     uint16_t code;  /* enum error */
     struct span text;
+    uint32_t retry_after_ms; /* ACCESS_DENIED: no handler could decide; 0: the denial is final */
 };
 
 /* KIND_GRANT, in both directions: cumulative acknowledgment and flow-control credit.

@@ -30,7 +30,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (23, "will_delay_s", "uint", False, False, 4294967295),
         (24, "window", "uint", False, False, 65535),
         (25, "closes_at_limit", "bool", False, False, 0),
-        (26, "previous", "id", False, False, 0)],
+        (26, "previous", "id", False, False, 0),
+        (28, "takes_addresses", "bool", False, False, 0)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),
@@ -54,6 +55,7 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
     "client_refused": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024),
+        (3, "retry_after_ms", "uint", False, False, 4294967295),
         (4, "reason", "uint", False, False, 255)],
     "property": [
         (1, "key", "text", True, False, 128),
@@ -185,7 +187,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (4, "instance", "uint", False, False, 18446744073709551615),
         (5, "n", "uint", False, False, 18446744073709551615),
         (6, "count", "uint", False, False, 4294967295),
-        (10, "number", "uint", False, False, 18446744073709551615)],
+        (10, "number", "uint", False, False, 18446744073709551615),
+        (11, "is_final", "bool", False, False, 0)],
     "topic_fetch": [
         (1, "selector", "text", True, False, 1024),
         (2, "limit", "uint", False, False, 4294967295),

@@ -80,6 +80,7 @@ export const TABLES = {
         '24 window uint 65535',
         '25 closes_at_limit bool',
         '26 previous id',
+        '28 takes_addresses bool',
     ],
     client_welcome: [
         '1 version! uint 255',
@@ -105,6 +106,7 @@ export const TABLES = {
     client_refused: [
         '1 code! uint 65535',
         '2 text text 1024',
+        '3 retry_after_ms uint 4294967295',
         '4 reason uint 255',
     ],
     property: [
@@ -253,6 +255,7 @@ export const TABLES = {
         '5 n uint',
         '6 count uint 4294967295',
         '10 number uint',
+        '11 is_final bool',
     ],
     topic_fetch: [
         '1 selector! text 1024',
