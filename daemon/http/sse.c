@@ -451,6 +451,9 @@ struct api_error sse_open(struct sse_stream *stream, struct io_context *io,
             span_text("Last-Event-ID must be the last id of an earlier stream"));
     if (client->last_id.bytes > 0) /* all that follows what the id names */
         stream->last = UINT32_MAX;
+    /* The id does not cover values, so topics that were removed meanwhile get no `gone`. */
+    if (client->last_id.bytes > 0 && stream->selectors.count > 0)
+        bytebuf_printf(&stream->out, "event: reset\ndata:\n\n");
     stream->session = local_session_open(io, &options);
     if (stream->session == NULL)
         return api_routes_error(ERROR_OVERLOADED,

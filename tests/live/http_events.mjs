@@ -1,7 +1,7 @@
 // http_events.mjs - the event stream of the HTTP API in a real browser's EventSource: it goes on by
 // itself when its node is killed, and misses no message.
 import assert from 'node:assert/strict';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import test from 'node:test';
@@ -9,6 +9,8 @@ import { openBrowser } from './_browser.mjs';
 import { skip, until, withMesh } from './_mesh.mjs';
 
 const CHROMIUM = '/usr/bin/chromium', MESSAGES = 200;
+const GUIDE = readFileSync(new URL('../../docs/guides/http-api.md', import.meta.url), 'utf8');
+const [EXAMPLE] = GUIDE.match(/const prices = new Map[^`]*/);
 if (!existsSync(CHROMIUM)) skip('chromium is not installed');
 
 /** A balancer: gives each connection to the first node that takes it. */
@@ -48,10 +50,15 @@ test('an EventSource misses no message when its node is killed', () => withMesh(
             source.addEventListener('ready', () => { window.isReady = true; });
             source.onmessage = event => got.push(JSON.parse(event.data).value)`);
         await page.until('window.isReady');
+        await Promise.all([weft.set('prices/tea', 4), weft.set('prices/ended', 5)]);
+        await page.run(`${EXAMPLE}; window.shown = prices`);
+        await page.until('shown.size === 2');
         for (let i = 0; i < MESSAGES; i++) {
             if (i === MESSAGES / 2) await a.end('SIGKILL');
             await until(() => weft.publish(`chat/${i % 3}`, i).then(() => true, () => false));
         }
+        await weft.remove('prices/ended');
+        await page.until('[...shown.keys()].join() === "prices/tea"');
         await page.until(`new Set(got).size === ${MESSAGES}`);
         const got = await page.run('got.join()');
         assert.deepEqual(got.split(',').map(Number).sort((x, y) => x - y),

@@ -47,6 +47,20 @@ def streams_miss_no_message_over_a_lost_connection(mesh):
                "a removed topic is named")
 
 
+def a_resumed_stream_begins_with_reset(mesh):
+    a, b = two(mesh)
+    for path in ("prices/tea", "prices/ended"):
+        Api(a).ok("set", path=path, value=path)
+    stream = Stream(a, "selector=prices/**").wait_ready()
+    stream.close()
+    check("reset" not in [name for name, _, _ in stream.events], "a new stream has none")
+    wait_until(lambda: Api(b).get("fetch?selector=prices/**")[1]["total"] == 2, "b has both")
+    Api(b).ok("remove", selector="prices/ended")
+    again = Stream(b, "selector=prices/**&selector=news", stream.last_id()).wait_ready()
+    check([name for name, _, _ in again.events] == ["reset", "message", "ready"] and
+          again.values() == ["prices/tea"], f"then only what still exists: {again.events}")
+
+
 def no_message_is_repeated_when_access_returns(mesh):
     a = start(mesh, "a", *OPEN, "--set", "auth.chain=anonymous", "--set",
               "auth.anonymous_roles=member,backend", "--set",
@@ -166,7 +180,8 @@ def each_message_comes_once_over_many_connections(mesh):
     call.ok("remove", selector="chat/2")
     wait_until(lambda: stream.events[-1][0] == "gone", "a path is removed")
     again = Stream(a, query, stream.last_id()).wait_ready()
-    check([name for name, _, _ in again.events] == ["ready"], f"nothing is new: {again.events}")
+    check([name for name, _, _ in again.events] == ["reset", "ready"],
+          f"nothing is new: {again.events}")
 
 
 def an_id_of_a_mesh_that_is_gone_tells_of_the_loss(mesh):
@@ -175,7 +190,7 @@ def an_id_of_a_mesh_that_is_gone_tells_of_the_loss(mesh):
     stream = Stream(a, "selector=chat/**").wait_ready()
     Api(a).ok("publish", path="chat/1", value=1)
     stream.wait(1, "a message")
-    for wanted in (["missed", "ready"], ["ready"]):
+    for wanted in (["reset", "missed", "ready"], ["reset", "ready"]):
         stream = Stream(other, "selector=chat/**", stream.last_id()).wait_ready()
         check([name for name, _, _ in stream.events] == wanted, f"{stream.events}")
 
@@ -284,6 +299,7 @@ if __name__ == "__main__":
                each_message_comes_once_over_many_connections,
                an_id_of_a_mesh_that_is_gone_tells_of_the_loss,
                no_message_is_repeated_when_access_returns,
+               a_resumed_stream_begins_with_reset,
                wrong_streams_are_refused_whole,
                the_last_id_may_be_in_the_query,
                an_event_source_retries_after_temporary_errors,
