@@ -546,7 +546,9 @@ struct api_error api_routes_error_of(const struct message *reply)
     case KIND_TOPIC:
         if (schema_decode(&topic_result_schema, reply->fields, &of.topic) != ERROR_OK)
             break;
-        return api_routes_error(of.topic.code, of.topic.text);
+        failure = api_routes_error(of.topic.code, of.topic.text);
+        failure.is_final = of.topic.is_final;
+        return failure;
     case KIND_TOPICS:
         if (schema_decode(&topic_rows_schema, reply->fields, &of.rows) != ERROR_OK)
             break;

@@ -48,6 +48,7 @@ struct api_error {
     enum error code;
     struct span errmsg; /* empty: the code's default message */
     bool may_have_run;
+    bool is_final;           /* no retry can resolve this OUTCOME_UNKNOWN */
     uint32_t retry_after_ms; /* 0: not known */
     uint32_t line, column;   /* of a syntax error in a filter; 0: none */
 };

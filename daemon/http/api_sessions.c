@@ -295,7 +295,7 @@ static void complete_call(struct api_request *call, const struct message *messag
         send_message(call);
         return;
     }
-    if (should_retry(call, error.code)) {
+    if (!error.is_final && should_retry(call, error.code)) {
         call->is_uncertain = call->is_uncertain || error.code == ERROR_OUTCOME_UNKNOWN;
         remove_inflight(call);
         if (sessions->retries.first == NULL)

@@ -88,7 +88,9 @@ const char *dedup_bind(struct topic_set *set, struct span principal, struct span
 
 static bool refuse(struct topic_result *result, enum error code, const char *text)
 {
-    *result = (struct topic_result){.code = (uint16_t)code, .text = span_text(text)};
+    /* A missing receipt does not come back, so every retry would get the same answer. */
+    *result = (struct topic_result){
+        .code = (uint16_t)code, .text = span_text(text), .is_final = code == ERROR_OUTCOME_UNKNOWN};
     return false;
 }
 
