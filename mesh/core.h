@@ -14,6 +14,12 @@
 #include "mesh/shared_config/shared_config.h"
 #include "mesh/topics/topics.h"
 
+/* The sweep over the session slots that sends clients the nodes' addresses (report.c). */
+struct announcement {
+    struct deadline deadline;
+    uint32_t slot, slots, left;
+};
+
 struct mesh {
     struct memory birth; /* accounts for this struct only, which contains the context's allocator */
     struct context context;
@@ -24,6 +30,7 @@ struct mesh {
     struct services *services;
     struct topics *topics;
     struct shared_config *shared;
+    struct announcement announcement;
     struct backlog backlog;
     struct drain drain;
     enum mesh_stage stage;

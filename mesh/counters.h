@@ -69,6 +69,7 @@
       "Durable sessions, and sessions with a will, that have no replica or await adoption.")       \
     X(wills_emitted, "Wills that this node emitted.")                                              \
     X(wills_denied, "Wills that were due but not permitted or not valid.")                         \
+    X(addresses_announced, "Address lists sent to connected clients because a member joined.")     \
     X(drain_cut, "Requests aborted because drain.limit expired.")                                  \
     X(updates_merged, "Topic updates conflated with an older queued update.")                      \
     X(subscriptions_ended, "Subscriptions ended to relieve a full queue.")                         \

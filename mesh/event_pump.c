@@ -1,6 +1,7 @@
 /* event_pump.c - the order in which modules receive member and session events. */
 #include "mesh/event_pump.h"
 
+#include "mesh/report.h"
 #include "mesh/requests/missing_topics.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
@@ -55,7 +56,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
         services_node_joined(mesh->services, event->instance, span_text(member->name),
                              span_text(member->zone));
         shared_config_members_joined(mesh->shared, event->instance);
-        mesh->has_new_addresses = true;
+        report_members_changed(mesh, true);
         break;
     case MEMBER_EVENT_SUSPECTED: /* a suspected member is still served and used */
     case MEMBER_EVENT_REFUTED:
@@ -68,7 +69,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
         topics_member_lost(mesh->topics, event->instance, false);
         services_node_gone(mesh->services, event->instance, EVENT_MEMBER_FAILED);
         shared_config_members_gone(mesh->shared, event->instance);
-        mesh->has_new_addresses = true;
+        report_members_changed(mesh, false);
         break;
     case MEMBER_EVENT_LEFT:
     case MEMBER_EVENT_REPLACED:
@@ -79,7 +80,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
                            event->kind == MEMBER_EVENT_LEFT ? EVENT_MEMBER_LEFT
                                                             : EVENT_MEMBER_REPLACED);
         shared_config_members_gone(mesh->shared, event->instance);
-        mesh->has_new_addresses = true;
+        report_members_changed(mesh, false);
         break;
     case MEMBER_EVENT_HELD_DEAD:
         topics_declared_dead(mesh->topics);

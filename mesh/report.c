@@ -9,6 +9,11 @@
 enum {
     /* As many addresses as a client can use when its node is lost. Those of 300 nodes fit. */
     ADDRESSES_BYTES_MAX = 64 * 1024,
+    /* Announcements are paced, so that a join does not delay requests: 100,000 sessions take 4 s,
+     * or longer if the list has more than 1 KiB. */
+    ANNOUNCE_STEP_MS = 10,
+    ANNOUNCE_STEP_SESSIONS = 256,
+    ANNOUNCE_STEP_BYTES = 256 * 1024,
 };
 
 static bool is_live(const struct member *member)
@@ -65,6 +70,39 @@ void report_addresses(struct mesh *mesh)
     struct span encoded = span_of(groups, bytes - writer.left);
     if (sessions_set_addresses(mesh->sessions, encoded, own_bytes) == ERROR_OK)
         mesh->has_new_addresses = false;
+}
+
+static void schedule_announcement(struct mesh *mesh)
+{
+    timer_wheel_set(mesh->context.deadlines, &mesh->announcement.deadline,
+                    mesh->context.now_ns + ANNOUNCE_STEP_MS * MS_NS);
+}
+
+static void announce_addresses(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    struct announcement *sweep = &mesh->announcement;
+    size_t bytes = 0;
+    report_addresses(mesh);
+    for (int i = 0; i < ANNOUNCE_STEP_SESSIONS && bytes < ANNOUNCE_STEP_BYTES && sweep->left > 0;
+         i++, sweep->left--) {
+        sweep->slot = (sweep->slot + 1) % sweep->slots;
+        bytes += sessions_send_addresses(mesh->sessions, sessions_at(mesh->sessions, sweep->slot));
+    }
+    if (sweep->left > 0)
+        schedule_announcement(mesh);
+}
+
+void report_members_changed(struct mesh *mesh, bool has_joined)
+{
+    struct announcement *sweep = &mesh->announcement;
+    mesh->has_new_addresses = true;
+    if (has_joined) /* it continues where it is, so that frequent joins starve no session */
+        sweep->left = sweep->slots = sessions_used(mesh->sessions);
+    if (timer_wheel_is_set(&sweep->deadline) || sessions_used(mesh->sessions) == 0)
+        return;
+    sweep->deadline = deadline_make(announce_addresses, mesh);
+    schedule_announcement(mesh);
 }
 
 void report_status(struct mesh *mesh)

@@ -8,6 +8,11 @@
 /* Updates the list of node addresses that sessions send to their clients, if it has changed. */
 void report_addresses(struct mesh *mesh);
 
+/* Schedules that update after a change of membership. If a member has joined, connected clients
+ * then receive the list. Losses are not announced: a node that is cut off would make its clients
+ * forget the very nodes that they need next. */
+void report_members_changed(struct mesh *mesh, bool has_joined);
+
 /* Refreshes the node status that the services read. */
 void report_status(struct mesh *mesh);
 

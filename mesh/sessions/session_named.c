@@ -72,6 +72,7 @@ static void take_login(struct sessions *sessions, struct session *session, struc
     session->supports_pieces = login->supports_pieces;
     session->supports_deltas = login->supports_deltas;
     session->can_move = login->can_move;
+    session->takes_addresses = login->takes_addresses;
     session->has_cookie = login->has_cookie;
     session->returns_at_once = login->returns_at_once;
     session->received_seq = session->acknowledged_seq = session->unacknowledged_bytes = 0;

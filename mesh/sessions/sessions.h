@@ -99,6 +99,7 @@ struct session {
     bool supports_deltas;     /* its client retains large values, and applies deltas to them */
     uint8_t transport;        /* enum mesh_transport; see transport_traits_of */
     bool can_move;            /* its client supports failover to other nodes */
+    bool takes_addresses;     /* its client wants those of members that join */
     bool returns_at_once;     /* its client reconnects as soon as its connection is lost */
     bool closes_at_limit;     /* as in HELLO */
     bool has_cookie;          /* it logged in with a cookie, which each connection resends */
@@ -185,6 +186,10 @@ struct sessions;
 /* Creates the table. on_timer is session_lifecycle_due, which is in a higher layer. */
 struct sessions *sessions_new(struct context *context, deadline_fn *on_timer);
 void sessions_destroy(struct sessions **sessions);
+
+/* Sends the nodes' addresses if the slot has a connected client that wants them. Returns their
+ * size, or 0 if nothing was sent. It never closes the session. */
+size_t sessions_send_addresses(struct sessions *sessions, struct session *session);
 
 /* Copies the addresses for WELCOME and REFUSED: groups of node_address, beginning with own_bytes
  * for this node. ERROR_LIMIT_REACHED leaves the old ones. */
