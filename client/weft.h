@@ -112,7 +112,8 @@ WEFT_EXPORT const char *weft_error_sentence(enum weft_error error);
 WEFT_EXPORT bool weft_may_have_run(enum weft_error error);
 
 /* Returns how many ms the client should back off because its session exceeds the node's rate limit,
- * or 0. Call it after a call has completed with WEFT_LIMIT_REACHED. */
+ * or 0. Call it after a call has completed with WEFT_LIMIT_REACHED. After a login has failed with
+ * WEFT_ACCESS_DENIED, it is above 0 if no authentication handler could decide. */
 WEFT_EXPORT uint32_t weft_retry_after_ms(const struct weft_client *client);
 
 /* Why a session ended. */
@@ -285,7 +286,7 @@ struct weft_options {
      * other node is known. */
     uint32_t silence_ms;
     uint32_t in_flight_max;   /* requests and commands, sent and received; 0: 65536 */
-    uint32_t queue_bytes_max; /* limit of the send queue; 0: 16 MiB */
+    uint32_t queue_bytes_max; /* limit of the send queue, without responses; 0: 16 MiB */
     uint32_t grant_messages;  /* flow control: messages the node may send ahead; 0: 2048 */
     uint32_t grant_bytes;     /* and their bytes; 0: 2 MiB */
     weft_opened_fn *opened;
@@ -468,8 +469,9 @@ WEFT_EXPORT enum weft_error weft_handle(struct weft_client *client, const char *
                                         weft_request_fn *callback, weft_registered_fn *registered,
                                         void *user);
 
-/* Stops serving exactly that path. The library rejects requests that are still in transit. Returns
- * WEFT_OK, WEFT_INVALID_PATH, WEFT_INVALID_ARGUMENT (no such handler) or WEFT_LIMIT_REACHED. */
+/* Stops serving exactly that path at once. The library rejects requests that are still in transit;
+ * weft_stop_handler serves them. Returns WEFT_OK, WEFT_INVALID_PATH, WEFT_INVALID_ARGUMENT (no such
+ * handler) or WEFT_LIMIT_REACHED. */
 WEFT_EXPORT enum weft_error weft_unhandle(struct weft_client *client, const char *path);
 
 /* Like weft_handle, but blocks until the node replies, for up to the client's request_timeout_ms.

@@ -136,6 +136,14 @@ WEFT_EXPORT enum weft_error weft_handle_with_wait(struct weft_client *client, co
 /* Stops a direct handler. Returns the same as weft_unhandle. */
 WEFT_EXPORT enum weft_error weft_unhandle_direct(struct weft_client *client, const char *path);
 
+/* Stops a handler gracefully: unlike after weft_unhandle, it serves what is in transit. Once the
+ * node has confirmed, the handler is removed and `stopped` (may be NULL) is called with WEFT_OK and
+ * the handler's `user`. It is not called if the client closes or weft_unhandle is called first.
+ * Returns the same as weft_unhandle, or WEFT_SESSION_CLOSED. */
+WEFT_EXPORT enum weft_error weft_stop_handler(struct weft_client *client,
+                                              enum weft_handler_kind kind, const char *path,
+                                              weft_registered_fn *stopped);
+
 /* Queries every node's handler statistics: in `nodes`, rows with counts, for weft_next_handler.
  * Arguments and errors are those of the commands in weft.h. */
 WEFT_EXPORT enum weft_error weft_handler_stats(struct weft_client *client, uint32_t timeout_ms,

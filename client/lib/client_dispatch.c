@@ -88,6 +88,15 @@ static void dispatch_emit(struct weft_client *client, const struct message *mess
         reject_unknown(client, message);
 }
 
+/* Keeps the addresses of MOVE, which are needed all the more if the move fails. */
+static void on_move(struct weft_client *client, struct span addresses)
+{
+    if (client->reading_from != SLOT_CURRENT)
+        return;
+    session_learn_addresses(client, addresses);
+    migration_begin(client);
+}
+
 static void receive_pack(struct weft_client *client, const struct message *message);
 
 static void dispatch_numbered(struct weft_client *client, const struct message *message)
@@ -152,7 +161,7 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
         dispatch_reply(client, message);
         break;
     case KIND_MOVE:
-        migration_begin(client, message->body);
+        on_move(client, message->body);
         break;
     default:
         dispatch_emit(client, message);
@@ -241,9 +250,13 @@ static void receive_pack(struct weft_client *client, const struct message *messa
     reading.client = NULL;
 }
 
-static void on_pong(struct weft_client *client)
+/* Handles PONG. One with a body announces new members, which may shorten the idle timeout. */
+static void on_pong(struct weft_client *client, struct span addresses)
 {
-    if (client->keepalive.is_pinged)
+    if (client->state != CLIENT_OPEN)
+        return;
+    session_learn_addresses(client, addresses);
+    if (client->keepalive.is_pinged || addresses.bytes > 0)
         keepalive_begin(client);
 }
 
@@ -265,7 +278,7 @@ static void dispatch_control(struct weft_client *client, const struct message *m
         (void)send_buffer_put(&client->connection.buffer, NULL, NULL, KIND_PONG,
                               message->correlation, (struct span){0});
     else if (message->kind == KIND_PONG)
-        on_pong(client);
+        on_pong(client, message->body);
     else if (message->kind == KIND_CREDIT)
         on_grant(client, message);
     else if (message->kind == KIND_WELCOME && client->state == CLIENT_GREETING)
@@ -456,6 +469,8 @@ void client_dispatch_poll(struct weft_client *client)
         poll_former(client);
     if (client->is_destroyed)
         return;
+    if (client->dialer.parked_count > 0)
+        session_poll_parked(client);
     if (client->state == CLIENT_RESOLVING)
         session_on_resolved(client);
     if (client->state == CLIENT_DIALING) {

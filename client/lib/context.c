@@ -80,7 +80,7 @@ static void wake_resolving(struct weft_context *context)
     resolver_on_readable(context->resolver);
     for (struct list_node *node = context->clients.first; node != NULL; node = node->next) {
         struct weft_client *client = CONTAINER_OF(node, struct weft_client, link);
-        if (client->state == CLIENT_RESOLVING)
+        if (client->state == CLIENT_RESOLVING || client->dialer.parked_count > 0)
             reactor_make_ready(context, client);
     }
 }

@@ -97,7 +97,18 @@ static struct handler *handler_numbered(const struct handlers *handlers, uint64_
     return NULL;
 }
 
-/* Handles the reply to REGISTER, or to UNREGISTER, which has no handler. */
+static void remove_handler(struct handlers *handlers, uint32_t at)
+{
+    free(handlers->items[at].path);
+    free(handlers->items[at].keys);
+    free(handlers->items[at].data.bytes);
+    handlers->count--;
+    handlers->cached_fields = 0;
+    memmove(&handlers->items[at], &handlers->items[at + 1],
+            (handlers->count - at) * sizeof *handlers->items);
+}
+
+/* Handles the reply to REGISTER or UNREGISTER. */
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
     struct weft_client *client = slot->client;
@@ -105,6 +116,13 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     slot_table_release(&client->slots, slot);
     if (handler == NULL)
         return;
+    if (handler->is_stopping) { /* an error means that the node did not have it */
+        const struct handler stopped = *handler;
+        remove_handler(&client->handlers, (uint32_t)(handler - client->handlers.items));
+        if (stopped.registered != NULL)
+            stopped.registered(client, WEFT_OK, client_text(span_text("")), stopped.user);
+        return;
+    }
     handler->is_answered = true;
     handler->answer = (enum weft_error)reply->code;
     if (handler->registered != NULL)
@@ -128,14 +146,17 @@ static bool send_registration(struct weft_client *client, enum kind kind, struct
     struct slot *slot = calls_send_untimed(client, SLOT_REGISTRATION, on_reply, kind,
                                            &registration_schema, &registration, data);
     if (slot != NULL)
-        slot->of.handler = is_new ? handler->number : 0;
+        slot->of.handler = handler->number;
     return slot != NULL;
 }
 
 void handlers_register_all(struct weft_client *client)
 {
-    for (uint32_t i = 0; i < client->handlers.count; i++)
-        (void)send_registration(client, KIND_REGISTER, &client->handlers.items[i]);
+    for (uint32_t i = 0; i < client->handlers.count; i++) {
+        struct handler *handler = &client->handlers.items[i];
+        (void)send_registration(client, handler->is_stopping ? KIND_UNREGISTER : KIND_REGISTER,
+                                handler);
+    }
 }
 
 void handlers_on_unregister(struct weft_client *client, const struct message *message)
@@ -146,7 +167,7 @@ void handlers_on_unregister(struct weft_client *client, const struct message *me
         return;
     uint32_t at =
         find_index(&client->handlers, (enum handler_kind)decoded.kind, decoded.path, &is_found);
-    if (!is_found)
+    if (!is_found || client->handlers.items[at].is_stopping)
         return;
     struct handler *handler = &client->handlers.items[at];
     handler->is_answered = true;
@@ -188,17 +209,6 @@ static bool insert_handler(struct handlers *handlers, uint32_t at, struct handle
     handlers->count++;
     handlers->cached_fields = 0;
     return true;
-}
-
-static void remove_handler(struct handlers *handlers, uint32_t at)
-{
-    free(handlers->items[at].path);
-    free(handlers->items[at].keys);
-    free(handlers->items[at].data.bytes);
-    handlers->count--;
-    handlers->cached_fields = 0;
-    memmove(&handlers->items[at], &handlers->items[at + 1],
-            (handlers->count - at) * sizeof *handlers->items);
 }
 
 enum weft_error handlers_add(struct weft_client *client, const char *path, const char *keys,
@@ -324,6 +334,29 @@ enum weft_error handlers_remove(struct weft_client *client, enum handler_kind ki
         !send_registration(client, KIND_UNREGISTER, &client->handlers.items[at]))
         return WEFT_LIMIT_REACHED;
     remove_handler(&client->handlers, at);
+    return WEFT_OK;
+}
+
+enum weft_error weft_stop_handler(struct weft_client *client, enum weft_handler_kind kind,
+                                  const char *path, weft_registered_fn *stopped)
+{
+    struct span normal;
+    bool is_found;
+    if (!arguments_normalize_path(path, &normal))
+        return last_error_path(client, path);
+    if (client->state == CLIENT_CLOSED || client->is_closing)
+        return WEFT_SESSION_CLOSED;
+    uint32_t at = find_index(&client->handlers, (enum handler_kind)kind, normal, &is_found);
+    if (!is_found || client->handlers.items[at].is_stopping)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "there is no running handler at '%.100s'", path);
+    struct handler handler = client->handlers.items[at];
+    handler.number = ++client->handlers.last_number; /* a reply to REGISTER no longer finds it */
+    handler.is_stopping = true;
+    handler.registered = stopped;
+    if (client_is_in_session(client) && !send_registration(client, KIND_UNREGISTER, &handler))
+        return WEFT_LIMIT_REACHED;
+    client->handlers.items[at] = handler;
     return WEFT_OK;
 }
 

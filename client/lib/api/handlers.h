@@ -35,6 +35,7 @@ struct handler {
     } of;
     weft_registered_fn *registered;
     void *user;
+    bool is_stopping; /* it serves until UNREGISTER is answered; `registered` reports that */
     bool is_answered; /* the current node has answered the registration */
     enum weft_error answer;
 };

@@ -94,6 +94,8 @@ void topics_on_result(struct weft_client *client, const struct message *message)
         .version = {decoded.term, decoded.instance, decoded.n},
         .removed = decoded.count,
     };
+    if (decoded.is_final)
+        write_retry_mark_final(slot);
     topics_end_write(slot, &result);
 }
 

@@ -52,6 +52,7 @@ struct write {
     enum weft_error error;
     char *errmsg;      /* of that error; may be NULL */
     bool is_abandoned; /* it ends with that error, without another attempt */
+    bool is_final;     /* the cluster has no record of the earlier attempts */
     slot_reply_fn *on_reply;
     weft_topic_result_fn *callback;
     void *user;
@@ -289,9 +290,15 @@ static void on_attempt_result(struct weft_client *client, const struct weft_topi
                               void *user)
 {
     struct write *write = user;
-    if (is_transient(write, result->error)) {
+    /* If all earlier attempts were refused, their records are not needed: the write starts over. */
+    bool starts_over = write->is_final && write->attempts > 1 && !is_uncertain(write);
+    if (is_transient(write, result->error) && (starts_over || !write->is_final)) {
         uint64_t due_ns = reactor_now_ns() + pause_ns(write);
-        record_error(write, result->error, result->text);
+        write->is_final = false;
+        if (starts_over)
+            write->attempts = 0;
+        else
+            record_error(write, result->error, result->text);
         begin_waiting(write);
         schedule_sending(client->write_retry,
                          due_ns > client->retry_ns ? due_ns : client->retry_ns);
@@ -300,6 +307,12 @@ static void on_attempt_result(struct weft_client *client, const struct weft_topi
     } else {
         fail_write(write, write->error);
     }
+}
+
+void write_retry_mark_final(const struct slot *slot)
+{
+    if (slot->of.topic == on_attempt_result)
+        ((struct write *)slot->user)->is_final = true;
 }
 
 /* ---- sending ---- */

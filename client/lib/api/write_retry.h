@@ -18,6 +18,9 @@ bool write_retry_applies(const struct weft_client *client, const struct call *ca
 enum weft_error write_retry_add(struct weft_client *client, const struct call *call,
                                 weft_topic_result_fn *callback);
 
+/* Notes that no retry can resolve the OUTCOME_UNKNOWN with which this call is about to end. */
+void write_retry_mark_final(const struct slot *slot);
+
 /* Queues the unsent and lost writes in order, after WELCOME. Runs no callback. */
 void write_retry_on_open(struct weft_client *client);
 

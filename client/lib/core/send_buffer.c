@@ -46,7 +46,8 @@ struct send_tail {
 struct send_block {
     struct send_block *next;
     size_t used, capacity;
-    uint32_t numbered; /* how many of its messages have a number */
+    uint32_t numbered;     /* how many of its messages have a number */
+    size_t response_bytes; /* of its responses, about */
     struct send_tail tail;
     bool is_secret;        /* it has credentials, and is wiped before it is freed */
     atomic_int references; /* the buffer, and libzmq while it sends */
@@ -124,11 +125,24 @@ void send_buffer_acknowledge(struct send_buffer *buffer, uint64_t received)
         unacked_pop(buffer);
 }
 
+static size_t sum_responses(const struct send_block *block)
+{
+    size_t bytes = 0;
+    for (; block != NULL; block = block->next)
+        bytes += block->response_bytes;
+    return bytes;
+}
+
 bool send_buffer_has_space(const struct send_buffer *buffer, size_t bytes)
 {
     size_t unacked =
         buffer->unacked_bytes > UNACKED_FREE_BYTES ? buffer->unacked_bytes - UNACKED_FREE_BYTES : 0;
-    return bytes <= buffer->bytes_max && buffer->bytes + unacked <= buffer->bytes_max - bytes;
+    if (bytes > buffer->bytes_max)
+        return false;
+    size_t used = buffer->bytes + unacked, limit = buffer->bytes_max - bytes;
+    return used <= limit ||
+           used - limit <= sum_responses(buffer->first) +
+                               (unacked > 0 ? sum_responses(buffer->unacked_first) : 0);
 }
 
 static void start_frame(struct send_block *block)
@@ -139,6 +153,7 @@ static void start_frame(struct send_block *block)
     envelope_encode(&envelope, &writer);
     block->used = ENVELOPE_CLIENT_BYTES;
     block->numbered = 0;
+    block->response_bytes = 0;
     block->tail = (struct send_tail){.kind = 0};
     block->is_secret = false;
     block->next = NULL;
@@ -201,6 +216,8 @@ static void block_commit(struct send_buffer *buffer, struct send_block *block, u
                          size_t bytes)
 {
     block->used += bytes;
+    if (kind == KIND_RESPONSE || kind == KIND_RESPONSES)
+        block->response_bytes += bytes;
     block->tail.kind = 0;
     block->numbered += kind_is_numbered(kind);
     block->is_secret = block->is_secret || kind_is_secret(kind);
@@ -282,6 +299,8 @@ static bool put_joined(struct send_buffer *buffer, struct span fields, uint8_t k
     tail->number = correlation;
     length_write(block->bytes + tail->at + MESSAGE_BODY_BYTES_AT, tail->body_bytes);
     buffer->bytes += block->used - before;
+    if (kind == KIND_RESPONSE)
+        block->response_bytes += block->used - before;
     return true;
 }
 

@@ -49,7 +49,9 @@ void send_buffer_acknowledge(struct send_buffer *buffer, uint64_t received);
 void send_buffer_rewind(struct send_buffer *buffer, uint64_t received);
 
 /* Returns whether a message of about this size is within the limit. Unacknowledged messages count,
- * except for the amount that the node may receive before it acknowledges. */
+ * except for the amount that the node may receive before it acknowledges. Responses do not count,
+ * so that a handler with many of them queued can still make calls. Credit limits them instead,
+ * because a GRANT leaves only after the responses before it. */
 bool send_buffer_has_space(const struct send_buffer *buffer, size_t bytes);
 
 /* Appends a message; schema and fields are NULL for a kind without fields. Returns false, with

@@ -57,7 +57,7 @@ struct slot {
         weft_result_fn *result;
         weft_topic_result_fn *topic;
         weft_topics_fn *topics;
-        uint64_t handler;      /* REGISTRATION: handler number; 0: UNREGISTER */
+        uint64_t handler;      /* REGISTRATION: handler number */
         uint64_t subscription; /* SUBSCRIPTION: entry number or tag; 0: UNSUBSCRIBE */
         uint64_t correlation;  /* INCOMING, LOGIN: the node's number for it */
     } of;

@@ -326,6 +326,7 @@ void servers_learn_begin(struct servers *servers)
     uint32_t kept = 0, next = 0, current = 0;
     for (uint32_t i = 0; i < servers->count; i++) {
         struct server *server = &servers->list[i];
+        server->was_advertised = server->was_advertised || server->is_advertised;
         server->is_advertised = false;
         if (i != servers->current && !server->is_given) {
             free(server->address);
@@ -342,6 +343,14 @@ void servers_learn_begin(struct servers *servers)
     servers->current = current;
 }
 
+uint32_t servers_find(const struct servers *servers, const char *address)
+{
+    uint32_t at = 0;
+    while (at < servers->count && strcmp(servers->list[at].address, address) != 0)
+        at++;
+    return at;
+}
+
 void servers_learn(struct servers *servers, struct span address)
 {
     if (address.bytes == 0)
@@ -349,14 +358,10 @@ void servers_learn(struct servers *servers, struct span address)
     char *copy = address_from((const char *)address.data, address.bytes, SERVERS_DEFAULT_PORT);
     if (copy == NULL)
         return;
-    for (uint32_t i = 0; i < servers->count; i++) {
-        if (strcmp(servers->list[i].address, copy) == 0) {
-            servers->list[i].is_advertised = true;
-            free(copy);
-            return;
-        }
-    }
-    if (servers->count >= SERVERS_MAX)
+    uint32_t at = servers_find(servers, copy);
+    if (at < servers->count)
+        servers->list[at].is_advertised = true;
+    if (at < servers->count || servers->count >= SERVERS_MAX)
         free(copy);
     else if (servers_add(servers, copy, false))
         servers->list[servers->count - 1].is_advertised = true;
@@ -370,8 +375,9 @@ static uint32_t wait_ms_of(const struct servers *servers, uint64_t random)
         return servers->is_return ? (uint32_t)(random % SERVERS_RETURN_MS) : 0;
     uint32_t doublings = servers->rounds < 8 ? servers->rounds - 1 : 7;
     uint32_t most = (uint32_t)SERVERS_BACKOFF_MS << doublings;
-    if (most > SERVERS_BACKOFF_MAX_MS)
-        most = SERVERS_BACKOFF_MAX_MS;
+    uint32_t limit = servers->is_moving ? SERVERS_MOVING_BACKOFF_MAX_MS : SERVERS_BACKOFF_MAX_MS;
+    if (most > limit)
+        most = limit;
     return most / 2 + (uint32_t)(random % (most / 2 + 1));
 }
 
@@ -456,35 +462,36 @@ static void shuffle_range(struct servers *servers, uint32_t first, uint32_t end,
     }
 }
 
-/* Moves the configured addresses before the advertised ones. Returns how many there are. */
-static uint32_t put_given_first(struct servers *servers)
+enum rank { RANK_GIVEN, RANK_ADVERTISED, RANK_DEPARTED };
+
+static enum rank rank_of(const struct server *server)
 {
-    uint32_t given = 0;
-    for (uint32_t i = 0; i < servers->count; i++) {
-        if (servers->list[i].is_given)
-            swap_servers(servers, i, given++);
-    }
-    return given;
+    if (server->was_advertised && !server->is_advertised)
+        return RANK_DEPARTED;
+    return server->is_given ? RANK_GIVEN : RANK_ADVERTISED;
 }
 
-static uint32_t find_server(const struct servers *servers, const char *address)
+/* Gathers the addresses of a rank from `first` on, in random order. Returns where they end. */
+static uint32_t place_rank(struct servers *servers, enum rank rank, uint32_t first, uint64_t random)
 {
-    uint32_t at = 0;
-    while (servers->list[at].address != address)
-        at++;
-    return at;
+    uint32_t end = first;
+    for (uint32_t i = first; i < servers->count; i++) {
+        if (rank_of(&servers->list[i]) == rank)
+            swap_servers(servers, i, end++);
+    }
+    shuffle_range(servers, first, end, random);
+    return end;
 }
 
 void servers_restart(struct servers *servers, bool is_stopping, uint64_t random)
 {
     const char *address = servers_current(servers);
-    uint32_t given = put_given_first(servers);
-    shuffle_range(servers, 0, given, random);
-    shuffle_range(servers, given, servers->count, ~random);
-    uint32_t at = find_server(servers, address);
+    uint32_t given = place_rank(servers, RANK_GIVEN, 0, random);
+    (void)place_rank(servers, RANK_ADVERTISED, given, ~random);
+    uint32_t at = servers_find(servers, address);
     struct server lost = servers->list[at];
     if (is_stopping) {
-        uint32_t last = (lost.is_given && !lost.is_advertised ? given : servers->count) - 1;
+        uint32_t last = (at < given && !lost.is_advertised ? given : servers->count) - 1;
         memmove(&servers->list[at], &servers->list[at + 1], (last - at) * sizeof lost);
         servers->list[last] = lost;
     } else {
@@ -494,12 +501,14 @@ void servers_restart(struct servers *servers, bool is_stopping, uint64_t random)
     servers->rounds = 0;
     servers->next = 0;
     servers->is_return = true;
+    servers->is_home_first = !is_stopping;
+    servers->is_moving = false;
     servers->current = 0;
 }
 
 void servers_shuffle(struct servers *servers, uint64_t random)
 {
-    shuffle_range(servers, 0, put_given_first(servers), random);
+    (void)place_rank(servers, RANK_GIVEN, 0, random);
     servers->rounds = 0;
     servers->next = 0;
     servers->current = 0;

@@ -1,6 +1,7 @@
 /* servers.h - the server list: failover order, reconnect backoff and CURVE keys.
  * Configured addresses come before those that nodes advertise, because one of them may be a load
- * balancer, which alone knows which nodes should get clients. */
+ * balancer, which alone knows which nodes should get clients. Those of nodes that have left the
+ * cluster come last. */
 #ifndef WEFT_CLIENT_LIB_NET_SERVERS_H
 #define WEFT_CLIENT_LIB_NET_SERVERS_H
 
@@ -30,6 +31,7 @@ enum {
     SERVERS_DEFAULT_PORT = 7310,
     SERVERS_BACKOFF_MS = 200, /* after the first failed round; doubles */
     SERVERS_BACKOFF_MAX_MS = 10000,
+    SERVERS_MOVING_BACKOFF_MAX_MS = 500, /* a draining node waits only 5 s for the move */
     /* Tries per key at a possible load balancer: with three nodes behind it, 1 in 300 million
      * connects then fails. Fewer with many keys, as nodes allow 2,048 failed handshakes a minute
      * per address. */
@@ -40,10 +42,11 @@ enum {
 };
 
 struct server {
-    char *address;      /* host:port, or ws[s]://host:port/path for a WebSocket */
-    bool is_given;      /* configured by the program; never removed */
-    bool is_advertised; /* by a node, so not a load balancer */
-    uint32_t key;       /* index of the key that worked, or of the next to try */
+    char *address;       /* host:port, or ws[s]://host:port/path for a WebSocket */
+    bool is_given;       /* configured by the program; never removed */
+    bool is_advertised;  /* by a node, so not a load balancer */
+    bool was_advertised; /* in an earlier list */
+    uint32_t key;        /* index of the key that worked, or of the next to try */
 };
 
 struct servers {
@@ -53,6 +56,8 @@ struct servers {
     uint32_t current;      /* index of the one dialled last */
     uint32_t rounds;       /* finished without a session */
     bool is_return;        /* this is the first round after a session was lost */
+    bool is_home_first;    /* that round begins with the session's node */
+    bool is_moving;        /* the session's node drains */
     uint32_t keys;         /* how many keys a node may have */
     uint32_t guesses;      /* keys that the current server has refused in a row */
     uint32_t pause_min_ms; /* minimum for the next backoff */
@@ -76,6 +81,9 @@ void servers_learn(struct servers *servers, struct span address);
 /* Advances to the next address and returns it. *wait_ms is the backoff before dialling; 0 within a
  * round. random: 64 random bits. */
 const char *servers_next(struct servers *servers, uint64_t random, uint32_t *wait_ms);
+
+/* Returns the index of an address, or `count` if it is not in the list. */
+uint32_t servers_find(const struct servers *servers, const char *address);
 
 /* Sets the number of server keys. An address does not identify its key, so each is tried in turn,
  * starting with the one that worked last. */
@@ -109,7 +117,7 @@ struct server_parts {
 struct server_parts servers_parts(const char *address);
 
 /* Starts a new first round after a connection loss. The lost server comes first, as it has the
- * session; then configured and then advertised addresses, each shuffled. If the node is stopping,
+ * session; then configured, advertised and departed addresses. If the node is stopping,
  * its address comes last, but a load balancer's stays before all advertised ones. */
 void servers_restart(struct servers *servers, bool is_stopping, uint64_t random);
 

@@ -300,7 +300,7 @@ void migration_detach_scout(struct weft_client *scout)
         migration->scout = NULL;
 }
 
-void migration_begin(struct weft_client *client, struct span addresses)
+void migration_begin(struct weft_client *client)
 {
     if (client->migration != NULL) {
         client->migration->must_move_again = client->migration->scout == NULL;
@@ -316,9 +316,8 @@ void migration_begin(struct weft_client *client, struct span addresses)
     }
     migration->scout = scout;
     client->migration = migration;
-    if (addresses.bytes > 0)
-        session_learn_addresses(scout, addresses);
     servers_restart(&scout->servers, true, reactor_random(client->context));
+    scout->servers.is_moving = true;
     session_begin(scout);
 }
 
@@ -326,6 +325,8 @@ void migration_stop_search(struct weft_client *client)
 {
     if (client->migration != NULL && client->migration->scout != NULL)
         migration_clear(client);
+    else if (client->migration != NULL)
+        client->migration->must_move_again = false; /* the node that asked for it is gone */
 }
 
 /* ---- the session moves ---- */
@@ -421,7 +422,7 @@ void migration_end_former(struct weft_client *client)
     if (!client->is_destroyed)
         session_end_calls(client, WEFT_SESSION_CLOSED, true);
     if (must_move_again && !client->is_destroyed && client->state == CLIENT_OPEN)
-        migration_begin(client, (struct span){0});
+        migration_begin(client);
 }
 
 static bool is_call(void *user, uint8_t kind, uint64_t correlation)

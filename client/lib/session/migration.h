@@ -70,9 +70,9 @@ struct migration {
     struct merge merge;
 };
 
-/* Handles MOVE: begins the search for another node. `addresses` are groups of node_address. Without
- * memory the session stays until its node ends it. */
-void migration_begin(struct weft_client *client, struct span addresses);
+/* Handles MOVE: begins the search for another node, once an earlier move has ended. Without memory
+ * the session stays until its node ends it. */
+void migration_begin(struct weft_client *client);
 
 /* Handles the scout's WELCOME. Returns the client that now has the scout's connection; NULL: that
  * node has not taken the session. */

@@ -68,6 +68,7 @@ static void close_permanently(struct weft_client *client, enum weft_close_reason
     client->close_error = error;
     timer_heap_cancel(&client->timer);
     migration_clear(client);
+    dialer_drop_parked(client);
     transport_close(&client->connection.transport, GOODBYE_LINGER_MS);
     send_buffer_clear(&client->connection.buffer);
     session_end_calls(
@@ -78,15 +79,24 @@ static void close_permanently(struct weft_client *client, enum weft_close_reason
     client->options.closed(client, &closed, client->options.user);
 }
 
-/* Closes the connection, calls `lost`, and dials the next server. */
+static bool has_been_open(const struct weft_client *client)
+{
+    return !session_id_is_none(client->session);
+}
+
+/* Closes the connection and dials the next server. Calls `lost` if that was the last attempt in
+ * progress at this one. */
 static void try_next_server(struct weft_client *client)
 {
+    bool has_failed = !dialer_is_pending(client);
+    if (client->dialer.parked_count > 0)
+        reactor_make_ready(client->context, client); /* one may have a result already */
     client->state = CLIENT_WAITING;
     timer_heap_cancel(&client->timer);
     migration_stop_search(client);
     transport_close(&client->connection.transport, 0);
     session_begin(client); /* first: the callback may throw */
-    if (client->options.lost != NULL)
+    if (has_failed && client->options.lost != NULL)
         client->options.lost(client, client_text(span_text(client->failure)), client->options.user);
 }
 
@@ -137,6 +147,10 @@ static void fail_over(struct weft_client *client)
 static void dial_server(struct weft_client *client)
 {
     struct weft_context *context = client->context;
+    /* A program may give up its first connect when `lost` was called once per server. The next
+     * round therefore waits for the parked attempts, whose results restart the timer. */
+    if (!has_been_open(client) && client->servers.current == 0 && client->dialer.parked_count > 0)
+        return;
     enum credentials_state state = credentials_prepare(client);
     if (state == CREDENTIALS_LATE) {
         dialer_set_failure(client, "the program provided no credentials within %u ms",
@@ -161,8 +175,8 @@ void session_on_timer(struct weft_client *client)
     case CLIENT_RESOLVING:
     case CLIENT_DIALING:
     case CLIENT_GREETING:
-        dialer_report_timeout(client);
-        reconnect(client, false);
+        if (dialer_on_timer(client))
+            reconnect(client, false);
         break;
     case CLIENT_OPEN:
         if (keepalive_on_timer(client))
@@ -180,6 +194,18 @@ void session_on_resolved(struct weft_client *client)
 {
     if (!dialer_on_resolved(client))
         reconnect(client, false);
+}
+
+void session_poll_parked(struct weft_client *client)
+{
+    bool was_waiting = client->state == CLIENT_WAITING;
+    if (!dialer_unpark(client))
+        return;
+    if (was_waiting) { /* for the dial limiter or the program, which would set the timer */
+        leave_queue(client);
+        credentials_expire(client);
+    }
+    reactor_make_ready(client->context, client); /* the other attempts have not been polled */
 }
 
 void session_on_connection_lost(struct weft_client *client)
@@ -201,6 +227,7 @@ void session_on_connection_lost(struct weft_client *client)
         return;
     }
     /* The node is alive, and only it can resume the session without loss. */
+    dialer_drop_parked(client);
     client->servers.next = client->servers.current;
     try_next_server(client);
 }
@@ -209,6 +236,9 @@ void session_send_hello(struct weft_client *client)
 {
     struct client_hello hello = client->hello;
     credentials_fill_hello(client, &hello);
+    hello.takes_addresses = !client->options.no_reconnect;
+    if (client->named.name != NULL)
+        hello.previous = client->session;
     if (client->has_session) {
         hello.session = client->session;
         hello.token = span_of(client->token, sizeof client->token);
@@ -259,8 +289,12 @@ static void add_addresses(struct weft_client *client, struct span addresses)
 
 void session_learn_addresses(struct weft_client *client, struct span addresses)
 {
+    if (addresses.bytes == 0)
+        return;
     servers_learn_begin(&client->servers);
     add_addresses(client, addresses);
+    if (client->migration != NULL && client->migration->scout != NULL)
+        add_addresses(client->migration->scout, addresses);
 }
 
 /* Returns the slot of a call, or NULL if the message is none. */
@@ -400,6 +434,7 @@ void session_on_welcome(struct weft_client *client, const struct message *messag
     dial_limiter_connected(&client->context->dial_limiter, &client->dial_ticket,
                            client->last_seen_ns);
     wake_next(client->context);
+    dialer_drop_parked(client);
     bool has_moved = client->scouts_for != NULL;
     if (has_moved) {
         struct weft_client *moved = migration_on_welcome(client, &welcome);
@@ -431,8 +466,7 @@ void session_on_welcome(struct weft_client *client, const struct message *messag
         connection_grant(client, &client->connection);
         (void)send_buffer_flush(&client->connection.buffer, &client->connection.transport);
     }
-    if (message->body.bytes > 0) /* a WebSocket WELCOME lists none: keep the known ones */
-        session_learn_addresses(client, message->body);
+    session_learn_addresses(client, message->body);
     keepalive_begin(client); /* its timeout depends on the number of servers */
     if (client->options.opened != NULL)
         client->options.opened(client, &opened, client->options.user);
@@ -448,6 +482,19 @@ static bool is_transient(unsigned code)
     return code == ERROR_NOT_READY || code == ERROR_LIMIT_REACHED || code == ERROR_OVERLOADED ||
            code == ERROR_CLUSTER_ROUTING || code == ERROR_CLUSTER_REPARTITION ||
            code == ERROR_INTERNAL || code == ERROR_LEAVING || code == ERROR_MOVED;
+}
+
+/* Returns the pause before a denied login is repeated, or 0 if the denial is final. A retry delay
+ * means that no authentication handler could decide. */
+static uint32_t denied_pause_ms(struct weft_client *client, uint32_t retry_after_ms)
+{
+    if (retry_after_ms == 0)
+        return credentials_denied(&client->credentials);
+    client->retry_ns = reactor_now_ns() + client_ms_to_ns(retry_after_ms);
+    if (!has_been_open(client))
+        return 0;
+    uint64_t pause_ms = retry_after_ms + reactor_random(client->context) % retry_after_ms;
+    return pause_ms < UINT32_MAX ? (uint32_t)pause_ms : UINT32_MAX;
 }
 
 void session_on_refused(struct weft_client *client, const struct message *message)
@@ -469,21 +516,30 @@ void session_on_refused(struct weft_client *client, const struct message *messag
                        error_name(refusal.code), (int)refusal.text.bytes,
                        (const char *)refusal.text.data);
     client->refusal = (enum weft_error)refusal.code;
+    /* Only add addresses within a round: one that was removed and added would be tried twice. */
+    add_addresses(client, message->body);
     if (client->scouts_for != NULL) { /* the session is where it was: any other node may take it */
         reconnect(client, false);
         return;
     }
-    /* Only add addresses within a round: one that was removed and added would be tried twice. */
-    add_addresses(client, message->body);
-    if (client->has_session && refusal.code == ERROR_NO_SUCH_SESSION) {
+    if (refusal.reason != CLOSE_REASON_NONE) { /* it was closed while the client was away */
+        client->has_session = false;
+        dialer_set_failure(client, "%.*s", (int)refusal.text.bytes,
+                           (const char *)refusal.text.data);
+        close_permanently(client, (enum weft_close_reason)refusal.reason, WEFT_SESSION_CLOSED);
+    } else if (client->has_session && refusal.code == ERROR_NO_SUCH_SESSION) {
         client->has_session = false; /* it cannot be resumed: open a new one at this node */
         client->servers.next = client->servers.current;
+        dialer_on_success(client);
+        dialer_drop_parked(client);
         transport_close(&client->connection.transport, 0);
         session_begin(client);
     } else if (client->state == CLIENT_OPEN || is_too_old || is_transient(refusal.code)) {
         reconnect(client, refusal.code == ERROR_LEAVING);
     } else if (refusal.code == ERROR_ACCESS_DENIED &&
-               (client->servers.pause_min_ms = credentials_denied(&client->credentials)) > 0) {
+               (client->servers.pause_min_ms = denied_pause_ms(client, refusal.retry_after_ms)) >
+                   0) {
+        dialer_drop_parked(client);
         try_next_server(client);
     } else {
         close_permanently(client, WEFT_CLOSED_ACCESS_DENIED, (enum weft_error)refusal.code);

@@ -16,6 +16,9 @@ void session_on_timer(struct weft_client *client);
 /* Continues connecting if the server's name has been resolved. */
 void session_on_resolved(struct weft_client *client);
 
+/* Continues with a parked connection attempt, if one has a result. */
+void session_poll_parked(struct weft_client *client);
+
 /* Sends HELLO over a connection that has just come up. */
 void session_send_hello(struct weft_client *client);
 
@@ -31,7 +34,8 @@ void session_on_invalid_frame(struct weft_client *client);
 /* Handles a refused or lost connection: retries with another key or node. */
 void session_on_connection_lost(struct weft_client *client);
 
-/* Replaces the advertised addresses by these groups of node_address. */
+/* Replaces the advertised addresses by these groups of node_address, unless there are none, as over
+ * a WebSocket. */
 void session_learn_addresses(struct weft_client *client, struct span addresses);
 
 /* Closes the session at the program's request: sends what is queued, then GOODBYE. */

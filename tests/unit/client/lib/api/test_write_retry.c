@@ -381,3 +381,17 @@ Test(write_retry, the_copies_count_against_the_limits)
     cr_assert_eq(try_publish("silent", "e", UINT32_MAX), WEFT_INVALID_ARGUMENT);
     expect_set(&first, 2, "c 3 2 1");
 }
+
+Test(write_retry, a_final_outcome_ends_only_writes_that_are_in_doubt, .init = start)
+{
+    const struct topic_result final = {.code = ERROR_OUTCOME_UNKNOWN, .is_final = true};
+    publish("silent", "a");
+    for (int i = 0; i < 4; i += 2) {
+        expect_set(&first, i, "a 1 0 1");
+        answer(&first, i, i == 0 ? ERROR_CLUSTER_REPARTITION : ERROR_OUTCOME_UNKNOWN);
+        expect_set(&first, i + 1, "a 1 0 1 again");
+        node_say(&first, 0, &topic_result_schema, &final, KIND_TOPIC,
+                 first.topics.writes[i + 1].correlation, (struct span){0});
+    }
+    expect_result(0, "a", WEFT_OUTCOME_UNKNOWN);
+}

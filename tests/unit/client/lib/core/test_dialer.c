@@ -6,6 +6,8 @@
 #include "tests/unit/client/node.h"
 
 #include <stdio.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 /* What the callbacks of some clients received. */
 struct told {
@@ -92,6 +94,43 @@ Test(dialer, goes_on_to_the_next_server_if_a_name_is_slow_or_unknown)
     node_until(&node, context, told.opened == 1);
     weft_context_destroy(&context); /* does not wait for the name either */
     node_stop(&node);
+}
+
+Test(dialer, overlaps_attempts_and_keeps_the_slow_ones)
+{
+    struct node slow = {0};
+    struct told told = {0};
+    char servers[160];
+    node_start(&slow);
+    int silent = socket(AF_INET, SOCK_STREAM, 0);
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t bytes = sizeof address;
+    cr_assert_eq(bind(silent, (struct sockaddr *)&address, bytes), 0);
+    cr_assert_eq(listen(silent, 1), 0);
+    cr_assert_eq(getsockname(silent, (struct sockaddr *)&address, &bytes), 0);
+    (void)snprintf(servers, sizeof servers, "slow.test,127.0.0.1:%d,%s", ntohs(address.sin_port),
+                   slow.address);
+    struct weft_options options = options_for(servers, &told);
+    options.connect_timeout_ms = 600000;
+    struct weft_client *client = weft_new(&options);
+    while (client->state != CLIENT_GREETING)
+        (void)weft_run(client, 10);
+    cr_assert_gt(client->dialer.parked_count, 0, "they stay until WELCOME");
+    node_until(&slow, weft_context_of(client), told.opened == 1);
+    cr_assert_eq(client->dialer.parked_count, 0);
+    weft_destroy(&client);
+
+    /* Each server is reported once per round, although one fails much sooner. */
+    (void)snprintf(servers, sizeof servers, "127.0.0.1:%d,none.test", ntohs(address.sin_port));
+    options.connect_timeout_ms = 900;
+    told.lost = 0;
+    client = weft_new(&options);
+    node_until(&slow, weft_context_of(client), strstr(told.text, "within 900 ms") != NULL);
+    cr_assert_leq(told.lost, 2);
+    node_until(&slow, weft_context_of(client), client->dialer.parked_count > 0);
+    weft_destroy(&client);
+    (void)close(silent);
+    node_stop(&slow);
 }
 
 Test(dialer, can_begin_with_any_server)

@@ -532,3 +532,16 @@ Test(send_buffer, a_pack_has_a_limit_and_grows_with_its_block)
     (void)zmq_msg_close(&frame);
     send_buffer_clear(&batch);
 }
+
+Test(send_buffer, responses_leave_room_for_calls)
+{
+    struct send_buffer batch;
+    send_buffer_init(&batch, 1000);
+    batch.makes_packs = true;
+    for (uint64_t i = 0; i < 1000; i++)
+        cr_assert(put(&batch, KIND_RESPONSE, 64 + i, "a", "a response"));
+    cr_assert(send_buffer_has_space(&batch, 1000));
+    cr_assert(put(&batch, KIND_REQUEST, 1, "a", "a request"));
+    cr_assert_not(send_buffer_has_space(&batch, 1000));
+    send_buffer_clear(&batch);
+}

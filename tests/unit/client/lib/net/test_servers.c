@@ -284,3 +284,19 @@ Test(servers, are_names_or_numbers)
     cr_assert_not(servers_is_name("127.0.0.1:7310"));
     cr_assert_not(servers_is_name("[fe80::1]:7310"));
 }
+
+Test(servers, that_have_left_the_cluster_come_last)
+{
+    struct servers servers;
+    uint32_t wait_ms;
+    cr_assert(servers_init(&servers, "balancer:1,old:1"));
+    (void)next(&servers, &wait_ms);
+    servers_learn(&servers, span_text("old:1"));
+    servers_learn_begin(&servers);
+    servers_learn(&servers, span_text("new:1"));
+    servers_restart(&servers, true, 7);
+    cr_assert_str_eq(next(&servers, &wait_ms), "balancer:1");
+    cr_assert_str_eq(next(&servers, &wait_ms), "new:1");
+    cr_assert_str_eq(next(&servers, &wait_ms), "old:1");
+    servers_clear(&servers);
+}
