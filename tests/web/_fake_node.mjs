@@ -47,7 +47,8 @@ export class FakeMesh {
             constructor(url) {
                 this.url = url;
                 mesh.sockets.push(this);
-                setImmediate(() => {
+                const delay = mesh.delayOf?.(url);
+                (delay ? then => setTimeout(then, delay) : setImmediate)(() => {
                     if (this.readyState !== 0) return;
                     if (mesh.isDown?.(url)) return this.onerror({});
                     this.readyState = 1;
@@ -61,7 +62,7 @@ export class FakeMesh {
                 mesh.frames.push(messages);
                 mesh.messages.push(...messages);
                 if (messages[0].kind === 'HELLO')
-                    setImmediate(() => mesh.say(mesh.greet(messages[0])));
+                    setImmediate(() => mesh.sayTo(this, mesh.greet(messages[0])));
             }
 
             close() {

@@ -259,3 +259,19 @@ test('a resent request may have run, whatever the next node answers', async cont
     mesh.say({ kind: 'RESPONSE', correlation, fields: { outcome: CODES.NO_HANDLER } });
     await assert.rejects(call, { code: 'NO_HANDLER', mayHaveRun: true });
 });
+
+test('a final outcome ends only writes that are in doubt', async context => {
+    const { mesh, client } = await start(context);
+    const doubtful = client.set('a', 1), refused = client.set('b', 1);
+    const [a, b] = await sets(mesh, 2);
+    reply(mesh, a, 'OUTCOME_UNKNOWN');
+    reply(mesh, b, 'CLUSTER_REPARTITION');
+    const fields = { code: CODES.OUTCOME_UNKNOWN, is_final: true };
+    for (const { correlation } of await sets(mesh, 2))
+        mesh.say({ kind: 'TOPIC', correlation, fields });
+    await assert.rejects(doubtful, { code: 'OUTCOME_UNKNOWN', mayHaveRun: true });
+    const again = await mesh.heard('SET');
+    assert.deepEqual(identity(again), [2, 0, 2, false]);
+    reply(mesh, again);
+    await refused;
+});

@@ -330,3 +330,51 @@ test('limits have answers', async () => {
     assert.ok(codes.includes('OVERLOADED') && codes.includes('SESSION_CLOSED'));
     await assert.rejects(client.handle('a', 'no function'), { code: 'INVALID_ARGUMENT' });
 });
+
+test('a full outbox takes cancellations, responses and the end of a handler', async () => {
+    const mesh = new FakeMesh(), client = await mesh.connect(), calls = [];
+    const [stop] = await Promise.all([client.handle('a', () => 'ok'), mesh.done('REGISTER')]);
+    for (let size = 1 << 19; size >= 1; size /= 2)
+        for (let i = 0; i < 33; i++)
+            calls.push(client.request('b', new Uint8Array(size)).catch(({ code }) => code));
+    assert.deepEqual(new Set(await Promise.all(calls)), new Set(['TIMEOUT', 'OVERLOADED']));
+    await mesh.heard('CANCEL');
+    const stopped = stop(), request = { kind: 'REQUEST', fields: { path: 'a', type: 2 } };
+    mesh.say({ ...request, correlation: 1 });
+    assert.equal((await mesh.heard('RESPONSE')).fields.outcome, 0);
+    await Promise.all([stopped, mesh.done('UNREGISTER')]);
+    mesh.say({ ...request, correlation: 2 });
+    assert.equal((await mesh.heard('RESPONSE')).fields.outcome, 1, 'REJECTED: it did not run');
+    client.close();
+});
+
+test('a call that fails in a callback is logged, and does not end the process', async context => {
+    const mesh = new FakeMesh(), client = await mesh.connect();
+    const { mock } = context.mock.method(console, 'error', () => {});
+    await Promise.all([client.handleMissing('a', () => client.request('b')),
+        mesh.done('REGISTER')]);
+    mesh.say({ kind: 'MISSING_TOPIC', fields: { selector: 'a', session: SESSION } });
+    const { correlation } = await mesh.heard('REQUEST');
+    mesh.say({ kind: 'RESPONSE', correlation, fields: { outcome: 7 } });
+    await until(() => mock.calls[0]?.arguments[1].code === 'OVERLOADED', 'the log line');
+    client.close();
+});
+
+test('neither a silent node nor a refusing one displaces a slow one', async () => {
+    const mesh = new FakeMesh(), welcome = mesh.greet, began = Date.now();
+    mesh.delayOf = url => ({ silent: 60000, slow: 900 })[new URL(url).hostname];
+    mesh.greet = ({ socket }) => (socket.url.includes('slow') ? welcome()
+        : { kind: 'REFUSED', fields: { code: 45 } });
+    const client = await mesh.connect({ inOrder: true }, ['ws://silent', 'ws://slow', 'ws://full']);
+    assert.ok(Date.now() - began < 1200, 'on the virtual clock');
+    assert.deepEqual(mesh.sockets.filter(({ readyState }) => readyState < 2).map(({ url }) => url),
+        ['ws://slow/weft']);
+    assert.equal(mesh.sockets.filter(({ url }) => !url.includes('full')).length, 2);
+    client.close();
+});
+
+test('a first login that no handler decides fails, and reports the delay', async () => {
+    const mesh = new FakeMesh();
+    mesh.greet = () => ({ kind: 'REFUSED', fields: { code: 33, retry_after_ms: 1000 } });
+    await assert.rejects(mesh.connect(), { code: 'ACCESS_DENIED', retryAfter: 1000 });
+});

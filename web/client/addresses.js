@@ -6,6 +6,7 @@
 import { mistake } from './errors.js';
 
 const PAUSE_FIRST_MS = 200, PAUSE_MAX_MS = 10000;
+const MOVING_PAUSE_MAX_MS = 500; // a draining node waits only 5 s for the move
 
 /** @template T @param {T[]} list */
 function shuffle(list) {
@@ -35,7 +36,12 @@ export class Addresses {
     /** @type {string[]} */ #round;
     #rounds = 0;
     /** @type {Set<string>} */ #refusing = new Set();
-    current = '';
+    #pauseMinMs = 0;
+    #pauseMaxMs = PAUSE_MAX_MS;
+    /** Of the last session. @type {{ url: string, host: string } | undefined} */ #home;
+    #isHomeFirst = false;
+    /** Of the name that was resolved last. @type {string[]} */ #hosts = [];
+    current = ''; // of the attempt that has just ended
 
     /** @param {string | string[]} urls @param {boolean} isInOrder begins with the first one */
     constructor(urls, isInOrder) {
@@ -44,24 +50,52 @@ export class Addresses {
         this.#round = isInOrder ? [...this.#all] : shuffle(this.#all);
     }
 
+    /** Whether another node is known. An IPv4 and an IPv6 address may be those of one node. */
     get hasOthers() {
-        return new Set(this.#all).size > 1;
+        const v6 = this.#hosts.filter(host => host.includes(':')).length;
+        return new Set(this.#all).size > 1 || v6 > 1 || this.#hosts.length - v6 > 1;
+    }
+
+    /** Whether there is more than one address to dial. */
+    get hasChoice() {
+        return this.hasOthers || this.#hosts.length > 1;
+    }
+
+    /** Notes that the current address has the session. @param {string} host */
+    opened(host) {
+        this.#home = { url: this.current, host };
     }
 
     /** Begins anew after a session was open: with its node, unless that is stopping.
-     *  @param {boolean} isStopping */
-    restart(isStopping) {
-        const others = shuffle(this.#all.filter(url => url !== this.current));
-        this.#round = isStopping ? [...others, this.current] : [this.current, ...others];
+     *  @param {boolean} isStopping @param {boolean} [isMoving] it is still connected */
+    restart(isStopping, isMoving = false) {
+        const home = this.#home?.url ?? this.current;
+        const others = shuffle(this.#all.filter(url => url !== home));
+        this.#round = isStopping ? [...others, home] : [home, ...others];
         this.#rounds = 0;
+        this.#isHomeFirst = !isStopping;
+        this.#pauseMaxMs = isMoving ? MOVING_PAUSE_MAX_MS : PAUSE_MAX_MS;
     }
 
-    /** Returns the same addresses, the current one last. */
-    copy() {
-        const copy = new Addresses(this.#all, true);
-        copy.current = this.current;
-        copy.restart(true);
-        return copy;
+    /** Returns whether this is the first attempt to resume at the session's node, or its lookup.
+     *  @param {string} url @param {string} [host] */
+    isHome(url, host = this.#home?.host) {
+        return this.#isHomeFirst && this.#rounds === 0 && url === this.#home?.url
+            && host === this.#home.host;
+    }
+
+    /** Orders the IP addresses of a name as a round orders the URLs. @param {string[]} hosts */
+    sort(hosts) {
+        this.#hosts = hosts;
+        if (!this.#home) return hosts;
+        const home = hosts.filter(host => host === this.#home?.host);
+        const others = shuffle(hosts.filter(host => host !== this.#home?.host));
+        return this.#isHomeFirst ? [...home, ...others] : [...others, ...home];
+    }
+
+    /** Makes the next pause at least so long. @param {number} ms */
+    delay(ms) {
+        this.#pauseMinMs = ms;
     }
 
     /** Tries the current address next. */
@@ -74,14 +108,15 @@ export class Addresses {
         return this.#refusing.add(this.current).size === new Set(this.#all).size;
     }
 
-    /** Chooses the next address. Returns the pause before it, in ms. */
+    /** Returns the next address, and the pause before it in ms. */
     next() {
         let pause = 0;
         if (this.#round.length === 0) {
             this.#round = shuffle(this.#all);
-            pause = Math.min(PAUSE_FIRST_MS * 2 ** this.#rounds++, PAUSE_MAX_MS);
+            pause = Math.min(PAUSE_FIRST_MS * 2 ** this.#rounds++, this.#pauseMaxMs);
         }
-        this.current = /** @type {string} */ (this.#round.shift());
-        return pause * (0.5 + Math.random() / 2);
+        pause = Math.max(pause * (0.5 + Math.random() / 2), this.#pauseMinMs);
+        this.#pauseMinMs = 0;
+        return { url: /** @type {string} */ (this.#round.shift()), pause };
     }
 }

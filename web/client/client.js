@@ -77,10 +77,11 @@ export class Client {
     #rooms;
     #subscriptions;
     #topics;
+    #wire = this.#makeWire();
 
     /** @param {string | string[]} urls @param {import('./weft.js').Options} options */
     constructor(urls, options) {
-        const wire = this.#makeWire();
+        const wire = this.#wire;
         this.#handlers = new Handlers(wire);
         this.#logins = new Logins(wire, this.#handlers);
         const rooms = new Rooms(wire), rosters = new Rosters(wire);
@@ -219,7 +220,7 @@ export class Client {
                 value: isOk ? fromWire(fields.type, body) : undefined,
                 message: fields.message ?? '',
             };
-            if (options.onPart) this.#session.hold(options.onPart(one));
+            if (options.onPart) this.#wire.tell(options.onPart, one);
             else parts.push(one);
         };
         const { fields } = await this.#ask(path, value, options, { filter }, part);

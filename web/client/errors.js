@@ -6,6 +6,9 @@ import { ERRORS } from './wire.js';
 const MAY_HAVE_RUN = new Set(['HANDLER_ERROR', 'HANDLER_LOST', 'TIMEOUT', 'CANCELLED',
     'SESSION_CLOSED', 'OUTCOME_UNKNOWN', 'INVALID_MESSAGE', 'INTERNAL']);
 
+/** Unknown outcomes that no retry can resolve. @type {WeakSet<Error>} */
+export const FINAL = new WeakSet();
+
 /** @param {number} number */
 export function errorName(number) {
     return /** @type {Record<number, string>} */ (ERRORS)[number] ?? `ERROR_${number}`;
@@ -16,7 +19,7 @@ export class WeftError extends Error {
      * @param {string} code a name from docs/reference/errors.md
      * @param {string} [message]
      * @param {{ line?: number, column?: number, reason?: string, mayHaveRun?: boolean,
-     *           retry_after_ms?: number, cause?: unknown }} [more]
+     *           retry_after_ms?: number, is_final?: boolean, cause?: unknown }} [more]
      *     mayHaveRun: as the code says, if it is absent
      */
     constructor(code, message, more = {}) {
@@ -28,7 +31,8 @@ export class WeftError extends Error {
         /** @type {number | undefined} */ this.line = more.line;
         /** @type {number | undefined} */ this.column = more.column;
         /** @type {string | undefined} */ this.reason = more.reason;
-        /** @type {number | undefined} */ this.retryAfter = more.retry_after_ms; // LIMIT_REACHED
+        /** @type {number | undefined} */ this.retryAfter = more.retry_after_ms;
+        if (more.is_final) FINAL.add(this);
     }
 }
 

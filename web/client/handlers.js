@@ -52,6 +52,8 @@ class Request {
 
 export class Handlers {
     /** By kind and path. @type {Map<string, Handler>} */ #handlers = new Map();
+    /** They serve what is in transit, until the node has confirmed their end.
+     *  @type {Map<string, Handler>} */ #stopping = new Map();
     /** @type {import('./client.js').Wire} */ #wire;
 
     /** @param {import('./client.js').Wire} wire */
@@ -85,8 +87,23 @@ export class Handlers {
         return stand({
             begin: () => this.#register(handler, options),
             forget: () => this.#handlers.get(key) === handler && this.#handlers.delete(key),
-            end: () => this.#wire.end('UNREGISTER', fields),
+            end: () => this.#unregister(key, handler),
         }, options.signal);
+    }
+
+    /** @param {string} key @param {Handler} handler */
+    async #unregister(key, handler) {
+        if (handler.isReady) this.#stopping.set(key, handler);
+        try {
+            await this.#wire.end('UNREGISTER', handler.fields);
+        } finally {
+            if (this.#stopping.get(key) === handler) this.#stopping.delete(key);
+        }
+    }
+
+    /** @param {string} key */
+    #get(key) {
+        return this.#handlers.get(key) ?? this.#stopping.get(key);
     }
 
     /** @param {Handler} handler @param {import('./weft.js').CallOptions} [options] */
@@ -131,7 +148,7 @@ export class Handlers {
     /** Finds the most specific handler. @param {number} kind @param {string} path */
     find(kind, path) {
         for (let at = path; at !== ''; at = at.slice(0, Math.max(0, at.lastIndexOf('/')))) {
-            const handler = this.#handlers.get(`${kind} ${at}`);
+            const handler = this.#get(`${kind} ${at}`);
             if (handler) return handler;
         }
         return undefined;
@@ -160,9 +177,10 @@ export class Handlers {
     async #answer(request, fields, body) {
         try {
             const { path, to } = fields;
-            const handler = (to && this.#handlers.get(`${DIRECT_HANDLER} ${path}`))
+            const handler = (to && this.#get(`${DIRECT_HANDLER} ${path}`))
                 || this.find(PATH_HANDLER, path);
-            if (!handler) throw new Error('this client has no handler for the path any more');
+            if (!handler)
+                throw new WeftError('REJECTED', 'this client has no handler for the path any more');
             const result = await handler.answer(fromWire(fields.type, body), request);
             const { type, body: value } = toWire(result);
             return { fields: { outcome: 0, type }, body: value };

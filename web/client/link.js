@@ -47,16 +47,16 @@ export class Link {
     #tickedAt = Date.now();
     #patience;
 
-    /** @param {typeof WebSocket} Socket @param {string} url @param {LinkOwner} owner
+    /** @param {WebSocket} socket still connecting @param {string} url @param {LinkOwner} owner
      *  @param {() => number} patience in ms, with a node that says nothing */
-    constructor(Socket, url, owner, patience) {
+    constructor(socket, url, owner, patience) {
         this.#url = url;
         this.#patience = patience;
         this.owner = owner;
         this.ended = new Promise(resolve => {
             this.#end = resolve;
         });
-        this.#socket = new Socket(url, 'weft.1');
+        this.#socket = socket;
         this.#socket.binaryType = 'arraybuffer';
         this.#socket.onopen = () => {
             this.#heardAt = Date.now();
@@ -131,8 +131,12 @@ export class Link {
         for (const message of messages) {
             if (this.#isOver) return;
             const { kind, correlation } = message;
-            if (kind === 'PING') this.say({ kind: 'PONG', correlation });
-            else this.owner.received(message);
+            try {
+                if (kind === 'PING') this.say({ kind: 'PONG', correlation });
+                else this.owner.received(message);
+            } catch (error) { // no program could catch it, and the rest of the frame would be lost
+                console.error(`weft: a ${kind} of ${this.#url} could not be processed:`, error);
+            }
         }
     }
 

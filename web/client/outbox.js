@@ -5,7 +5,9 @@ import { WeftError } from './errors.js';
 
 const FRAME_BYTES = 256 * 1024, MESSAGE_BYTES_MAX = 1024 * 1024, BYTES_MAX = 16 * 1024 * 1024;
 
-/** @typedef {{ bytes: Uint8Array, wasWritten: boolean, isPortable?: boolean }} Held
+/** @typedef {{ bytes: Uint8Array, wasWritten: boolean, isPortable?: boolean,
+ *              counted: number }} Held
+ *      counted: its bytes if they count against the limit, else 0
  *      isPortable: it is not a call, but the next node gets it if no node has */
 
 export class Outbox {
@@ -16,20 +18,20 @@ export class Outbox {
     messageBytesMax = MESSAGE_BYTES_MAX;
     isKept = true; // false: the session can't be resumed, so nothing is written twice
 
-    /** @param {Uint8Array} bytes one message @returns {Held} */
-    add(bytes) {
+    /** @param {Uint8Array} bytes one message @param {boolean} [isLimited] @returns {Held} */
+    add(bytes, isLimited = true) {
         if (bytes.length > this.messageBytesMax)
             throw new WeftError('LIMIT_REACHED', `a message of ${bytes.length} bytes; the node `
                 + `takes ${this.messageBytesMax}`);
-        if (this.#bytes + bytes.length > BYTES_MAX)
+        if (isLimited && this.#bytes + bytes.length > BYTES_MAX)
             throw new WeftError('OVERLOADED', `${this.#bytes} bytes wait to be sent`);
-        return this.addHeld({ bytes, wasWritten: false });
+        return this.addHeld({ bytes, wasWritten: false, counted: isLimited ? bytes.length : 0 });
     }
 
     /** Adds a message that another node did not answer. @param {Held} held */
     addHeld(held) {
         this.#held.push(held);
-        this.#bytes += held.bytes.length;
+        this.#bytes += held.counted;
         return held;
     }
 
@@ -39,7 +41,7 @@ export class Outbox {
         const at = held.wasWritten ? -1 : this.#held.indexOf(held, this.#written);
         if (at < 0) return false;
         this.#held.splice(at, 1);
-        this.#bytes -= held.bytes.length;
+        this.#bytes -= held.counted;
         return true;
     }
 
@@ -65,7 +67,7 @@ export class Outbox {
     /** The node has so many messages of this session. @param {number} received */
     acknowledge(received) {
         const gone = this.#held.splice(0, Math.max(0, received - this.#before));
-        for (const { bytes } of gone) this.#bytes -= bytes.length;
+        for (const { counted } of gone) this.#bytes -= counted;
         this.#before += gone.length;
         this.#written = Math.max(0, this.#written - gone.length);
     }
@@ -88,6 +90,6 @@ export class Outbox {
             kept.has(each) || (each.isPortable && !each.wasWritten))];
         this.#held = held;
         this.#before = this.#written = 0;
-        this.#bytes = held.reduce((sum, { bytes }) => sum + bytes.length, 0);
+        this.#bytes = held.reduce((sum, { counted }) => sum + counted, 0);
     }
 }

@@ -13,7 +13,7 @@
 //      delivered twice. Level 2 is resent only to a node that has its key.
 import { cancelled, checkSignal, GRACE_MS, TIMEOUT_MS } from './calls.js';
 import { after, milliseconds } from './durations.js';
-import { WeftError } from './errors.js';
+import { FINAL, WeftError } from './errors.js';
 
 const TRANSIENT = new Set(['CLUSTER_REPARTITION', 'OUTCOME_UNKNOWN']);
 const EMIT_LANE = Symbol('emit');
@@ -209,7 +209,11 @@ export class Retries {
         if (!(TRANSIENT.has(code) || isUnrouted) || write.kind === 'REMOVE'
             || this.#session.state === 'closed')
             return this.#fail(write, error);
-        if (code === 'OUTCOME_UNKNOWN' && !mayHaveRun) { // no node has received this attempt
+        if (FINAL.has(error)) {
+            if (!write.error || write.error.mayHaveRun) return this.#fail(write, error);
+            // All earlier attempts were refused, so their records are not needed.
+            write.first = write.error = undefined;
+        } else if (code === 'OUTCOME_UNKNOWN' && !mayHaveRun) { // no node has received this attempt
             if (!write.error) write.first = undefined;
         } else if (!write.error?.mayHaveRun) {
             write.error = error;

@@ -12,13 +12,13 @@
 // (S4) A named session has no token. Each connection logs in by name, and continues the session
 //      only if that is durable. `replaced` is final, so two clients never take turns.
 import { Addresses } from './addresses.js';
+import { Attempts } from './attempts.js';
 import { encodeMessage, writeGroups } from './codec.js';
 import { Connection } from './connection.js';
 import { milliseconds } from './durations.js';
 import { errorName, WeftError } from './errors.js';
 import { hint } from './hints.js';
-import { findWebSocket, Link } from './link.js';
-import { Search } from './moving.js';
+import { findWebSocket } from './link.js';
 import { namedFields } from './named.js';
 import { entriesOf } from './properties.js';
 import { REASONS } from './wire.js';
@@ -37,6 +37,10 @@ const TRANSIENT = new Set(['NOT_READY', 'LIMIT_REACHED', 'OVERLOADED', 'CLUSTER_
 // token until they have refreshed it. Retries are few, so that a revoked user is logged out soon
 // and does not use up auth.failures_per_address.
 const DENIED_PAUSES_MS = [1000, 3000, 9000];
+// Only these calls fail if the outbox is full. Replies, cancellations and registrations must get
+// through. Credit limits the replies, because a GRANT leaves only after those before it.
+/** @type {Set<unknown>} */
+const LIMITED = new Set(['REQUEST', 'COMMAND', 'SET', 'REMOVE', 'FETCH', 'KEEP', 'EMIT']);
 // These end only the connection of a durable session.
 const DETACHING = new Set(['connection_lost', 'queue_limit_reached']);
 
@@ -44,6 +48,7 @@ const DETACHING = new Set(['connection_lost', 'queue_limit_reached']);
  * @typedef {import('./codec.js').Fields} Fields
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {import('./codec.js').Outgoing} Outgoing
+ * @typedef {import('./link.js').Link} Link
  * @typedef {import('./outbox.js').Held} Held
  * @typedef {import('./weft.js').State} State
  * @typedef {{ isResumed: boolean, isSameNode: boolean, isRecovered: boolean,
@@ -78,12 +83,11 @@ export class Session {
     /** @type {SessionOwner} */ #owner;
     /** @type {Connection} */ here;
     /** @type {Connection | null} */ #former = null;
-    /** @type {Search | null} */ #search = null;
+    /** While the session is open, it searches a node to move to.
+     *  @type {Attempts | null} */ #search = null;
     /** @type {Uint8Array | null} */ #token = null;
-    /** @type {ReturnType<typeof setTimeout> | undefined} */ #timer;
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #asking; // for credentials
-    /** Proxies may route by it. Only the first try asks for the node that has the session. */
-    #wanted = '';
+    #isDraining = false; // the current node has sent MOVE
     #addresses;
     #denials = 0; // since the session was last open
     #epoch = 0;
@@ -104,12 +108,12 @@ export class Session {
         this.#named = namedFields(options);
         this.#owner = owner;
         this.here = new Connection(owner.isWaiting);
-        this.#dialNext();
+        this.#dial();
     }
 
     /** Whether two nodes may send messages, now or soon. */
     get isMoving() {
-        return this.#search !== null || this.#former !== null;
+        return this.#isDraining || this.#former !== null;
     }
 
     /** Sends a message now, or once the session is open again. All that is said in one turn of the
@@ -118,10 +122,8 @@ export class Session {
     say(message, connection = this.here) {
         if (this.state === 'closed')
             throw new WeftError('SESSION_CLOSED', 'the session is closed', { mayHaveRun: false });
-        const { outbox } = connection, bytes = encodeMessage(message);
-        const held = message.kind === 'ACK' // a full outbox must not stop deliveries for good
-            ? outbox.addHeld({ bytes, wasWritten: false }) : outbox.add(bytes);
-        if (!this.#isFlushing && this.state === 'open') {
+        const held = connection.outbox.add(encodeMessage(message), LIMITED.has(message.kind));
+        if (!this.#isFlushing && (this.state === 'open' || connection === this.#former)) {
             this.#isFlushing = true;
             queueMicrotask(() => this.#flush());
         }
@@ -161,7 +163,6 @@ export class Session {
     /** Ends the session here. @param {WeftError} error @param {boolean} [isOwnWish] */
     #finish(error, isOwnWish = false) {
         if (this.state === 'closed') return;
-        clearTimeout(this.#timer);
         clearTimeout(this.#asking);
         this.#search?.end();
         this.here.link?.close();
@@ -185,40 +186,54 @@ export class Session {
 
     // ---- connecting ----
 
-    #dialNext(pauseMinMs = 0) {
-        clearTimeout(this.#timer);
-        this.#timer = setTimeout(() => this.#dial().catch(error => this.#finish(error)),
-            Math.max(this.#addresses.next(), pauseMinMs));
+    /** Begins the search for a node. @param {string} [node] that has the session */
+    #dial(node) {
+        this.#search = new Attempts(this.#addresses, {
+            prepare: () => this.#prepare(),
+            patience: () => Math.max(SERVICE_PATIENCE_MS, Math.min(this.#owner.patience(),
+                this.#addresses.hasOthers ? this.#patience : PATIENCE_MS)),
+            answered: (link, answer) => this.#answered(link, answer),
+            failed: (why, how) => this.#failed(why, how),
+            broke: error => (this.state === 'open' ? this.#search?.end() : this.#finish(error)),
+        }, node);
     }
 
-    async #dial() {
-        const { here } = this, node = this.#wanted;
-        this.#wanted = '';
-        try {
-            here.link = await this.#open(this.#addresses.current, node, {
-                received: message => this.#receive(message, here),
-                lost: (why, how) => this.#failed(why, how),
-            });
-        } catch (error) {
-            if (/** @type {WeftError} */ (error).code !== 'NOT_READY') throw error;
-            return this.#lost(/** @type {WeftError} */ (error).message, false);
-        }
-        if (this.state === 'closed') here.link.close();
-    }
-
-    /** Opens a connection and says HELLO there. @param {string} address @param {string} node
-     *  @param {Omit<import('./link.js').LinkOwner, 'opened'>} owner */
-    async #open(address, node, owner) {
+    async #prepare() {
         const Socket = this.#options.WebSocket ?? await findWebSocket();
         const user = await this.identify();
         encodeMessage(this.#hello(user)); // throws here, and not in an event, if an option is wrong
-        const url = new URL(address);
-        if (node) url.searchParams.set('node', node);
-        const patience = this.#addresses.hasOthers ? this.#patience : PATIENCE_MS;
-        const link = new Link(Socket, url.href,
-            { opened: () => link.say(this.#hello(user)), ...owner },
-            () => Math.max(SERVICE_PATIENCE_MS, Math.min(patience, this.#owner.patience())));
-        return link;
+        return { Socket, hello: () => this.#hello(user) };
+    }
+
+    /** Handles the answer to HELLO. @param {Link} link @param {Incoming} answer */
+    #answered(link, { kind, fields }) {
+        if (this.state === 'open') { // after a refusal, the session stays where it is
+            if (kind === 'WELCOME') this.#arrive(link, fields);
+        } else if (kind === 'WELCOME') {
+            this.#attach(link, this.here);
+            this.#welcome(fields);
+        } else if (kind === 'REFUSED') {
+            this.#refused(fields);
+        } else if (kind === 'GOODBYE') {
+            this.#goodbye(fields);
+        }
+    }
+
+    /** Ends the search with this link. @param {Link} link @param {Connection} connection */
+    #attach(link, connection) {
+        this.#search?.end(link);
+        this.#search = null;
+        this.#isDraining = false;
+        connection.link = link;
+        link.owner = {
+            received: message => this.#receive(message, connection),
+            lost: (why, how) => {
+                if (connection !== this.here) return this.#part();
+                if (how === 'silent') // or a large frame takes long on a slow network
+                    this.#patience = Math.min(this.#patience * 2, PATIENCE_MS);
+                return this.#lost(why, how === 'silent');
+            },
+        };
     }
 
     /** The program has logged in as another user. @param {string} principal
@@ -271,39 +286,37 @@ export class Session {
                 ...user, takes_packs: true, takes_pieces: true, takes_deltas: deltas,
                 reconnect_ms: this.#reconnectMs,
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
+                previous: (this.#named && this.id) || undefined,
             },
             body: writeGroups(entriesOf(properties).map(([key, value]) =>
                 ({ key, value: String(value) })), 'property'),
         };
     }
 
-    /** A connection is lost, or none came about.
-     *  @param {string} why @param {'refused' | 'silent'} [how] */
+    /** Notes a failed attempt. @param {string} why @param {'refused' | 'silent'} [how] */
     #failed(why, how) {
-        if (how === 'silent') // or a large frame takes long on a slow network: wait longer then
-            this.#patience = Math.min(this.#patience * 2, PATIENCE_MS);
-        if (this.state !== 'connecting' || how !== 'refused' || !this.#addresses.refuse())
-            return this.#lost(why, how === 'silent');
+        if (this.state !== 'open') this.failure = why;
+        if (this.state !== 'connecting' || how !== 'refused' || !this.#addresses.refuse()) return;
         const page = globalThis.location ? ` Its origin is ${globalThis.location.origin}.` : '';
         this.#finish(new WeftError('ACCESS_DENIED', `This page may not connect: ${why}.${page}`));
     }
 
-    /** Goes on at the same node, or at another one.
-     *  @param {string} why @param {boolean} isStopping the node is of no use any more
-     *  @param {number} [pauseMinMs] */
-    #lost(why, isStopping, pauseMinMs) {
+    /** Drops the connection or the attempts in progress, and searches a node.
+     *  @param {string} why @param {boolean} isStopping the node is of no use any more */
+    #lost(why, isStopping) {
+        const node = this.state === 'open' && !isStopping ? this.node : '';
         this.failure = why;
+        this.#isDraining = false;
         this.here.link?.close();
         this.#search?.end();
         this.#search = null;
         if (this.state === 'open') {
             this.#addresses.restart(isStopping);
-            this.#wanted = isStopping ? '' : this.node;
             this.#change({ state: 'disconnected', why });
         }
         // A new session begins as the first one did. A name belongs to the present principal.
         if (!this.#token && !this.#named) this.#user = this.#options;
-        if (this.state !== 'closed') this.#dialNext(pauseMinMs);
+        if (this.state !== 'closed') this.#dial(node);
     }
 
     // ---- messages of the node ----
@@ -311,16 +324,15 @@ export class Session {
     /** @param {Incoming} message @param {Connection} connection */
     #receive(message, connection) {
         const { kind, fields } = message, isHere = connection === this.here;
-        if (kind === 'PONG') return;
+        if (kind === 'PONG' || kind === 'WELCOME') return;
         if (kind === 'GRANT') return connection.outbox.acknowledge(fields.received_seq ?? 0);
-        if (kind === 'WELCOME') return isHere ? this.#welcome(fields) : undefined;
         if (kind === 'REFUSED' || kind === 'GOODBYE') {
             if (!isHere) return this.#part();
             return kind === 'REFUSED' ? this.#refused(fields) : this.#goodbye(fields);
         }
         connection.credit.note(message.bytes);
-        if (kind === 'MOVE') this.#move();
-        else this.#owner.received(message, connection);
+        if (kind !== 'MOVE') this.#owner.received(message, connection);
+        else if (isHere) this.#move();
         if (this.state === 'open' || !isHere) connection.grantIfDue();
     }
 
@@ -386,22 +398,30 @@ export class Session {
     }
 
     /** @param {Fields} fields */
-    #refused({ code, text }) {
+    #refused({ code, text, reason, retry_after_ms: retryAfter }) {
         const name = errorName(code);
-        if (name === 'NO_SUCH_SESSION' && this.#token) { // it is over: open a new one at this node
+        const tryNext = (/** @type {string} */ why) =>
+            (this.state === 'open' ? this.#lost(why, false) : this.#failed(why));
+        if (reason) { // the session was closed while the client was away
+            this.#goodbye({ reason, text });
+        } else if (name === 'NO_SUCH_SESSION' && this.#token) { // open a new one at this node
             this.#token = null;
             this.#addresses.again();
             this.#lost(text, false);
         } else if (TRANSIENT.has(name)) {
-            this.#lost(`${name}: ${text ?? ''}`, false);
+            tryNext(`${name}: ${text ?? ''}`);
         } else if (name === 'VERSION_MISMATCH' && this.#named) {
             const why = `named sessions require weft 0.4.0: ${text ?? 'the node is older'}`;
             if (this.state === 'connecting') this.#finish(new WeftError(name, why));
-            else this.#lost(why, false);
-        } else if (name === 'ACCESS_DENIED' && this.#mayRetryLogin()) {
-            this.#lost(`${name}: ${text ?? ''}`, false, DENIED_PAUSES_MS[this.#denials++]);
+            else tryNext(why);
+        } else if (name === 'ACCESS_DENIED' && this.state === 'disconnected'
+            && (retryAfter || this.#mayRetryLogin())) {
+            // A retry delay means that no authentication handler could decide.
+            this.#addresses.delay(retryAfter ? retryAfter * (1 + Math.random())
+                : DENIED_PAUSES_MS[this.#denials++]);
+            this.#lost(`${name}: ${text ?? ''}`, false);
         } else {
-            this.#finish(new WeftError(name, text));
+            this.#finish(new WeftError(name, text, { retry_after_ms: retryAfter }));
         }
     }
 
@@ -410,8 +430,7 @@ export class Session {
     #mayRetryLogin() {
         const { credentials } = this.#user;
         const mayChange = typeof credentials === 'function' || (!credentials && !isService);
-        return mayChange && this.state === 'disconnected'
-            && this.#denials < DENIED_PAUSES_MS.length;
+        return mayChange && this.#denials < DENIED_PAUSES_MS.length;
     }
 
     /** @param {Fields} fields */
@@ -436,31 +455,25 @@ export class Session {
 
     // ---- to another node, while this one drains ----
 
+    /** Searches another node, once an earlier move has ended. */
     #move() {
-        if (this.#search || this.#former || !this.#token) return;
-        const addresses = this.#addresses.copy();
-        this.#search = new Search(addresses, (url, owner) => this.#open(url, '', owner),
-            (link, welcome) => this.#arrive(addresses, link, welcome));
+        if (!this.#token) return;
+        this.#isDraining = true;
+        if (this.#search || this.#former) return;
+        this.#addresses.restart(true, true);
+        this.#dial();
     }
 
-    /** @param {Addresses} addresses @param {Link} link @param {Fields} welcome */
-    #arrive(addresses, link, welcome) {
-        if (welcome.session !== this.id || (welcome.epoch ?? 0) <= this.#epoch) return false;
+    /** @param {Link} link @param {Fields} welcome */
+    #arrive(link, welcome) {
+        if (welcome.session !== this.id || (welcome.epoch ?? 0) <= this.#epoch) return;
         const former = this.here, here = new Connection(this.#owner.isWaiting);
-        link.owner = {
-            received: message => this.#receive(message, here),
-            lost: (why, how) => this.#failed(why, how),
-        };
-        if (former.link) former.link.owner.lost = () => this.#part();
-        here.link = link;
+        this.#attach(link, here);
         this.here = here;
         this.#former = former;
-        this.#search = null;
-        this.#addresses = addresses;
         here.outbox.restart(this.#owner.leave(former, false));
         this.#adopt(welcome);
         this.#begin({ isResumed: true, isSameNode: false, isRecovered: true, isMoved: true });
-        return true;
     }
 
     /** The former connection is over. */
@@ -471,12 +484,18 @@ export class Session {
         former.link?.close();
         for (const held of this.#owner.parted(former)) this.here.outbox.addHeld(held);
         this.#flush();
+        if (this.#isDraining && this.state === 'open') this.#move();
     }
 }
 
-/** Shows an error of a callback as the platform does, without ending what called it.
+/** Shows an error of a callback as the platform does, without ending what called it. A failed call
+ *  is only logged, because overload or a lost node must not end a Node.js process.
  *  @param {unknown} error */
 export function reportError(error) {
+    if (error instanceof WeftError) {
+        console.error('weft: a callback failed:', error);
+        return;
+    }
     queueMicrotask(() => {
         throw error;
     });

@@ -22,7 +22,8 @@ export interface Typed {
 /** Gives a value another type than its own, for example typed('double', 4.2). */
 export function typed(type: Type, value: any): Typed;
 export type SessionId = string;
-/** Ends a handler, subscription or listener. Resolves when the node knows. */
+/** Ends a handler, subscription or listener. Resolves when the node has confirmed it; a handler
+ *  serves until then. */
 export type Stop = () => Promise<void>;
 /** Milliseconds, or a text such as '500ms', '5s', '2m', '1h' or '1d'. */
 export type Duration = number | string;
@@ -219,7 +220,8 @@ export class WeftError extends Error {
     code: string;
     /** Whether the call was perhaps carried out. */
     mayHaveRun: boolean;
-    /** With LIMIT_REACHED: the session asks for more than it may, until so many ms have passed. */
+    /** With LIMIT_REACHED: the session asks for more than it may, until so many ms have passed.
+     *  With ACCESS_DENIED: no handler could decide the login, which may succeed after that time. */
     retryAfter: number | undefined;
     /** Where the mistake in a filter is, from 1. */
     line: number | undefined;
