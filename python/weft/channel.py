@@ -9,7 +9,7 @@ from typing import Any
 
 from . import wire
 from .credit import Credit, Window
-from .link import Link, NewLink, Unreachable
+from .link import Connection, Link, Unreachable
 from .numbers import Code, Kind
 from .outbox import Outbox
 from .wire import Message
@@ -30,12 +30,9 @@ class Channel:
         self.heard = 0.0  # when the last frame came
         self.greeting: asyncio.Future[None] | None = None  # HELLO has no answer yet
         self._receive, self._lost = receive, lost
-        self._link = self._make(Link)
+        self._link = Link(self._frame, self.flush, self._ended)
         self._urgent: list[bytes] = []  # frames of the connection that it could not take yet
         self._is_flushing = False
-
-    def _make(self, new_link: NewLink) -> Link:
-        return new_link(self._frame, self.flush, self._ended)
 
     def _ended(self, why: str) -> None:
         """The connection has ended by itself."""
@@ -43,23 +40,26 @@ class Channel:
             else "closed the connection before opening a session"
         self._lost(self, what + (why and f": {why}"))
 
-    async def greet(self, new_link: NewLink, address: str, hello: bytes, timeout: float) -> None:
-        """Connects, says HELLO, and waits for its answer: who gets WELCOME or REFUSED ends
-        `greeting`. Raises Unreachable."""
+    async def greet(self, connection: Connection, hello: bytes) -> None:
+        """Takes the connection, sends HELLO, and waits until WELCOME or REFUSED ends `greeting`.
+        Raises Unreachable."""
         self.hang_up()
         self._urgent.clear()
-        self._link = self._make(new_link)
-        self.address = address
+        self._link, self.address = connection.link, connection.address
+        self._link.bind(self._frame, self.flush, self._ended)
         self.greeting = greeting = self.loop.create_future()
-        step = "did not answer"
+        if connection.loss is not None:
+            self._ended(connection.loss)
         try:
-            async with asyncio.timeout(timeout):
-                await self._link.connect()
-                step = "accepted the connection but opened no session: is it a client port (7310)?"
+            async with asyncio.timeout(connection.timeout):
                 self._link.send(wire.ENVELOPE + hello)
                 await greeting
         except TimeoutError:
-            raise Unreachable(step) from None
+            if self.is_open:  # WELCOME came in the same turn of the loop
+                return
+            self.hang_up()
+            raise Unreachable("accepted the connection but opened no session: is it a client port "
+                              "(7310)?") from None
         finally:
             self.greeting = None
 
@@ -85,6 +85,7 @@ class Channel:
         self._flush_urgent()
         if self.is_open:
             self.outbox.flush(self._link.send)
+            self.grant()
 
     def tell(self, kind: int, schema: str = "", correlation: int = 0, **fields: Any) -> None:
         """Sends a message that belongs to the connection, not to the session, at once."""
@@ -101,10 +102,12 @@ class Channel:
         return self._link.has_moved()
 
     def grant(self) -> None:
-        """Tells the node how much it may send, if that is worth a message."""
-        if not self.is_open:
+        """Sends GRANT if one is due. Responses are never refused, so it is withheld while many of
+        them wait to be sent."""
+        window = self.credit.window
+        if not self.is_open or self.outbox.answer_bytes > window.bytes_max:
             return
-        grant = self.credit.grant(bool(self.calls))
+        grant = self.credit.grant(bool(self.calls) or window.awaits_stream())
         if grant is not None:
             self.tell(Kind.GRANT, "client_grant", received_seq=self.credit.received,
                       messages_limit=grant[0], bytes_limit=grant[1])

@@ -71,7 +71,9 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         failure = session.why_no_session()
         if session.closed.done():
             why = session.closed.result()
-            raise Closed(why.reason, why.text, why.code)
+            error = Closed(why.reason, why.text, why.code)
+            error.retry_after = why.retry_after
+            raise error
         task = self._task
         await self.close()
         if task.done() and not task.cancelled():

@@ -3,14 +3,18 @@
 What callbacks have not finished counts against the window. So a slow callback makes the node hold
 messages back, where they can be merged. A callback may wait for an answer of its own client, which
 comes behind all that the node holds. So while calls wait, the node may always send a little more,
-up to a limit."""
+up to a limit that protects the process from a producer that is permanently faster."""
 
 from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 RECEIPT_MESSAGES = 64  # until it hears of them, the node holds them for resending
 RECEIPT_BYTES = 64 * 1024
 MORE_MESSAGES, MORE_BYTES = 256, 256 * 1024  # at a time, while calls wait
-HELD_FACTOR = 16  # most windows that may be held in memory
+# Callbacks may hold so much, which is 50 and 32 times a node's default queue, or so many windows.
+HELD_MAX, HELD_BYTES_MAX, HELD_FACTOR = 500_000, 512 * 1024 * 1024, 16
 
 
 class Window:
@@ -19,6 +23,20 @@ class Window:
     def __init__(self, messages: int, size: int) -> None:
         self.messages_max, self.bytes_max = messages, size
         self.held = self.held_bytes = 0
+        self._streams: set[Callable[[], bool]] = set()
+
+    @contextmanager
+    def awaiting(self, is_waiting: Callable[[], bool]) -> Iterator[None]:
+        """Counts a call with several answers as waiting, whenever is_waiting() is true."""
+        self._streams.add(is_waiting)
+        try:
+            yield
+        finally:
+            self._streams.discard(is_waiting)
+
+    def awaits_stream(self) -> bool:
+        """Whether such a call waits."""
+        return bool(self._streams) and any(is_waiting() for is_waiting in self._streams)
 
     def hold(self, size: int) -> None:
         """Counts a message whose callback has not finished."""
@@ -36,8 +54,8 @@ class Window:
 
     def is_exhausted(self) -> bool:
         """Whether callbacks hold so much that not even answers may come."""
-        return (self.held >= HELD_FACTOR * self.messages_max or
-                self.held_bytes >= HELD_FACTOR * self.bytes_max)
+        return (self.held >= max(HELD_MAX, HELD_FACTOR * self.messages_max) or
+                self.held_bytes >= max(HELD_BYTES_MAX, HELD_FACTOR * self.bytes_max))
 
 
 class Credit:
@@ -70,18 +88,20 @@ class Credit:
         fresh = self.received - self._receipt
         messages = max(window.messages_max - window.held, 0)
         size = max(window.bytes_max - window.held_bytes, 0)
+        step, step_bytes = window.messages_max / 4, window.bytes_max / 4
         if has_calls and not window.is_exhausted():
             messages, size = max(messages, MORE_MESSAGES), max(size, MORE_BYTES)
+            step = step_bytes = 0
         if fresh < RECEIPT_MESSAGES and self._bytes < RECEIPT_BYTES and \
-                not _is_due(messages, self._messages_left - fresh, window.messages_max) and \
-                not _is_due(size, self._bytes_left - self._bytes, window.bytes_max):
+                not _is_due(messages, self._messages_left - fresh, step) and \
+                not _is_due(size, self._bytes_left - self._bytes, step_bytes):
             return None
         self._restart()
         self._messages_left, self._bytes_left = messages, size
         return messages, size
 
 
-def _is_due(now: int, left: int, most: int) -> bool:
+def _is_due(now: int, left: int, step: float) -> bool:
     """Whether a new grant is worth a message: the last one is half used up, and the new one is at
-    least a quarter of a window larger."""
-    return 2 * left < now and 4 * (now - left) >= most
+    least a step larger."""
+    return 2 * left < now and now - left >= step

@@ -1,15 +1,12 @@
-"""dialer.py - reaches a server: looks its name up, and tries its addresses and keys. ZeroMQ is
+"""dialer.py - connects to one address, with TLS or with each server key in turn. ZeroMQ is
 loaded only if a server needs it."""
 
 from __future__ import annotations
 
-import asyncio
-import math
 from functools import partial
 from typing import TYPE_CHECKING
 
-from .channel import Channel
-from .link import Unreachable
+from .link import Connection, Unreachable
 from .options import Options
 from .servers import is_web, parts_of
 from .websocket import WebSocket, tls_of
@@ -50,43 +47,27 @@ class Dialer:
                                  "omit the keys")
         self._key_at: dict[str, int] = {}  # address -> the key that fitted
 
-    async def reach(self, channel: Channel, server: str, hello: bytes,
-                    limit: float = math.inf) -> None:
-        """Connects the channel to the server. Returns once the channel's `greeting` has ended well.
-        limit: seconds for one attempt, if that is less than the options allow
-        Raises what `greeting` raises, Unreachable, or OSError for a name that is not known."""
-        parts = parts_of(server)
-        found = await asyncio.get_running_loop().getaddrinfo(parts.host, parts.port, type=1)
-        hosts = list(dict.fromkeys(str(each[4][0]) for each in found))
-        timeout = min(limit, self._timeout)
-        for host in hosts:
-            try:
-                if parts.scheme:
-                    tls = self._tls if parts.scheme == "wss" else None
-                    await channel.greet(partial(WebSocket, parts, host, tls), server, hello,
-                                        timeout)
-                else:
-                    await self._try_keys(channel, f"[{host}]:{parts.port}" if ":" in host
-                                         else f"{host}:{parts.port}", hello, timeout)
-                return
-            except Unreachable:
-                if host == hosts[-1]:
-                    raise
-
-    async def _try_keys(self, channel: Channel, address: str, hello: bytes, timeout: float
-                        ) -> None:
+    async def connect(self, server: str, host: str, limit: float) -> Connection:
+        """Connects to one address of a server, and completes the transport's handshake. Raises
+        Unreachable. limit: seconds for the attempt, if that is less than the options allow"""
+        parts, timeout = parts_of(server), min(limit, self._timeout)
+        if parts.scheme:
+            tls = self._tls if parts.scheme == "wss" else None
+            return await Connection(partial(WebSocket, parts, host, tls), server, timeout).open()
+        address = f"[{host}]:{parts.port}" if ":" in host else f"{host}:{parts.port}"
         if self._keys is None:
-            await channel.greet(partial(self._dealer, address, None), address, hello, timeout)
-            return
+            return await Connection(partial(self._dealer, address, None), address, timeout).open()
         servers = self._keys.servers
         tries = len(servers) if len(servers) == 1 else max(len(servers), KEY_TRIES)
-        first = self._key_at.get(address, 0)
-        for at in range(first, first + tries):
-            keys = self._keys.public, self._keys.secret, servers[at % len(servers)]
+        at = self._key_at.get(address, 0)
+        while True:
+            keys = self._keys.public, self._keys.secret, servers[at]
             try:
-                await channel.greet(partial(self._dealer, address, keys), address, hello, timeout)
-                self._key_at[address] = at % len(servers)
-                return
+                connection = Connection(partial(self._dealer, address, keys), address, timeout)
+                await connection.open()
+                self._key_at[address] = at
+                return connection
             except Unreachable as why:
-                if not why.is_broken_off or at == first + tries - 1:
+                at, tries = (at + 1) % len(servers), tries - 1
+                if not why.is_broken_off or not tries:
                     raise

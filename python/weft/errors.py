@@ -28,7 +28,8 @@ _NOT_RUN = frozenset({
 class Error(Exception):
     """A call that did not do what was asked. `code` says why, `text` is for people. may_have_run:
     perhaps it was done all the same, so repeating it may do it twice. retry_after: the session asks
-    for more than its node allows, and may go on after so many seconds; else None.
+    for more than its node allows, or no handler could decide its login, and it may try again after
+    so many seconds; else None.
 
     With the code TIMEOUT it is a TimeoutError, too."""
 

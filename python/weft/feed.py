@@ -78,6 +78,10 @@ class Feed(Generic[Item]):
         if self._task is not None:
             await asyncio.wait([self._task])
 
+    def is_empty(self) -> bool:
+        """Whether nothing waits for the callback."""
+        return not self._queue
+
     def is_current(self) -> bool:
         """Whether the caller is the callback itself."""
         return self._task is not None and self._task is asyncio.current_task()

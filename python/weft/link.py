@@ -46,6 +46,11 @@ class Link:
         self._descriptor = -1  # of the TCP connection
         self._moved = 0, 0  # bytes that TCP has received, and that the other host has taken
 
+    def bind(self, on_frame: Callable[[bytes], None], on_room: Callable[[], None],
+             on_lost: Callable[[str], None]) -> None:
+        """Replaces the callbacks."""
+        self._on_frame, self._on_room, self._on_lost = on_frame, on_room, on_lost
+
     async def connect(self) -> None:
         """Connects. Raises Unreachable, or NoSocket."""
 
@@ -73,3 +78,27 @@ class Link:
 
 # Makes a link with its three callbacks.
 NewLink = Callable[[Callable[[bytes], None], Callable[[], None], Callable[[str], None]], Link]
+
+
+class Connection:
+    """A link that no channel uses yet. timeout: for its handshake, and for the answer to HELLO"""
+
+    def __init__(self, new_link: NewLink, address: str, timeout: float) -> None:
+        self.address, self.timeout = address, timeout
+        self.loss: str | None = None  # why it has ended
+        self.link = new_link(lambda _: None, lambda: None, self._lost)
+
+    def _lost(self, why: str) -> None:
+        self.loss = why
+
+    async def open(self) -> Connection:
+        """Connects, and returns itself. Raises Unreachable."""
+        try:
+            async with asyncio.timeout(self.timeout):
+                await self.link.connect()
+        except BaseException as why:
+            self.link.close()
+            if isinstance(why, TimeoutError):
+                raise Unreachable("did not answer") from None
+            raise
+        return self

@@ -144,8 +144,10 @@ class Logins(Requests):
             raise
 
         async def stop() -> None:
-            feed.stop()
-            await end()
+            try:
+                await end()
+            finally:
+                feed.stop()
 
         return stop
 
@@ -161,9 +163,9 @@ class Logins(Requests):
             LOG.error("malformed login: %s", why)
             self._decide(work, None)
             return
-        found = self._handlers.get((TO_LOGIN, login.name))
+        decide = self._find_handler(TO_LOGIN, login.name, is_exact=True)
         try:
-            decision = found[0](login) if found is not None else None
+            decision = decide(login) if decide is not None else None
         except FAILURES:
             LOG.exception("the login handler %s failed", login.name)
             decision = None
@@ -201,8 +203,6 @@ class Logins(Requests):
                           wire.properties_decode(message.body),
                           tuple(filter(None, fields.get("nodes", "").split(","))),
                           fields.get("coalesced", 0))
-        path = missing.selector
-        while path and (TO_MISSING, path) not in self._handlers:
-            path = path.rpartition("/")[0]
-        if path:
-            self._handlers[TO_MISSING, path][0](missing, len(message.fields) + len(message.body))
+        put = self._find_handler(TO_MISSING, missing.selector)
+        if put is not None:
+            put(missing, len(message.fields) + len(message.body))

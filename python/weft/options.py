@@ -60,7 +60,7 @@ class Options:
     silence: float = 0.0
     window: int = 1024  # messages that the node may send ahead of your callbacks
     window_bytes: int = 2 * 1024 * 1024  # and their bytes
-    queue_bytes: int = 16 * 1024 * 1024  # that may wait to be sent; beyond: OVERLOADED
+    queue_bytes: int = 16 * 1024 * 1024  # of calls that may wait to be sent; beyond: OVERLOADED
     client_type: str = "python"  # $ClientType
     environment: str = ""  # $Environment; empty: versions of Python and weft
     opened: Callable[[Opened], Any] | None = None  # called for each connection with a session

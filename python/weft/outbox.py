@@ -9,7 +9,7 @@ in the same order."""
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from .numbers import Kind
 from .wire import ENVELOPE
@@ -24,12 +24,17 @@ def number_of(message: bytes) -> int:
     return int.from_bytes(message[CORRELATION], "little")
 
 
+def _answer_bytes(messages: Iterable[bytes]) -> int:
+    return sum(len(message) for message in messages if message[0] in _ANSWERS)
+
+
 class Outbox:
-    """One session's messages, encoded. `bytes` counts those that wait."""
+    """One session's messages, encoded. `bytes` counts those that wait, and `answer_bytes` the
+    responses and decisions among them."""
 
     def __init__(self) -> None:
         self.keeps_sent = False  # whether the session can be resumed
-        self.bytes = 0
+        self.bytes = self.answer_bytes = 0
         self._waiting: list[bytes] = []
         self._sent: deque[bytes] = deque()
         self._sent_before = 0  # messages that the node has, before the first of `sent`
@@ -39,6 +44,8 @@ class Outbox:
         """Adds a message."""
         self._waiting.append(message)
         self.bytes += len(message)
+        if message[0] in _ANSWERS:
+            self.answer_bytes += len(message)
 
     def flush(self, send: Callable[[bytes], bool]) -> None:
         """Sends what waits, in as few frames as possible, until send() returns False."""
@@ -52,6 +59,7 @@ class Outbox:
             if not send(ENVELOPE + b"".join(frame)):
                 return
             self.bytes -= size
+            self.answer_bytes = self.answer_bytes - _answer_bytes(frame) if self.bytes else 0
             del self._waiting[:count]
             if self.keeps_sent:
                 self._sent.extend(frame)
@@ -85,6 +93,7 @@ class Outbox:
         self.acknowledge(received)
         self._waiting[:0] = self._sent
         self.bytes += sum(map(len, self._sent))
+        self.answer_bytes += _answer_bytes(self._sent)
         self._sent.clear()
 
     def restart(self, kinds: frozenset[int], repeated: frozenset[int] = frozenset()) -> list[bytes]:
@@ -95,7 +104,7 @@ class Outbox:
         kept = [message for message in self._sent if message[0] in repeated]
         kept += [message for message in self._waiting if message[0] in kinds]
         self._ended.clear()
-        self._waiting, self.bytes = [], 0
+        self._waiting, self.bytes, self.answer_bytes = [], 0, 0
         self._sent.clear()
         self._sent_before = 0
         return kept

@@ -94,6 +94,8 @@ class Requests:
     def _init_requests(self) -> None:
         # What the session has registered, by kind and path: a callback, or the room that it is in.
         self._handlers: dict[tuple[int, str], tuple[Any, Standing]] = {}
+        # Handlers that serve what is in transit, until the node has confirmed their end.
+        self._stopping: dict[tuple[int, str], tuple[Any, Standing]] = {}
         self._at_work: dict[Work, asyncio.Task[None]] = {}
         receivers = self._session.receivers
         receivers[Kind.REQUEST] = self._requested
@@ -159,7 +161,8 @@ class Requests:
         channel.say(Kind.REQUEST, fields, body, number, wire.WANTS_ANSWER)
         try:
             async with asyncio.timeout(timeout + 1):
-                message = await ended
+                with session.window.awaiting(feed.is_empty):
+                    message = await ended
                 await feed.done()
         except BaseException as why:
             channel.outbox.end(number)
@@ -215,27 +218,34 @@ class Requests:
 
         async def stop() -> None:
             if self._handlers.get(key) is entry:
-                del self._handlers[key]
-                await self._session.standings.end(standing)
+                await self._unregister(key)
 
         return stop
 
+    async def _unregister(self, key: tuple[int, str]) -> None:
+        self._stopping[key] = entry = self._handlers.pop(key)
+        try:
+            await self._session.standings.end(entry[1])
+        finally:
+            if self._stopping.get(key) is entry:
+                del self._stopping[key]
+
     async def unhandle(self, path: str, *, is_direct: bool = False, direct: bool = False) -> None:
-        """Stops serving exactly that path. Requests that are at work are still answered."""
+        """Stops serving exactly that path. The handler serves until the node has confirmed, and
+        requests that are at work are still answered."""
         key = TO_SESSION if is_direct or direct else TO_PATH, normal_path(path)
         if key not in self._handlers:
             raise Error(Code.INVALID_ARGUMENT, f"this client does not serve {path}")
-        standing = self._handlers.pop(key)[1]
-        await self._session.standings.end(standing)
+        await self._unregister(key)
 
-    def _find_handler(self, path: str, is_direct: bool) -> RequestHandler | None:
-        """The handler of the path, or of the nearest path above it."""
-        found = self._handlers.get((TO_SESSION, path)) if is_direct else None
-        while path and found is None and not is_direct:
-            found = self._handlers.get((TO_PATH, path))
-            path = path.rpartition("/")[0]
-        handler: RequestHandler | None = found[0] if found is not None else None
-        return handler
+    def _find_handler(self, kind: int, path: str, is_exact: bool = False) -> Any:
+        """Returns the handler of the path or of the nearest path above it, or None."""
+        while path:
+            found = self._handlers.get((kind, path)) or self._stopping.get((kind, path))
+            if found is not None:
+                return found[0]
+            path = "" if is_exact else path.rpartition("/")[0]
+        return None
 
     def _requested_many(self, channel: Channel, message: Message) -> None:
         for at, value in enumerate(wire.pack_values(message.body)):
@@ -253,7 +263,8 @@ class Requests:
         except wire.Malformed as why:
             self._respond(work, Code.REJECTED, f"the client can't read the request: {why}")
             return
-        handler = self._find_handler(request.path, request.is_direct)
+        handler = self._find_handler(TO_SESSION if request.is_direct else TO_PATH, request.path,
+                                     request.is_direct)
         if handler is None:
             self._respond(work, Code.REJECTED, "the path is not served any more")
             return
@@ -288,7 +299,7 @@ class Requests:
 
     def _answer(self, work: Work, value: Any) -> None:
         kind, body = value_encode(b"" if value is None else value)
-        self._session.check(len(body) + TEXT_BYTES)
+        self._session.check_size(len(body) + TEXT_BYTES)
         work[0].say(Kind.RESPONSE, _OK_FIELDS[Type(kind)], body, work[1])
 
     def _failed(self, work: Work, path: str, why: BaseException) -> None:

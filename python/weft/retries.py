@@ -52,6 +52,12 @@ def result_of(answer: Message) -> dict[str, Any]:
     return fields
 
 
+def _is_final(answer: Message) -> bool:
+    """Whether the cluster has no record of a write's earlier attempts."""
+    return answer.kind == Kind.TOPIC and \
+        bool(wire.decode("topic_result", answer.fields).get("is_final"))
+
+
 def _lane_key(kind: Kind, fields: dict[str, Any]) -> str | Kind:
     return str(fields["path"]) if kind == Kind.SET else kind
 
@@ -197,7 +203,13 @@ class Retries:
         try:
             result = result_of(answer.result())
         except Error as why:
-            self._attempt_failed(write, why)
+            if not _is_final(answer.result()):
+                self._attempt_failed(write, why)
+            elif write.error is None or write.error.may_have_run or self._session.closed.done():
+                self._fail(write, why)
+            else:  # all earlier attempts were refused, so their records are not needed
+                write.error = None
+                self._retry(write)
         except wire.Malformed as why:
             self._fail(write, Error(Code.INVALID_MESSAGE, str(why)))
         else:
@@ -216,7 +228,10 @@ class Retries:
             write.error = error
         if self._session.closed.done():
             self._fail(write, self._closed_error())
-            return
+        else:
+            self._retry(write)
+
+    def _retry(self, write: _Write) -> None:
         self._wait(write)
         lane = write.lane
         if not lane.in_flight:

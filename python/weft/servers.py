@@ -3,7 +3,7 @@
 A round tries each server once. The first round after a lost connection begins with the last
 server, because its node has what was under way; if that node stops or is silent, it comes last.
 Then come the other servers that the program named, one of which may be a load balancer, then nodes
-that a node named."""
+that a node named, and last the program's servers that have left the cluster."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from typing import NamedTuple
 DEFAULT_PORTS = {"": 7310, "ws": 80, "wss": 443}
 DEFAULT_PATH = "/weft"  # of the WebSocket on a node's web port
 PAUSE_S, PAUSE_MAX_S = 0.2, 10.0  # after a round without a session; doubles
+MOVING_PAUSE_MAX_S = 0.5  # a draining node waits only 5 s for the move
 RETURN_S = 0.1  # spreads the clients of a lost node over so much time
 SERVERS_MAX = 512
 
@@ -92,6 +93,11 @@ class Servers:
             raise ValueError(f"more than {SERVERS_MAX} servers")
         self.told: list[str] = []
         self.current = ""
+        self.host = ""  # the IP address of the last session
+        self._home = ""  # its server, if the session is to resume there
+        self._nodes: set[str] = set()  # given servers that were advertised at some time
+        self._has_many_hosts = False  # the last name had several addresses
+        self._pause_max = PAUSE_MAX_S
         self._rounds = 0
         self._is_return = False
         self._pause_min = 0.0
@@ -110,13 +116,14 @@ class Servers:
             except ValueError:
                 pass  # a node without a client port that others can reach
         self.told = told[:SERVERS_MAX] or self.told
+        self._nodes |= set(self.given).intersection(told)
 
     def next(self) -> tuple[str, float]:
         """Returns the next server, and how long to wait before dialling it."""
         pause = 0.0
         if not self._round:
             self._rounds += 1
-            pause = min(PAUSE_S * 2 ** min(self._rounds - 1, 7), PAUSE_MAX_S)
+            pause = min(PAUSE_S * 2 ** min(self._rounds - 1, 7), self._pause_max)
             pause = random.uniform(pause / 2, pause)
             self._round = self._order()
         elif self._is_return:
@@ -134,6 +141,22 @@ class Servers:
         """Whether there is a server besides the current one, which is among those it named."""
         return len(self.given) > 1 or len(self.told) > 1
 
+    def has_choice(self) -> bool:
+        """Whether there is more than one address to dial."""
+        return self._has_many_hosts or len({*self.given, *self.told}) > 1
+
+    def is_home(self, server: str, host: str) -> bool:
+        """Whether this is the first attempt to resume at the session's node, or its lookup."""
+        return self._rounds == 0 and server == self._home and host in ("", self.host)
+
+    def sort(self, hosts: list[str]) -> list[str]:
+        """Orders the addresses of a name as a round orders the servers."""
+        self._has_many_hosts = len(hosts) > 1
+        if not self.host:
+            return hosts
+        return sorted(random.sample(hosts, len(hosts)), key=lambda host: host == self.host,
+                      reverse=bool(self._home))
+
     def is_first_round(self) -> bool:
         """Whether some servers were not tried since the last session."""
         return self._rounds == 0
@@ -142,26 +165,28 @@ class Servers:
         """Makes the current server the next one."""
         self._round.insert(0, self.current)
 
-    def others(self, nodes: list[str]) -> list[str]:
-        """The servers to try while the current one drains: nodes that it names, then the rest. The
-        address of a WebSocket comes last, as it can be that of a proxy."""
-        self.learn(nodes)
-        told = random.sample(self.told, len(self.told))
-        found = [each for each in dict.fromkeys(told + self._order()) if each != self.current]
-        return found + [self.current] * is_web(self.current)
-
     def opened(self) -> None:
         """Notes that the current server gave a session."""
         self._rounds = 0
 
-    def lost(self, is_last: bool) -> None:
-        """Begins a new round, after a connection that had a session was lost. is_last: with the
-        same server at its end"""
+    def lost(self, is_last: bool, is_moving: bool = False) -> None:
+        """Begins a new round, to leave the current server or to resume there. is_last: its node is
+        of no more use; is_moving: it drains, and is still connected"""
         self._rounds = 0
         self._is_return = True
+        self._home = "" if is_last else self.current
+        self._pause_max = MOVING_PAUSE_MAX_S if is_moving else PAUSE_MAX_S
         self._round = [each for each in self._order() if each != self.current]
-        self._round.insert(len(self._round) if is_last else 0, self.current)
+        at = len(self._round) if is_last else 0
+        if is_last and self.current in self.given and self.current not in self._nodes:
+            at = sum(self._rank(each) == 0 for each in self._round)  # it may be a load balancer
+        self._round.insert(at, self.current)
+
+    def _rank(self, server: str) -> int:
+        if server not in self.given:
+            return 1
+        return 2 if server in self._nodes and server not in self.told else 0
 
     def _order(self) -> list[str]:
-        told = [each for each in dict.fromkeys(self.told) if each not in self.given]
-        return random.sample(self.given, len(self.given)) + random.sample(told, len(told))
+        known = list(dict.fromkeys(self.given + self.told))
+        return sorted(random.sample(known, len(known)), key=self._rank)

@@ -1,6 +1,6 @@
 """session.py - keeps one session open: connects, resumes, and carries messages both ways.
 
-    run() -> _try_server() -> HELLO -> _welcomed() -> open .. _over -> run() dials again
+    run() -> Attempts -> HELLO -> _welcomed() -> open .. _over -> run() dials again
 
 If the same node takes the session back, each side repeats what the other has not received. At
 another node the session goes on with its properties and topics; calls that were under way end, and
@@ -14,10 +14,12 @@ from __future__ import annotations
 import asyncio
 import math
 import platform
+import random
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from . import wire
+from .attempts import Attempts
 from .callbacks import LOG, notify
 from .channel import Channel
 from .credentials import Credentials, NoCredentials
@@ -103,7 +105,9 @@ class Session:
         self._last = 0  # correlation
         self._credentials = Credentials(options)
         self._named = named_encode(options.name, options.fresh, options.expiry, options.will)
-        self._dialer = Dialer(options, self.servers.given)
+        self._attempts = Attempts(self.servers, Dialer(options, self.servers.given), self._hello)
+        self._server = ""  # of the current connection
+        self._is_draining = False  # its node has sent MOVE
         self._token, self._epoch = b"", 0
         self._over: asyncio.Future[bool] = self.loop.create_future()  # True: try the node last
         self._is_begun = False
@@ -136,9 +140,14 @@ class Session:
         if not self._is_begun:
             raise Error(Code.SESSION_CLOSED, "the client is not open: use it in `async with`, or "
                         "await open() first", is_sent=False)
-        if self.here.outbox.bytes + waiting > self.options.queue_bytes:
+        outbox = self.here.outbox
+        if outbox.bytes - outbox.answer_bytes + waiting > self.options.queue_bytes:
             raise Error(Code.OVERLOADED, f"more than {self.options.queue_bytes} bytes wait to be "
                         "sent (queue_bytes in the options)")
+        self.check_size(size)
+
+    def check_size(self, size: int) -> None:
+        """Raises Error if the node would not accept a message of so many bytes."""
         if size + wire.HEADER.size > self.message_bytes_max:
             raise Error(Code.LIMIT_REACHED, f"the message has {size} bytes; the limit is "
                         f"{self.message_bytes_max}")
@@ -171,10 +180,11 @@ class Session:
             channel.grant()
         return number, future
 
-    async def call(self, kind: int, fields: bytes, body: bytes, timeout: float) -> Message:
+    async def call(self, kind: int, fields: bytes, body: bytes, timeout: float,
+                   is_exempt: bool = False) -> Message:
         """Sends a message and waits for its answer. If it is cancelled, tells the node."""
         channel = self.here
-        number, future = self.send(kind, fields, body, timeout)
+        number, future = self.send(kind, fields, body, timeout, is_exempt)
         try:
             return await future
         except asyncio.CancelledError:
@@ -203,7 +213,7 @@ class Session:
                       is_renewal: bool = False) -> None:
         fields = fields_of({"principal": principal, "credentials": credentials,
                             "is_renewal": is_renewal}, "reauthenticate")
-        answer = await self.call(Kind.REAUTHENTICATE, fields, b"", timeout)
+        answer = await self.call(Kind.REAUTHENTICATE, fields, b"", timeout, is_renewal)
         if answer.kind == Kind.ERROR:
             raise error_of(answer)
         if not is_renewal:
@@ -267,27 +277,25 @@ class Session:
         self._is_begun = True
         try:
             while True:
-                server, pause = self.servers.next()
-                if pause:
-                    await asyncio.sleep(pause)
                 self._over = self.loop.create_future()
                 try:
-                    is_hurried = self._is_hurried and self.servers.is_first_round()
-                    await self._dialer.reach(self.here, server, await self._hello(),
-                                             HURRY_S if is_hurried else math.inf)
+                    await self._attempts.reach(self.here, HURRY_S if self._is_hurried else math.inf)
                 except _NO_SESSION as why:
-                    self.failure = f"{server}: {why}"
+                    self.failure = f"{self.servers.current}: {why}"
                     self._lost()
                     if isinstance(why, NoSocket) and self.id is None:
                         raise Error(Code.LIMIT_REACHED, str(why)) from None
                     continue
-                self.servers.lost(await self._over)
+                is_last = await self._over
+                self.servers.current = self._server
+                self.servers.lost(is_last)
                 self._lost()
         except Closed as why:
             self.end(why)
         except asyncio.CancelledError:  # also if the program ends without close()
             self._say_goodbye(self.is_durable, True)
             self._credentials.stop()
+            self._attempts.drop()
             if self.opened.done():
                 self.end(Closed(Reason.CLOSED_BY_CLIENT))
             else:  # open() was cancelled, and may be called again
@@ -316,13 +324,20 @@ class Session:
         elif kind == Kind.GOODBYE:
             self._goodbye(channel, message)
         elif kind == Kind.MOVE:
-            self._asked_to_move(message)
+            self._asked_to_move(channel, message)
+        elif kind == Kind.PONG:
+            if message.body and channel is self.here:  # new members may shorten the idle timeout
+                self._learn(message.body)
+                self._silence.begin(channel)
         elif kind == Kind.RENEW:
             self._asked_to_renew()
         elif message.correlation:
             channel.answer(message)
         elif kind == Kind.ERROR:
             LOG.warning("an emitted message was not delivered: %s", error_of(message))
+
+    def _learn(self, nodes: bytes) -> None:
+        self.servers.learn(row["address"] for row in wire.groups_decode("node_address", nodes))
 
     async def _hello(self) -> bytes:
         is_known = self.id is not None and bool(self._token)
@@ -335,7 +350,9 @@ class Session:
             "principal": self._credentials.principal, "credentials": credentials,
             "reconnect_ms": int(options.reconnect * 1000), "takes_packs": True,
             "takes_pieces": True, "takes_deltas": options.deltas, "can_move": True,
-            "returns_at_once": True, **self._named}
+            "returns_at_once": True, "takes_addresses": True, **self._named}
+        if self._named:
+            fields.update(previous=self.id)
         if self.id is not None and self._token:
             fields.update(session=self.id, token=self._token, epoch=self._epoch,
                           received_seq=self.here.credit.received)
@@ -396,9 +413,9 @@ class Session:
     def _opened(self, channel: Channel, opened: Opened, nodes: bytes) -> None:
         self.servers.opened()
         self._credentials.accepted()
-        self.servers.learn(row["address"] for row in wire.groups_decode("node_address", nodes))
-        self.failure = ""
-        self._is_hurried = False
+        self._learn(nodes)
+        self.failure, self._server = "", self.servers.current
+        self._is_hurried = self._is_draining = False
         self._silence.begin(channel)
         if channel.greeting is not None:
             channel.greeting.set_result(None)
@@ -442,46 +459,71 @@ class Session:
         code, text = code_of(fields["code"]), fields.get("text", "")
         if channel.greeting is None or channel.greeting.done():
             return
+        retry_after = fields.get("retry_after_ms", 0) / 1000
+        self._learn(message.body)
         if channel is self.here:
-            self.servers.learn(row["address"]
-                               for row in wire.groups_decode("node_address", message.body))
+            if fields.get("reason"):  # the session was closed while the client was away
+                channel.greeting.set_exception(Closed(fields["reason"], text))
+                return
             if code == Code.NO_SUCH_SESSION and self._token:
                 self._token = b""  # no node has it any more: open a new one, here
                 self.servers.again()
-            elif code == Code.ACCESS_DENIED and (pause := self._credentials.denied()) is not None:
+                self._attempts.drop()
+            elif code == Code.ACCESS_DENIED and (pause := self._denied(retry_after)) is not None:
                 self.servers.delay(pause)
+                self._attempts.drop()
             elif code == Code.VERSION_MISMATCH and self._named:
                 text = f"named sessions require weft 0.4.0: {text}"
                 if self.id is None:
                     channel.greeting.set_exception(Closed(Reason.ACCESS_DENIED, text, code))
                     return
             elif code not in _TRANSIENT:
-                channel.greeting.set_exception(Closed(Reason.ACCESS_DENIED, text, code))
+                closed = Closed(Reason.ACCESS_DENIED, text, code)
+                closed.retry_after = retry_after or None
+                channel.greeting.set_exception(closed)
                 return
         channel.greeting.set_exception(Refused(f"{code.name}: {text}"))
 
+    def _denied(self, retry_after: float) -> float | None:
+        """Returns the pause before a denied login is repeated, or None if the denial is final. A
+        retry delay means that no authentication handler could decide."""
+        if retry_after and self.id is not None:
+            return random.uniform(retry_after, 2 * retry_after)
+        return self._credentials.denied()
+
     # ---- going to another node because this one drains ----
 
-    def _asked_to_move(self, message: Message) -> None:
-        if self._move is None and self.former is None and self._token:
-            nodes = [row["address"] for row in wire.groups_decode("node_address", message.body)]
-            self._move = self.loop.create_task(self._move_to(nodes))
+    def _asked_to_move(self, channel: Channel, message: Message) -> None:
+        if channel is self.here:
+            self._learn(message.body)
+            self._is_draining = True
+            self._move_if_due()
 
-    async def _move_to(self, nodes: list[str]) -> None:
-        """Opens a second connection, to the first node that takes the session. If none does, the
-        draining node says goodbye later, and run() dials."""
-        for server in self.servers.others(nodes):
-            channel = self._new_channel()
+    def _move_if_due(self) -> None:
+        """Begins to leave a draining node, once an earlier move has ended."""
+        if self._is_draining and self._token and not self.is_moving():
+            self._move = self.loop.create_task(self._search())
+
+    async def _search(self) -> None:
+        """Dials until another node takes the session, or _stop_search() is called."""
+        self.servers.lost(True, is_moving=True)
+        channel = self._new_channel()
+        while channel is not self.here:
             try:
-                await self._dialer.reach(channel, server, await self._hello())
-                self.servers.current = server
-                break
+                await self._attempts.reach(channel)
             except _NO_SESSION as why:
-                LOG.info("can't move to %s: %s", server, why)
+                LOG.info("can't move to %s: %s", self.servers.current, why)
             finally:
                 if channel is not self.here:  # also if the client closes meanwhile
                     channel.hang_up()
         self._move = None
+        self._move_if_due()
+
+    def _stop_search(self) -> None:
+        if self._move is not None:
+            self._move.cancel()
+        self._move, self._is_draining = None, False
+        self._attempts.drop()
 
     def _check_former(self, former: Channel) -> None:
         """Ends the former node's part if it is silent. One that lives asks in time."""
@@ -500,6 +542,7 @@ class Session:
             for leave in self.left:
                 leave(former)
             former.end_calls(Code.SESSION_CLOSED, "its node was lost before it answered")
+            self._move_if_due()
 
     # ---- the end of a connection or session ----
 
@@ -531,6 +574,7 @@ class Session:
             channel.greeting.set_exception(Unreachable(why, True))
         elif channel is self.here and not self._over.done():
             self.failure = why
+            self._stop_search()
             self._over.set_result(is_last)
 
     def _fell_silent(self, why: str) -> None:
@@ -557,9 +601,9 @@ class Session:
         """Ends all calls. Nothing follows."""
         self._silence.stop()
         self.here.hang_up(linger_ms=int(GOODBYE_S * 1000))
-        for task in (self._move, self._renewal):
-            if task is not None:
-                task.cancel()
+        self._stop_search()
+        if self._renewal is not None:
+            self._renewal.cancel()
         self._credentials.stop()
         self._end_former()
         if self.closed.done():

@@ -64,7 +64,8 @@ class Standings:
         self.repeat(standing)
         try:
             async with asyncio.timeout(session.options.timeout):
-                message = await asyncio.shield(standing.first)
+                with session.window.awaiting(lambda: True):
+                    message = await asyncio.shield(standing.first)
         except BaseException as why:
             self.give_up(standing)
             if isinstance(why, TimeoutError):
@@ -84,7 +85,7 @@ class Standings:
         self.forget(standing)
         if not self._is_shared(standing):
             answer = await session.call(_ENDS[standing.kind], standing.fields, b"",
-                                        session.options.timeout)
+                                        session.options.timeout, is_exempt=True)
             if answer.kind == Kind.ERROR:
                 LOG.info("the end of %s: %s", standing, error_of(answer))
 

@@ -50,6 +50,8 @@ class Node:
         self.links: list[Link] = []
         self.asker: Link | None = None
         self.is_down = False  # it can't be reached
+        self.handshake_s = 0.0
+        self.refusal: dict[str, Any] = {}  # the fields of REFUSED, with which it answers HELLO
         self.is_hung = False  # it takes connections and says nothing
         self.is_slow = False  # it answers nothing but HELLO and PING
 
@@ -77,7 +79,9 @@ class Node:
             self.heard.append(message)
             if message.kind > Kind.GOODBYE and link.session is not None:
                 self.received[link.session] += 1
-            if message.kind == Kind.HELLO:
+            if message.kind == Kind.HELLO and self.refusal:
+                self.say(Kind.REFUSED, "client_refused", **self.refusal)
+            elif message.kind == Kind.HELLO:
                 self._welcome(link, wire.decode("client_hello", message.fields),
                               message.correlation)
             elif message.kind == Kind.GOODBYE:
@@ -146,12 +150,19 @@ class Link:
         self.node: Node | None = None
         self.session: SessionId | None = None
 
+    def bind(self, on_frame: Callable[[bytes], None], _: Callable[[], None],
+             on_lost: Callable[[str], None]) -> None:
+        """Replaces the callbacks."""
+        self.on_frame, self.on_lost = on_frame, on_lost
+
     async def connect(self) -> None:
         """Connects, as a kernel does: also to a node that hangs."""
         self.node = next((node for node in self.mesh.nodes if node.address == self.address), None)
         if self.node is None or self.node.is_down or self.mesh.is_down:
             raise Unreachable("nothing answers")
         self.node.links.append(self)
+        if self.node.handshake_s:
+            await asyncio.sleep(self.node.handshake_s)
 
     def send(self, frame: bytes) -> bool:
         """Sends a frame."""

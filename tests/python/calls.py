@@ -30,6 +30,33 @@ class Callbacks(ClientTest):
         await until(lambda: self.node.count(Kind.RESPONSE))
         return wire.decode("response", self.node.heard[-1].fields)["outcome"]
 
+    async def test_every_kind_of_call_gets_credit_for_its_answer(self):
+        session, self.node.is_slow = self.client._session, True
+        session.window.hold(session.window.bytes_max)
+        for call in (self.client.set("a", 1), self.client.subscribe("a", print),
+                     self.client.handle("a", print), self.client.request_matching("all", "a")):
+            session.here.credit.begin(0)
+            self.node.heard.clear()
+            task = asyncio.create_task(call)
+            await until(lambda: any(wire.decode("client_grant", each.fields)["bytes_limit"]
+                                    for each in self.node.heard if each.kind == Kind.GRANT))
+            task.cancel()
+            await asyncio.sleep(0.01)
+
+    async def test_unsent_responses_withhold_credit_and_refuse_nothing(self):
+        await self.client.handle("path", lambda _: bytes(200000))
+        await asyncio.sleep(0.01)
+        self.node.heard.clear()
+        with mock.patch.object(self.node.links[-1], "send", lambda _: False):
+            for number in range(1, 101):
+                self.node.say(Kind.REQUEST, "request", number=number, path="path", type=Type.BINARY)
+            call = asyncio.create_task(self.client.set("a", 1))
+            await asyncio.sleep(0.01)
+        self.client._session.here.flush()
+        await call
+        self.assertEqual([len(each.body) for each in self.node.heard[:100]], [200000] * 100)
+        await until(lambda: self.node.count(Kind.GRANT))
+
     async def test_a_handler_waits_for_a_cancelled_task(self):
         async def wait(_):
             self.job.cancel()
@@ -299,6 +326,21 @@ class Cancelled(ClientTest):
 
 class Lost(ClientTest):
     """What becomes of a session whose connection, node or rights are lost."""
+
+    async def test_neither_a_silent_node_nor_a_refusing_one_displaces_a_slow_one(self):
+        silent, slow, full = self.nodes
+        silent.handshake_s, slow.handshake_s, full.refusal = 60, 0.9, {"code": Code.NOT_READY}
+        silent.links[-1].cut()
+        await asyncio.sleep(2.4)  # on the virtual clock
+        self.assertEqual(self.client.node, slow.name)
+        self.assertEqual([link for node in self.nodes for link in node.links if link.node],
+                         slow.links)
+
+    async def test_a_first_login_that_no_handler_decides_reports_the_delay(self):
+        self.nodes[0].refusal = {"code": Code.ACCESS_DENIED, "retry_after_ms": 1500}
+        with self.assertRaises(weft.Closed) as caught:
+            await self.new_client().open()
+        self.assertEqual(caught.exception.retry_after, 1.5)
 
     async def test_a_node_that_hangs_is_left(self):
         self.assertLess(1.5 * silence.SILENCE_S, 10)

@@ -283,6 +283,7 @@ class Durable(EmitTest):
         a = self.nodes[0]
         await self.cut(a)
         first, second = await self.fields(a, Kind.HELLO, "client_hello")
+        self.assertEqual(second.pop("previous"), wire.SessionId(7, 1))
         self.assertEqual(first, {**second, "is_fresh": True})
         self.assertEqual([second.get(name) for name in (
             "name", "is_fresh", "expiry_s", "token", "will_value", "will_delay_s")],

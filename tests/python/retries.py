@@ -51,6 +51,21 @@ class Retries(ClientTest):
             each.is_down = each is not target
         node.links[-1].cut()
 
+    async def test_a_final_outcome_ends_only_writes_that_are_in_doubt(self):
+        a = self.nodes[0]
+        doubtful, refused = self.start(self.client.set("a", 1), self.client.set("b", 1))
+        sent = await self.sent(a, 2)
+        self.reply(a, sent[:1], Code.OUTCOME_UNKNOWN)
+        self.reply(a, sent[1:], Code.CLUSTER_REPARTITION)
+        for message in await self.sent(a, 2):
+            a.say(Kind.TOPIC, "topic_result", number=message.correlation,
+                  code=Code.OUTCOME_UNKNOWN, is_final=True)
+        await self.fails(doubtful, Code.OUTCOME_UNKNOWN, True)
+        sent = await self.sent(a)
+        self.assertEqual(self.identities(sent), [(2, 0, 2, False)])
+        self.reply(a, sent)
+        await refused
+
     async def test_identities(self):
         a, client = self.nodes[0], self.client
         calls = self.start(client.publish("a", 1), client.set("b", "x"), client.append("b", "y"),

@@ -14,7 +14,7 @@ from decimal import Decimal
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(SOURCE, "python"))
 from weft import Client, Options, records, wire  # noqa: E402
-from weft.credit import HELD_FACTOR, MORE_MESSAGES, Credit, Window  # noqa: E402
+from weft.credit import HELD_MAX, MORE_BYTES, MORE_MESSAGES, Credit, Window  # noqa: E402
 from weft.durations import seconds  # noqa: E402
 from weft.errors import Error  # noqa: E402
 from weft.fields import FIELDS  # noqa: E402
@@ -118,9 +118,18 @@ class CreditTest(unittest.TestCase):
             self.window.hold(1)
         self.assertEqual(self.credit.grant(True)[0], MORE_MESSAGES)
         self.take(MORE_MESSAGES)
-        for _ in range((HELD_FACTOR - 1) * 100):
-            self.window.hold(1)
+        self.window.held = 300000
+        self.assertEqual(self.credit.grant(True)[0], MORE_MESSAGES)
+        self.take(MORE_MESSAGES)
+        self.window.held = HELD_MAX
         self.assertEqual(self.credit.grant(True)[0], 0, "up to a limit")
+
+    def test_answers_come_whatever_the_size_of_the_window(self):
+        for window in (Window(1, 1), Window(1024, 2 << 20), Window(100000, 64 << 20)):
+            credit = Credit(window)
+            window.held, window.held_bytes = window.messages_max, window.bytes_max
+            self.assertIsNone(credit.grant(False))
+            self.assertEqual(credit.grant(True), (MORE_MESSAGES, MORE_BYTES))
 
 
 class ServersTest(unittest.TestCase):
@@ -151,15 +160,26 @@ class ServersTest(unittest.TestCase):
     def test_websockets_alone_lead_to_no_other_port(self):
         servers = Servers("wss://a,wss://b")
         servers.learn(["c:1"])
-        servers.next()
-        self.assertEqual(len(servers.others(["d:1"])), 2)
-        self.assertEqual(servers.others([])[1], servers.current, "a proxy may lead elsewhere")
+        last = servers.next()[0]
+        servers.lost(True, is_moving=True)
+        tried = [servers.next() for _ in range(20)]
+        self.assertEqual({server for server, _ in tried}, set(servers.given))
+        self.assertEqual(tried[1][0], last, "a proxy may lead elsewhere")
+        self.assertLessEqual(max(pause for _, pause in tried), 0.5)
+
+    def test_a_load_balancer_comes_first_and_departed_nodes_last(self):
+        servers = Servers("old:1,balancer:1")
+        servers.learn(["old:1"])
+        servers.learn(["new:1"])
+        servers.current = "balancer:1"
+        servers.lost(True)
+        self.assertEqual([servers.next()[0] for _ in range(3)], ["balancer:1", "new:1", "old:1"])
 
     def test_the_last_server_comes_first_unless_it_stops(self):
         servers = Servers("a:1,b:1,c:1")
         servers.next()
         last = servers.current
-        servers.learn(["d:1", "no address", "a:1"])
+        servers.learn(["d:1", "no address", last])
         for is_stopping, at in ((False, 0), (True, 3)):
             servers.current = last
             servers.lost(is_stopping)
@@ -173,7 +193,8 @@ class ServersTest(unittest.TestCase):
         servers.learn([])
         self.assertTrue(servers.has_others())
         servers.next()
-        self.assertEqual(servers.others([]), ["b:1"])
+        servers.lost(True)
+        self.assertEqual(servers.next()[0], "b:1")
 
     def test_later_rounds_begin_after_a_pause(self):
         servers = Servers("a:1")
