@@ -74,6 +74,7 @@ nav:
       - Client protocol:
           - reference/protocol/framing.md
           - reference/protocol/sessions.md
+          - reference/protocol/connecting.md
           - reference/protocol/requests.md
           - reference/protocol/topics.md
           - reference/protocol/emit.md
