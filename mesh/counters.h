@@ -79,6 +79,7 @@
     X(authentications_begun, "Logins and token refreshes started.")                                \
     X(authentications_allowed, "Logins that were allowed.")                                        \
     X(authentications_denied, "Logins that were denied.")                                          \
+    X(authentications_undecided, "Denied logins that may be retried: no handler could decide.")    \
     X(authentications_refused, "Logins refused without a decision, for example at a limit.")       \
     X(authentications_refused_address, "Logins refused by auth.failures_per_address.")             \
     X(authentications_abandoned, "Logins that the client abandoned before the decision.")          \
@@ -245,6 +246,8 @@
     X(shared_pushes, "Versions of the shared configuration pushed through this node.")             \
     X(shared_pulls, "Versions of the shared configuration received from other nodes.")             \
     X(shared_conflicts, "Conflicts detected between versions of the shared configuration.")        \
+    X(shared_merges, "Merges of concurrent versions of the shared configuration by this node.")    \
+    X(shared_merges_forced, "Merges of conflicting versions, of which one would have been lost.")  \
     X(shared_refused, "Versions of the shared configuration that this node could not apply.")      \
     X(shared_not_kept, "Failed attempts to write shared.file.")                                    \
     X(shared_versions,                                                                             \

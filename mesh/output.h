@@ -67,6 +67,8 @@ enum mesh_password {
     X(INVALID_ROLES, "the user's line has invalid roles")                                          \
     X(BY_HANDLER, "the authentication handler denied it")                                          \
     X(HANDLER_SILENT, "no authentication handler answered in time (auth.step_timeout)")            \
+    X(HANDLER_LOST, "the authentication handler lost its node and is not back (auth.on_timeout)")  \
+    X(HANDLER_MISSING, "no authentication handler is registered (auth.on_missing)")                \
     X(NO_CREDENTIALS, "no credentials, and no step of auth.chain allows that")                     \
     X(UNKNOWN_PRINCIPAL, "no step of auth.chain knows the principal")                              \
     X(NOT_A_TOKEN, "the credentials are not a well-formed JWT, and no principal is named")         \
@@ -240,9 +242,13 @@ enum mesh_denial {
       "A new version of the shared configuration is active: who pushed it, through which "         \
       "node, and what changed. Passwords appear as `=`, and long keys are shortened.", "")         \
     /* texts: versions; hourly */                                                                  \
+    X(SHARED_FORCED, warn, "shared-merge-forced", "what",                                          \
+      "Conflicting versions of the shared configuration were merged, because there were eight "    \
+      "or one was 512 versions behind.",                                                           \
+      "bans were kept, and otherwise the higher version's lines; review weftctl config pull")      \
     X(SHARED_CONFLICT, warn, "shared-conflict", "versions",                                        \
-      "Several versions of the shared configuration are active, because they were pushed "         \
-      "concurrently or during a partition. Repeated hourly.",                                      \
+      "Several versions of the shared configuration are active, because they changed the "         \
+      "same line concurrently or during a partition. Repeated hourly.",                            \
       "only permissions granted by all versions apply; merge them and run weftctl config push")    \
     /* texts: why; values: version */                                                              \
     X(SHARED_REFUSED, error, "shared-refused", "why version",                                      \

@@ -37,6 +37,7 @@ enum {
         66, /* path: a selector; kinds from here on have pseudo-sessions */
     OWNERSHIP_KIND_SESSION_INTEREST = 67, /* see struct session_interest in emit_node.h */
     OWNERSHIP_KIND_NAME = 68,             /* see struct durable_name in durable.h */
+    OWNERSHIP_KIND_LOST_HANDLER = 72,     /* path: the name of an authentication handler */
 };
 
 enum ownership_entry_type {

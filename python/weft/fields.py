@@ -320,7 +320,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (23, "versions", "bytes", False, False, 64),
         (24, "room", "text", False, False, 1024),
         (25, "permission", "text", False, False, 128),
-        (26, "is_hypothetical", "bool", False, False, 0)],
+        (26, "is_hypothetical", "bool", False, False, 0),
+        (27, "is_paged", "bool", False, True, 0),
+        (28, "after", "id", False, False, 0)],
     "result": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024),

@@ -404,6 +404,8 @@ export const TABLES = {
         '24 room text 1024',
         '25 permission text 128',
         '26 is_hypothetical bool',
+        '27 is_paged? bool',
+        '28 after id',
     ],
     result: [
         '1 code! uint 65535',
