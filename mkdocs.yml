@@ -30,6 +30,7 @@ nav:
       - concepts/durable-sessions.md
       - concepts/presence.md
       - concepts/session-control.md
+      - concepts/session-listings.md
       - concepts/backpressure.md
       - concepts/failures.md
       - concepts/guarantees.md

@@ -23,6 +23,15 @@ extern "C" {
 
 /* ---- one session ---- */
 
+/* Lists one page of the sessions of the whole mesh: those with the lowest ids above `after`, which
+ * is zero for the first page. The result's `session` is the next page's `after`, and zero after the
+ * last page. `limit` is for all nodes together; the rest is as in weft_list_sessions. A node up to
+ * 0.4.0 returns WEFT_VERSION_MISMATCH to its own clients. */
+WEFT_EXPORT enum weft_error weft_list_sessions_after(struct weft_client *client, const char *filter,
+                                                     const char *keys, struct weft_session_id after,
+                                                     uint32_t limit, uint32_t timeout_ms,
+                                                     weft_result_fn *callback, void *user);
+
 /* Gets a session with its properties, what it subscribes to, and the rooms that it is in: one row
  * in `rows`, for weft_next_session, and the same row for weft_next_subscriptions.
  *   keys           as in weft_get_properties
@@ -126,6 +135,9 @@ WEFT_EXPORT enum weft_error weft_unsubscribe_matching(struct weft_client *client
  * They never return NULL. If the command could not be sent, `error` is the error of the
  * asynchronous call. */
 
+WEFT_EXPORT const struct weft_result *
+weft_list_sessions_after_wait(struct weft_client *client, const char *filter, const char *keys,
+                              struct weft_session_id after, uint32_t limit, uint32_t timeout_ms);
 WEFT_EXPORT const struct weft_result *
 weft_get_session_wait(struct weft_client *client, struct weft_session_id session, const char *keys,
                       uint32_t selectors_max, uint32_t timeout_ms);

@@ -12,11 +12,6 @@
 #include "client/weft_emit.h"
 #include "client/weft_rooms.h"
 
-enum { SESSIONS_LIMIT = 100 };
-
-/* Shown without --keys. */
-static const char keys_otherwise[] = CTL_DEFAULT_KEYS;
-
 const char *cmd_session_state_name(enum weft_session_state state)
 {
     switch (state) {
@@ -39,8 +34,7 @@ bool cmd_session_read_id(const char *text, struct weft_session_id *id)
     return false;
 }
 
-/* at: the rows from which `row` was read. */
-static void fill_session(cJSON *entry, const struct weft_session_row *row, struct weft_rows at)
+void cmd_session_fill(cJSON *entry, const struct weft_session_row *row, struct weft_rows at)
 {
     struct weft_inbox_row inbox;
     char id[WEFT_SESSION_ID_BYTES];
@@ -72,254 +66,6 @@ static void fill_session(cJSON *entry, const struct weft_session_row *row, struc
         (void)snprintf(key, sizeof key, "%.*s", (int)property.key.bytes, property.key.data);
         values_add_text(properties, key, property.value);
     }
-}
-
-/* ---- session ls ---- */
-
-/* Returns the text that a listing is sorted by. */
-static const char *sort_text(const cJSON *entry, const char *key)
-{
-    bool is_own = strcmp(key, "id") == 0 || strcmp(key, "state") == 0 || strcmp(key, "node") == 0;
-    const cJSON *holder = is_own ? entry : cJSON_GetObjectItemCaseSensitive(entry, "properties");
-    const cJSON *cell = cJSON_GetObjectItemCaseSensitive(holder, key);
-    return cJSON_IsString(cell) ? cell->valuestring : "";
-}
-
-struct sortable {
-    double metric; /* 0 unless sorted by one */
-    const char *text;
-    size_t order; /* the original order, for equal keys */
-    cJSON *entry;
-};
-
-static int compare_sessions(const void *left, const void *right)
-{
-    const struct sortable *a = left, *b = right;
-    int order = a->metric == b->metric ? strcmp(a->text, b->text) : a->metric < b->metric ? 1 : -1;
-    if (order != 0)
-        return order;
-    return a->order < b->order ? -1 : a->order > b->order;
-}
-
-/* Returns the session's queue lag, peak calls per second or inbox length if that is the sort key,
- * else 0. A disconnected session does not count as slow. */
-static double sort_metric(const cJSON *entry, const char *key)
-{
-    const cJSON *calls = cJSON_GetObjectItemCaseSensitive(entry, "peak_calls");
-    if (strcmp(key, "$Calls") == 0)
-        return calls == NULL ? 0 : calls->valuedouble;
-    const cJSON *inbox = cJSON_GetObjectItemCaseSensitive(entry, "inbox_messages");
-    if (strcmp(key, "$Inbox") == 0)
-        return inbox == NULL ? 0 : inbox->valuedouble;
-    const cJSON *lag = cJSON_GetObjectItemCaseSensitive(entry, "lag_ms");
-    const cJSON *state = cJSON_GetObjectItemCaseSensitive(entry, "state");
-    bool is_active = cJSON_IsString(state) && strcmp(state->valuestring, "active") == 0;
-    return strcmp(key, "$Lag") == 0 && lag != NULL && is_active ? lag->valuedouble : 0;
-}
-
-/* Sorts the entries by the key, unless it is NULL, and keeps the first `limit`. $Lag, $Calls and
- * $Inbox sort in descending order, as on the nodes. */
-static void sort_and_truncate(cJSON *entries, const char *key, size_t limit)
-{
-    size_t count = (size_t)cJSON_GetArraySize(entries);
-    struct sortable *list = key == NULL ? NULL : calloc(count + 1, sizeof *list);
-    if (list != NULL) {
-        for (size_t i = 0; i < count; i++) {
-            cJSON *entry = cJSON_DetachItemFromArray(entries, 0);
-            list[i] = (struct sortable){sort_metric(entry, key), sort_text(entry, key), i, entry};
-        }
-        qsort(list, count, sizeof *list, compare_sessions);
-        for (size_t i = 0; i < count; i++)
-            cJSON_AddItemToArray(entries, list[i].entry);
-        free(list);
-    }
-    cJSON *beyond = cJSON_GetArrayItem(entries, limit > INT32_MAX ? INT32_MAX : (int)limit);
-    while (beyond != NULL) {
-        cJSON *next = beyond->next;
-        cJSON_Delete(cJSON_DetachItemViaPointer(entries, beyond));
-        beyond = next;
-    }
-}
-
-static const struct output_column session_columns[] = {
-    {"id", "ID", NULL, OUTPUT_TEXT, false},
-    {"state", "STATE", NULL, OUTPUT_STATE, false},
-    {"node", "NODE", NULL, OUTPUT_TEXT, false},
-    {"conflate", "CONFLATE", NULL, OUTPUT_YES, true},
-    {"queue_messages", "QUEUE", NULL, OUTPUT_NUMBER, true},
-    {"queue_bytes", "BYTES", NULL, OUTPUT_NUMBER, true},
-    {"conflated_total", "MERGED", NULL, OUTPUT_NUMBER, true},
-    {"lag_ms", "LAG", NULL, OUTPUT_MS, true},
-};
-
-/* The table's columns: one for each key, or for *F and *U one for each property that a session
- * has. */
-struct columns {
-    struct output_column list[OUTPUT_COLUMNS_MAX];
-    size_t count;
-    char *keys; /* split at commas; the columns point into it */
-};
-
-static void add_column(struct columns *columns, const char *key, bool is_wide)
-{
-    for (size_t i = 0; i < columns->count; i++)
-        if (columns->list[i].inside != NULL && strcmp(columns->list[i].name, key) == 0)
-            return;
-    if (columns->count < OUTPUT_COLUMNS_MAX)
-        columns->list[columns->count++] =
-            (struct output_column){key, key, "properties", OUTPUT_TEXT, is_wide};
-}
-
-static void add_found_columns(struct columns *columns, const cJSON *entries, bool are_fixed)
-{
-    for (const cJSON *entry = entries->child; entry != NULL; entry = entry->next) {
-        const cJSON *properties = cJSON_GetObjectItemCaseSensitive(entry, "properties");
-        for (const cJSON *cell = properties->child; cell != NULL; cell = cell->next)
-            if ((cell->string[0] == '$') == are_fixed)
-                add_column(columns, cell->string, false);
-    }
-}
-
-/* Adds the sessions' peak rates, if their nodes measure them. */
-static void add_peaks(struct columns *columns, const cJSON *entries)
-{
-    const cJSON *entry = entries->child;
-    while (entry != NULL && !cJSON_HasObjectItem(entry, "peak_calls"))
-        entry = entry->next;
-    if (entry == NULL || columns->count + 2 > OUTPUT_COLUMNS_MAX)
-        return;
-    columns->list[columns->count++] =
-        (struct output_column){"peak_calls", "CALLS/S", NULL, OUTPUT_NUMBER, true};
-    columns->list[columns->count++] =
-        (struct output_column){"peak_kib", "KIB/S", NULL, OUTPUT_NUMBER, true};
-}
-
-/* Adds the optional columns, and returns how many. */
-static size_t add_optional_columns(struct columns *columns, bool shows_name)
-{
-    size_t before = columns->count;
-    if (columns->count + 3 > OUTPUT_COLUMNS_MAX)
-        return 0;
-    columns->list[columns->count++] =
-        (struct output_column){"inbox_messages", "INBOX", NULL, OUTPUT_NUMBER, true};
-    columns->list[columns->count++] =
-        (struct output_column){"expiry_ms", "EXPIRY", NULL, OUTPUT_TTL, true};
-    if (shows_name)
-        add_column(columns, "$Name", false);
-    return columns->count - before;
-}
-
-static bool fill_columns(struct columns *columns, const char *keys, const cJSON *entries)
-{
-    bool is_wide = keys == NULL;
-    columns->keys = strdup(keys == NULL ? keys_otherwise : keys);
-    if (columns->keys == NULL)
-        return false;
-    memcpy(columns->list, session_columns, sizeof session_columns);
-    columns->count = sizeof session_columns / sizeof session_columns[0];
-    char *rest = NULL;
-    for (char *key = strtok_r(columns->keys, ",", &rest); key != NULL;
-         key = strtok_r(NULL, ",", &rest)) {
-        if (strcmp(key, "*F") == 0 || strcmp(key, "*U") == 0)
-            add_found_columns(columns, entries, key[1] == 'F');
-        else
-            add_column(columns, key, is_wide);
-    }
-    add_peaks(columns, entries);
-    return true;
-}
-
-/* Returns the keys to request (caller frees): those shown and the sort key. */
-static char *keys_to_request(const char *keys, const char *sort)
-{
-    char *joined = NULL;
-    if (keys == NULL)
-        keys = CTL_DEFAULT_KEYS ",$Name";
-    bool is_property = sort != NULL && strcmp(sort, "id") != 0 && strcmp(sort, "state") != 0 &&
-                       strcmp(sort, "node") != 0;
-    int bytes =
-        is_property ? asprintf(&joined, "%s,%s", keys, sort) : asprintf(&joined, "%s", keys);
-    return bytes < 0 ? NULL : joined;
-}
-
-/* Returns the property that nodes sort by; NULL if they can't sort by it. */
-static const char *order_of(const char *sort)
-{
-    if (sort == NULL || strcmp(sort, "state") == 0)
-        return NULL;
-    if (strcmp(sort, "id") == 0)
-        return "$SessionId";
-    return strcmp(sort, "node") == 0 ? "$ServerName" : sort;
-}
-
-static bool write_sessions(struct ctl *ctl, const struct weft_result *result, uint64_t limit)
-{
-    cJSON *document = cJSON_CreateObject();
-    cJSON *entries = cJSON_AddArrayToObject(document, "sessions");
-    cJSON *nodes = cJSON_CreateArray();
-    struct weft_rows answers = result->nodes;
-    struct weft_node_answer answer;
-    uint64_t total = 0;
-    while (weft_next_node(&answers, &answer)) {
-        cJSON *node = coverage_add_node(nodes, &answer);
-        struct weft_session_row row;
-        total += answer.total;
-        cJSON_AddNumberToObject(node, "total", answer.total);
-        for (struct weft_rows at = answer.rows;
-             answer.error == WEFT_OK && weft_next_session(&answer.rows, &row); at = answer.rows) {
-            cJSON *entry = cJSON_CreateObject();
-            fill_session(entry, &row, at);
-            cJSON_AddItemToArray(entries, entry);
-        }
-    }
-    size_t fetched = (size_t)cJSON_GetArraySize(entries);
-    const char *sort = ctl_flag(ctl, FLAG_SORT);
-    sort_and_truncate(entries, sort, limit);
-    size_t shown = (size_t)cJSON_GetArraySize(entries);
-    cJSON_AddNumberToObject(document, "shown", (double)shown);
-    cJSON_AddNumberToObject(document, "total", (double)total);
-    coverage_add(document, result, nodes);
-    ctl_note_missing(limit, total, shown, "sessions");
-    if (sort != NULL && order_of(sort) == NULL && fetched < total)
-        output_error_note("LIMIT_REACHED", "sorted among the first %zu of %llu sessions only",
-                          fetched, (unsigned long long)total);
-    char footer[64];
-    (void)snprintf(footer, sizeof footer, "%zu of %llu sessions", shown, (unsigned long long)total);
-    struct columns columns = {.count = 0};
-    struct output_view view = {.list = "sessions", .footer = footer};
-    bool is_written = fill_columns(&columns, ctl_flag(ctl, FLAG_KEYS), entries);
-    view.optional_count = add_optional_columns(&columns, ctl_flag(ctl, FLAG_KEYS) == NULL);
-    view.columns = columns.list;
-    view.columns_count = columns.count;
-    is_written = is_written && output_write(&ctl->output, document, &view);
-    free(columns.keys);
-    cJSON_Delete(document);
-    return is_written;
-}
-
-int cmd_session_ls(struct ctl *ctl)
-{
-    uint64_t limit = SESSIONS_LIMIT;
-    const char *sort = ctl_flag(ctl, FLAG_SORT);
-    if (!ctl_limit(ctl, SESSIONS_LIMIT, &limit))
-        return EXIT_USAGE;
-    int code = ctl_connect(ctl);
-    if (code != EXIT_COMPLETE)
-        return code;
-    char *keys = keys_to_request(ctl_flag(ctl, FLAG_KEYS), sort);
-    const char *order = order_of(sort);
-    /* Each node sends its first ones. If nodes can't sort by the key, each sends all. */
-    uint32_t requested = sort == NULL || order != NULL ? (uint32_t)limit : UINT32_MAX;
-    const struct weft_result *result = weft_list_sessions_wait(
-        ctl->client, ctl_flag(ctl, FLAG_FILTER), keys, order, requested, ctl->timeout_ms);
-    free(keys);
-    if (result->error != WEFT_OK)
-        return output_error_result(result);
-    if (!write_sessions(ctl, result, limit))
-        return output_error_report("INTERNAL", "out of memory");
-    int coverage = coverage_check(result);
-    bool is_nothing = ctl_flag(ctl, FLAG_FILTER) != NULL && result->total == 0;
-    return coverage == EXIT_COMPLETE && is_nothing ? coverage_report_empty(ctl) : coverage;
 }
 
 /* ---- session get ---- */
@@ -411,7 +157,7 @@ int cmd_session_get(struct ctl *ctl)
         return output_error_report("INVALID_MESSAGE",
                                    "the node's response does not contain the session");
     cJSON *entry = cJSON_CreateObject();
-    fill_session(entry, &row, result->rows);
+    cmd_session_fill(entry, &row, result->rows);
     if (keys == NULL)
         fill_subscriptions(entry, &subscriptions);
     cJSON *shown = rows_by_key(entry);

@@ -1,11 +1,13 @@
-/* cmd_session.h - `weftctl session`: lists and controls sessions across the cluster. */
+/* cmd_session.h - `weftctl session`: inspects and controls sessions across the cluster. */
 #ifndef WEFT_CLIENT_CTL_CMD_SESSION_H
 #define WEFT_CLIENT_CTL_CMD_SESSION_H
 
 #include "client/ctl/ctl.h"
 
-int cmd_session_ls(struct ctl *ctl);
 int cmd_session_get(struct ctl *ctl);
+
+/* Adds a session's members to a JSON object. at: the rows from which `row` was read. */
+void cmd_session_fill(cJSON *entry, const struct weft_session_row *row, struct weft_rows at);
 
 /* Parses a session ID. Returns false after reporting an invalid one. */
 bool cmd_session_read_id(const char *text, struct weft_session_id *id);

@@ -16,6 +16,7 @@
 #include "client/ctl/cmd_req.h"
 #include "client/ctl/cmd_room.h"
 #include "client/ctl/cmd_session.h"
+#include "client/ctl/cmd_session_ls.h"
 #include "client/ctl/cmd_subscribe.h"
 #include "client/ctl/cmd_topic.h"
 

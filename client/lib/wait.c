@@ -226,6 +226,17 @@ const struct weft_result *weft_get_properties_wait(struct weft_client *client,
                            weft_get_properties(client, session, keys, timeout_ms, on_result, NULL));
 }
 
+const struct weft_result *weft_list_sessions_after_wait(struct weft_client *client,
+                                                        const char *filter, const char *keys,
+                                                        struct weft_session_id after,
+                                                        uint32_t limit, uint32_t timeout_ms)
+{
+    if (!may_wait(client))
+        return &result_in_callback;
+    return wait_for_result(client, weft_list_sessions_after(client, filter, keys, after, limit,
+                                                            timeout_ms, on_result, NULL));
+}
+
 const struct weft_result *weft_get_session_wait(struct weft_client *client,
                                                 struct weft_session_id session, const char *keys,
                                                 uint32_t selectors_max, uint32_t timeout_ms)

@@ -53,6 +53,11 @@ const char *api_admin_encode_sessions(const struct api_params *params, struct ap
     command->keys = params->keys;
     command->sort = params->sort;
     command->limit = (uint32_t)params->limit;
+    command->is_paged = api_params_have(params, PARAM_AFTER);
+    if (command->is_paged && params->sort.bytes > 0)
+        return "pages are ordered by id: specify either `after` or `sort`";
+    if (params->after.bytes > 0 && !api_params_parse_session(params->after, &command->after))
+        return "after must be empty for the first page, and then the previous page's `next`";
     return NULL;
 }
 
@@ -90,6 +95,8 @@ void api_admin_render_sessions(struct bytebuf *out, const struct message *reply,
     (void)params;
     if (schema_decode(&result_schema, reply->fields, &result) == ERROR_OK) {
         json_write_number(out, "total", result.total);
+        if (!session_id_is_none(result.session))
+            api_values_add_session(out, "next", result.session);
         json_write_bool(out, "isComplete", result.is_complete);
     }
     json_write_open(out, "sessions", '[');

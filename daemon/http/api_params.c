@@ -68,6 +68,12 @@ static bool read_version(const char *text, struct topic_version *version)
            take_number(&text, 10, '\0', &version->n) && version->term > 0;
 }
 
+bool api_params_parse_session(struct span text, struct session_id *id)
+{
+    char copied[SHORT_BYTES];
+    return copy_short(text, copied) && read_session(copied, id);
+}
+
 /* Parses a scalar value. is_string: it was a JSON string. */
 static bool read_short(struct api_params *params, enum param name, struct span text, bool is_string)
 {

@@ -119,4 +119,7 @@ const char *api_params_missing(const struct api_params *params, uint64_t needed,
 
 void api_params_clear(struct api_params *params);
 
+/* Parses a printed session ID. Returns false if it is malformed. */
+bool api_params_parse_session(struct span text, struct session_id *id);
+
 #endif

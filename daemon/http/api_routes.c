@@ -609,7 +609,7 @@ static const struct api_route routes[] = {
      BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(TIMEOUT) | BIT(WAIT) | BIT(SESSION) | BIT(FILTER),
      encode_request, render_response},
     {"members", true, 0, 0, api_admin_encode_members, api_admin_render_members},
-    {"sessions", true, 0, BIT(FILTER) | BIT(KEYS) | BIT(SORT) | BIT(LIMIT),
+    {"sessions", true, 0, BIT(FILTER) | BIT(KEYS) | BIT(SORT) | BIT(AFTER) | BIT(LIMIT),
      api_admin_encode_sessions, api_admin_render_sessions},
     {"sessions/close", false, 0, TARGET | BIT(REASON), api_admin_encode_close,
      api_admin_render_changed},

@@ -156,6 +156,7 @@ static void reset_round(struct pending_command *pending)
     reply_tracker_reset(&pending->replies);
     records_renumber(pending); /* a duplicate reply to the first round must not count now */
     pending->rows_bytes = 0;
+    pending->page = (struct command_page){.limit = pending->page.limit};
     pending->replied = 0;
     pending->matched = pending->applied = pending->failed = 0;
     pending->total = pending->removed = 0;
@@ -167,7 +168,8 @@ static void reset_round(struct pending_command *pending)
 static bool reserve_replies(struct memory *memory, struct pending_command *pending, size_t bytes)
 {
     size_t needed = pending->rows_bytes + bytes;
-    if (needed > PARTS_BYTES_MAX)
+    size_t trimmed_bytes = pending->page.limit > 0 ? RESULT_ROWS_BYTES_MAX : 0;
+    if (needed > PARTS_BYTES_MAX + trimmed_bytes)
         return false;
     if (needed <= pending->rows_capacity)
         return true;
@@ -200,6 +202,7 @@ static void append_reply(struct commands *commands, struct pending_command *pend
     schema_group_encode(&node_answer_schema, &part, &writer);
     require(!writer.is_bad && writer.left == 0);
     pending->rows_bytes += bytes;
+    command_page_trim(&pending->page, memory, pending->rows, &pending->rows_bytes);
     pending->matched += part.matched;
     pending->applied += part.applied;
     pending->failed += part.failed;
@@ -302,6 +305,7 @@ static void send_to_nodes(struct commands *commands, struct pending_command *pen
         const struct node *node = peers_find(commands->env.peers, tracked->instance);
         struct command forwarded;
         commands_prepare(commands, pending, command, &forwarded);
+        command_page_prepare(&pending->page, commands->env.context, tracked->instance, &forwarded);
         if (pending->is_follow_up) {
             forwarded.arrived_after = ((const struct member_part *)tracked)->arrivals;
             forwarded.dry_run = pending->expect_max > 0; /* only counted sessions may change */
@@ -472,6 +476,7 @@ static void send_result(struct commands *commands, struct pending_command *pendi
     struct result *result = &reply->result;
     if (pending->closes_requester && context->now_ns > pending->ends_ns + CLOSE_LATE_MS_MAX * MS_NS)
         spare_requester(commands, pending);
+    command_page_finish(&pending->page, reply);
     result->node = span_text(context->config->name);
     result->matched = pending->matched;
     result->applied = pending->applied;
@@ -592,6 +597,7 @@ void command_gather_start(struct commands *commands, struct session *session,
         return;
     bool is_change = command_apply_is_change(command->verb);
     pending->is_to_all = true;
+    pending->page = command_page_make(command);
     pending->verb = command->verb;
     pending->expect_max = is_change ? command->expect_max : 0;
     if (pending->expect_max > 0 && !command->dry_run)

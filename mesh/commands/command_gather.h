@@ -13,6 +13,7 @@
 #define WEFT_MESH_COMMANDS_COMMAND_GATHER_H
 
 #include "mesh/base/records.h"
+#include "mesh/commands/command_page.h"
 #include "mesh/commands/commands.h"
 #include "mesh/service_base/reply_tracker.h"
 
@@ -53,6 +54,7 @@ struct pending_command {
     uint32_t expect_max;   /* by filter: how many sessions may match; 0: any number */
     uint8_t *rows;         /* encoded groups of node_answer */
     size_t rows_bytes, rows_capacity;
+    struct command_page page;
 };
 
 bool command_gather_init(struct commands *commands); /* false: no memory */

@@ -504,6 +504,7 @@ static void query_sessions(struct commands *commands, const struct command *comm
                     session_match_find(&commands->env, filter, &matching, reply);
     filter_destroy(&filter);
     if (is_found) {
+        command_page_skip(command, &matching);
         uint32_t max_rows = limit < matching.count ? limit : matching.count;
         max_rows = max_rows < PAGE_MAX ? max_rows : PAGE_MAX;
         reply->result.total = reply->result.matched = matching.count;

@@ -3,11 +3,11 @@
 #ifndef WEFT_MESH_COMMANDS_COMMAND_QUERY_H
 #define WEFT_MESH_COMMANDS_COMMAND_QUERY_H
 
+#include "mesh/commands/command_page.h"
 #include "mesh/commands/commands.h"
 #include "mesh/log_lines.h"
 
 enum {
-    QUERY_LIMIT_DEFAULT = 100,
     QUERY_LOG_LINE_BYTES = LOG_LINE_FIELDS_BYTES + LOG_LINE_EVENT_BYTES_MAX + 64, /* a row */
 };
 

@@ -127,16 +127,26 @@ class Control:
 
     async def list_sessions(self, matching: str = "all", *, filter: str = "", keys: str = "",
                             properties: str = "", sort: str = "", limit: int = 0,
-                            timeout: Duration = 0) -> Result[SessionRow]:
+                            after: SessionId | str | None = None, timeout: Duration = 0
+                            ) -> Result[SessionRow]:
         """Lists the sessions of the mesh that match a filter.
         matching, or filter  which sessions
         keys, or properties  what to tell of them, joined by ','; *F all fixed properties, *U all
                              others; empty: all
         sort   a property to sort by, on each node; empty: the oldest first
-        limit  most rows of each node; 0: 100"""
+        limit  most rows of each node, or of a page; 0: 100
+        after  requests a page: "" for the first, then the result's `next` until that is None"""
+        page: dict[str, Any] = {} if after is None else {"is_paged": True}
+        if page and sort:
+            raise Error(Code.INVALID_ARGUMENT, "pages are ordered by id: give either after or sort")
+        try:
+            if after:
+                page["after"] = SessionId.parse(str(after))
+        except ValueError as why:
+            raise Error(Code.INVALID_ARGUMENT, f"after: {why}") from None
         return await self._command(
             Verb.LIST_SESSIONS, SessionRow, timeout, filter=filter or matching,
-            keys=keys or properties, sort=sort, limit=limit)
+            keys=keys or properties, sort=sort, limit=limit, **page)
 
     async def get_session(self, session: SessionId, *, keys: str = "", properties: str = "",
                           subscriptions: int = 0, timeout: Duration = 0) -> SessionRow:

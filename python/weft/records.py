@@ -211,6 +211,11 @@ class Result(Generic[Row]):
     rows: list[Row] = field(default_factory=list)
     nodes: list[NodeAnswer[Row]] = field(default_factory=list)
 
+    @property
+    def next(self) -> SessionId | None:
+        """For a page of list_sessions(): the next page's `after`, or None after the last page."""
+        return self.session if self.nodes and self.session != NOBODY else None
+
 
 @dataclass(frozen=True)
 class TopicRow:

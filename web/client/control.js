@@ -147,7 +147,8 @@ export class Control {
         const answers = readGroups(answer.body, 'node_answer');
         const rows = answers.flatMap(({ node, rows }) =>
             readGroups(rows, table).map(row => /** @type {Fields} */ ({ node, ...row })));
-        return { ...summary(answer.fields, answers), rows };
+        const next = answer.fields.session;
+        return { ...summary(answer.fields, answers), rows, ...next && { next } };
     }
 
     /** Changes one session by its id, or all that match a filter.
@@ -175,9 +176,12 @@ export class Control {
 
     /** @param {string} [filter] @param {import('./weft.js').ListOptions} [options] */
     async sessions(filter = 'all', options = {}) {
-        const { limit = 100, sort = '' } = options;
-        const answer = await this.#askAll('LIST_SESSIONS', 'session_row',
-            { filter, limit, keys: keysOf(options), sort }, options);
+        const { limit = 100, sort = '', after } = options, isPaged = after !== undefined;
+        if (isPaged && sort) throw mistake('pages are ordered by id: specify either after or sort');
+        const answer = await this.#askAll('LIST_SESSIONS', 'session_row', {
+            filter, limit, keys: keysOf(options), sort, is_paged: isPaged,
+            after: after ? checkId(after) : undefined,
+        }, options);
         return { ...answer, rows: answer.rows.map(sessionRow) };
     }
 

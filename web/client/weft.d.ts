@@ -569,7 +569,9 @@ export interface Changed {
     nodes: { node: string; isOk: boolean; text: string; matched: number; applied: number }[];
 }
 export interface ListOptions extends KeysOptions {
-    /** Rows of each node; 100. */
+    /** Requests a page: '' for the first, then the result's `next` until that is absent. */
+    after?: SessionId | '';
+    /** Rows of each node, or of a page; 100. */
     limit?: number;
     /** Sorts by this property. */
     sort?: string;
@@ -582,7 +584,8 @@ export interface SessionOptions extends KeysOptions {
 
 /** For operators: looks at the mesh and at all sessions, and changes them. */
 export interface Control {
-    sessions(filter?: string, options?: ListOptions): Promise<Changed & { rows: SessionRow[] }>;
+    sessions(filter?: string, options?: ListOptions):
+        Promise<Changed & { rows: SessionRow[]; next?: SessionId }>;
     session(id: SessionId, options?: SessionOptions): Promise<SessionRow>;
     close(target: Target, options?: CloseOptions): Promise<Changed>;
     /** null removes a property. */

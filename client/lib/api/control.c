@@ -345,6 +345,22 @@ enum weft_error weft_get_properties(struct weft_client *client, struct weft_sess
     return weft_get_session(client, session, keys, 0, timeout_ms, callback, user);
 }
 
+enum weft_error weft_list_sessions_after(struct weft_client *client, const char *filter,
+                                         const char *keys, struct weft_session_id after,
+                                         uint32_t limit, uint32_t timeout_ms,
+                                         weft_result_fn *callback, void *user)
+{
+    struct command command = {
+        .verb = COMMAND_LIST_SESSIONS,
+        .filter = span_text(filter == NULL ? "all" : filter),
+        .keys = span_text(keys),
+        .limit = limit,
+        .is_paged = true,
+        .after = {.instance = after.instance, .serial = after.serial},
+    };
+    return query_send_command(client, &command, (struct span){0}, timeout_ms, callback, user);
+}
+
 enum weft_error weft_list_sessions(struct weft_client *client, const char *filter, const char *keys,
                                    const char *sort, uint32_t limit, uint32_t timeout_ms,
                                    weft_result_fn *callback, void *user)
