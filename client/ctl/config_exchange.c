@@ -301,7 +301,9 @@ int config_exchange_push_text(struct ctl *ctl, const struct config_change *chang
         ctl->client, values_text(change->text), message == NULL ? change->comment : message,
         change->base->versions, change->base->count, ctl->timeout_ms);
     if (may_retry && result->error == WEFT_UNSATISFIED_CONSTRAINT) {
-        (void)weft_run(ctl->client, PAUSE_MS); /* the other one may still be on its way */
+        /* The other push may still be on its way. The random ID keeps parallel scripts apart. */
+        int jitter_ms = (int)(weft_session(ctl->client).serial % PAUSE_MS);
+        (void)weft_run(ctl->client, PAUSE_MS / 2 + jitter_ms);
         return -1;
     }
     if (result->error == WEFT_OK)

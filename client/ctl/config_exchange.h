@@ -5,8 +5,8 @@
 #include "client/ctl/config_text.h"
 #include "client/ctl/ctl.h"
 
-/* Attempts at a change that conflicts with concurrent pushes. */
-enum { CONFIG_TRIES = 5 };
+/* Attempts at a change that other pushes overtake. They take about 5 s, which outlasts a merge. */
+enum { CONFIG_TRIES = 100 };
 
 /* The current versions, the highest first. Memory: the struct owns what they point to;
  * config_exchange_clear frees it. */

@@ -4,9 +4,12 @@
  *
  * (SC1) a pushed document that cannot be applied here is dropped; one from another node is stored
  *       and forwarded, and the old ACL stays
- * (SC2) `versions` are those of the last MESH_SHARED that was validated and not dropped */
+ * (SC2) `versions` are those of the last MESH_SHARED that was validated and not dropped
+ * (SC3) a current document goes only when another replaces it, never to make room */
 #include "mesh/shared_config/shared_config.h"
 
+#include "mesh/node/features.h"
+#include "mesh/shared_config/shared_merge.h"
 #include "mesh/shared_config/shared_versions.h"
 #include "proto/kind.h"
 
@@ -128,7 +131,8 @@ bool shared_config_submit(struct shared_config *config, struct shared_held *push
                           struct span pusher, uint32_t connection)
 {
     struct shared_held *after[SHARED_CURRENT_MAX] = {NULL};
-    if (pushed == NULL && (config->is_validating || is_validated(config)))
+    if (pushed == NULL &&
+        (config->is_validating || is_validated(config) || shared_config_awaits_merge(config)))
         return true;
     require(!config->is_validating && pusher.bytes <= sizeof config->pusher);
     if (pushed != NULL)
@@ -142,6 +146,59 @@ bool shared_config_submit(struct shared_config *config, struct shared_held *push
     config->pushed = pushed;
     submit_to_daemon(config, pusher, connection);
     return true;
+}
+
+/* -- merging concurrent documents --
+ *
+ * If every node merged what it has received so far, the merges would be concurrent documents again,
+ * without end. So members take turns in the order of their instances, and normally only the first
+ * one merges. The others keep their previous ACL meanwhile, because the intersection of the
+ * documents would revoke permissions that the merge grants. */
+
+#define MERGE_TURN_NS (250 * MS_NS) /* longer than a repeated fetch takes */
+
+enum { MERGE_TURNS_MAX = 8 }; /* bounds the delay of a ban if many members are unreachable */
+
+static uint32_t count_turns_before(const struct shared_config *config)
+{
+    const struct shared_member *member = NULL;
+    uint32_t turns = 0;
+    while (turns < MERGE_TURNS_MAX && (member = records_next(config->members, member)) != NULL)
+        turns +=
+            member->instance < config->context->instance && !member->is_unsupported &&
+            features_of_peer(&config->context->features, member->instance, FEATURE_SHARED_MERGE);
+    return turns;
+}
+
+/* Merges the current documents as far as possible, now or after that many turns of others. */
+static void merge_documents(struct shared_config *config, uint32_t turns)
+{
+    struct context *context = config->context;
+    struct shared_held *merged;
+    bool is_forced;
+    if (!features_of_peer(&context->features, context->instance, FEATURE_SHARED_MERGE))
+        return; /* a test runs this node as an older release */
+    while ((merged = shared_merge_next(context, &config->documents, &is_forced)) != NULL) {
+        if (turns > 0) {
+            shared_documents_free(&context->memory, &merged);
+            if (!shared_config_awaits_merge(config))
+                timer_wheel_set(context->deadlines, &config->merge,
+                                context->now_ns + turns * MERGE_TURN_NS);
+            return;
+        }
+        count(context, is_forced ? COUNTER_shared_merges_forced : COUNTER_shared_merges);
+        if (is_forced)
+            outbox_notice(context->outbox, NOTICE_SHARED_FORCED, NULL,
+                          (struct span[3]){shared_documents_change(&merged->document).comment});
+        shared_documents_take(&config->documents, merged);
+    }
+    timer_wheel_cancel(context->deadlines, &config->merge);
+}
+
+static void take_turn(struct deadline *due)
+{
+    merge_documents(due->owner, 0);
+    (void)shared_config_submit(due->owner, NULL, (struct span){0}, 0);
 }
 
 /* -- the daemon's results -- */
@@ -226,7 +283,9 @@ void shared_config_on_validated(struct shared_config *config, uint64_t number, s
             count(config->context, COUNTER_shared_pushes);
             shared_documents_take(&config->documents, pushed);
         }
-        record_result(config, errmsg);
+        record_result(config, errmsg); /* first, so that the log has the push itself */
+        if (pushed != NULL)
+            merge_documents(config, count_turns_before(config));
     }
     shared_push_on_validated(config, errmsg, line);
     (void)shared_config_submit(config, NULL, (struct span){0}, 0);
@@ -297,6 +356,7 @@ bool shared_config_members_init(struct shared_config *config)
     config->round = deadline_make(start_round, config);
     config->poll = deadline_make(repeat_poll, config);
     config->fetch = deadline_make(repeat_fetches, config);
+    config->merge = deadline_make(take_turn, config);
     return config->members != NULL;
 }
 
@@ -305,6 +365,7 @@ void shared_config_members_clear(struct shared_config *config)
     timer_wheel_cancel(config->context->deadlines, &config->round);
     timer_wheel_cancel(config->context->deadlines, &config->poll);
     timer_wheel_cancel(config->context->deadlines, &config->fetch);
+    timer_wheel_cancel(config->context->deadlines, &config->merge);
     hashmap_clear(&config->by_instance);
     records_destroy(&config->members);
 }
@@ -408,6 +469,26 @@ static void fetch_document(struct shared_config *config, uint64_t version,
     }
 }
 
+/* Returns whether one more document can be current, besides a push that is being validated. */
+static bool has_room(const struct shared_config *config)
+{
+    return config->documents.count + (config->pushed != NULL) < SHARED_CURRENT_MAX;
+}
+
+static void fetch_advertised(struct shared_config *config, const struct shared_member *member)
+{
+    for (size_t i = 0; i < shared_versions_count(member_versions(member)); i++)
+        fetch_document(config, shared_versions_at(member_versions(member), i), member);
+}
+
+/* Fetches what was advertised while too many documents were wanted or current. */
+static void fetch_postponed(struct shared_config *config)
+{
+    const struct shared_member *member = NULL;
+    while (has_room(config) && (member = records_next(config->members, member)) != NULL)
+        fetch_advertised(config, member);
+}
+
 /* Returns the next member, in round-robin order, that advertised the document, or NULL. */
 static const struct shared_member *member_with(const struct shared_config *config,
                                                const struct shared_wanted *wanted)
@@ -467,8 +548,7 @@ static enum error heads_receive(struct shared_config *config, struct shared_memb
     member->is_refused = heads.is_refused;
     member->has_answered = true;
     member->is_unsupported = false;
-    for (size_t i = 0; i < shared_versions_count(heads.versions); i++)
-        fetch_document(config, shared_versions_at(heads.versions, i), member);
+    fetch_advertised(config, member);
     if ((message->flags & MESSAGE_WANTS_ANSWER) != 0)
         send_heads(config, member, false, message->correlation);
     shared_push_complete_ready(config);
@@ -523,6 +603,15 @@ static bool is_valid_document(const struct shared_document *document)
            document->version == shared_versions_make(document->ancestors, document->text);
 }
 
+static bool replaces_any(const struct shared_config *config, const struct shared_document *document)
+{
+    for (uint32_t i = 0; i < config->documents.count; i++) {
+        if (shared_documents_replaces(document, config->documents.held[i]->document.version))
+            return true;
+    }
+    return false;
+}
+
 static enum error document_receive(struct shared_config *config, struct span group)
 {
     struct shared_document document;
@@ -530,7 +619,9 @@ static enum error document_receive(struct shared_config *config, struct span gro
     if (!schema_group_next(&shared_document_schema, &group, &document, &error) || group.bytes > 0 ||
         !is_valid_document(&document))
         return ERROR_INVALID_MESSAGE;
-    if (!shared_documents_lack(&config->documents, document.version)) {
+    /* Without room, the document stays with its sender until a merge has made some (SC3). */
+    if (!shared_documents_lack(&config->documents, document.version) ||
+        (!has_room(config) && !replaces_any(config, &document))) {
         wanted_forget(config, document.version);
         return ERROR_OK;
     }
@@ -540,7 +631,10 @@ static enum error document_receive(struct shared_config *config, struct span gro
     count(config->context, COUNTER_shared_pulls);
     wanted_forget(config, document.version);
     shared_documents_take(&config->documents, held);
+    merge_documents(config, count_turns_before(config));
     (void)shared_config_submit(config, NULL, (struct span){0}, 0);
+    shared_push_complete_ready(config);
+    fetch_postponed(config);
     return ERROR_OK;
 }
 
@@ -707,6 +801,8 @@ static void start_round(struct deadline *due)
 {
     struct shared_config *config = due->owner;
     check_conflict(config);
+    if (!has_room(config)) /* the file of an earlier release may have that many documents */
+        merge_documents(config, count_turns_before(config));
     (void)shared_config_submit(config, NULL, (struct span){0}, 0); /* retry after lack of memory */
     round_next(config);
 }
@@ -719,4 +815,5 @@ static void repeat_poll(struct deadline *due)
 static void repeat_fetches(struct deadline *due)
 {
     retry_fetches(due->owner);
+    fetch_postponed(due->owner);
 }

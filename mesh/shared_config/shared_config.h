@@ -26,6 +26,7 @@ struct shared_member {
     bool is_refused;     /* it could not apply its documents */
     uint8_t versions[SHARED_VERSIONS_BYTES_MAX];
     uint8_t versions_bytes;
+    uint64_t confirmed; /* a bit for the slot of each waiting push that it has applied */
 };
 
 /* A document that is being fetched. */
@@ -66,6 +67,7 @@ struct shared_config {
     uint64_t persisted; /* number of the newest MESH_SHARED whose documents are on disk */
     bool has_persist_failed;
     uint64_t conflict_next_ns; /* when the next warning is due; 0: no conflict */
+    struct deadline merge;     /* set while another member is expected to merge the documents */
     /* Other members. */
     struct records *members;
     struct hashmap by_instance;
@@ -84,6 +86,11 @@ struct shared_config {
  * `pushed`, if any, and takes ownership of it. Without memory, frees it and returns false. */
 bool shared_config_submit(struct shared_config *config, struct shared_held *pushed,
                           struct span pusher, uint32_t connection);
+
+static inline bool shared_config_awaits_merge(const struct shared_config *config)
+{
+    return timer_wheel_is_set(&config->merge);
+}
 
 bool shared_config_members_init(struct shared_config *config); /* false: no memory */
 void shared_config_members_clear(struct shared_config *config);

@@ -60,10 +60,10 @@ struct shared_change shared_documents_change(const struct shared_document *docum
 bool shared_documents_replaces(const struct shared_document *document, uint64_t version)
 {
     struct span ancestors = document->ancestors;
-    if (shared_versions_have(ancestors, version))
-        return true;
-    return shared_versions_count(ancestors) == SHARED_ANCESTORS_MAX &&
-           version < shared_versions_at(ancestors, 0);
+    size_t count = shared_versions_count(ancestors);
+    size_t rank = shared_versions_rank(ancestors, version);
+    return (rank < count && shared_versions_at(ancestors, rank) == version) ||
+           (rank == 0 && count == SHARED_ANCESTORS_MAX);
 }
 
 bool shared_documents_lack(const struct shared_documents *documents, uint64_t version)

@@ -6,123 +6,10 @@
 #include "mesh/shared_config/shared_push.h"
 
 #include "mesh/shared_config/shared_config.h"
+#include "mesh/shared_config/shared_history.h"
 #include "mesh/shared_config/shared_text.h"
 #include "mesh/shared_config/shared_versions.h"
 #include "proto/kind.h"
-
-/* The inputs of a pushed document. */
-struct shared_push_parts {
-    struct span text; /* with its hashes */
-    const struct shared_held *replaced[SHARED_CURRENT_MAX];
-    size_t replaced_count;
-    struct shared_change change; /* author, node, time and comment; build_document adds the rest */
-};
-
-/* A list of versions or changes that is being merged, newest first. */
-struct run {
-    struct span rest;
-    uint64_t version;   /* the next one; 0: the end */
-    struct span change; /* its group */
-};
-
-/* Returns the run with the highest version, or NULL at the end of all. */
-static struct run *run_highest(struct run *runs, size_t count)
-{
-    struct run *highest = NULL;
-    for (size_t i = 0; i < count; i++) {
-        if (runs[i].version != 0 && (highest == NULL || runs[i].version > highest->version))
-            highest = &runs[i];
-    }
-    return highest;
-}
-
-static void ancestor_next(struct run *run)
-{
-    size_t left = shared_versions_count(run->rest);
-    run->version = left == 0 ? 0 : shared_versions_at(run->rest, left - 1);
-    run->rest.bytes = left == 0 ? 0 : (left - 1) * SHARED_VERSION_BYTES;
-}
-
-/* Merges the replaced versions and their ancestors without duplicates; the oldest may not fit. */
-static struct span ancestors_join(const struct shared_push_parts *parts,
-                                  uint8_t buffer[SHARED_ANCESTORS_BYTES_MAX])
-{
-    struct run runs[SHARED_CURRENT_MAX] = {0}, *run;
-    size_t at = SHARED_ANCESTORS_BYTES_MAX;
-    uint64_t last = 0;
-    for (size_t i = 0; i < parts->replaced_count; i++) {
-        runs[i].version = parts->replaced[i]->document.version; /* higher than its ancestors */
-        runs[i].rest = parts->replaced[i]->document.ancestors;
-    }
-    while (at > 0 && (run = run_highest(runs, parts->replaced_count)) != NULL) {
-        if (run->version != last) {
-            struct writer writer;
-            at -= SHARED_VERSION_BYTES;
-            writer_init(&writer, &buffer[at], SHARED_VERSION_BYTES);
-            writer_u64(&writer, run->version);
-        }
-        last = run->version;
-        ancestor_next(run);
-    }
-    return span_of(&buffer[at], SHARED_ANCESTORS_BYTES_MAX - at);
-}
-
-static void change_next(struct run *run)
-{
-    struct shared_change change;
-    struct span before = run->rest;
-    enum error error;
-    bool is_there = schema_group_next(&shared_change_schema, &run->rest, &change, &error);
-    run->version = is_there ? change.version : 0;
-    run->change = span_of(before.data, before.bytes - run->rest.bytes);
-}
-
-/* Writes the new change, then those of the replaced documents, newest first. The oldest are omitted
- * if they do not fit. */
-static struct span changes_join(const struct shared_push_parts *parts, uint8_t *buffer)
-{
-    struct run runs[SHARED_CURRENT_MAX] = {0}, *run;
-    struct writer writer;
-    uint64_t last = 0;
-    writer_init(&writer, buffer, SHARED_CHANGES_BYTES_MAX);
-    schema_group_encode(&shared_change_schema, &parts->change, &writer);
-    for (size_t i = 0; i < parts->replaced_count; i++) {
-        runs[i].rest = parts->replaced[i]->document.changes;
-        change_next(&runs[i]);
-    }
-    while ((run = run_highest(runs, parts->replaced_count)) != NULL &&
-           run->change.bytes <= writer.left) {
-        if (run->version != last)
-            writer_span(&writer, run->change);
-        last = run->version;
-        change_next(run);
-    }
-    return span_of(buffer, SHARED_CHANGES_BYTES_MAX - writer.left);
-}
-
-/* Fills in *document, in arena memory. Returns false without memory. */
-static bool build_document(struct context *context, struct shared_push_parts *parts,
-                           struct shared_document *document)
-{
-    char lines[SHARED_LINES_BYTES_MAX];
-    uint8_t *ancestors = arena_new(&context->scratch, SHARED_ANCESTORS_BYTES_MAX);
-    uint8_t *changes = arena_new(&context->scratch, SHARED_CHANGES_BYTES_MAX);
-    struct span before = {0};
-    if (ancestors == NULL || changes == NULL)
-        return false;
-    *document = (struct shared_document){
-        .text = parts->text,
-        .ancestors = ancestors_join(parts, ancestors),
-    };
-    document->version = shared_versions_make(document->ancestors, document->text);
-    parts->change.version = document->version;
-    if (parts->replaced_count > 0)
-        before = parts->replaced[0]->document.text;
-    parts->change.lines = shared_text_diff(&context->memory, before, parts->text, lines);
-    document->changes = changes_join(parts, changes);
-    parts->change.lines = (struct span){0}; /* `lines` ends here */
-    return true;
-}
 
 /* -- formatting -- */
 
@@ -164,7 +51,7 @@ static void append_author(struct strbuf *message, const struct shared_document *
 #define WAIT_NS (1000 * MS_NS)
 
 enum {
-    PUSHES_MAX = 64,
+    PUSHES_MAX = 64,                /* one bit each in shared_member.confirmed */
     ANSWERS_BYTES_MAX = 900 * 1024, /* leaves space for header and fields */
 };
 
@@ -174,8 +61,16 @@ bool shared_push_init(struct shared_config *config)
     return config->pushes != NULL;
 }
 
+static uint64_t push_bit(const struct shared_push *push)
+{
+    return UINT64_C(1) << push->record.slot;
+}
+
 static void push_release(struct shared_config *config, struct shared_push *push)
 {
+    struct shared_member *member = NULL;
+    while (config->members != NULL && (member = records_next(config->members, member)) != NULL)
+        member->confirmed &= ~push_bit(push);
     timer_wheel_cancel(config->context->deadlines, &push->deadline);
     records_release(config->pushes, push);
 }
@@ -263,8 +158,7 @@ static void handle_get(struct shared_config *config, struct session *session, ui
 
 /* Finds the documents that a push replaces. If one is not current, reports the push that won. */
 static bool replaced_find(struct shared_config *config, struct session *session,
-                          uint64_t correlation, struct span versions,
-                          struct shared_push_parts *parts)
+                          uint64_t correlation, struct span versions, struct shared_draft *draft)
 {
     const struct shared_documents *documents = &config->documents;
     const struct shared_held *first = documents->count == 0 ? NULL : documents->held[0];
@@ -276,7 +170,7 @@ static bool replaced_find(struct shared_config *config, struct session *session,
         if (held == NULL)
             lacking = version;
         else
-            parts->replaced[parts->replaced_count++] = held;
+            draft->replaced[draft->replaced_count++] = held;
     }
     if (lacking == 0 && (versions.bytes > 0 || first == NULL))
         return true;
@@ -320,28 +214,31 @@ static struct shared_push *push_wait(struct shared_config *config, const struct 
 
 /* Submits the document to the daemon. */
 static void push_begin(struct shared_config *config, struct session *session, uint64_t correlation,
-                       struct shared_push_parts *parts)
+                       const struct shared_draft *draft, struct shared_change change)
 {
-    struct shared_document document = {0};
-    struct shared_held *held = NULL;
-    const struct shared_held *before = parts->replaced_count == 1 ? parts->replaced[0] : NULL;
+    struct memory *memory = &config->context->memory;
+    char lines[SHARED_LINES_BYTES_MAX];
+    const struct shared_held *before = draft->replaced_count == 1 ? draft->replaced[0] : NULL;
     struct shared_push *push = push_wait(config, session, correlation, 0);
     if (push == NULL) {
         refuse(config, session, correlation, ERROR_LIMIT_REACHED,
                span_text("64 pushes are waiting for other nodes; try again in a second"));
         return;
     }
-    if (before != NULL && span_equal(before->document.text, parts->text)) {
+    if (before != NULL && span_equal(before->document.text, draft->text)) {
         push->version = before->document.version; /* unchanged: only report who has it */
         shared_push_complete_ready(config);
         return;
     }
-    if (build_document(config->context, parts, &document))
-        held = shared_documents_copy(&config->context->memory, &document);
-    push->version = document.version;
+    struct span old = {0};
+    if (draft->replaced_count > 0)
+        old = draft->replaced[0]->document.text;
+    change.lines = shared_text_diff(memory, old, draft->text, lines);
+    struct shared_held *held = shared_history_extend(memory, draft, change);
+    push->version = held == NULL ? 0 : held->document.version;
     push->number = config->number + 1;
     if (held == NULL ||
-        !shared_config_submit(config, held, parts->change.principal, session->connection)) {
+        !shared_config_submit(config, held, change.principal, session->connection)) {
         push_release(config, push);
         refuse(config, session, correlation, ERROR_LIMIT_REACHED,
                span_text("no memory for the document (memory.queues)"));
@@ -403,10 +300,11 @@ static void handle_push(struct shared_config *config, struct session *session, u
                         const struct command *command, struct span text)
 {
     struct context *context = config->context;
-    struct shared_push_parts parts = {0};
+    struct shared_draft draft = {0};
+    struct shared_change change = {0};
     struct shared_error text_error;
     struct span replaced[SHARED_CURRENT_MAX] = {{0}}, filled;
-    if (config->is_validating) {
+    if (config->is_validating || shared_config_awaits_merge(config)) {
         refuse(config, session, correlation, ERROR_UNSATISFIED_CONSTRAINT,
                span_text("another push came first and is being validated; pull, merge, push"));
         return;
@@ -417,24 +315,23 @@ static void handle_push(struct shared_config *config, struct session *session, u
             span_text("`versions` must be complete versions, without duplicates, highest first"));
         return;
     }
-    if (!replaced_find(config, session, correlation, command->versions, &parts))
+    if (!replaced_find(config, session, correlation, command->versions, &draft))
         return;
-    for (size_t i = 0; i < parts.replaced_count; i++)
-        replaced[i] = parts.replaced[i]->document.text;
+    for (size_t i = 0; i < draft.replaced_count; i++)
+        replaced[i] = draft.replaced[i]->document.text;
     if (!shared_text_validate(&context->memory, text, &text_error) ||
         !validate_for_members(config, text, &text_error) ||
-        !shared_text_hashes_fill(&context->memory, text, replaced, parts.replaced_count, &filled,
+        !shared_text_hashes_fill(&context->memory, text, replaced, draft.replaced_count, &filled,
                                  &text_error)) {
         refuse_text(config, session, correlation, strbuf_span(&text_error.message),
                     text_error.line);
         return;
     }
-    parts.text = filled;
-    parts.change.at_ms = context->wall_ms;
-    parts.change.node = span_text(context->config->name);
-    parts.change.comment = command->text;
-    (void)properties_find(&session->properties, subject_key_text(KEY_PRINCIPAL),
-                          &parts.change.principal);
+    draft.text = filled;
+    change.at_ms = context->wall_ms;
+    change.node = span_text(context->config->name);
+    change.comment = command->text;
+    (void)properties_find(&session->properties, subject_key_text(KEY_PRINCIPAL), &change.principal);
     if (filled.bytes > SHARED_TEXT_BYTES_MAX)
         refuse_text(
             config, session, correlation,
@@ -442,7 +339,7 @@ static void handle_push(struct shared_config *config, struct session *session, u
                 "the document exceeds 256 KiB including its hashes; keep users in auth.users_file"),
             0);
     else
-        push_begin(config, session, correlation, &parts);
+        push_begin(config, session, correlation, &draft, change);
     memory_free(&context->memory, MEMORY_QUEUES, (void *)(uintptr_t)filled.data, filled.bytes + 1);
 }
 
@@ -481,16 +378,18 @@ static bool is_persisted(const struct shared_config *config, const struct shared
     return config->persisted >= push->number;
 }
 
-static bool is_settled(const struct shared_config *config, const struct shared_push *push)
+/* Records which members have applied the push, and returns whether all have. While pushes keep
+ * coming, a member's latest versions are often not current here, and then prove nothing. */
+static bool confirm_members(struct shared_config *config, const struct shared_push *push)
 {
-    const struct shared_member *member = NULL;
-    if (!is_persisted(config, push) && !config->has_persist_failed)
-        return false;
+    struct shared_member *member = NULL;
+    bool has_all = true;
     while ((member = records_next(config->members, member)) != NULL) {
-        if (!member->is_unsupported && !has_reached(config, member, push->version))
-            return false;
+        if (has_reached(config, member, push->version))
+            member->confirmed |= push_bit(push);
+        has_all = has_all && (member->is_unsupported || (member->confirmed & push_bit(push)) != 0);
     }
-    return true;
+    return has_all;
 }
 
 /* Returns a member's row of the result. */
@@ -510,7 +409,7 @@ static struct node_answer answer_of(const struct shared_config *config,
     } else if (member->is_unsupported) {
         answer.code = ERROR_VERSION_MISMATCH;
         errmsg = "older version, or no shared.file";
-    } else if (!has_reached(config, member, push->version)) {
+    } else if ((member->confirmed & push_bit(push)) == 0) {
         answer.code = ERROR_CLUSTER_ROUTING;
         errmsg = "silent";
     } else if (member->is_refused) {
@@ -544,7 +443,7 @@ static size_t answers_write(const struct shared_config *config, const struct sha
     return bytes;
 }
 
-/* Sends the answer, with the pushed version first. */
+/* Sends the answer, with the pushed version first, and then those that conflict with it. */
 static void push_answer(struct shared_config *config, struct shared_push *push)
 {
     struct session *session = sessions_at(config->sessions, push->requester);
@@ -554,8 +453,9 @@ static void push_answer(struct shared_config *config, struct shared_push *push)
     writer_init(&writer, versions, sizeof versions);
     writer_u64(&writer, push->version);
     for (uint32_t i = 0; i < config->documents.count && writer.left > 0; i++) {
-        if (config->documents.held[i]->document.version != push->version)
-            writer_u64(&writer, config->documents.held[i]->document.version);
+        const struct shared_document *other = &config->documents.held[i]->document;
+        if (other->version != push->version && !shared_documents_replaces(other, push->version))
+            writer_u64(&writer, other->version);
     }
     result.versions = span_of(versions, sizeof versions - writer.left);
     size_t bytes = answers_write(config, push, NULL, &result);
@@ -581,7 +481,9 @@ void shared_push_complete_ready(struct shared_config *config)
 {
     struct shared_push *push = NULL;
     while ((push = records_next(config->pushes, push)) != NULL) {
-        if (is_validated(config, push) && is_settled(config, push))
+        if (confirm_members(config, push) && is_validated(config, push) &&
+            (is_persisted(config, push) || config->has_persist_failed) &&
+            !shared_config_awaits_merge(config))
             push_answer(config, push);
     }
 }

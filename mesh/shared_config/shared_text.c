@@ -487,8 +487,6 @@ bool shared_text_hashes_fill(struct memory *memory, struct span text, const stru
     return out != NULL;
 }
 
-enum { KEY_SHOWN = 5 }; /* characters of a key: enough to tell two apart, too few to use */
-
 struct difference {
     char *lines;
     size_t bytes;
@@ -534,7 +532,8 @@ static void add_line(struct difference *difference, const char *mark,
     if (line->kind == SHARED_LINE_NOTHING) {
         add(difference, line->whole);
     } else if (line->kind == SHARED_LINE_KEY) {
-        size_t shown = line->name.bytes < KEY_SHOWN ? line->name.bytes : KEY_SHOWN;
+        size_t shown =
+            line->name.bytes < SHARED_TEXT_KEY_SHOWN ? line->name.bytes : SHARED_TEXT_KEY_SHOWN;
         add(difference, span_text("key"));
         add_word(difference, span_of(line->name.data, shown));
         add(difference, span_text(".."));

@@ -89,6 +89,9 @@ bool shared_text_hashes_fill(struct memory *memory, struct span text, const stru
                              size_t replaced_count, struct span *filled,
                              struct shared_error *error);
 
+/* Characters of a key in a diff: enough to tell two apart, too few to use. */
+enum { SHARED_TEXT_KEY_SHOWN = 5 };
+
 /* Writes a diff by name, ignoring comments and line order: removed lines after `-`, added ones
  * after `+`, separated by newlines. Hashes appear as `=`, so a new password is two equal-looking
  * lines, and keys as five characters and `..`. Directives come last, unabridged, after a line with

@@ -30,6 +30,19 @@ bool shared_versions_have(struct span versions, uint64_t version)
     return false;
 }
 
+size_t shared_versions_rank(struct span ascending, uint64_t version)
+{
+    size_t low = 0, high = shared_versions_count(ascending);
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (shared_versions_at(ascending, middle) < version)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 /* Returns whether the list consists of whole versions in strict order. */
 static bool is_ordered(struct span versions, bool ascends)
 {

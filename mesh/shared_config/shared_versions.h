@@ -20,6 +20,9 @@ uint64_t shared_versions_at(struct span versions, size_t index);
 /* Returns whether the list contains the version. O(versions). */
 bool shared_versions_have(struct span versions, uint64_t version);
 
+/* Returns how many versions of an ascending list are lower than this one. O(log versions). */
+size_t shared_versions_rank(struct span ascending, uint64_t version);
+
 /* Return whether the list consists of whole versions in strictly ascending or descending order. */
 bool shared_versions_ascend(struct span versions);
 bool shared_versions_descend(struct span versions);

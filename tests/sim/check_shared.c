@@ -200,6 +200,12 @@ static void on_rights(void *state, struct world *world, uint32_t node, struct sp
     check->conflicts += count > 1;
     check_roles_of(world, node, documents, count, rights);
     check_users_of(world, node, documents, count, rights);
+    memset(life->bans, 0, sizeof life->bans);
+    for (uint32_t i = 0; i < rights->banned_count; i++) {
+        const char *name = (const char *)rights->banned[i].data;
+        if (name[0] == 'b')
+            life->bans[strtoul(name + 1, NULL, 10) % CHECK_SHARED_BANS] = true;
+    }
     memset(life->versions, 0, sizeof life->versions);
     for (size_t i = 0; i < count; i++)
         replaced_add(life, documents[i].ancestors);

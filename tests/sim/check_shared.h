@@ -5,6 +5,7 @@
  *   I42  a push is on a disk when it is acknowledged
  *   I43  nodes that agree on members have the same documents soon after
  *   I44  a node that starts has the documents before it opens sessions
+ *   I77  concurrent bans merge, and none that reached a disk is dropped
  * Memory: check_shared_clear frees all. */
 #ifndef WEFT_TESTS_SIM_CHECK_SHARED_H
 #define WEFT_TESTS_SIM_CHECK_SHARED_H
@@ -14,12 +15,15 @@
 
 enum { CHECK_SHARED_USERS = 4, CHECK_SHARED_ROLES = 3, CHECK_SHARED_WORDS = 5 };
 
+enum { CHECK_SHARED_BANS = 1024 }; /* the users b0, b1 .., each of whom is banned at most once */
+
 extern const char *const check_shared_words[CHECK_SHARED_WORDS]; /* permissions in documents */
 
 /* What a node had in this life. */
 struct shared_life {
     uint32_t life;
     uint64_t versions[SHARED_CURRENT_MAX]; /* current; 0 ends them */
+    bool bans[CHECK_SHARED_BANS];          /* in force */
     uint64_t *replaced;
     size_t replaced_count;
     uint64_t ready_ns; /* when it was ready; 0: it is not */

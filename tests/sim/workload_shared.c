@@ -2,7 +2,8 @@
 
 /* With --shared the observers push documents now and then, and nobody does anything else. Each
  * reads which documents are current, and replaces all of them, or the highest. In quiet a node is
- * away during a push. */
+ * away during a push, and then all ban users at once, as `weftctl config set` does. During half of
+ * the storms they go on with that. */
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,6 +24,8 @@ enum {
     START_MS = 60000,
     READY_MS = 2900, /* a node waits for documents for 3 s */
     TEXT_BYTES = 2048,
+    BAN_BYTES = 16,
+    BAN_ROUNDS = 4,
 };
 
 enum step { STEP_NONE, STEP_GET, STEP_PUSH };
@@ -31,11 +34,15 @@ struct pusher {
     enum step step;
     uint64_t since_ns;
     uint64_t version; /* of its last push; 0: it was refused, or not answered */
+    uint32_t ban;     /* that it adds; 0: none */
 };
 
 struct shared_work {
     struct check_shared check;
     struct pusher *pushers; /* by observer */
+    bool is_banning;
+    uint32_t bans;
+    uint32_t stored_at[CHECK_SHARED_BANS]; /* 1 + a node whose disk has the ban; 0: none is due */
 };
 
 /* ---- pushing ---------------------------------------------------------------------------------*/
@@ -47,6 +54,7 @@ static void say(struct shared_work *work, struct world *world, uint32_t client,
     pusher->step = command->verb == COMMAND_GET_SHARED ? STEP_GET : STEP_PUSH;
     pusher->since_ns = world->now_ns;
     pusher->version = 0;
+    pusher->ban = 0;
     sim_clients_say(work->check.clients, world, client, KIND_COMMAND,
                     sim_clients_correlation(MATTER_SHARED, pusher->step), &command_schema, command,
                     body);
@@ -89,6 +97,38 @@ static void push(struct shared_work *work, struct world *world, uint32_t client,
     say(work, world, client, &command, span_of(text, bytes));
 }
 
+/* Adds a line to the highest document. Its passwords are hidden, which keeps them. */
+static void push_ban(struct shared_work *work, struct world *world, uint32_t client,
+                     struct span versions, struct span group)
+{
+    static char text[TEXT_BYTES + CHECK_SHARED_BANS * BAN_BYTES];
+    struct shared_document document;
+    enum error error;
+    if (work->bans + 1 == CHECK_SHARED_BANS ||
+        !schema_group_next(&shared_document_schema, &group, &document, &error))
+        return;
+    const struct command command = {.verb = COMMAND_PUSH_SHARED,
+                                    .versions = span_of(versions.data, 8)};
+    size_t bytes = document.text.bytes;
+    require(bytes + BAN_BYTES <= sizeof text);
+    if (bytes > 0)
+        memcpy(text, document.text.data, bytes);
+    bytes += (size_t)snprintf(text + bytes, BAN_BYTES, "user b%" PRIu32 "\n", ++work->bans);
+    say(work, world, client, &command, span_of(text, bytes));
+    work->pushers[client].ban = work->bans;
+}
+
+static bool is_stored(const struct world *world, uint32_t node, struct span answers)
+{
+    struct node_answer answer;
+    enum error error;
+    while (schema_group_next(&node_answer_schema, &answers, &answer, &error)) {
+        if (span_equal(answer.node, span_text(world->nodes[node].name)))
+            return answer.code == ERROR_OK;
+    }
+    return false;
+}
+
 static void on_heard(void *state, struct world *world, uint32_t client,
                      const struct message *message)
 {
@@ -101,9 +141,16 @@ static void on_heard(void *state, struct world *world, uint32_t client,
     pusher->step = STEP_NONE;
     if (step == STEP_PUSH)
         pusher->version = check_shared_answer(&work->check, world, client, message);
-    else if (step == STEP_GET && message->kind == KIND_RESULT &&
-             schema_decode(&result_schema, message->fields, &result) == ERROR_OK &&
-             result.code == ERROR_OK)
+    if (step == STEP_PUSH && pusher->version != 0 && pusher->ban != 0 &&
+        is_stored(world, client, message->body))
+        work->stored_at[pusher->ban] = client + 1;
+    if (step != STEP_GET || message->kind != KIND_RESULT ||
+        schema_decode(&result_schema, message->fields, &result) != ERROR_OK ||
+        result.code != ERROR_OK)
+        return;
+    if (work->is_banning)
+        push_ban(work, world, client, result.versions, message->body);
+    else
         push(work, world, client, result.versions);
 }
 
@@ -167,6 +214,41 @@ static uint64_t push_now(struct shared_work *work, struct world *world, uint32_t
     return pusher->version;
 }
 
+/* Checks the bans on the node that stored each. `agree` shows that the others have the same. */
+static void check_bans(const struct shared_work *work, struct world *world)
+{
+    for (uint32_t ban = 1; ban <= work->bans && !world_has_failed(world); ban++) {
+        uint32_t node = work->stored_at[ban] - 1;
+        if (node != UINT32_MAX && takes_part(work, world, node) &&
+            !work->check.lives[node].bans[ban])
+            world_fail(world, "shared", "%s has dropped the ban of b%" PRIu32,
+                       world->nodes[node].name, ban);
+    }
+}
+
+static void ban_at_once(struct shared_work *work, struct world *world, uint32_t witness)
+{
+    struct random *random = &world->random[STREAM_SHARED];
+    const struct shared_life *life = &work->check.lives[witness];
+    bool had_conflict = life->versions[1] != 0, has_merger = world->older == NULL;
+    for (uint32_t node = 0; node < world->nodes_count; node += 2) /* the odd ones are older */
+        has_merger = has_merger || takes_part(work, world, node);
+    work->is_banning = true;
+    for (uint32_t round = 0; round < BAN_ROUNDS; round++) {
+        for (uint32_t node = 0; node < world->nodes_count; node++) {
+            if (takes_part(work, world, node) && work->pushers[node].step == STEP_NONE)
+                begin(work, world, node);
+        }
+        world_run_ms(world, random_below(random, 200));
+    }
+    world_run_ms(world, TOLD_MS);
+    agree(work, world, TOLD_MS, "concurrent bans");
+    check_bans(work, world);
+    if (has_merger && !had_conflict && life->versions[1] != 0 && !world_has_failed(world))
+        world_fail(world, "shared", "bans of different users conflict");
+    work->is_banning = random_below(random, 2) == 0;
+}
+
 static void probe(void *state, struct world *world)
 {
     struct shared_work *work = state;
@@ -174,8 +256,11 @@ static void probe(void *state, struct world *world)
     uint32_t away = node_after(work, world, from);
     uint32_t other = away == UINT32_MAX ? away : node_after(work, world, away);
     agree(work, world, AGREE_MS, "a storm");
+    if (work->is_banning)
+        check_bans(work, world);
     if (other == UINT32_MAX || other == away || world_has_failed(world))
         return;
+    work->is_banning = false;
     world_crash(world, away);
     uint64_t version = push_now(work, world, other), started_ns = world->now_ns;
     world_start(world, away);
@@ -192,6 +277,11 @@ static void probe(void *state, struct world *world)
                    world->nodes[away].name);
     if (!world_has_failed(world) && push_now(work, world, other) != 0)
         agree(work, world, TOLD_MS, "a push");
+    memset(work->stored_at, 0, sizeof work->stored_at); /* those pushes have lifted all bans */
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        work->pushers[node].ban = 0;
+    if (!world_has_failed(world))
+        ban_at_once(work, world, other);
 }
 
 /* ---- the concern -----------------------------------------------------------------------------*/

@@ -485,13 +485,30 @@ Test(shared_config, a_ban_holds_against_an_unrelated_push_in_a_partition)
     start_with_names(2, at);
     uint32_t bob = opened(1, "bob");
     cluster_cut_off(1);
-    push(at[0], &none, 0, "user bob");
-    push(at[1], &none, 0, "user eva");
+    push(at[0], &none, 0, "user bob\nrole a read"); /* the role keeps them from merging */
+    push(at[1], &none, 0, "user eva\nrole a view_mesh");
     cluster_heal(1);
     cluster_wait_ms(5000);
     cr_assert_eq(current(at[1], versions), 2);
     cr_assert(is_shut_out(bob));
     cr_assert_eq(visitors_answer(visitors_hello(1, "bob", "")), ERROR_ACCESS_DENIED);
+}
+
+Test(shared_config, pushes_of_different_lines_merge_after_a_partition)
+{
+    uint32_t at[2];
+    uint64_t versions[SHARED_CURRENT_MAX];
+    start(2, at);
+    cluster_cut_off(1);
+    push(at[0], NULL, 0, "user bob");
+    push(at[1], NULL, 0, "user eva");
+    cluster_heal(1);
+    cluster_wait_ms(5000);
+    for (uint32_t i = 0; i < 2; i++) {
+        cr_assert_eq(current(at[i], versions), 1);
+        cr_assert_eq(cluster_nodes[i].config.denied_count, 2);
+        cr_assert_eq(cluster_count(i, COUNTER_shared_conflicts), 0);
+    }
 }
 
 Test(shared_config, variables_are_not_pushed_while_a_member_would_keep_its_old_permissions)
