@@ -140,6 +140,7 @@ static void remove_registrations(struct directory *directory, struct session_id 
 /* A named session may continue offline. All that only a connected client can use ends. */
 static void end_session(struct mesh *mesh, struct session *session)
 {
+    lost_handlers_session_ending(&mesh->services->auth.lost, session);
     bool continues =
         session->terms != NULL && durable_session_ended(mesh->services->durable, session);
     if (continues) {

@@ -95,6 +95,7 @@ struct mesh_config {
     const char *auth_chain;        /* steps of mesh/sessions/auth_chain.h: a,b */
     uint32_t auth_step_timeout_ms; /* timeout of an authentication handler */
     bool auth_timeout_abstains;    /* a timeout abstains; else it denies */
+    bool auth_missing_denies;      /* a step without a registered handler denies; else abstains */
     bool trusts_anonymous;         /* properties offered by anonymous clients are accepted */
     uint32_t auth_grace_ms;        /* a session outlives its login's expiry by this much */
     const char *anonymous_roles;   /* a,b; may be empty */

@@ -27,6 +27,7 @@ static void distribute_env(struct services *services)
     services->requests.env = services->commands.env = services->auth.env = services->env;
     services->failover.env = services->presence.env = services->events.env = services->env;
     services->grants.env = services->env;
+    services->auth.lost.env = &services->env;
 }
 
 struct services *services_new(struct context *context, struct sessions *sessions,
@@ -104,6 +105,7 @@ void services_destroy(struct services **services)
     local_handlers_destroy(&self->requests.local_handlers);
     pending_logins_destroy(&self->auth.logins);
     auth_requests_destroy(&self->auth.pending);
+    lost_handlers_clear(&self->auth.lost);
     missing_topics_destroy(&self->requests.missing);
     room_members_destroy(&self->presence.members);
     failover_destroy(&self->failover.arrivals);
@@ -257,6 +259,8 @@ void services_session_changed(struct services *services, struct session *session
 void services_update(struct services *services)
 {
     route_cache_clear(services->requests.route_cache);
+    if (services->auth.lost.count > 0)
+        lost_handlers_update(&services->auth.lost);
     registrations_update(&services->requests);
     event_subscriptions_update(&services->events);
     event_sender_update(&services->events);

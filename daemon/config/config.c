@@ -185,6 +185,7 @@ void config_defaults(struct config *config)
     snprintf(config->jwt_roles_claim, sizeof(config->jwt_roles_claim), "roles");
     snprintf(config->jwt_algorithms, sizeof(config->jwt_algorithms), "RS256,ES256,EdDSA,HS256");
     snprintf(config->on_timeout, sizeof(config->on_timeout), "deny");
+    snprintf(config->on_missing, sizeof(config->on_missing), "abstain");
     char errmsg[CONFIG_ERRMSG_BYTES];
     (void)config_permissions_read(&config->permissions, CONFIG_OPEN_PERMISSIONS, errmsg);
     (void)role_limits_read(&config->limits, "{}", errmsg);
@@ -583,6 +584,7 @@ void config_apply_reloadable(struct config *config)
         mesh->trusts_anonymous = !config_has_auth(config);
     mesh->auth_chain = config->auth_chain;
     mesh->auth_timeout_abstains = strcmp(config->on_timeout, "abstain") == 0;
+    mesh->auth_missing_denies = strcmp(config->on_missing, "deny") == 0;
     mesh->anonymous_roles = config->anonymous_roles;
     mesh->client_properties = config->client_properties;
     mesh->rooms_everyone = config->rooms_everyone;

@@ -113,8 +113,11 @@ enum config_type {
     X(STEP_TIMEOUT, "auth.step_timeout", DURATION, mesh.auth_step_timeout_ms, 10, 30000,           \
       "How long a login waits for an authentication handler.")                                     \
     X(ON_TIMEOUT, "auth.on_timeout", TEXT, on_timeout, 1, 16,                                      \
-      "Result when a handler times out: `deny` rejects the login, and `abstain` continues "        \
-      "with the next step.")                                                                       \
+      "Result when a handler times out or is unreachable: `deny` rejects the login, and "          \
+      "`abstain` continues with the next step.")                                                   \
+    X(ON_MISSING, "auth.on_missing", TEXT, on_missing, 1, 16,                                      \
+      "Result when no handler is registered for a step: `abstain` continues with the next step, "  \
+      "and `deny` rejects the login.")                                                             \
     X(GRACE, "auth.grace", DURATION, mesh.auth_grace_ms, 0, 3600000,                               \
       "How long a session remains after its login expires. Also the clock skew allowed for "       \
       "tokens.")                                                                                   \
@@ -439,6 +442,7 @@ struct config {
     struct role_limits limits;             /* the same */
     struct address seed[MESH_SEEDS_MAX];   /* `seeds`, parsed; mesh.seeds of them */
     char users_file[CONFIG_TEXT_BYTES], on_timeout[CONFIG_TEXT_BYTES];
+    char on_missing[CONFIG_TEXT_BYTES];
     char shared_file[CONFIG_TEXT_BYTES], topics_file[CONFIG_TEXT_BYTES];
     uint32_t topics_purge_ms;
     char rooms_everyone[CONFIG_TEXT_BYTES];

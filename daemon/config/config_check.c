@@ -208,11 +208,52 @@ static bool check_access(const struct config *config, struct config_error *error
         return config_fail_key(config, CONFIG_ON_TIMEOUT, error,
                                "auth.on_timeout is '%.16s'; it must be deny or abstain",
                                config->on_timeout);
+    if (strcmp(config->on_missing, "deny") != 0 && strcmp(config->on_missing, "abstain") != 0)
+        return config_fail_key(config, CONFIG_ON_MISSING, error,
+                               "auth.on_missing is '%.16s'; it must be deny or abstain",
+                               config->on_missing);
     if (mesh_config_has_step(&config->mesh, "users") && config->users_file[0] == '\0' &&
         config->shared_file[0] == '\0')
         return config_fail_key(config, CONFIG_AUTH_CHAIN, error,
                                "auth.chain has the step users; set auth.users_file");
     return true;
+}
+
+/* Returns whether `permissions` lets a session with these roles (a,b) decide logins. */
+static bool may_authenticate(const struct config *config, const char *roles)
+{
+    for (uint32_t i = 0; i < config->permissions.count; i++) {
+        const struct mesh_permission *granted = &config->permissions.entries[i];
+        bool has_role = strcmp(granted->role, "*") == 0;
+        for (struct span rest = span_text(roles); !has_role && rest.bytes > 0;)
+            has_role = span_equal(span_split(&rest, ','), span_text(granted->role));
+        if (has_role &&
+            (strcmp(granted->entry, "*") == 0 || strcmp(granted->entry, "authenticate") == 0))
+            return true;
+    }
+    return false;
+}
+
+/* Warns if no step before the first mandatory handler can admit that handler's own program. */
+static void warn_handler_lockout(struct config *config)
+{
+    const char *handler = strstr(config->mesh.auth_chain, "handler:");
+    if (handler == NULL || strcmp(config->on_missing, "deny") != 0)
+        return;
+    struct span before =
+        span_of(config->mesh.auth_chain, (size_t)(handler - config->mesh.auth_chain));
+    while (before.bytes > 0) {
+        struct span step = span_split(&before, ',');
+        if (span_equal(step, span_text("anonymous"))
+                ? may_authenticate(config, config->mesh.anonymous_roles)
+                : !span_equal(step, span_text("certificate"))) /* that is only for MQTT */
+            return;
+    }
+    config_warn(config,
+                "auth.on_missing is deny, and no step before %.*s admits a client with the "
+                "permission authenticate, so the handler's own program is locked out; put its "
+                "step (curve, users or jwt) first in auth.chain",
+                (int)strcspn(handler, ","), handler);
 }
 
 /* Warns of the first segment that looks like a variable but is a literal, such as $team. */
@@ -485,6 +526,7 @@ bool config_check_all(struct config *config, struct config_error *error)
     warn_readable_secrets(config);
     warn_literal_variables(config);
     warn_unset_claims(config);
+    warn_handler_lockout(config);
     warn_weak_grants(config);
     warn_mqtt(config);
     config->mesh.name = config->name;

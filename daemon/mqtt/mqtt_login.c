@@ -204,7 +204,7 @@ void mqtt_login_on_refused(struct mqtt_session *session, const struct message *m
     enum mqtt_reason reason = MQTT_SERVER_UNAVAILABLE;
     if (schema_decode(&client_refused_schema, message->fields, &refused) != ERROR_OK)
         refused = (struct client_refused){.code = ERROR_INTERNAL};
-    if (refused.code == ERROR_ACCESS_DENIED)
+    if (refused.code == ERROR_ACCESS_DENIED && refused.retry_after_ms == 0)
         reason = MQTT_BAD_CREDENTIALS;
     else if (refused.code == ERROR_LIMIT_REACHED)
         reason = MQTT_QUOTA_EXCEEDED;

@@ -82,6 +82,8 @@ static void handle_message(struct local_session *session, const struct local_del
     case KIND_REFUSED:
         if (schema_decode(&client_refused_schema, message->fields, &refused) != ERROR_OK)
             refused = (struct client_refused){.code = ERROR_INTERNAL};
+        if (refused.code == ERROR_ACCESS_DENIED && refused.retry_after_ms > 0)
+            refused.code = ERROR_NOT_READY; /* the credentials may well be right */
         end_session(session, (enum error)refused.code, refused.text);
         break;
     case KIND_GOODBYE:

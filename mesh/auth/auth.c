@@ -5,7 +5,9 @@
  *       where the chain returns ALLOWED, or comes with a reply that the login still waits for.
  * (AU2) a claim is admitted, denied or refused exactly once, unless its client is gone
  * (AU3) a reply does not reveal how close a guess was. The log contains the principal only if this
- *       node knows it, because people type passwords into the wrong field. */
+ *       node knows it, because people type passwords into the wrong field.
+ * (AU4) a denial is temporary if a handler that might have allowed the login could not decide
+ * (AU5) unless auth.on_timeout abstains, only a lost handler's own program passes its step */
 #include "mesh/auth/auth.h"
 
 #include <string.h>
@@ -91,13 +93,21 @@ void auth_password_checked(struct auth *auth, uint64_t number, enum mesh_passwor
 static const char moved[] =
     "the session has moved to another node; log in again over its new connection";
 
+static void send_error(struct auth *auth, const struct claim *claim,
+                       const struct client_error *error)
+{
+    const struct client_refused refused = {
+        .code = error->code, .text = error->text, .retry_after_ms = error->retry_after_ms};
+    if (claim->is_opening)
+        sessions_reject_with(auth->env.sessions, claim->session, &refused);
+    else if (!claim->renewal.is_resumed)
+        sessions_send_error_at(auth->env.sessions, claim->session, claim->correlation, error);
+}
+
 static void send_rejection(struct auth *auth, const struct claim *claim, enum error code,
                            struct span text)
 {
-    if (claim->is_opening)
-        sessions_reject(auth->env.sessions, claim->session, code, text);
-    else if (!claim->renewal.is_resumed)
-        sessions_send_error(auth->env.sessions, claim->session, claim->correlation, code, text);
+    send_error(auth, claim, &(struct client_error){.code = (uint16_t)code, .text = text});
 }
 
 /* Returns the principal as the log may have it: `?` if this node knows none of that name. */
@@ -255,6 +265,12 @@ static void admit_claim(struct auth *auth, const struct claim *claim, struct log
     }
 }
 
+static struct span unverified_roles(const struct auth *auth, const struct claim *claim)
+{
+    return claim->principal.bytes == 0 ? sessions_anonymous_roles(auth->env.sessions)
+                                       : (struct span){0};
+}
+
 /* Admits a client that needs no verification: anonymous, or with a principal that needs no
  * proof. */
 static void admit_unverified(struct auth *auth, const struct claim *claim)
@@ -264,9 +280,7 @@ static void admit_unverified(struct auth *auth, const struct claim *claim)
     struct span culprit;
     bool is_anonymous = claim->principal.bytes == 0;
     bool is_trusted = is_anonymous && auth->env.context->config->trusts_anonymous;
-    enum error error = login_result_make(&result, claim->principal,
-                                         is_anonymous ? sessions_anonymous_roles(auth->env.sessions)
-                                                      : (struct span){0},
+    enum error error = login_result_make(&result, claim->principal, unverified_roles(auth, claim),
                                          is_trusted ? claim->offered : (struct span){0}, &culprit);
     if (error == ERROR_OK) {
         admit_claim(auth, claim, &result);
@@ -323,17 +337,102 @@ static void login_refuse(struct auth *auth, struct login *login, enum error code
     refuse_logged(auth, &claim, code, text);
 }
 
+/* A handler that has lost its node is usually back within this time. */
+enum { RETRY_AFTER_MS = 1000 };
+
+/* Ends a login with a temporary denial (AU4). The code is the one that released clients expect. */
+static void login_postpone(struct auth *auth, struct login *login)
+{
+    const struct claim claim = pending_logins_claim(auth->logins, login);
+    const struct client_error error = {
+        .code = ERROR_ACCESS_DENIED,
+        .text = span_text("authentication failed, and no authentication handler is available to "
+                          "decide (auth.chain); try again later"),
+        .retry_after_ms = RETRY_AFTER_MS,
+    };
+    login_end(auth, login);
+    count(auth->env.context, COUNTER_authentications_denied);
+    count(auth->env.context, COUNTER_authentications_undecided);
+    send_error(auth, &claim, &error);
+}
+
+/* Denies a login for want of a handler. This does not count for auth.failures_per_address, or
+ * clients that retry would lock out their neighbors, and perhaps the handler's program. */
+static void login_deny_undecided(struct auth *auth, struct login *login, enum mesh_denial denial)
+{
+    const struct claim claim = pending_logins_claim(auth->logins, login);
+    uint32_t rule = login->rule;
+    struct strbuf step;
+    if (login->lost_rules != 0) {
+        rule = (uint32_t)__builtin_ctz(login->lost_rules);
+        denial = DENIAL_HANDLER_LOST;
+    }
+    auth_chain_format_step(sessions_chain(auth->env.sessions), rule, &step);
+    log_failure(auth, &claim, NOTICE_LOGIN_DENIED, strbuf_span(&step), (uint64_t[4]){denial});
+    login_postpone(auth, login);
+}
+
+/* Returns whether a name that the users file lacks would be denied only temporarily. A wrong
+ * password must then get the same reply (AU3). */
+static bool postpones_unknown_names(struct auth *auth, const struct login *login)
+{
+    const struct auth_chain *chain = sessions_chain(auth->env.sessions);
+    for (uint32_t i = login->rule; i < chain->count; i++) {
+        if (chain->rules[i].step == AUTH_STEP_HANDLER &&
+            !auth_handlers_is_available(auth, auth_chain_name(&chain->rules[i])))
+            return true;
+    }
+    return login->is_undecided;
+}
+
 static void login_deny(struct auth *auth, struct login *login, enum mesh_denial denial)
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
     report_rule_denial(auth, &claim, login->rule, denial);
+    if (login->lost_rules != 0 ||
+        (denial == DENIAL_WRONG_PASSWORD && postpones_unknown_names(auth, login))) {
+        login_postpone(auth, login);
+        return;
+    }
     login_end(auth, login);
     deny_claim(auth, &claim);
+}
+
+/* Returns whether the principal is that of any step's lost handler. Any step counts, because two
+ * handlers that were lost together must not wait for each other. */
+static bool is_lost_principal(const struct auth *auth, struct span principal)
+{
+    const struct auth_chain *chain = sessions_chain(auth->env.sessions);
+    for (uint32_t i = 0; i < chain->count; i++) {
+        if (chain->rules[i].step == AUTH_STEP_HANDLER &&
+            lost_handlers_has_principal(&auth->lost, auth_chain_name(&chain->rules[i]), principal))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a login that a later step allows may stand (AU5). A program that logs in through
+ * a step after its own handler's could otherwise never register again. */
+static bool may_admit(const struct auth *auth, const struct login *login, struct span principal,
+                      struct span roles)
+{
+    if (login->lost_rules == 0)
+        return true;
+    const struct permissions *permissions = auth->env.sessions->permissions;
+    struct permission_set set = permissions_resolve(permissions, roles, principal);
+    bool may_register =
+        permissions_allow(permissions, &set, PERMISSION_AUTHENTICATE, (struct span){0});
+    permissions_set_clear(&set);
+    return may_register && is_lost_principal(auth, principal);
 }
 
 static void login_admit(struct auth *auth, struct login *login, struct login_result *result)
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
+    if (!may_admit(auth, login, login_result_principal(result), login_result_roles(result))) {
+        login_deny_undecided(auth, login, DENIAL_HANDLER_LOST);
+        return;
+    }
     admit_claim(auth, &claim, result);
     login_end(auth, login);
 }
@@ -341,6 +440,10 @@ static void login_admit(struct auth *auth, struct login *login, struct login_res
 static void login_admit_unverified(struct auth *auth, struct login *login)
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
+    if (!may_admit(auth, login, claim.principal, unverified_roles(auth, &claim))) {
+        login_deny_undecided(auth, login, DENIAL_HANDLER_LOST);
+        return;
+    }
     admit_unverified(auth, &claim);
     login_end(auth, login);
 }
@@ -351,6 +454,10 @@ static void login_deny_token(struct auth *auth, struct login *login, struct span
                              bool is_expired)
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
+    if (login->lost_rules != 0) { /* the token may be meant for the handler */
+        login_deny_undecided(auth, login, DENIAL_HANDLER_LOST);
+        return;
+    }
     log_failure(auth, &claim, NOTICE_TOKEN_DENIED, reason, NULL);
     if (!is_expired)
         count_failure(auth, &claim);
@@ -393,6 +500,25 @@ static void next_rule(struct login *login)
     login->tries = 0;
 }
 
+/* Applies auth.on_missing or auth.on_timeout to a step without a decision. Returns false if that
+ * has ended the login. */
+static bool skip_rule(struct auth *auth, struct login *login, enum authenticator_outcome outcome)
+{
+    bool is_missing = outcome == AUTHENTICATOR_MISSING;
+    bool denies =
+        is_missing ? auth->env.context->config->auth_missing_denies : !timeout_abstains(auth);
+    if (denies && outcome != AUTHENTICATOR_LOST) {
+        login_deny_undecided(auth, login,
+                             is_missing ? DENIAL_HANDLER_MISSING : DENIAL_HANDLER_SILENT);
+        return false;
+    }
+    if (denies) /* later steps find out whether this is the handler's program */
+        login->lost_rules |= UINT32_C(1) << login->rule;
+    login->is_undecided = true;
+    next_rule(login);
+    return true;
+}
+
 /* Returns what the chain decides on. */
 static struct auth_chain_input proof_of(const struct claim *claim)
 {
@@ -420,7 +546,10 @@ static void continue_chain(struct auth *auth, struct login *login)
             login_admit_unverified(auth, login);
             return;
         case AUTH_CHAIN_DENIED:
-            login_deny(auth, login, denial_by_chain(chain, &proof));
+            if (login->is_undecided)
+                login_deny_undecided(auth, login, denial_by_chain(chain, &proof));
+            else
+                login_deny(auth, login, denial_by_chain(chain, &proof));
             return;
         case AUTH_CHAIN_DEFERRED:
             break;
@@ -431,14 +560,15 @@ static void continue_chain(struct auth *auth, struct login *login)
             login_deny(auth, login, DENIAL_TOO_LONG);
             return;
         }
-        enum authenticator_outcome outcome = start_step(auth, login);
-        if (outcome == AUTHENTICATOR_PENDING)
-            return;
-        if (outcome == AUTHENTICATOR_UNAVAILABLE && !timeout_abstains(auth)) {
-            login_deny(auth, login, DENIAL_HANDLER_SILENT);
+        /* The handler's program must not queue behind passwords that cannot admit anyone. */
+        if (chain->rules[login->rule].step == AUTH_STEP_USERS && login->lost_rules != 0 &&
+            !is_lost_principal(auth, claim.principal)) {
+            login_deny_undecided(auth, login, DENIAL_HANDLER_LOST);
             return;
         }
-        next_rule(login);
+        enum authenticator_outcome outcome = start_step(auth, login);
+        if (outcome == AUTHENTICATOR_PENDING || !skip_rule(auth, login, outcome))
+            return;
     }
 }
 
@@ -608,10 +738,8 @@ void auth_due(struct auth *auth, struct login *login)
         return;
     }
     count(auth->env.context, COUNTER_authenticators_silent);
-    if (timeout_abstains(auth))
-        auth_abstained(auth, login);
-    else
-        login_deny(auth, login, DENIAL_HANDLER_SILENT);
+    if (skip_rule(auth, login, AUTHENTICATOR_UNAVAILABLE))
+        continue_chain(auth, login);
 }
 
 void auth_abandon(struct auth *auth, struct session *session)
@@ -638,7 +766,8 @@ void auth_reconfigured(struct auth *auth)
     struct login *login = NULL;
     while ((login = pending_logins_next(auth->logins, login)) != NULL) {
         login_withdraw(auth, login);
-        login->rule = 0;
+        login->rule = login->lost_rules = 0;
+        login->is_undecided = false;
         login->tries = 0;
         continue_chain(auth, login);
     }

@@ -13,6 +13,7 @@
 #ifndef WEFT_MESH_AUTH_AUTH_H
 #define WEFT_MESH_AUTH_AUTH_H
 
+#include "mesh/auth/lost_handlers.h"
 #include "mesh/auth/pending_logins.h"
 #include "mesh/service_base/service_env.h"
 #include "mesh/sessions/login_result.h"
@@ -24,6 +25,7 @@ struct auth {
     struct requests *requests; /* selects handlers and keeps their statistics */
     struct pending_logins *logins;
     struct auth_requests *pending;
+    struct lost_handlers lost;
     uint64_t password_logged_ns; /* when PASSWORD_UNCHECKED was last logged; 0: never */
 };
 

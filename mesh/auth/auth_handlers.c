@@ -176,8 +176,10 @@ enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login
     if (login->tries == TRIES_MAX)
         return AUTHENTICATOR_UNAVAILABLE;
     enum error error = handler_select_find(auth->requests, &search, &choice);
+    if (error != ERROR_OK && lost_handlers_has(&auth->lost, name))
+        return AUTHENTICATOR_LOST;
     if (error == ERROR_NO_HANDLER && login->tries == 0)
-        return AUTHENTICATOR_ABSTAINS;
+        return AUTHENTICATOR_MISSING;
     if (error != ERROR_OK)
         return AUTHENTICATOR_UNAVAILABLE;
     login->tries++;
@@ -383,11 +385,15 @@ static bool has_other_handler(struct auth *auth, const struct auth_request *requ
 {
     const struct local_handler *local_handler =
         local_handlers_of_number(auth->requests->local_handlers, request->local_handler);
-    if (local_handler == NULL)
-        return false;
+    return local_handler != NULL &&
+           auth_handlers_is_available(auth, local_handlers_path(local_handler));
+}
+
+bool auth_handlers_is_available(struct auth *auth, struct span name)
+{
     const struct choice_search search = {
         .kind = HANDLER_AUTHENTICATION,
-        .path = local_handlers_path(local_handler),
+        .path = name,
         .scope = CHOICE_MESH,
         .needs_connected = true,
     };
@@ -442,6 +448,7 @@ void auth_handlers_link_lost(struct auth *auth, uint64_t instance)
 void auth_handlers_node_gone(struct auth *auth, uint64_t instance)
 {
     struct auth_request *request = NULL;
+    lost_handlers_node_gone(&auth->lost, instance);
     auth_handlers_link_lost(auth, instance);
     while ((request = auth_requests_next(auth->pending, request)) != NULL) {
         if (request->origin == instance)

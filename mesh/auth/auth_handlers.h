@@ -9,13 +9,17 @@
 
 enum authenticator_outcome {
     AUTHENTICATOR_PENDING,     /* the login waits; auth.h gets the decision */
-    AUTHENTICATOR_ABSTAINS,    /* no handler has that name */
+    AUTHENTICATOR_MISSING,     /* no handler has that name */
+    AUTHENTICATOR_LOST,        /* none is available, and one may return: lost_handlers.h */
     AUTHENTICATOR_UNAVAILABLE, /* handlers exist, but none is reachable, or two were lost */
 };
 
 /* Sends the login to a handler of that name, other than the one it tried last. */
 enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login *login,
                                                  struct span name);
+
+/* Returns whether a connected handler has that name. */
+bool auth_handlers_is_available(struct auth *auth, struct span name);
 
 /* Ends a login's request to a local handler. */
 void auth_handlers_withdraw(struct auth *auth, const struct login *login);

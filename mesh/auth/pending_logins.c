@@ -140,6 +140,8 @@ struct login *pending_logins_add(struct pending_logins *logins, const struct cla
     login->renewal = claim->renewal;
     login->rule = 0;
     login->tries = 0;
+    login->is_undecided = false;
+    login->lost_rules = 0;
     login->handler = (struct session_id){0};
     login->ends_ns = ends_ns;
     login->deadline = (struct deadline){0};

@@ -51,12 +51,14 @@ struct login {
     uint32_t rule;             /* of the chain: the present one */
     uint8_t tries;             /* handlers tried for this rule */
     struct session_id handler; /* the last of them */
-    uint64_t node;             /* AT_NODE: its instance */
-    uint32_t request;          /* AT_SESSION: slot */
-    uint64_t ends_ns;          /* the end of all rules together */
-    struct deadline deadline;  /* that, or the end of the present rule */
-    uint64_t address;          /* a hash of the client's */
-    struct list_node link;     /* QUEUED: in its queue */
+    bool is_undecided;         /* an earlier rule's handler was missing, unreachable or silent */
+    uint32_t lost_rules; /* a bit for each rule that only its lost handler's program may pass */
+    uint64_t node;       /* AT_NODE: its instance */
+    uint32_t request;    /* AT_SESSION: slot */
+    uint64_t ends_ns;    /* the end of all rules together */
+    struct deadline deadline; /* that, or the end of the present rule */
+    uint64_t address;         /* a hash of the client's */
+    struct list_node link;    /* QUEUED: in its queue */
     uint16_t principal_bytes, credentials_bytes, offered_bytes;
     uint8_t principal[PRINCIPAL_BYTES_MAX];
     uint8_t offered[LOGIN_OFFERED_BYTES_MAX];

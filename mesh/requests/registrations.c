@@ -5,6 +5,7 @@
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/service_base/authorize.h"
+#include "mesh/sessions/session_table.h"
 #include "proto/directory_entry.h"
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -17,15 +18,16 @@ static bool is_replicated(uint8_t kind)
 }
 
 /* Returns what the directory keeps of the registration. */
-static struct span value_of(const struct registration *registration,
+static struct span value_of(const struct session *session, const struct registration *registration,
                             uint8_t text[OWNERSHIP_VALUE_BYTES_MAX])
 {
-    if (!registration->is_shared || registration->kind != HANDLER_REQUEST)
+    bool is_auth = registration->kind == HANDLER_AUTHENTICATION;
+    if (!is_auth && (!registration->is_shared || registration->kind != HANDLER_REQUEST))
         return registration->keys;
     struct writer writer;
     writer_init(&writer, text, OWNERSHIP_VALUE_BYTES_MAX);
-    writer_span(&writer, span_text(REGISTRATIONS_SHARED));
-    writer_span(&writer, registration->keys);
+    writer_span(&writer, span_text(is_auth ? REGISTRATIONS_PRINCIPAL : REGISTRATIONS_SHARED));
+    writer_span(&writer, is_auth ? session_table_principal(session) : registration->keys);
     return span_of(text, (size_t)(writer.next - text));
 }
 
@@ -40,7 +42,7 @@ static enum error add_handler(struct requests *requests, struct session *session
         return error;
     uint8_t text[OWNERSHIP_VALUE_BYTES_MAX];
     error = directory_handler_registered(requests->env.directory, kind, path, session->id,
-                                         value_of(registration, text));
+                                         value_of(session, registration, text));
     if (error != ERROR_OK)
         (void)local_handlers_remove(requests->local_handlers, session->slot, kind, path);
     return error;

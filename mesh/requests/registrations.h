@@ -9,6 +9,10 @@
  * sharing. Older nodes read the prefix as the key of a property that no session has. */
 #define REGISTRATIONS_SHARED "$Shared,"
 
+/* An authentication handler's value is this prefix and its session's principal, by which other
+ * nodes recognize its program after this node is lost. Older nodes ignore the value. */
+#define REGISTRATIONS_PRINCIPAL "$Principal="
+
 static inline bool registrations_is_shared(struct span value)
 {
     size_t bytes = sizeof REGISTRATIONS_SHARED - 1;

@@ -73,13 +73,23 @@ enum error login_result_set_claims(struct login_result *login, struct span group
     return login->has_too_many_claims ? ERROR_OK : error;
 }
 
-struct span login_result_principal(const struct login_result *login)
+static struct span find_identity(const struct login_result *login, struct span key)
 {
     const struct property_set *set = &login->changes.set;
     size_t at = 0;
-    while (!span_equal(set->items[at].key, subject_key_text(KEY_PRINCIPAL)))
+    while (!span_equal(set->items[at].key, key))
         at++; /* always present: see add_identity */
     return set->items[at].value;
+}
+
+struct span login_result_principal(const struct login_result *login)
+{
+    return find_identity(login, subject_key_text(KEY_PRINCIPAL));
+}
+
+struct span login_result_roles(const struct login_result *login)
+{
+    return find_identity(login, subject_key_text(KEY_ROLES));
 }
 
 void login_result_add_offered(struct login_result *login, struct span offered, struct span keys)

@@ -36,6 +36,7 @@ enum error login_result_set_claims(struct login_result *login, struct span group
                                    const char *prefix);
 
 struct span login_result_principal(const struct login_result *login);
+struct span login_result_roles(const struct login_result *login); /* as from roles_print */
 
 /* Adds the offered properties (groups) whose keys are listed, as in "a,b". Existing entries win;
  * invalid and surplus properties are skipped. */

@@ -131,6 +131,8 @@ void check_logins_decide(struct check_logins *check, struct world *world, uint32
     writer_init(&writer, body, sizeof body);
     if (code == DECISION_ALLOW)
         schema_group_encode(&property_schema, &roles, &writer);
+    if (asked != NULL)
+        asked->is_answered = true;
     if (asked != NULL && asked->answer == DECISION_LOST &&
         clocks_read_ns(&node->clock, world->now_ns) <= asked->ends_ns)
         asked->answer = code;
@@ -189,12 +191,29 @@ static void judge_allowed(struct check_logins *check, struct world *world,
                    login->client, login->asked_count);
 }
 
-static void over(struct check_logins *check, struct world *world, struct sim_login *login,
-                 bool is_allowed)
+static bool is_final_denial(const struct message *reply)
 {
+    struct client_refused refused;
+    struct client_error error;
+    if (reply->kind == KIND_REFUSED)
+        return schema_decode(&client_refused_schema, reply->fields, &refused) == ERROR_OK &&
+               refused.code == ERROR_ACCESS_DENIED && refused.retry_after_ms == 0;
+    return schema_decode(&client_error_schema, reply->fields, &error) == ERROR_OK &&
+           error.code == ERROR_ACCESS_DENIED && error.retry_after_ms == 0;
+}
+
+static void over(struct check_logins *check, struct world *world, struct sim_login *login,
+                 const struct message *reply)
+{
+    bool is_allowed = reply->kind == KIND_WELCOME || reply->kind == KIND_DONE, is_answered = false;
     login->is_over = true;
+    for (uint32_t i = 0; i < login->asked_count; i++)
+        is_answered |= login->asked[i].is_answered;
     if (is_allowed)
         judge_allowed(check, world, login);
+    else if (!is_answered && is_final_denial(reply) && !faults_can_forge(check->faults))
+        world_fail(world, "logins", "client %u is denied for good, but no handler has decided",
+                   login->client);
     check->denied += !is_allowed;
     for (uint32_t i = 0; i < login->asked_count; i++)
         check->silent += login->asked[i].answer == DECISION_LOST;
@@ -209,7 +228,7 @@ static void on_heard(void *state, struct world *world, uint32_t client,
     if (message->kind == KIND_AUTHENTICATE && world->subject != SUBJECT_MOVERS)
         handler_asked(check, world, client, message);
     else if (is_opening && (message->kind == KIND_WELCOME || message->kind == KIND_REFUSED))
-        over(check, world, login, message->kind == KIND_WELCOME);
+        over(check, world, login, message);
     if (sim_clients_matter(message->correlation) != MATTER_LOGIN ||
         (message->kind != KIND_DONE && message->kind != KIND_ERROR))
         return;
@@ -218,7 +237,7 @@ static void on_heard(void *state, struct world *world, uint32_t client,
         world_fail(world, "logins", "client %u is told %s of a login that is over", client,
                    kind_name(message->kind));
     else
-        over(check, world, login, message->kind == KIND_DONE);
+        over(check, world, login, message);
 }
 
 /* ---- what is not heard -----------------------------------------------------------------------*/

@@ -2,6 +2,7 @@
  * (I25).
  * No client gets in without an "allow", or against a "deny" or a silence that counts as one.
  * Each login is decided once and in time. In quiet, one handler anywhere decides for all nodes.
+ * A denial without any handler's decision has a retry delay (I76).
  * Memory: check_logins_clear frees it. */
 #ifndef WEFT_TESTS_SIM_CHECK_LOGINS_H
 #define WEFT_TESTS_SIM_CHECK_LOGINS_H
@@ -17,6 +18,7 @@ struct login_asked {
     uint64_t correlation;
     uint64_t ends_ns;          /* by the clock of the handler's node */
     enum decision_code answer; /* the first one in time; DECISION_LOST: none yet */
+    bool is_answered;          /* even late */
 };
 
 struct sim_login {

@@ -19,11 +19,11 @@ enum {
 
 /* In the order in which they hear of an alarm, and are probed. */
 static const struct concern *const concerns[] = {
-    &workload_visits,    &workload_requests, &workload_commands, &workload_listeners,
-    &workload_direct,    &workload_logins,   &workload_missing,  &workload_topics,
-    &workload_takeovers, &workload_shared,   &workload_messages, &workload_rooms,
-    &workload_texts,     &workload_limits,   &workload_retries,  &workload_grants,
-    &workload_expiry,    &workload_devices};
+    &workload_visits,    &workload_requests, &workload_commands,    &workload_listeners,
+    &workload_direct,    &workload_logins,   &workload_missing,     &workload_topics,
+    &workload_takeovers, &workload_shared,   &workload_messages,    &workload_rooms,
+    &workload_texts,     &workload_limits,   &workload_retries,     &workload_grants,
+    &workload_expiry,    &workload_devices,  &workload_lost_handler};
 enum { CONCERNS = sizeof concerns / sizeof concerns[0] };
 
 /* In these, visitors come back at any node. */

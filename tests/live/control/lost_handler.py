@@ -1,0 +1,126 @@
+"""Logins while an authentication handler is lost or missing: its step still counts, the failure is
+temporary, and the handler's own program can return."""
+
+import asyncio
+import functools
+import os
+import signal
+import subprocess
+
+import _mqtt
+import _web
+from _http import Api
+from _logins import login, start_gate, words
+from _mesh import BIN, check, run_tests, wait_until
+
+GATED = "anonymous,handler:gate,users"
+
+
+def in_loop(test):
+    return functools.wraps(test)(lambda mesh: asyncio.run(test(mesh)))
+
+
+async def expect(node, principal, outcome, password="secret"):
+    got = await login(node, principal, password)
+    check(got == outcome, f"{principal} at {node.name}: {outcome}, not {got}")
+
+
+async def wait_admitted(node):
+    await asyncio.to_thread(wait_until, lambda: asyncio.run(login(node, "eve")) == "allowed",
+                            "the step is skipped again")
+
+
+@in_loop
+async def only_its_program_passes_a_lost_handler(mesh):
+    settings = words(mesh, GATED)
+    a, b, c = mesh.trio(*settings)
+    await start_gate(b)
+    await expect(a, "eve", "denied")
+    b.kill()
+    mesh.wait_members(a, {"a": "alive", "b": "dead", "c": "alive"})
+    await expect(a, "eve", "later")
+    a.wait_log(r"login-denied .*handler:gate.*lost its node")
+    b = mesh.start("b", *settings, seeds=[a])
+    mesh.wait_ready(b)
+    await expect(b, "eve", "later")
+    await expect(b, "admin", "later")
+    await expect(b, "keeper", "later", "wrong")
+    mesh.wait_agreed(a, b, c)
+    keeper = await start_gate(b)
+    await expect(c, "eve", "denied")
+    await expect(c, "admin", "allowed")
+    await expect(c, "admin", "denied", "wrong")
+    await keeper.close()
+    await wait_admitted(a)
+
+
+@in_loop
+async def a_loss_ends_with_the_reconnect_time(mesh):
+    a, b, _ = mesh.trio(*words(mesh, GATED, "sessions.reconnect=1s"))
+    await start_gate(b)
+    b.kill()
+    await wait_admitted(a)
+
+
+@in_loop
+async def on_timeout_applies_after_a_shutdown(mesh):
+    a = mesh.start("a", *words(mesh, GATED))
+    b = mesh.start("b", *words(mesh, GATED, "drain.limit=100ms"), seeds=[a])
+    c = mesh.start("c", *words(mesh, GATED, "auth.on_timeout=abstain"), seeds=[a])
+    mesh.wait_agreed(a, b, c)
+    await start_gate(b)
+    b.signal(signal.SIGTERM)
+    b.wait_exit()
+    mesh.wait_members(a, {"a": "alive", "b": "left", "c": "alive"})
+    await expect(a, "eve", "later")
+    await expect(c, "eve", "allowed")
+    await expect(c, "stranger", "later")
+
+
+@in_loop
+async def a_mandatory_step_fails_temporarily_on_every_transport(mesh):
+    settings = words(mesh, GATED, "auth.on_missing=deny", "auth.failures_per_address=2")
+    a = _mqtt.start(mesh, "a", *settings)
+    b = _web.start(mesh, "b", *settings, "--set", "web.api=true", seeds=[a])
+    mesh.wait_agreed(a, b)
+
+    def connack(version):
+        return _mqtt.Client(a, version).login("pump", user="eve", password="secret").code
+
+    for _ in range(5):  # more than auth.failures_per_address
+        await expect(a, "eve", "later")
+    check((connack(4), connack(5)) == (3, 0x88), "MQTT: server unavailable")
+    Api(b, "token").fails(503, "NOT_READY", "members")
+    check(mesh.counters(a)["authentications_undecided"] == 7, "each is counted")
+    mesh.ctl_stream(a, "handler", "auth", "gate", "--deny")
+    check(connack(4) == 5, "a handler's denial is final")
+    Api(b, "token").fails(401, "ACCESS_DENIED", "members")
+
+
+@in_loop
+async def a_missing_handler_does_not_reveal_which_users_exist(mesh):
+    a = mesh.start("a", *words(mesh, "anonymous,users,handler:gate"))
+    mesh.wait_ready(a)
+    await expect(a, "stranger", "later")
+    await expect(a, "eve", "later", "wrong")
+    await expect(a, "eve", "allowed")
+
+
+def check_config_warns_of_a_lockout(mesh):
+    def run(chain, *others):
+        done = subprocess.run([os.path.join(BIN, "weftd"), "--check-config",
+                               *words(mesh, chain, *others)], capture_output=True, text=True)
+        return done.stdout + done.stderr
+
+    deny = "auth.on_missing=deny"
+    check("locked out" in run("handler:gate,users", deny), "no earlier step")
+    check("locked out" in run(GATED, deny, "auth.anonymous_roles=user"), "guests cannot register")
+    for said in (run("handler:gate,users"), run(GATED, deny), run("users,handler:gate", deny)):
+        check("locked out" not in said, said)
+    check("must be deny or abstain" in run(GATED, "auth.on_missing=allow"), "a wrong value")
+
+
+run_tests([only_its_program_passes_a_lost_handler, a_loss_ends_with_the_reconnect_time,
+           on_timeout_applies_after_a_shutdown,
+           a_mandatory_step_fails_temporarily_on_every_transport,
+           a_missing_handler_does_not_reveal_which_users_exist, check_config_warns_of_a_lockout])
