@@ -58,11 +58,12 @@ def every_client_lists_every_session_once(mesh):
 
 
 def sessions_that_move_between_pages_appear_once(mesh):
-    a, b, c = mesh.trio()
+    a, b, c = mesh.trio("--set", "drain.limit=25s")
 
     async def run():
         movers = [weft.Client(c.clients, properties={"pad": "x"}) for _ in range(20)]
         await asyncio.gather(*(mover.open() for mover in movers))
+        opened = sorted(mover.session for mover in movers)
         async with weft.Client(a.clients) as one, weft.Client(b.clients) as other:
             first = await one.list_sessions(FILTER, after="", limit=10)
             c.signal(signal.SIGTERM)
@@ -70,8 +71,9 @@ def sessions_that_move_between_pages_appear_once(mesh):
             await until(lambda: all(m.is_open and m.node != "c" for m in movers), "all have moved")
             await asyncio.to_thread(mesh.wait_agreed, a, b)
             rest = await other.list_sessions(FILTER, after=first.next, limit=10)
-        check(rest.next is None and sorted(row.id for row in first.rows + rest.rows) ==
-              sorted(mover.session for mover in movers), "each appears once")
+        check(opened == sorted(mover.session for mover in movers), "the sessions keep their IDs")
+        listed = sorted(row.id for row in first.rows + rest.rows)
+        check(rest.next is None and listed == opened, f"each appears once: {listed} of {opened}")
         await asyncio.gather(*(mover.close() for mover in movers))
     asyncio.run(run())
 
