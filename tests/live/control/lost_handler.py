@@ -12,6 +12,7 @@ import _web
 from _http import Api
 from _logins import login, start_gate, words
 from _mesh import BIN, check, run_tests, wait_until
+from _python import until, weft
 
 GATED = "anonymous,handler:gate,users"
 
@@ -120,7 +121,26 @@ def check_config_warns_of_a_lockout(mesh):
     check("must be deny or abstain" in run(GATED, "auth.on_missing=allow"), "a wrong value")
 
 
+@in_loop
+async def durable_clients_outlast_the_absence_of_the_handler(mesh):
+    a, b, c = mesh.trio(*words(mesh, "anonymous,handler:gate"))
+    handler = mesh.ctl_stream(b, "handler", "auth", "gate", "--allow")
+    users = [weft.Client(b.clients, principal=f"user{i}", credentials="right", name="app",
+                         expiry=600) for i in range(20)]
+    await asyncio.gather(*(user.open() for user in users))
+    handler.signal(signal.SIGSTOP)
+    b.kill()
+    handler.kill()
+    await asyncio.to_thread(wait_until, lambda: sum(
+        mesh.counters(node)["authentications_undecided"] for node in (a, c)) > 2 * len(users),
+        "the clients keep trying")
+    mesh.ctl_stream(a, "handler", "auth", "gate", "--allow")
+    await until(lambda: all(user.is_open for user in users), "all are back")
+    await asyncio.gather(*(user.close() for user in users))
+
+
 run_tests([only_its_program_passes_a_lost_handler, a_loss_ends_with_the_reconnect_time,
            on_timeout_applies_after_a_shutdown,
            a_mandatory_step_fails_temporarily_on_every_transport,
-           a_missing_handler_does_not_reveal_which_users_exist, check_config_warns_of_a_lockout])
+           a_missing_handler_does_not_reveal_which_users_exist, check_config_warns_of_a_lockout,
+           durable_clients_outlast_the_absence_of_the_handler])
