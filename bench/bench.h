@@ -65,6 +65,7 @@ struct bench_settings {
     bool checks;
     uint64_t seed;
     uint32_t timeout_ms;
+    double failed_percent_max; /* req: the run fails if a larger share of its requests does */
     const char *json_file;
     const char *compare_file; /* an earlier result */
     /* of emit, mqtt and nats: */

@@ -28,6 +28,7 @@ enum option_key {
     KEY_CHECK,
     KEY_SEED,
     KEY_TIMEOUT,
+    KEY_MAX_FAILED,
     KEY_JSON,
     KEY_SPAWN,
     KEY_PROCS,
@@ -77,6 +78,7 @@ static const struct {
     {KEY_ROUTE, "--route", "req, pubsub, emit, mqtt and nats"},
     {KEY_CHECK, "--check", "req, pubsub, emit, mqtt and nats"},
     {KEY_TIMEOUT, "--timeout", "req, pubsub, emit, mqtt and nats"},
+    {KEY_MAX_FAILED, "--max-failed", "req"},
     {KEY_PUBLISHERS, "--publishers", "pubsub, emit, mqtt and nats"},
     {KEY_TOPICS, "--topics", "pubsub"},
     {KEY_CONFLATE, "--conflate", "pubsub"},
@@ -145,6 +147,8 @@ static const struct argp_option options[] = {
      0},
     {"check", KEY_CHECK, NULL, 0, "verify every payload: sequence, sender, checksum", 0},
     {"timeout", KEY_TIMEOUT, "TIME", 0, "timeout of a request or update (default 10s)", 0},
+    {"max-failed", KEY_MAX_FAILED, "PERCENT", 0,
+     "req: fail the run if more than this share of requests fails (default 100)", 0},
     {"publishers", KEY_PUBLISHERS, "N", 0,
      "total publishers (default 1; pairs: as many as --clients)", 0},
     {"topics", KEY_TOPICS, "N", 0,
@@ -309,6 +313,9 @@ static error_t parse_size(int key, char *text, struct argp_state *state)
         return 0;
     case KEY_NUMBER:
         settings->number = (uint64_t)parse_number(state, text, "--number", 1, 1e12);
+        return 0;
+    case KEY_MAX_FAILED:
+        settings->failed_percent_max = parse_number(state, text, "--max-failed", 0, 100);
         return 0;
     default: /* not one of the sizes */
         return parse_traffic(key, text, state);
@@ -675,6 +682,7 @@ void options_parse(int count, char **words, struct bench_settings *settings)
                                         .size_bytes = 128,
                                         .warmup_ns = 1000000000,
                                         .route = ROUTE_MIXED,
+                                        .failed_percent_max = 100,
                                         .timeout_ms = 10000};
     argp_err_exit_status = BENCH_USAGE;
     argp_program_version = "weftbench " WEFT_VERSION;

@@ -17,9 +17,16 @@ static double rate_of(const struct bench_settings *settings, const struct req_re
     return report->seconds > 0 ? (double)done(settings, report) / report->seconds : 0;
 }
 
+static double failed_percent(const struct bench_settings *settings, const struct req_report *report)
+{
+    uint64_t sent = report->tally.sent;
+    return sent == 0 ? 0 : 100 * (double)(sent - done(settings, report)) / (double)sent;
+}
+
 bool req_report_has_passed(const struct bench_settings *settings, const struct req_report *report)
 {
-    return tally_has_passed(&report->tally) && done(settings, report) > 0;
+    return tally_has_passed(&report->tally) && done(settings, report) > 0 &&
+           failed_percent(settings, report) <= settings->failed_percent_max;
 }
 
 /* ---- the table ---- */
@@ -53,6 +60,16 @@ static void print_checks(const struct bench_settings *settings, const struct ben
     printf("%" PRIu64 " without outcome\n", checks->no_outcome);
 }
 
+static void print_failed(const struct bench_settings *settings, const struct req_report *report)
+{
+    uint64_t failed = report->tally.sent - done(settings, report);
+    if (failed == 0)
+        return;
+    printf("failed     %.2f%% of requests (%" PRIu64 " of %" PRIu64 "); --max-failed is %g\n",
+           failed_percent(settings, report), failed, report->tally.sent,
+           settings->failed_percent_max);
+}
+
 void req_report_print(const struct bench_settings *settings, const struct req_report *report)
 {
     report_print_machine(settings);
@@ -62,6 +79,7 @@ void req_report_print(const struct bench_settings *settings, const struct req_re
     report_print_latency(settings, &report->tally.latency);
     cost_print(&report->meter, done(settings, report), "request");
     print_checks(settings, &report->tally.checks);
+    print_failed(settings, report);
     report_print_verdict(req_report_has_passed(settings, report));
 }
 
@@ -77,6 +95,7 @@ static void add_requests(cJSON *to, const struct bench_settings *settings,
         if (tally->outcomes[i] != 0 || i == WEFT_OK)
             cJSON_AddNumberToObject(outcomes, weft_error_name((enum weft_error)i),
                                     (double)tally->outcomes[i]);
+    cJSON_AddNumberToObject(to, "failed_percent", failed_percent(settings, report));
     cJSON_AddNumberToObject(to, "rate_offered", settings->rate);
     cJSON_AddNumberToObject(to, "rate_done", rate_of(settings, report));
     cJSON_AddNumberToObject(to, "bytes_per_s", rate_of(settings, report) * settings->size_bytes);

@@ -70,8 +70,13 @@ static void complete_request(struct pending *pending, const struct weft_response
         if (is_wanted) {
             requesters->tally->answered[pending->node]++;
             requesters->answered_ns = now_ns;
-            histogram_add(&requesters->tally->latency, now_ns - pending->from_ns);
         }
+        /* Without timeouts, the percentiles would omit exactly the slowest requests. A stalled node
+         * refuses expired requests with OVERLOADED, so the time counts as well as the outcome. */
+        uint64_t took_ns = now_ns - pending->from_ns;
+        if (is_wanted || response->outcome == WEFT_TIMEOUT ||
+            took_ns >= requesters->settings->timeout_ms * (SECOND_NS / 1000))
+            histogram_add(&requesters->tally->latency, took_ns);
     }
     if (requesters->settings->checks && is_wanted)
         check_response(requesters, pending, &response->value);
