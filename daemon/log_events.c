@@ -44,6 +44,9 @@ static const struct notice_form forms[] = {
     .texts = {"principal", "address", "why"}, .values = {NULL, NULL, "messages"},                  \
     .is_rate_limited = true
 #define NOTICES_COMMAND_REFUSED NOTICES_OVER_LIMIT
+#define NOTICES_QUEUE_CONGESTED .texts = {"principal", "address", "why"}, .is_rate_limited = true
+#define NOTICES_HANDLER_UNRESPONSIVE .is_rate_limited = true
+#define NOTICES_HANDLER_RECOVERED .is_rate_limited = true
 #define NOTICES_OVER_LIMIT .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_SESSION_OPENED .texts = {"principal"}
 #define NOTICES_SESSION_CLOSED .texts = {"reason"}
@@ -136,6 +139,9 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
         add_session_id(line, "asker", notice->values);
         break;
     case NOTICE_QUEUE_FULL:
+    case NOTICE_QUEUE_CONGESTED:
+    case NOTICE_HANDLER_UNRESPONSIVE:
+    case NOTICE_HANDLER_RECOVERED:
     case NOTICE_INBOX_FULL:
     case NOTICE_COMMAND_REFUSED:
     case NOTICE_OVER_LIMIT:

@@ -73,6 +73,8 @@
     X(drain_cut, "Requests aborted because drain.limit expired.")                                  \
     X(updates_merged, "Topic updates conflated with an older queued update.")                      \
     X(subscriptions_ended, "Subscriptions ended to relieve a full queue.")                         \
+    X(queues_extended, "Conflated queues extended beyond their limits for a burst of topics.")     \
+    X(replies_dropped, "Responses and results replaced by an error because a queue was full.")     \
     X(queues_given_up, "Queues discarded to stay within memory.queues.")                           \
     X(clients_slow, "Updates that found the queue of their session full.")                         \
     X(clients_too_slow, "Sessions closed as slow consumers.")                                      \
@@ -97,6 +99,7 @@
     X(missing_topics_told, "Missing-topic notifications delivered to a handler on this node.")     \
     X(missing_topics_coalesced, "Missing-topic notifications merged with a recent one.")           \
     X(missing_topics_forwarded, "Missing-topic notifications forwarded to another node.")          \
+    X(missing_topics_deferred, "Times that a missing-topic notification waited for its handler.")  \
     X(missing_topics_unheard,                                                                      \
       "Missing-topic notifications dropped for lack of a handler or queue space.")                 \
     X(session_events_told, "Session events delivered to listeners on this node.")                  \
@@ -118,6 +121,7 @@
     X(requests_handed_over, "Requests delivered to a session on this node.")                       \
     X(requests_rerouted,                                                                           \
       "Requests routed again because their handler or session had moved or gone.")                 \
+    X(handlers_unresponsive, "Times that this node found a handler session unresponsive.")         \
     X(responses_late, "Responses that arrived when their request was no longer in flight.")        \
     X(requests_withdrawn,                                                                          \
       "Requests withdrawn from their handler, or expired on arrival from a peer.")                 \

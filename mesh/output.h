@@ -157,6 +157,17 @@ enum mesh_denial {
     X(COMMAND_REFUSED, info, "command-refused", "principal address why session",                   \
       "Too many commands were waiting for other nodes. At most 20 lines per minute.", "")          \
     /* texts: principal, address, why; values: id */                                               \
+    X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session",                   \
+      "Requests, results or notices did not fit into a session's queue; the session stays open. "  \
+      "At most 20 lines per minute.", "")                                                          \
+    /* values: id */                                                                               \
+    X(HANDLER_UNRESPONSIVE, info, "handler-unresponsive", "session",                               \
+      "A handler session has stopped answering, so this node prefers other handlers. At most 20 "  \
+      "lines per minute.", "")                                                                     \
+    /* values: id */                                                                               \
+    X(HANDLER_RECOVERED, info, "handler-recovered", "session",                                     \
+      "An unresponsive handler session has answered again. At most 20 lines per minute.", "")      \
+    /* texts: principal, address, why; values: id */                                               \
     X(OVER_LIMIT, info, "over-limit", "principal address why session",                             \
       "A session exceeded its rate limit. Logged once per session. At most 20 lines per "          \
       "minute.", "")                                                                               \

@@ -85,7 +85,7 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
     case KIND_DECISION:
         return auth_handlers_decision_from_node(&services->auth, node, message);
     case KIND_MISSING_TOPIC:
-        return missing_topics_from_node(&services->requests, message);
+        return missing_topics_from_node(&services->requests, node, message);
     case KIND_TAKE:
         return session_replicator_handover(&services->failover, node, message);
     case KIND_RECORD:

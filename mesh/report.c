@@ -265,6 +265,7 @@ void report_totals(struct mesh *mesh)
     const struct outbox_overflow *relief = outbox_overflow(mesh->context.outbox);
     counters[COUNTER_clients_slow] = relief->full;
     counters[COUNTER_updates_merged] = relief->merged;
+    counters[COUNTER_queues_extended] = relief->extended;
     emitter_report(mesh->services->emitter);
     counters[COUNTER_subscriptions_ended] = relief->ended;
     counters[COUNTER_queues_given_up] = relief->evicted;

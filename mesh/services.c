@@ -67,7 +67,8 @@ struct services *services_new(struct context *context, struct sessions *sessions
     commands->dedup = command_dedup_new(context);
     auth->logins = pending_logins_new(context, sessions);
     auth->pending = auth_requests_new(context, sessions_capacity(sessions));
-    requests->missing = missing_topics_new(context);
+    requests->missing = missing_topics_new(requests);
+    handler_health_init(&requests->health, &requests->env);
     services->env.filters = filter_engine_new(&context->memory);
     distribute_env(services); /* again, now with the filter engine */
     requests->table = inflight_new(context, inflight_max, inflight_max, sessions_capacity(sessions),
@@ -107,6 +108,7 @@ void services_destroy(struct services **services)
     auth_requests_destroy(&self->auth.pending);
     lost_handlers_clear(&self->auth.lost);
     missing_topics_destroy(&self->requests.missing);
+    handler_health_clear(&self->requests.health);
     room_members_destroy(&self->presence.members);
     failover_destroy(&self->failover.arrivals);
     session_replicator_destroy(&self->failover.replicator);

@@ -10,5 +10,6 @@ FIELDS(missing_topic) = {
     FIELD(missing_topic, 3, nodes, TEXT, OPTIONAL, MISSING_NODES_BYTES_MAX),
     FIELD(missing_topic, 4, coalesced, UINT, OPTIONAL, UINT32_MAX),
     FIELD(missing_topic, 5, handler, ID, OPTIONAL, 0),
+    FIELD(missing_topic, 6, is_returned, BOOL, OPTIONAL, 0),
 };
 SCHEMA(missing_topic);

@@ -15,6 +15,8 @@ struct missing_topic {
     /* to a handler: earlier notices for this selector that were merged or dropped */
     uint32_t coalesced;
     struct session_id handler; /* between nodes: the handler session that the sender chose */
+    /* between nodes: the handler has no space, and the subscriber's node should retry */
+    bool is_returned;
 };
 
 extern const struct schema missing_topic_schema;

@@ -176,7 +176,8 @@ enum config_type {
       "their wills are emitted.")                                                                  \
     X(QUEUE_MESSAGES, "sessions.queue_messages", NUMBER, mesh.session_queue_messages, 16, 1000000, \
       "Maximum queued or unacknowledged messages per session. A full queue is conflated, and "     \
-      "then its session is closed with `queue_limit_reached`.")                                    \
+      "extended if it holds more topics than this. If neither helps, its session is closed with "  \
+      "`queue_limit_reached`.")                                                                    \
     X(QUEUE_BYTES, "sessions.queue_bytes", SIZE, mesh.session_queue_bytes, 2097152, 1073741824,    \
       "Like `sessions.queue_messages`, in bytes. The minimum holds one frame of the largest "      \
       "size.")                                                                                     \

@@ -14,6 +14,7 @@
 
 #include "mesh/auth/auth_handlers.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/requests/requests.h"
 #include "mesh/sessions/login_result.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_table.h"
@@ -730,6 +731,8 @@ void auth_lost(struct auth *auth, struct login *login)
 void auth_due(struct auth *auth, struct login *login)
 {
     bool is_over = auth->env.context->now_ns >= login->ends_ns;
+    if (login->state == LOGIN_AT_SESSION || login->state == LOGIN_AT_NODE)
+        handler_health_abandoned(&auth->requests->health, login->handler, login->handed_ns);
     login_withdraw(auth, login);
     if (is_over) {
         login_refuse(

@@ -10,6 +10,7 @@
 #include "mesh/auth/auth_handlers.h"
 
 #include "mesh/queue/outbox.h"
+#include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/sessions/login_result.h"
@@ -44,6 +45,8 @@ static struct auth_request *send_to_handler(struct auth *auth, uint64_t origin, 
 {
     struct session *session = sessions_find(auth->env.sessions, handler);
     require(session != NULL); /* handler_select_find has checked that */
+    if (!dispatch_has_space(auth->requests, session, decoded->credentials.bytes + properties.bytes))
+        return NULL;
     uint64_t ends_ns = auth->env.context->now_ns + decoded->timeout_ms * MS_NS;
     struct auth_request *request = auth_requests_add(auth->pending, origin, number, session->slot,
                                                      ends_ns, deadline_make(expire_request, auth));
@@ -184,6 +187,7 @@ enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login
         return AUTHENTICATOR_UNAVAILABLE;
     login->tries++;
     login->handler = choice.session;
+    login->handed_ns = context->now_ns;
     if (!send_to_chosen(auth, login, name, &choice))
         return AUTHENTICATOR_UNAVAILABLE;
     uint64_t step_ns = context->now_ns + context->config->auth_step_timeout_ms * MS_NS;
@@ -269,6 +273,8 @@ static void apply_decision(struct auth *auth, struct login *login, enum decision
                            struct login_result *result)
 {
     login->state = LOGIN_BETWEEN_RULES;
+    if (code != DECISION_LOST)
+        handler_health_answered(&auth->requests->health, login->handler, login->handed_ns);
     switch (code) {
     case DECISION_ALLOW:
         auth_allowed(auth, login, result);

@@ -51,6 +51,7 @@ struct login {
     uint32_t rule;             /* of the chain: the present one */
     uint8_t tries;             /* handlers tried for this rule */
     struct session_id handler; /* the last of them */
+    uint64_t handed_ns;        /* when the login was sent to it */
     bool is_undecided;         /* an earlier rule's handler was missing, unreachable or silent */
     uint32_t lost_rules; /* a bit for each rule that only its lost handler's program may pass */
     uint64_t node;       /* AT_NODE: its instance */

@@ -36,6 +36,11 @@ static struct outgoing result_message(const struct command_result *reply, uint64
 void commands_reply(struct commands *commands, struct session *session, uint64_t correlation,
                     const struct command_result *reply)
 {
+    struct command_result dropped = {.rows = {0}};
+    if (!sessions_admit_reply(commands->env.sessions, session, reply->rows.bytes, 0)) {
+        command_result_refuse(&dropped, ERROR_OUTCOME_UNKNOWN, SESSIONS_REPLY_DROPPED);
+        reply = &dropped;
+    }
     struct outgoing message = result_message(reply, correlation);
     sessions_send(commands->env.sessions, session, &message);
 }

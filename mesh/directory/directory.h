@@ -155,8 +155,9 @@ struct session_location directory_locate(const struct directory *directory, stru
 
 /* Finds the registrations at the most specific path at or above `path` that has one on a live node.
  * Fills up to `max` entries and returns how many. Active sessions come before disconnected ones,
- * and among each those on this node come first. If the path has more than `max`, the others are a
- * random range. O(depth + most), and skipping those that are lost or disconnected. */
+ * and among each those on this node come first. If the path has more than `max`, the result is a
+ * random sample with local and remote ones in proportion. O(depth + max), and skipping those that
+ * are lost or disconnected. */
 struct handler_entry {
     uint64_t instance; /* the node */
     struct session_id session;

@@ -10,6 +10,7 @@ struct search {
     uint32_t own_start, start;     /* where to begin among this node's and among the others */
     struct handler_entry *entries;
     size_t count, max;
+    size_t own_max; /* of the entries, for this node's active sessions */
 };
 
 static enum session_state state_of(const struct handler *handler)
@@ -33,7 +34,8 @@ static void search_collect(struct search *search, bool is_own, enum session_stat
     uint32_t others = search->path->count - search->own_count;
     uint32_t count = is_own ? search->own_count : others;
     uint32_t i = is_own ? search->own_start : search->start;
-    for (uint32_t seen = 0; seen < count && search->count < search->max; seen++) {
+    size_t max = is_own && state == SESSION_ACTIVE ? search->own_max : search->max;
+    for (uint32_t seen = 0; seen < count && search->count < max; seen++) {
         uint32_t skipped = i < search->own_first ? 0 : search->own_count;
         const struct handler *at = search->path->at[is_own ? search->own_first + i : i + skipped];
         if (at->shard->visibility == SHARD_LIVE && state_of(at) == state)
@@ -50,9 +52,14 @@ static void search_partition(struct search *search, const struct directory_shard
     const struct handler_path *path = search->path;
     search->own_first = handler_index_range(path, own, &search->own_count);
     search->own_start = search->start = 0;
+    search->own_max = search->max;
     if (path->count <= search->max)
         return;
     uint32_t others = path->count - search->own_count;
+    /* Rounding down leaves a place for a remote one. Two local ones allow a choice by load. */
+    size_t share = search->max * search->own_count / path->count;
+    if (search->max > 2)
+        search->own_max = share > 2 ? share : 2;
     uint64_t draw = random_u64(random);
     search->own_start = search->own_count == 0 ? 0 : (uint32_t)(draw % search->own_count);
     search->start = others == 0 ? 0 : (uint32_t)(draw % others);

@@ -14,11 +14,12 @@ enum feature {
     FEATURE_LENIENT_ACL = 1 << 3,  /* skips unknown permissions instead of refusing the document */
     FEATURE_RECEIPTS = 1 << 4,     /* write deduplication, TTLs and amendments */
     FEATURE_GRANTS = 1 << 5,
-    FEATURE_EMIT = 1 << 6,          /* emitted messages and named sessions */
-    FEATURE_EXACT_EXPIRY = 1 << 15, /* a value supersedes a removal of the same version */
-    FEATURE_ORIGIN_PINS = 1 << 14,  /* registers the origins whose marks are still needed */
-    FEATURE_SHARED_MERGE = 1 << 9,  /* merges concurrent shared documents */
-    FEATURE_PAGES = 1 << 10,        /* lists sessions after a cursor */
+    FEATURE_EMIT = 1 << 6,              /* emitted messages and named sessions */
+    FEATURE_EXACT_EXPIRY = 1 << 15,     /* a value supersedes a removal of the same version */
+    FEATURE_ORIGIN_PINS = 1 << 14,      /* registers the origins whose marks are still needed */
+    FEATURE_SHARED_MERGE = 1 << 9,      /* merges concurrent shared documents */
+    FEATURE_PAGES = 1 << 10,            /* lists sessions after a cursor */
+    FEATURE_RETURNED_NOTICES = 1 << 11, /* repeats a missing-topic notice that is returned */
 };
 
 /* Sets of enum feature. */

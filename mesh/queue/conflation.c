@@ -2,6 +2,7 @@
  *
  *   merges waiting updates  if conflation is on and new updates do not merge yet
  *   ends subscriptions      if conflation is on and updates with policy `unsubscribe` wait
+ *   is extended             if conflation is on and it is full of distinct topics (extension.h)
  *   rejects the message     and its owner closes the session
  *
  * An update is open while a newer one of its topic may merge into it. An end is never open, because
@@ -17,6 +18,7 @@
  *      end and follow dropped values, as if none were missing */
 #include "mesh/queue/conflation.h"
 
+#include "mesh/queue/extension.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/queue/internal.h"
 
@@ -52,7 +54,8 @@ void conflation_unshare(struct outbox *outbox, struct shared_message **message)
  * each walk. */
 static bool is_short(const struct send_queue *queue)
 {
-    return queue->messages <= queue->messages_max / 2 && queue->bytes <= queue->bytes_max / 2;
+    return queue->messages <= send_queue_capacity(queue) / 2 &&
+           queue->bytes <= send_queue_capacity_bytes(queue) / 2;
 }
 
 /* Leaves the state FULL if the queue is short. Returns whether it is still FULL. */
@@ -74,6 +77,9 @@ static uint32_t merge_all(struct send_queue *queue)
         queue->merging = MERGING_FULL;
         merged = conflation_merge_walk(queue, true);
     }
+    /* Merging on arrival would give up the batches that a long queue shares with others. */
+    if (extension_is_active(queue) && !is_short(queue))
+        (void)extension_grow(queue);
     queue->merging = is_short(queue) ? MERGING_ON : MERGING_FULL;
     return merged;
 }
@@ -83,12 +89,19 @@ uint32_t conflation_merge(struct send_queue *queue)
     return queue->merging == MERGING_ON ? merge_all(queue) : 0;
 }
 
+/* Merges the waiting updates. Returns whether the queue has more space now. */
+static bool merge_for_space(struct send_queue *queue)
+{
+    size_t extra = queue->extra_messages + queue->extra_bytes;
+    return conflation_merge(queue) > 0 || queue->extra_messages + queue->extra_bytes > extra;
+}
+
 bool conflation_reclaim(struct send_queue *queue)
 {
-    if (conflation_merge(queue) > 0)
-        return true;
-    return queue->merging != MERGING_OFF && queue->ending_updates > 0 &&
-           conflation_end_subscriptions(queue) > 0;
+    return merge_for_space(queue) ||
+           (queue->merging != MERGING_OFF && queue->ending_updates > 0 &&
+            conflation_end_subscriptions(queue) > 0) ||
+           extension_grow(queue);
 }
 
 static bool is_ended(const struct send_queue *queue, uint32_t key)
@@ -234,7 +247,7 @@ enum error conflation_send(struct send_queue *queue, const struct update *update
             continue;
         }
         queue->outbox->overflow.full++;
-        if (conflation_merge(queue) == 0) {
+        if (!merge_for_space(queue)) {
             if (queue->merging != MERGING_OFF && update->policy == TOPIC_POLICY_UNSUBSCRIBE &&
                 !update->is_end)
                 return subscription_end(queue, update->key);
@@ -266,7 +279,8 @@ static enum error send_each(struct send_queue *queue, const struct batch *batch,
         const struct update update = {.message = at->message,
                                       .key = at->key,
                                       .policy = (enum topic_policy)at->policy,
-                                      .is_retained = at->is_retained};
+                                      .is_retained = at->is_retained,
+                                      .is_end = at->is_end};
         error = conflation_send(queue, &update);
     }
     return error;
@@ -278,12 +292,14 @@ static uint32_t count_fitting(const struct send_queue *queue, const struct batch
 {
     if (batch->has_retained && defers_retained(queue))
         return 0;
-    uint32_t parts = batch->has_retained ? 2 : 1;
-    uint32_t free = queue->messages_max / parts - queue->messages, min = from;
+    uint32_t limit = batch->has_retained ? queue->messages_max / 2 : send_queue_capacity(queue);
+    size_t limit_bytes =
+        batch->has_retained ? queue->bytes_max / 2 : send_queue_capacity_bytes(queue);
+    uint32_t free = limit - queue->messages, min = from;
     uint32_t max = to - from < free ? to : from + free;
     while (min < max) {
         uint32_t middle = max - (max - min) / 2;
-        if (fanout_bytes(batch, from, middle) <= queue->bytes_max / parts - queue->bytes)
+        if (fanout_bytes(batch, from, middle) <= limit_bytes - queue->bytes)
             min = middle;
         else
             max = middle - 1;
@@ -321,8 +337,9 @@ enum error conflation_send_batch(struct send_queue *queue, struct batch *batch, 
                                  uint32_t to)
 {
     while (from < to && queue->state == QUEUE_OPEN) {
-        if (update_full_state(queue))
-            return !batch->has_retained && fanout_merge_batch(queue, batch, from, to)
+        if (update_full_state(queue)) /* fanout_merge_batch is linear in the queue's length */
+            return !batch->has_retained && queue->messages / 2 <= queue->messages_max &&
+                           fanout_merge_batch(queue, batch, from, to)
                        ? ERROR_OK
                        : send_each(queue, batch, from, to);
         uint32_t count = count_fitting(queue, batch, from, to);
@@ -344,6 +361,8 @@ uint32_t conflation_switch(struct send_queue *queue, bool is_conflated)
 {
     fanout_catch_up(queue);
     if (!is_conflated) {
+        if (extension_is_active(queue))
+            outbox_revoke_extension(queue->outbox, queue);
         conflation_drop_index(queue);
         queue->merging = MERGING_OFF;
     } else if (queue->merging == MERGING_OFF) {
@@ -385,8 +404,10 @@ void conflation_rewound(struct send_queue *queue)
     struct queued *record;
     queue->ending_updates = 0;
     queue->others = 0;
+    queue->others_bytes = 0;
     while ((record = chain_next(&queue->chain, &cursor)) != NULL) {
         queue->others += record->where < QUEUED_SHARED;
+        queue->others_bytes += record->where < QUEUED_SHARED ? queued_bytes(record) : 0;
         if (record->where == QUEUED_SHARED && record->policy == TOPIC_POLICY_UNSUBSCRIBE)
             queue->ending_updates += !record->is_end;
     }
@@ -676,6 +697,7 @@ static bool copies_push(struct send_queue *queue, const struct queued *record)
             .where = QUEUED_SHARED,
             .consumes_credit = true,
             .policy = update->policy,
+            .is_end = update->is_end,
         };
     }
     return true;

@@ -529,7 +529,8 @@ static bool group_append(struct outbox *outbox, const struct groups *groups, str
                                             .key = update->key,
                                             .queued_ms = outbox_now_ms(outbox),
                                             .policy = (uint8_t)update->policy,
-                                            .is_retained = update->is_retained});
+                                            .is_retained = update->is_retained,
+                                            .is_end = update->is_end});
     return true;
 }
 
@@ -665,7 +666,7 @@ static void staying_add(struct staying *staying, const struct batch *batch, uint
         const struct batch_update *update = &batch->updates[i];
         uint32_t *cursor =
             update->policy == TOPIC_POLICY_OFF ? NULL : cell_of(staying, update->key);
-        if (cursor != NULL && *cursor != 0) {
+        if (cursor != NULL && *cursor != 0 && !staying->updates[*cursor - 1]->is_end) {
             staying->updates[*cursor - 1] = update;
             continue;
         }

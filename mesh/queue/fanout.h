@@ -58,7 +58,7 @@ struct batch_update {
     uint32_t end; /* bytes of the batch up to here, this update included */
     uint32_t queued_ms;
     uint8_t policy;
-    bool is_retained;
+    bool is_retained, is_end;
 };
 
 struct batch {
@@ -67,7 +67,7 @@ struct batch {
     uint32_t content_bytes; /* 0: the updates have no common copy */
     bool has_off;           /* has an update that never merges and is not retained */
     bool has_retained;      /* has a retained update: see conflation_next_deferred */
-    bool is_merged;         /* each topic is in it once, but for those that never merge */
+    bool is_merged;         /* each topic is in it once, but for what never merges */
     struct batch_update *updates;
     uint8_t *content; /* all messages as they are written, made when the batch closes */
 };
@@ -109,7 +109,7 @@ void fanout_follow(struct groups *groups, struct follower *follower, struct send
 /* Unsubscribes the queue, after it has caught up. */
 void fanout_unfollow(struct follower *follower);
 
-/* Sends an update to all followers. It must have no marks and be no end. */
+/* Sends an update to all followers. It must have no marks. */
 void fanout_append(struct outbox *outbox, struct groups *groups, const struct update *update);
 
 /* The outbox's state for all groups. */

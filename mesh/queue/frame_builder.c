@@ -5,6 +5,7 @@
 #include "mesh/queue/conflation.h"
 #include "mesh/queue/credit.h"
 #include "mesh/queue/entry.h"
+#include "mesh/queue/extension.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/queue/internal.h"
 
@@ -199,10 +200,12 @@ static struct gone waiting_write(struct send_queue *queue, uint32_t messages, st
             gone.credit_messages++;
             gone.credit_bytes += bytes;
         }
-        if (record->where == QUEUED_SHARED)
+        if (record->where == QUEUED_SHARED) {
             conflation_left(queue, record);
-        else
+        } else {
             queue->others--;
+            queue->others_bytes -= bytes;
+        }
         if (keeps_sent)
             gone.held_bytes += queued_held_bytes(record);
         else
@@ -238,6 +241,8 @@ static void update_counts(struct send_queue *queue, uint32_t messages, const str
     }
     if (queue->messages == 0)
         conflation_shrink_index(queue);
+    if (extension_is_active(queue))
+        extension_sent(queue);
 }
 
 static void messages_write(struct send_queue *queue, uint32_t messages, struct writer *writer)

@@ -28,6 +28,7 @@ struct outbox {
     uint32_t pull_paced; /* paced messages in this pull's frames */
     struct shared_pool shared;
     struct weights weights;
+    struct list extended;      /* for extension.c */
     struct queues flagged;     /* see outbox_next_flagged */
     uint32_t flagged_evicted;  /* of these */
     struct update_index index; /* for conflation.c */
@@ -43,6 +44,10 @@ struct outbox {
 
 /* Moves a queue to the back of a scheduling list. */
 void outbox_move(struct outbox *outbox, struct send_queue *queue, enum schedule_list list);
+
+/* Applies the ordinary limits to an extended queue again. If it exceeds them even after
+ * conflation, it drops everything and becomes OVERFULL. */
+void outbox_revoke_extension(struct outbox *outbox, struct send_queue *queue);
 
 /* Returns whether a paced disconnect may be sent now. */
 bool outbox_is_disconnect_due(const struct outbox *outbox);

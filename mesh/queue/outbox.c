@@ -32,6 +32,7 @@
 #include "mesh/base/require.h"
 #include "mesh/base/timer_wheel.h"
 #include "mesh/queue/conflation.h"
+#include "mesh/queue/extension.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/queue/internal.h"
 
@@ -156,6 +157,7 @@ struct send_queue *outbox_detach(struct outbox *outbox, struct send_queue *queue
     queue->copied_messages = 0;
     queue->messages = 0;
     queue->others = 0;
+    queue->others_bytes = 0;
     queue->bytes = 0;
     queue->batches = 0;
     detached->followers = NULL;
@@ -243,6 +245,8 @@ static uint64_t other_deadline_ns(const struct outbox *outbox)
     if (outbox->closing > 0 || outbox->flagged.first != NULL)
         return (outbox->now_ms + 1) * MS_NS;
     uint32_t wait_ms = fanout_slow_wait_ms(&outbox->batches.readers, (uint32_t)outbox->now_ms);
+    if (outbox->extended.first != NULL && extension_wait_ms(outbox) < wait_ms)
+        wait_ms = extension_wait_ms(outbox);
     return wait_ms == UINT32_MAX ? UINT64_MAX : (outbox->now_ms + wait_ms) * MS_NS;
 }
 
@@ -293,6 +297,18 @@ const struct outbox_overflow *outbox_overflow(const struct outbox *outbox)
     return &outbox->overflow;
 }
 
+void outbox_revoke_extension(struct outbox *outbox, struct send_queue *queue)
+{
+    (void)conflation_merge(queue);
+    extension_end(queue);
+    if (queue->messages <= queue->messages_max && send_queue_reserve(queue, 0, 0, 0))
+        return;
+    queue->evicted_messages = queue->messages;
+    send_queue_drop_all(queue);
+    send_queue_set_state(queue, QUEUE_OVERFULL);
+    outbox_flag(outbox, queue);
+}
+
 void outbox_set_time(struct outbox *outbox, uint64_t now_ns)
 {
     uint64_t now_ms = now_ns / MS_NS, passed_ms = now_ms - outbox->now_ms;
@@ -300,6 +316,10 @@ void outbox_set_time(struct outbox *outbox, uint64_t now_ns)
     outbox->now_ns = now_ns;
     while (outbox->lists[SCHEDULE_PACED].first != NULL && now_ns >= outbox->pacing.until_ns)
         outbox_schedule(outbox, outbox->lists[SCHEDULE_PACED].first);
+    /* One per input, because each is conflated, and many clients may stall on the same burst. */
+    if (outbox->extended.first != NULL && extension_wait_ms(outbox) == 0)
+        outbox_revoke_extension(
+            outbox, CONTAINER_OF(outbox->extended.first, struct send_queue, in_extended));
     if (passed_ms >= DISCONNECTS_BURST)
         outbox->disconnect_tokens = DISCONNECTS_BURST;
     else if ((outbox->disconnect_tokens += (uint32_t)passed_ms * DISCONNECTS_PER_MS) >
@@ -343,6 +363,7 @@ void outbox_forget(struct outbox *outbox, struct send_queue *queue)
 {
     outbox_unflag(outbox, queue);
     outbox_weights_remove(&outbox->weights, queue);
+    extension_end(queue);
     fanout_forget(queue);
     chain_clear(&outbox->pool, &queue->ended_keys);
     struct deferred_update passed;

@@ -61,10 +61,11 @@ const struct outbox_totals *outbox_totals(const struct outbox *outbox);
 
 /* Overflow statistics since startup. */
 struct outbox_overflow {
-    uint64_t full;    /* updates that found their queue full */
-    uint64_t merged;  /* updates that merged into an older one of their topic */
-    uint64_t ended;   /* subscriptions that ended because a queue was full */
-    uint64_t evicted; /* queues evicted because queue memory was exhausted */
+    uint64_t full;     /* updates that found their queue full */
+    uint64_t merged;   /* updates that merged into an older one of their topic */
+    uint64_t ended;    /* subscriptions that ended because a queue was full */
+    uint64_t extended; /* queues that were extended beyond their limits */
+    uint64_t evicted;  /* queues evicted because queue memory was exhausted */
 };
 const struct outbox_overflow *outbox_overflow(const struct outbox *outbox);
 

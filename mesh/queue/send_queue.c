@@ -27,13 +27,14 @@
  * (Q5) credit counts what left in a frame, never what was dropped
  * (Q6) held are the newest sent_messages of the first credit_messages_sent; `waiting` comes after
  *      them, and is zero if there are none
- * (Q7) waiting and held messages together stay within messages_max and bytes_max
- * (Q8) others = the waiting messages that are not updates */
+ * (Q7) waiting and held messages together stay within the limits and their extension
+ * (Q8) others and others_bytes = the waiting messages that are not updates */
 #include "mesh/queue/send_queue.h"
 
 #include "mesh/queue/conflation.h"
 #include "mesh/queue/credit.h"
 #include "mesh/queue/entry.h"
+#include "mesh/queue/extension.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/queue/internal.h"
 #include "proto/kind.h"
@@ -206,7 +207,9 @@ void send_queue_drop_all(struct send_queue *queue)
     conflation_drop_index(queue);
     while (queue->messages > 0)
         oldest_pop(queue, chain_front(&queue->chain));
+    queue->others_bytes = 0;
     queue->resend_messages = 0;
+    extension_end(queue);
     if (queue->merging == MERGING_FULL)
         queue->merging = MERGING_ON;
     outbox_schedule(queue->outbox, queue);
@@ -244,14 +247,14 @@ static bool has_urgent_space(const struct send_queue *queue, size_t bytes)
 bool send_queue_reserve(struct send_queue *queue, uint32_t messages, size_t bytes,
                         size_t replaced_bytes)
 {
-    size_t others = queue->bytes - replaced_bytes;
-    if (messages > queue->messages_max - queue->messages || bytes > queue->bytes_max ||
-        others > queue->bytes_max - bytes)
+    size_t others = queue->bytes - replaced_bytes, bytes_max = send_queue_capacity_bytes(queue);
+    uint32_t free = send_queue_capacity(queue) - queue->messages;
+    if (messages > free || bytes > bytes_max || others > bytes_max - bytes)
         return false;
-    uint32_t max = queue->messages_max - queue->messages - messages;
+    uint32_t max = free - messages;
     while (queue->sent_messages > max)
         held_pop(queue, queue->sent_messages - max);
-    while (queue->sent_messages > 0 && queue->sent_bytes + others + bytes > queue->bytes_max)
+    while (queue->sent_messages > 0 && queue->sent_bytes + others + bytes > bytes_max)
         held_pop(queue, 1);
     return true;
 }
@@ -366,6 +369,7 @@ enum error send_queue_send(struct send_queue *queue, const struct outgoing *mess
     } else {
         queue->is_paced = message->is_paced && (queue->messages == 0 || queue->is_paced);
         queue->others++;
+        queue->others_bytes += bytes;
         send_queue_pushed(queue, bytes);
     }
     return ERROR_OK;
@@ -593,6 +597,7 @@ static void replace_message(struct send_queue *queue, struct queued *record, uin
 {
     send_queue_free_body(queue, record);
     queue->bytes -= queued_bytes(record) - MESSAGE_HEADER_BYTES;
+    queue->others_bytes -= queued_bytes(record) - MESSAGE_HEADER_BYTES;
     if (record->where == QUEUED_COPIED)
         record->where = QUEUED_REFERENCED; /* to nothing */
     record->body = NULL;
@@ -622,7 +627,7 @@ bool send_queue_waiting_replace(struct send_queue *queue, uint64_t number, uint8
 
 struct sums {
     uint32_t messages, others, ending_updates;
-    size_t bytes;
+    size_t bytes, others_bytes;
 };
 
 void send_queue_audit_count(const struct send_queue *queue)
@@ -651,6 +656,7 @@ static void sums_add(struct sums *sums, const struct queued *record)
     sums->messages++;
     sums->bytes += queued_bytes(record);
     sums->others += record->where < QUEUED_SHARED;
+    sums->others_bytes += record->where < QUEUED_SHARED ? queued_bytes(record) : 0;
     if (record->where == QUEUED_SHARED)
         sums->ending_updates += record->policy == TOPIC_POLICY_UNSUBSCRIBE && !record->is_end;
 }
@@ -682,12 +688,13 @@ void send_queue_audit_verify(const struct send_queue *queue)
     require(queue->merging != MERGING_FULL || batches == merged);              /* U1 */
     require(waits.messages == queue->messages && waits.bytes == queue->bytes); /* Q1 */
     require(waits.others == queue->others);                                    /* Q8 */
+    require(waits.others_bytes == queue->others_bytes);                        /* Q8 */
     require(waits.ending_updates == queue->ending_updates);                    /* U2 */
     require(queue->queued_total - queue->sent_total == queue->messages);       /* Q4 */
     require(queue->resend_messages <= queue->messages);
-    require(queue->copied_messages <= queue->messages);                     /* Q2 */
-    require(queue->sent_messages + queue->messages <= queue->messages_max); /* Q7 */
-    require(queue->sent_bytes + queue->bytes <= queue->bytes_max);
+    require(queue->copied_messages <= queue->messages);                            /* Q2 */
+    require(queue->sent_messages + queue->messages <= send_queue_capacity(queue)); /* Q7 */
+    require(queue->sent_bytes + queue->bytes <= send_queue_capacity_bytes(queue));
     require(queue->sent_bytes + queue->bytes < queue->weight_limit); /* W1 */
     require(queue->state != QUEUE_EVICTED || (queue->messages == 0 && queue->sent_messages == 0));
     conflation_check(queue);

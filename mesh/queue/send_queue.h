@@ -16,6 +16,7 @@
 #ifndef WEFT_MESH_QUEUE_SEND_QUEUE_H
 #define WEFT_MESH_QUEUE_SEND_QUEUE_H
 
+#include "common/list.h"
 #include "mesh/base/require.h"
 #include "mesh/output.h"
 #include "mesh/queue/chain.h"
@@ -60,7 +61,7 @@ enum schedule_list {
 };
 
 /* The lifecycle of a queue. It only advances:
- *   OPEN -> OVERFULL                     a batch did not fit, so an update is missing
+ *   OPEN -> OVERFULL                     a batch did not fit, or an extended queue has stalled
  *   OPEN, OVERFULL -> EVICTED            memory is exhausted, and no queue is heavier
  *   any of these -> one of the last 3    its owner ends; see send_queue_finish
  *   DISCONNECT_PACED -> DISCONNECT       the pacing allows it */
@@ -110,6 +111,7 @@ struct send_queue {
     uint32_t messages, messages_max; /* waiting, without urgent ones */
     uint32_t others;                 /* of these, those that are not updates of topics */
     size_t bytes, bytes_max;         /* of their heads and bodies */
+    size_t others_bytes;             /* of these, the bytes of `others` */
     uint64_t queued_total;           /* messages ever queued: the number of the newest */
     uint64_t sent_total;             /* the number of the last message that left or was dropped */
     bool is_blocked;                 /* full, down or not up yet: pulls skip the queue */
@@ -143,6 +145,11 @@ struct send_queue {
     struct chain ended_keys;   /* subscriptions that ended and were not reported yet */
     struct chain deferred;     /* retained updates that did not fit: conflation_next_deferred */
     uint32_t deferred_key;     /* of the last one */
+    /* For extension.c: */
+    struct list_node in_extended;
+    size_t extra_bytes; /* added to the limits */
+    uint32_t extra_messages;
+    uint32_t progress_ms; /* when it was extended, or has last sent a frame since */
     /* For fanout.c: */
     struct follower *followers; /* one for each selector that the queue follows */
     uint32_t batches;           /* records of batches that wait, whole or in part */
@@ -152,7 +159,7 @@ struct send_queue {
     /* For outbox.c: */
     size_t weight_limit;
     uint32_t weight_class;
-    uint32_t evicted_messages; /* dropped by its eviction */
+    uint32_t evicted_messages; /* dropped by its eviction, or because it stalled */
     bool is_flagged;           /* its owner must act; see outbox_next_flagged */
 };
 
@@ -175,18 +182,43 @@ void send_queue_list_remove(struct queues *list, enum queues_kind kind, struct s
  * queues is full, or no frame of the channel can hold the message. */
 enum error send_queue_send(struct send_queue *queue, const struct outgoing *message);
 
-/* The share of a session's queue that each kind of message may fill. */
+/* The share of a session's queue that each kind of message may fill, in sixteenths. The rest is a
+ * reserve for short messages that can neither wait nor be refused. */
 enum queue_use {
-    QUEUE_FOR_REQUESTS,   /* outcomes of the session's requests: three quarters */
-    QUEUE_FOR_REPLIES,    /* replies to any of its messages: seven eighths */
-    QUEUE_FOR_DEFERRABLE, /* what can wait, such as events and snapshots: half */
+    QUEUE_FOR_DEFERRABLE = 8, /* what can wait, such as events and snapshots */
+    QUEUE_FOR_REQUESTS = 12,  /* outcomes of the session's requests */
+    QUEUE_FOR_HANDLERS = 13,  /* requests, cancellations and logins for its handlers */
+    QUEUE_FOR_REPLIES = 14,   /* replies to any of its messages */
 };
 
 /* Returns the share of that use in one of the queue's limits. */
 static inline size_t send_queue_share(size_t limit, enum queue_use use)
 {
-    return use == QUEUE_FOR_DEFERRABLE ? limit / 2
-                                       : limit - limit / (use == QUEUE_FOR_REQUESTS ? 4 : 8);
+    return use == QUEUE_FOR_DEFERRABLE ? limit / 2 : limit - limit * (16 - (size_t)use) / 16;
+}
+
+/* A reply up to this size is never refused, because the error in its place would be as long. */
+enum { QUEUE_SHORT_REPLY_BYTES = 160 };
+
+/* Returns whether a message of that size fits into the bytes of a share, beside `owed` short
+ * replies that are still to come. A conflated queue makes space for its updates in other ways. */
+static inline bool send_queue_admits(const struct send_queue *queue, enum queue_use use,
+                                     size_t bytes, uint32_t owed)
+{
+    size_t used = queue->merging == MERGING_OFF ? queue->bytes : queue->others_bytes;
+    return used == 0 || used + bytes + (size_t)owed * QUEUE_SHORT_REPLY_BYTES <=
+                            send_queue_share(queue->bytes_max, use);
+}
+
+/* Return the limits, including an extension (extension.h). */
+static inline uint32_t send_queue_capacity(const struct send_queue *queue)
+{
+    return queue->messages_max + queue->extra_messages;
+}
+
+static inline size_t send_queue_capacity_bytes(const struct send_queue *queue)
+{
+    return queue->bytes_max + queue->extra_bytes;
 }
 
 /* Returns how many more messages the queue accepts for that use. Topic updates do not count against

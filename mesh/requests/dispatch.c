@@ -46,9 +46,33 @@ static uint8_t kind_of(const struct inflight *inflight)
     return inflight->count > 1 ? KIND_REQUESTS : KIND_REQUEST;
 }
 
+bool dispatch_has_space(const struct requests *requests, const struct session *session,
+                        size_t bytes)
+{
+    const struct send_queue *queue = &session->outbound;
+    uint32_t owed = dispatch_replies_owed(requests, session);
+    return queue->others == 0 || (owed < send_queue_share_left(queue, QUEUE_FOR_HANDLERS) &&
+                                  send_queue_admits(queue, QUEUE_FOR_HANDLERS, bytes, owed));
+}
+
+/* Returns false, and logs it, if the route leads to a local handler without space. */
+static bool admit_request(struct requests *requests, const struct cached_route *route, size_t bytes)
+{
+    if (route->queue->others == 0 || route->end_type != INFLIGHT_AT_SESSION)
+        return true;
+    const struct session *session = CONTAINER_OF(route->queue, struct session, outbound);
+    if (dispatch_has_space(requests, session, bytes))
+        return true;
+    sessions_log_congested(requests->env.sessions, session,
+                           "its handlers are behind, so further requests fail with OVERLOADED");
+    return false;
+}
+
 enum error dispatch_by_route(struct requests *requests, struct inflight *inflight,
                              const struct cached_route *route, struct span body)
 {
+    if (!admit_request(requests, route, body.bytes))
+        return ERROR_LIMIT_REACHED;
     struct outgoing message = {
         .kind = kind_of(inflight),
         .flags = MESSAGE_WANTS_ANSWER,
@@ -63,6 +87,7 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
     if (error != ERROR_OK)
         return error;
     inflight->queued = route->queue->queued_total;
+    inflight->handed_ns = requests->env.context->now_ns;
     uint32_t load =
         inflight_assign(requests->table, inflight, route->end_type, route->slot, route->handler);
     if (load >= route->load_max)
@@ -71,7 +96,6 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
         requests->env.context->counters[COUNTER_requests_forwarded] += inflight->count;
         return ERROR_OK;
     }
-    inflight->handed_ns = requests->env.context->now_ns;
     inflight->local_handler = local_handlers_number(route->local_handler);
     local_handlers_began(route->local_handler, inflight->count);
     requests->env.context->counters[COUNTER_requests_handed_over] += inflight->count;
@@ -200,8 +224,16 @@ void dispatch_cancel(struct requests *requests, struct inflight *inflight, uint6
         requests->env.context->counters[COUNTER_requests_withdrawn] += inflight->left;
         return;
     }
-    for (; which != 0; which &= which - 1)
+    for (; which != 0 && (session == NULL || dispatch_has_space(requests, session, 0));
+         which &= which - 1)
         send_cancel(queue, number + (uint64_t)__builtin_ctzll(which), session != NULL);
+}
+
+void dispatch_abandon(struct requests *requests, struct inflight *inflight, uint64_t which)
+{
+    if (handler_health_applies(inflight))
+        handler_health_abandoned(&requests->health, inflight->handler, inflight->handed_ns);
+    dispatch_cancel(requests, inflight, which);
 }
 
 void dispatch_withdrawn(struct requests *requests, struct inflight *inflight)

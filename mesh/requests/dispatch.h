@@ -15,6 +15,18 @@ void dispatch_deadline(struct requests *requests, struct inflight *inflight, uin
 struct span dispatch_properties(struct requests *requests, const struct session *session,
                                 struct span keys);
 
+/* Returns how many replies the node owes a local session. */
+static inline uint32_t dispatch_replies_owed(const struct requests *requests,
+                                             const struct session *session)
+{
+    return inflight_of_session(requests->table, session->slot) + session->operations;
+}
+
+/* Returns whether a session's queue accepts a message of that size for one of its handlers. Such
+ * messages leave space for the replies to the session's own calls, which would close it. */
+bool dispatch_has_space(const struct requests *requests, const struct session *session,
+                        size_t bytes);
+
 /* Queues the request to a local session, for that registration. Returns ERROR_LIMIT_REACHED, and
  * changes nothing, if its queue is full. */
 enum error dispatch_to_session(struct requests *requests, struct inflight *inflight,
@@ -35,6 +47,9 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
 /* Cancels the requests in `which`, bits of inflight->open. If those are all open ones and still
  * queued, they are removed from the queue. Otherwise a CANCEL follows each. */
 void dispatch_cancel(struct requests *requests, struct inflight *inflight, uint64_t which);
+
+/* Does the same because the caller no longer waits, which counts against the handler's health. */
+void dispatch_abandon(struct requests *requests, struct inflight *inflight, uint64_t which);
 
 /* Undoes the dispatch of a single request that never left the queue, including its statistics. */
 void dispatch_withdrawn(struct requests *requests, struct inflight *inflight);

@@ -5,9 +5,8 @@
 #include "mesh/requests/registrations.h"
 #include "proto/path.h"
 
-/* Registrations considered per path, local ones first; others get no requests from this node. The
- * cost of a selection is linear in it. 128 are more than two per node in the largest mesh that weft
- * is designed for. */
+/* Registrations considered per selection, whose cost is linear in it. If a path has more, each
+ * selection draws a new sample of local and remote ones. */
 enum { ENTRIES_MAX = 128 };
 
 /* A handler here is clearly busier than another one if it is slow, and has more requests in flight
@@ -20,6 +19,7 @@ enum rank {
     RANK_HERE,
     RANK_ZONE,
     RANK_MESH,
+    RANK_UNRESPONSIVE,
     RANK_LINK_DOWN,
     RANK_DISCONNECTED,
     RANK_UNREACHABLE, /* known, but there is no link now */
@@ -35,8 +35,9 @@ static bool is_gone(const struct choice_search *search, uint64_t instance)
     return false;
 }
 
-static enum rank rank_of(const struct requests *requests, const struct handler_entry *entry,
-                         const struct choice_search *search)
+static enum rank rank_by_location(const struct requests *requests,
+                                  const struct handler_entry *entry,
+                                  const struct choice_search *search)
 {
     enum rank disconnected = search->needs_connected ? RANK_UNREACHABLE : RANK_DISCONNECTED;
     if (!session_id_is_none(search->except) && session_id_equal(entry->session, search->except))
@@ -57,6 +58,23 @@ static enum rank rank_of(const struct requests *requests, const struct handler_e
     if (!link->forward_up)
         return RANK_LINK_DOWN;
     return node->is_in_zone ? RANK_ZONE : RANK_MESH;
+}
+
+/* Returns whether the search must consider the health of handlers. Missing-topic notices have no
+ * answer, so they cannot serve as trials. */
+static bool checks_health(const struct requests *requests, const struct choice_search *search)
+{
+    return requests->health.unresponsive > 0 && search->kind != HANDLER_MISSING_TOPIC;
+}
+
+static enum rank rank_of(const struct requests *requests, const struct handler_entry *entry,
+                         const struct choice_search *search)
+{
+    enum rank rank = rank_by_location(requests, entry, search);
+    return checks_health(requests, search) && rank < RANK_UNRESPONSIVE &&
+                   handler_health_is_avoided(&requests->health, entry->session)
+               ? RANK_UNRESPONSIVE
+               : rank;
 }
 
 /* Picks two candidates at random, and returns the less loaded one. */
@@ -178,6 +196,8 @@ enum error handler_select_find(struct requests *requests, const struct choice_se
                                                 entries, ENTRIES_MAX);
         if (entries_count == 0)
             break;
+        if (entries_count > 1)
+            handler_health_scan(&requests->health, requests->table);
         candidates_count =
             collect_best(requests, search, entries, entries_count, RANK_HERE, candidates, &best);
         if (search->scope == CHOICE_LOCAL)
@@ -199,13 +219,15 @@ enum error handler_select_find(struct requests *requests, const struct choice_se
     if (!is_for_all && best == RANK_HERE && entries_count > candidates_count &&
         search->scope == CHOICE_MESH && search->kind == HANDLER_REQUEST)
         entry = offload_busy_handler(requests, search, entries, entries_count, entry, &load_max);
+    bool is_trial = checks_health(requests, search) &&
+                    handler_health_begin_trial(&requests->health, entry->session);
     *choice = (struct choice){
         .session = entry->session,
         .instance = entry->instance,
         .path = entry->path,
         .keys = registrations_keys(entry->value),
         .is_local = entry->instance == requests->env.context->instance,
-        .is_random = candidates_count > 1,
+        .is_random = candidates_count > 1 || is_trial,
         .load_max = load_max,
     };
     return ERROR_OK;

@@ -2,7 +2,8 @@
  * cluster wins. Among its handlers, local ones are preferred, then those in this zone, then any.
  * Ties are broken by the power of two choices: of two random handlers, the one with fewer requests
  * in flight. A slow local handler is bypassed if a remote one is clearly less busy. If any handler
- * of the path requests sharing, location is ignored. A disconnected session is the last resort. */
+ * of the path requests sharing, location is ignored. Unresponsive handlers (handler_health.h) and
+ * then disconnected ones are the last resort. */
 #ifndef WEFT_MESH_REQUESTS_HANDLER_SELECT_H
 #define WEFT_MESH_REQUESTS_HANDLER_SELECT_H
 
@@ -18,7 +19,7 @@ struct choice {
     uint64_t instance;
     struct span path, keys; /* of the registration; valid until the directory changes */
     bool is_local;
-    bool is_random;    /* there was a tie: the next request may go elsewhere */
+    bool is_random;    /* a tie or a trial: the next request may go elsewhere */
     uint32_t load_max; /* with so many requests in flight there, another may be better */
 };
 

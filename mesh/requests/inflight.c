@@ -549,6 +549,11 @@ bool inflight_are_free(const struct inflight_table *table, enum inflight_end_typ
     return true;
 }
 
+uint32_t inflight_used(const struct inflight_table *table)
+{
+    return table->used;
+}
+
 struct inflight *inflight_at(struct inflight_table *table, uint32_t slot)
 {
     require(slot < table->used);

@@ -61,7 +61,7 @@ struct inflight {
     bool is_idempotent;
     uint64_t begun_ns;          /* when it was received */
     uint64_t queued;            /* its number in the queue to the handler's end */
-    uint64_t handed_ns;         /* when it was queued to a session here */
+    uint64_t handed_ns;         /* when it was queued to the handler's end */
     uint64_t local_handler;     /* the registration that serves it (local_handlers.h) */
     struct inflight_copy *copy; /* of an idempotent request, for retries; may be NULL */
 };
@@ -113,7 +113,9 @@ struct inflight *inflight_of_caller(struct inflight_table *table, enum inflight_
 bool inflight_are_free(const struct inflight_table *table, enum inflight_end_type end_type,
                        uint64_t caller_key, uint64_t caller_correlation, uint32_t count);
 
+/* Returns the entry in a slot below inflight_used. A free entry has no ends. */
 struct inflight *inflight_at(struct inflight_table *table, uint32_t slot);
+uint32_t inflight_used(const struct inflight_table *table);
 
 /* Returns the bits of inflight->open for `count` requests, 1 to PACK_MESSAGES_MAX, from `index`. */
 static inline uint64_t inflight_mask(uint64_t index, uint32_t count)

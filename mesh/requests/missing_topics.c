@@ -1,15 +1,41 @@
 /* missing_topics.c - routes and coalesces the notices. A disconnected handler is selected only if
- * there is no other; the notice then waits in its queue. */
+ * there is no other; the notice then waits in its queue.
+ *
+ * Only a handler's own node knows whether its queue has space. It returns a notice that does not
+ * fit, and the subscriber's node then pauses its notices for that handler:
+ *
+ *     subscriber's node                              handler's node
+ *         MISSING_TOPIC                      ------>   the queue is half full
+ *         the subscription joins a waitlist  <------   MISSING_TOPIC, with is_returned
+ *         MISSING_TOPIC, after PAUSE_NS      ------>   queued for the handler
+ *
+ * (M1) While there is a waitlist, the timer is set. */
 #include "mesh/requests/missing_topics.h"
 
 #include "mesh/base/strbuf.h"
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/local_handlers.h"
+#include "mesh/topics/read/subscribers.h"
 #include "proto/missing.h"
 #include "proto/path.h"
 #include "proto/request.h"
 #include "proto/selector.h"
+
+/* Waiting subscriptions are reported at up to 50,000 a second, in slices of about a millisecond. */
+#define RETRY_NS (10 * MS_NS)
+enum { RETRY_NOTICES = 512 };
+
+/* A handler that has stopped reading costs one slice of returned notices per pause. */
+#define PAUSE_NS (200 * MS_NS)
+
+/* The subscriptions that wait for one handler, oldest first. */
+struct waitlist {
+    struct list_node node;
+    struct session_id handler;
+    struct list subscriptions;
+    uint64_t paused_until_ns;
+};
 
 struct recent_selector {
     struct hashmap_key key;
@@ -24,16 +50,47 @@ struct missing_topics {
     struct recent_selector *recent;
     uint32_t next; /* the next one to overwrite */
     struct hashmap by_selector;
+    struct list waitlists; /* few, because each stands for a handler with a long queue */
+    struct deadline deadline;
 };
 
-struct missing_topics *missing_topics_new(struct context *context)
+static deadline_fn retry_waiting;
+
+static struct subscription_entry *first_waiting(const struct waitlist *waitlist)
 {
+    struct list_node *first = waitlist->subscriptions.first;
+    return first == NULL ? NULL : CONTAINER_OF(first, struct subscription_entry, in_waitlist);
+}
+
+static struct waitlist *find_waitlist(const struct missing_topics *missing,
+                                      struct session_id handler)
+{
+    for (struct list_node *at = missing->waitlists.first; at != NULL; at = at->next) {
+        struct waitlist *waitlist = CONTAINER_OF(at, struct waitlist, node);
+        if (session_id_equal(waitlist->handler, handler))
+            return waitlist;
+    }
+    return NULL;
+}
+
+static struct waitlist *pop_waitlist(struct missing_topics *missing)
+{
+    struct list_node *first = missing->waitlists.first;
+    require(first != NULL);
+    list_remove(&missing->waitlists, first);
+    return CONTAINER_OF(first, struct waitlist, node);
+}
+
+struct missing_topics *missing_topics_new(struct requests *requests)
+{
+    struct context *context = requests->env.context;
     struct memory *memory = &context->memory;
     struct missing_topics *missing = memory_new(memory, MEMORY_TABLES, sizeof *missing);
     if (missing == NULL)
         return NULL;
     *missing = (struct missing_topics){
         .context = context,
+        .deadline = deadline_make(retry_waiting, requests),
         .recent = memory_new(memory, MEMORY_TABLES, MISSING_MAX * sizeof(struct recent_selector)),
     };
     hashmap_init(&missing->by_selector, memory, MEMORY_TABLES, random_u64(&context->random));
@@ -48,6 +105,13 @@ void missing_topics_destroy(struct missing_topics **missing)
     if (self == NULL)
         return;
     struct memory *memory = &self->context->memory;
+    timer_wheel_cancel(self->context->deadlines, &self->deadline);
+    while (self->waitlists.count > 0) {
+        struct waitlist *waitlist = pop_waitlist(self);
+        while (waitlist->subscriptions.count > 0)
+            subscribers_set_waitlist(first_waiting(waitlist), NULL);
+        memory_free(memory, MEMORY_TABLES, waitlist, sizeof *waitlist);
+    }
     hashmap_clear(&self->by_selector);
     memory_free(memory, MEMORY_TABLES, self->recent, MISSING_MAX * sizeof(struct recent_selector));
     memory_free(memory, MEMORY_TABLES, self, sizeof *self);
@@ -108,8 +172,11 @@ static void notify_handler(struct requests *requests, struct session_id handler,
     struct missing_topic fields = *notice;
     fields.handler = (struct session_id){0};
     fields.coalesced = recent->coalesced;
-    if (send_notice(&session->outbound, &fields, properties) != ERROR_OK) {
-        count(context, COUNTER_missing_topics_unheard); /* its queue is full */
+    if (!dispatch_has_space(requests, session, properties.bytes) ||
+        send_notice(&session->outbound, &fields, properties) != ERROR_OK) {
+        count(context, COUNTER_missing_topics_unheard);
+        sessions_log_congested(requests->env.sessions, session,
+                               "its missing-topic handler is behind, and notices are dropped");
         return;
     }
     struct local_handler *local_handler =
@@ -133,38 +200,185 @@ static enum error find_handler(struct requests *requests, struct span selector,
     return handler_select_find(requests, &search, choice);
 }
 
-void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,
-                               struct span selector)
+/* Returns whether a local handler has space for a notice, and logs it if not. */
+static bool admit_notice(struct requests *requests, struct session_id handler)
+{
+    const struct session *session = sessions_find(requests->env.sessions, handler);
+    require(session != NULL); /* handler_select_find checked it */
+    const struct send_queue *queue = &session->outbound;
+    /* Updates do not count, or a handler that also follows a busy feed would never be notified. */
+    if (queue->others < send_queue_share(queue->messages_max, QUEUE_FOR_DEFERRABLE) &&
+        send_queue_admits(queue, QUEUE_FOR_DEFERRABLE, 0, 0) &&
+        dispatch_has_space(requests, session, REQUEST_PROPERTIES_BYTES_MAX))
+        return true;
+    sessions_log_congested(requests->env.sessions, session,
+                           "its missing-topic handler is behind, so further notices wait");
+    return false;
+}
+
+/* Returns the queue to a remote handler's node; NULL if notices for that handler must wait. */
+static struct send_queue *find_link_queue(struct requests *requests, const struct choice *choice)
+{
+    const struct waitlist *waitlist = find_waitlist(requests->missing, choice->session);
+    const struct node *node = peers_find(requests->env.peers, choice->instance);
+    struct send_queue *queue = node == NULL ? NULL : peers_queue(requests->env.peers, node);
+    require(queue != NULL); /* handler_select_find checked it */
+    bool is_paused = waitlist != NULL && requests->env.context->now_ns < waitlist->paused_until_ns;
+    return is_paused || send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0 ? NULL : queue;
+}
+
+/* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
+static bool offer_notice(struct requests *requests, const struct session *subscriber,
+                         struct span selector, const struct choice *choice)
 {
     struct context *context = requests->env.context;
-    struct choice choice;
-    if (!permissions_allow_within(sessions_permissions(requests->env.sessions),
-                                  &subscriber->permissions, PERMISSION_READ_TOPIC, selector))
-        return; /* the subscriber may not read a topic that is created there */
-    if (find_handler(requests, selector, CHOICE_MESH, &choice) != ERROR_OK) {
-        count(context, COUNTER_missing_topics_unheard);
-        return;
-    }
+    struct send_queue *queue = choice->is_local ? NULL : find_link_queue(requests, choice);
+    if (choice->is_local ? !admit_notice(requests, choice->session) : queue == NULL)
+        return false;
     const struct missing_topic notice = {
         .selector = selector,
         .session = subscriber->id,
         .nodes = span_text(context->config->name),
-        .handler = choice.session,
+        .handler = choice->session,
     };
     struct span properties = arena_copy(
         &context->scratch, dispatch_properties(requests, subscriber, span_text("*F,*U")));
-    if (choice.is_local) {
-        notify_handler(requests, choice.session, &notice, properties);
-        return;
+    if (choice->is_local) {
+        notify_handler(requests, choice->session, &notice, properties);
+        return true;
     }
-    const struct node *node = peers_find(requests->env.peers, choice.instance);
-    struct send_queue *queue = node == NULL ? NULL : peers_queue(requests->env.peers, node);
-    require(queue != NULL); /* handler_select_find checked it */
-    bool is_sent = send_notice(queue, &notice, properties) == ERROR_OK;
-    count(context, is_sent ? COUNTER_missing_topics_forwarded : COUNTER_missing_topics_unheard);
+    if (send_notice(queue, &notice, properties) != ERROR_OK)
+        return false;
+    count(context, COUNTER_missing_topics_forwarded);
+    return true;
 }
 
-enum error missing_topics_from_node(struct requests *requests, const struct message *message)
+/* Offers the notice to another handler of the same path than the busy one. */
+static bool offer_elsewhere(struct requests *requests, const struct session *subscriber,
+                            struct span selector, const struct choice *busy)
+{
+    const struct choice_search search = {
+        .kind = HANDLER_MISSING_TOPIC,
+        .path = busy->path,
+        .scope = CHOICE_MESH,
+        .except = busy->session,
+        .needs_connected = true,
+    };
+    struct choice other;
+    return handler_select_find(requests, &search, &other) == ERROR_OK &&
+           span_equal(other.path, busy->path) &&
+           offer_notice(requests, subscriber, selector, &other);
+}
+
+/* Returns whether the subscriber could read a topic that is created for the selector. */
+static bool may_report(const struct requests *requests, const struct session *subscriber,
+                       struct span selector)
+{
+    return permissions_allow_within(sessions_permissions(requests->env.sessions),
+                                    &subscriber->permissions, PERMISSION_READ_TOPIC, selector);
+}
+
+/* Reports a waiting subscription if that is still necessary. Returns false if it must wait on. */
+static bool retry_subscription(struct requests *requests,
+                               const struct subscription_entry *subscription)
+{
+    const struct session *subscriber = sessions_at(requests->env.sessions, subscription->session);
+    struct span selector = subscription_index_text(subscription);
+    struct choice choice;
+    if (subscriber->phase != SESSION_PHASE_OPEN || !may_report(requests, subscriber, selector) ||
+        !subscribers_lacks_topic(requests->env.topics, subscription))
+        return true;
+    enum error error = find_handler(requests, selector, CHOICE_MESH, &choice);
+    if (error == ERROR_NO_HANDLER) {
+        count(requests->env.context, COUNTER_missing_topics_unheard);
+        return true;
+    }
+    return error == ERROR_OK && (offer_notice(requests, subscriber, selector, &choice) ||
+                                 offer_elsewhere(requests, subscriber, selector, &choice));
+}
+
+/* Serves the waitlists round-robin, and frees the empty ones. */
+static void retry_waiting(struct deadline *due)
+{
+    struct requests *requests = due->owner;
+    struct missing_topics *missing = requests->missing;
+    struct context *context = requests->env.context;
+    uint32_t budget = RETRY_NOTICES;
+    for (uint32_t left = missing->waitlists.count; left > 0 && budget > 0; left--) {
+        struct waitlist *waitlist = pop_waitlist(missing);
+        struct subscription_entry *first;
+        if (waitlist->subscriptions.count == 0) {
+            memory_free(&context->memory, MEMORY_TABLES, waitlist, sizeof *waitlist);
+            continue;
+        }
+        list_append(&missing->waitlists, &waitlist->node);
+        while (budget > 0 && (first = first_waiting(waitlist)) != NULL &&
+               retry_subscription(requests, first)) {
+            subscribers_set_waitlist(first, NULL);
+            budget--;
+        }
+    }
+    if (missing->waitlists.count > 0)
+        timer_wheel_set(context->deadlines, due, context->now_ns + RETRY_NS);
+}
+
+/* Adds a subscription, unless it has ended, to the waitlist of the notice's handler. */
+static void defer_notice(struct requests *requests, const struct missing_topic *notice)
+{
+    struct context *context = requests->env.context;
+    struct missing_topics *missing = requests->missing;
+    const struct session *subscriber = sessions_find(requests->env.sessions, notice->session);
+    struct subscription_entry *subscription =
+        subscriber == NULL ? NULL
+                           : subscribers_find(requests->env.topics, subscriber, notice->selector);
+    if (subscription == NULL)
+        return;
+    struct waitlist *waitlist = find_waitlist(missing, notice->handler);
+    if (waitlist == NULL) {
+        waitlist = memory_new(&context->memory, MEMORY_TABLES, sizeof *waitlist);
+        if (waitlist == NULL) {
+            count(context, COUNTER_missing_topics_unheard);
+            return;
+        }
+        waitlist->handler = notice->handler;
+        list_append(&missing->waitlists, &waitlist->node);
+    }
+    if (notice->is_returned)
+        waitlist->paused_until_ns = context->now_ns + PAUSE_NS;
+    subscribers_set_waitlist(subscription, &waitlist->subscriptions);
+    count(context, COUNTER_missing_topics_deferred);
+    if (!timer_wheel_is_set(&missing->deadline))
+        timer_wheel_set(context->deadlines, &missing->deadline, context->now_ns + RETRY_NS);
+}
+
+void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,
+                               struct span selector)
+{
+    struct choice choice;
+    if (!may_report(requests, subscriber, selector))
+        return;
+    if (find_handler(requests, selector, CHOICE_MESH, &choice) != ERROR_OK) {
+        count(requests->env.context, COUNTER_missing_topics_unheard);
+        return;
+    }
+    /* New subscriptions must not overtake waiting ones, which would starve under constant load. */
+    if (find_waitlist(requests->missing, choice.session) != NULL ||
+        !offer_notice(requests, subscriber, selector, &choice))
+        defer_notice(requests, &(struct missing_topic){.selector = selector,
+                                                       .session = subscriber->id,
+                                                       .handler = choice.session});
+}
+
+static bool return_notice(struct requests *requests, const struct node *node,
+                          struct missing_topic notice)
+{
+    struct send_queue *queue = peers_queue(requests->env.peers, node);
+    notice.is_returned = true;
+    return queue != NULL && send_notice(queue, &notice, (struct span){0}) == ERROR_OK;
+}
+
+enum error missing_topics_from_node(struct requests *requests, const struct node *node,
+                                    const struct message *message)
 {
     struct missing_topic notice;
     struct span selector;
@@ -174,6 +388,10 @@ enum error missing_topics_from_node(struct requests *requests, const struct mess
     if (error != ERROR_OK || selector_parse(notice.selector, &selector) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
     notice.selector = selector;
+    if (notice.is_returned) {
+        defer_notice(requests, &notice);
+        return ERROR_OK;
+    }
     struct span prefix = selector_prefix(selector);
     choice.session = notice.handler;
     bool is_there = sessions_find(requests->env.sessions, notice.handler) != NULL &&
@@ -183,6 +401,11 @@ enum error missing_topics_from_node(struct requests *requests, const struct mess
         count(requests->env.context, COUNTER_missing_topics_unheard);
         return ERROR_OK;
     }
+    /* An older node would mistake a returned notice for a new one. */
+    if (features_of_peer(&requests->env.context->features, node->instance,
+                         FEATURE_RETURNED_NOTICES) &&
+        !admit_notice(requests, choice.session) && return_notice(requests, node, notice))
+        return ERROR_OK;
     strbuf_start(&nodes, "");
     strbuf_add_span(&nodes, notice.nodes);
     strbuf_add(&nodes, ",");

@@ -1,7 +1,10 @@
 /* missing_topics.h - notifies one handler in the cluster when a session subscribes to a selector
  * that matches no topic: that of the longest path at or above the selector's literal prefix,
  * preferably local. The handler's node coalesces notices of the same selector within 1 s.
- * Memory: a fixed table of MISSING_MAX selectors, touched as used. */
+ * While the handler's queue is half full, the subscription waits at its own node. It is reported
+ * later if it still exists and still lacks its topic.
+ * Memory: a fixed table of MISSING_MAX selectors, touched as used, and a record in MEMORY_TABLES
+ * for each handler that subscriptions wait for. */
 #ifndef WEFT_MESH_REQUESTS_MISSING_TOPICS_H
 #define WEFT_MESH_REQUESTS_MISSING_TOPICS_H
 
@@ -12,7 +15,7 @@ enum { MISSING_MAX = 1024 };
 
 #define MISSING_QUIET_NS (UINT64_C(1000) * 1000000)
 
-struct missing_topics *missing_topics_new(struct context *context); /* NULL: no memory */
+struct missing_topics *missing_topics_new(struct requests *requests); /* NULL: no memory */
 void missing_topics_destroy(struct missing_topics **missing);
 
 /* Notifies a handler of a local session's selector, normalized by selector_parse, unless the
@@ -20,7 +23,9 @@ void missing_topics_destroy(struct missing_topics **missing);
 void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,
                                struct span selector);
 
-/* Handles MISSING_TOPIC from the subscriber's node. An error is a protocol violation. */
-enum error missing_topics_from_node(struct requests *requests, const struct message *message);
+/* Handles MISSING_TOPIC from the subscriber's node, or one that the handler's node has returned. An
+ * error is a protocol violation. */
+enum error missing_topics_from_node(struct requests *requests, const struct node *node,
+                                    const struct message *message);
 
 #endif

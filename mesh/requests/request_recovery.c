@@ -312,7 +312,7 @@ void request_recovery_due(struct deadline *due)
 {
     struct requests *requests = due->owner;
     struct inflight *inflight = CONTAINER_OF(due, struct inflight, deadline);
-    dispatch_cancel(requests, inflight, inflight->open);
+    dispatch_abandon(requests, inflight, inflight->open);
     /* The caller's node has the same deadline, and notifies the caller. */
     if (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_NODE)
         responses_forget(requests, inflight, ERROR_TIMEOUT);

@@ -494,7 +494,7 @@ static struct inflight *withdraw_request(struct requests *requests, struct infli
                                          uint64_t correlation)
 {
     uint32_t index = (uint32_t)(correlation - inflight->caller_correlation);
-    dispatch_cancel(requests, inflight, inflight_mask(index, 1));
+    dispatch_abandon(requests, inflight, inflight_mask(index, 1));
     return inflight_split(requests->table, inflight, index);
 }
 

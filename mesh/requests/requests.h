@@ -3,6 +3,7 @@
 #ifndef WEFT_MESH_REQUESTS_REQUESTS_H
 #define WEFT_MESH_REQUESTS_REQUESTS_H
 
+#include "mesh/requests/handler_health.h"
 #include "mesh/requests/route_cache.h"
 #include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
@@ -17,6 +18,7 @@ struct requests {
     struct records *scatters;       /* requests to filters that began here */
     struct records *scatter_shares; /* this node's shares of requests to filters */
     struct missing_topics *missing;
+    struct handler_health health;
     uint8_t sender[REQUEST_PROPERTIES_BYTES_MAX]; /* properties of a caller (dispatch.h) */
 };
 

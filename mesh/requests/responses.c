@@ -5,6 +5,7 @@
  *      here */
 #include "mesh/requests/responses.h"
 
+#include "mesh/requests/dispatch.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter_local.h"
 #include "proto/path.h"
@@ -173,20 +174,49 @@ static struct inflight *split_answered(struct requests *requests, enum inflight_
     return NULL;
 }
 
-static void relay_response(struct requests *requests, struct inflight *inflight,
-                           const struct message *message, const struct response *response)
-{
-    enum error outcome = (enum error)response->outcome;
-    record_outcome(requests, inflight, outcome, response->message);
-    send_to_caller(requests, inflight, message->kind, first_open_index(inflight), response,
-                   message->fields, message->body);
-    responses_forget(requests, inflight, outcome);
-}
-
 /* Returns whether a handler may send that outcome; all others come from nodes. */
 static bool is_handler_outcome(enum error outcome)
 {
     return outcome == ERROR_OK || outcome == ERROR_REJECTED || outcome == ERROR_HANDLER_ERROR;
+}
+
+/* Returns whether the queue to the caller, or to its node, has space for a long response. */
+static bool admit_response(struct requests *requests, const struct inflight *inflight, size_t bytes)
+{
+    const struct inflight_end *caller = &inflight->ends[INFLIGHT_CALLER];
+    if (caller->end_type == INFLIGHT_AT_SHARE)
+        return true; /* scatter.c paces these */
+    if (caller->end_type == INFLIGHT_AT_SESSION) {
+        const struct session *session = sessions_at(requests->env.sessions, caller->slot);
+        return sessions_admit_reply(requests->env.sessions, session, bytes,
+                                    dispatch_replies_owed(requests, session));
+    }
+    const struct send_queue *queue =
+        peers_queue(requests->env.peers, &requests->env.peers->slots[caller->slot]);
+    if (queue == NULL || send_queue_admits(queue, QUEUE_FOR_REPLIES, bytes, 0))
+        return true;
+    count(requests->env.context, COUNTER_replies_dropped);
+    return false;
+}
+
+static void relay_response(struct requests *requests, struct inflight *inflight,
+                           const struct message *message, const struct response *response)
+{
+    enum error outcome = (enum error)response->outcome;
+    size_t bytes = message->fields.bytes + message->body.bytes;
+    record_outcome(requests, inflight, outcome, response->message);
+    if (is_handler_outcome(outcome) && handler_health_applies(inflight))
+        handler_health_answered(&requests->health, inflight->handler, inflight->handed_ns);
+    if (bytes > (size_t)inflight->left * QUEUE_SHORT_REPLY_BYTES && is_handler_outcome(outcome) &&
+        !admit_response(requests, inflight, bytes)) {
+        responses_end(requests, inflight, ERROR_OUTCOME_UNKNOWN,
+                      span_text("the handler responded, but the queue to the caller was full; "
+                                "send fewer requests at once"));
+        return;
+    }
+    send_to_caller(requests, inflight, message->kind, first_open_index(inflight), response,
+                   message->fields, message->body);
+    responses_forget(requests, inflight, outcome);
 }
 
 bool responses_pack(struct requests *requests, enum inflight_end_type end_type, uint32_t slot,
@@ -247,8 +277,8 @@ static void handle_moved(struct requests *requests, struct inflight *inflight,
 
 static bool means_not_executed(enum error outcome)
 {
-    return outcome != ERROR_OK && outcome != ERROR_REJECTED && outcome != ERROR_HANDLER_ERROR &&
-           outcome != ERROR_TIMEOUT;
+    return !is_handler_outcome(outcome) && outcome != ERROR_TIMEOUT &&
+           outcome != ERROR_OUTCOME_UNKNOWN;
 }
 
 enum error responses_from_node(struct requests *requests, struct node *node,

@@ -583,8 +583,7 @@ static bool relay_part(struct requests *requests, struct scatter *scatter, const
         scatter->largest_bytes = bytes;
     if (requester->phase != SESSION_PHASE_OPEN)
         return false;
-    bool has_capacity =
-        queue->bytes + bytes <= send_queue_share(queue->bytes_max, QUEUE_FOR_REQUESTS);
+    bool has_capacity = send_queue_admits(queue, QUEUE_FOR_REQUESTS, bytes, 0);
     if ((has_capacity || body.bytes == 0) && send_queue_send(queue, &message) == ERROR_OK)
         return true;
     message.fields = &without_value;

@@ -4,6 +4,7 @@
 
 #include "mesh/base/hashmap.h"
 #include "mesh/base/random.h"
+#include "mesh/node/log_limiter.h"
 #include "mesh/sessions/auth_chain.h"
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/sessions.h"
@@ -61,6 +62,7 @@ struct sessions {
     struct permissions *permissions;
     struct grant_source grant_source;
     bool are_grants_suspended;
+    struct log_limiter congested; /* for sessions_log_congested */
     struct auth_chain chain;
     struct span anonymous_roles; /* as roles_print writes them */
     char anonymous_roles_text[ROLES_TEXT_BYTES_MAX];

@@ -252,6 +252,17 @@ void sessions_close_banned(struct sessions *sessions);
 void sessions_send(struct sessions *sessions, struct session *session,
                    const struct outgoing *message);
 
+/* Returns whether a reply of that size fits into the queue, beside `owed` short ones that are still
+ * to come. If not, counts and logs it, and the caller sends an error instead. */
+bool sessions_admit_reply(struct sessions *sessions, const struct session *session, size_t bytes,
+                          uint32_t owed);
+#define SESSIONS_REPLY_DROPPED                                                                     \
+    "the result did not fit into the session's queue; make fewer calls at once"
+
+/* Logs that something did not fit into the session's queue, at most once a minute. */
+void sessions_log_congested(struct sessions *sessions, const struct session *session,
+                            const char *why);
+
 /* Like sessions_send for a topic update, which may be conflated (mesh/queue/conflation.h). */
 void sessions_send_update(struct sessions *sessions, struct session *session,
                           const struct update *update);

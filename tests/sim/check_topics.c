@@ -316,16 +316,36 @@ static void on_heard(void *state, struct world *world, uint32_t client,
 
 /* ---- what waits ------------------------------------------------------------------------------*/
 
+static void note_sent(struct reading *reader, const struct message *message)
+{
+    struct topic_update update;
+    reader->sent_boundaries += message->kind == KIND_UNSUBSCRIBED;
+    if (message->kind != KIND_UPDATE ||
+        schema_decode(&topic_update_schema, message->fields, &update) != ERROR_OK)
+        return;
+    reader->sent_topics |= UINT32_C(1) << check_sets_find(update.path) % CHECK_SETS_PATHS;
+    reader->sent_boundaries += update.is_snapshot;
+}
+
+/* Returns how many messages may wait. A conflated subscriber has two more places for each topic,
+ * start and end, and its replies do not compete with updates that never merge. */
+static uint32_t bound_of(const struct reading *reader, uint32_t limit)
+{
+    uint32_t distinct = (uint32_t)__builtin_popcount(reader->sent_topics) + reader->sent_boundaries;
+    return reader->is_plain || distinct == 0 ? limit : limit + limit / 4 * 3 + 2 * distinct;
+}
+
 /* How many messages were in a queue at once. */
-static void judge_bound(struct check_topics *check, struct world *world, uint32_t connection)
+static void judge_bound(struct check_topics *check, struct world *world, uint32_t connection,
+                        uint32_t bound)
 {
     if (check->step != world->steps || check->step_connection != connection)
         check->step_messages = 0;
     check->step = world->steps;
     check->step_connection = connection;
-    if (world->queue_messages > 0 && ++check->step_messages > world->queue_messages)
+    if (world->queue_messages > 0 && ++check->step_messages > bound)
         fail_unless_forged(check->faults, world, "topics",
-                           "more than %u messages wait for a client", world->queue_messages);
+                           "more than %u messages wait for a client", bound);
 }
 
 static void judge_together(struct check_topics *check, struct world *world, uint32_t client,
@@ -359,7 +379,9 @@ static void on_client(void *state, struct world *world, uint32_t connection,
     uint32_t client = connections_dialler(&world->connections, connection)->node;
     if (!kind_is_numbered(message->kind))
         return;
-    judge_bound(check, world, connection);
+    if (world->queue_messages > 0)
+        note_sent(&check->readers[client], message);
+    judge_bound(check, world, connection, bound_of(&check->readers[client], world->queue_messages));
     if (client >= check->clients->readers && world->clients->lines[client].connection == connection)
         judge_together(check, world, client, message);
 }

@@ -43,7 +43,10 @@ struct reading {
     bool will_be_plain;
     uint32_t plain_behind; /* it is off, and what is asked behind this number is answered behind all
                               that was merged */
-    bool is_plain;         /* nothing comes merged any more */
+    /* What the session was sent that conflation cannot merge: its topics, a bit each, and the
+     * number of their starts and ends. */
+    uint32_t sent_topics, sent_boundaries;
+    bool is_plain; /* nothing comes merged any more */
     /* Updates that were sent in one step of the world had waited together. */
     uint64_t step;
     uint32_t connection;

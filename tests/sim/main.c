@@ -92,6 +92,8 @@ static const struct argp_option options[] = {
      "nodes are replaced, with late seeds, simultaneous starts, old volumes and reused addresses, "
      "instead of --faults and --minutes",
      0},
+    {"bursts", KEY_SUBJECT + SUBJECT_BURSTS, NULL, 0,
+     "slow clients receive more than their queues hold, and handlers hang", 0},
     {"limits", KEY_SUBJECT + SUBJECT_LIMITS, NULL, 0,
      "sessions may make few calls a second, and clients make more, at changing nodes", 0},
     {"emit", KEY_SUBJECT + SUBJECT_EMIT, NULL, 0,

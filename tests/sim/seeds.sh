@@ -27,6 +27,7 @@ simulate --seed 1 --runs 200 --minutes 0.5 --rooms
 simulate --seed 1 --runs 200 --minutes 0.5 --disks --faults none
 simulate --seed 1 --runs 100 --minutes 0.5 --texts
 simulate --seed 1 --runs 100 --minutes 0.5 --limits
+simulate --seed 1 --runs 60 --minutes 0.5 --bursts
 simulate --seed 1 --runs 100 --minutes 0.5 --retries
 simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 2 --faults none
 simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 3 --faults none

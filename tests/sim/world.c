@@ -249,6 +249,8 @@ static void configure(struct world *world, struct world_node *n)
         n->config.auth_step_timeout_ms = world->auth_step_ms;
     if (world->queue_messages > 0)
         n->config.session_queue_messages = world->queue_messages;
+    if (world->queue_bytes > 0)
+        n->config.session_queue_bytes = world->queue_bytes;
     if (world->copies > 0)
         n->config.copies_number = world->copies;
     if (world->inbox_messages > 0)

@@ -136,7 +136,8 @@ static struct catch_up *record_new(struct topics *topics, struct subscriber *sub
 {
     struct catch_ups *all = all_of(topics);
     struct memory *memory = &topics->context->memory;
-    if (count_records(subscriber) >= CATCH_UPS_OF_SESSION_MAX)
+    if (count_records(subscriber) >= CATCH_UPS_OF_SESSION_MAX &&
+        (state != RECORD_SENDING || all->records.count >= CATCH_UPS_OF_NODE_MAX))
         return NULL;
     struct catch_up *record = memory_new(memory, MEMORY_TABLES, sizeof *record);
     if (record == NULL)

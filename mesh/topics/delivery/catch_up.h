@@ -16,7 +16,10 @@
 #include "mesh/topics/delivery/subscriber_state.h"
 
 enum {
-    CATCH_UPS_OF_SESSION_MAX = 10000, /* beyond it, the session is closed: queue_limit_reached */
+    /* A burst may leave a session behind on more paths, as long as the node has fewer records than
+     * CATCH_UPS_OF_NODE_MAX. Beyond both, the session is closed with queue_limit_reached. */
+    CATCH_UPS_OF_SESSION_MAX = 10000,
+    CATCH_UPS_OF_NODE_MAX = 1 << 20,
     /* histories that one snapshot replays concurrently */
     CATCH_UPS_OF_SNAPSHOT_MAX = 64,
 };

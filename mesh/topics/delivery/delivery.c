@@ -286,7 +286,9 @@ static void send_to_groups(struct topics *topics, struct groups *groups,
     uint32_t followers = groups->ready.count + groups->slow.count;
     if (followers == 0)
         return;
-    if (message->outgoing.kind == KIND_UPDATE && message->update.marks == 0 &&
+    /* The end of a history is not batched, because catch-up must see it in order. */
+    bool is_removal = message->update.is_end && message->history == NULL;
+    if ((message->outgoing.kind == KIND_UPDATE || is_removal) && message->update.marks == 0 &&
         message->append == NULL &&
         (message->update.policy == TOPIC_POLICY_CONFLATE ||
          message->update.policy == TOPIC_POLICY_OFF) &&

@@ -5,6 +5,7 @@
 #ifndef WEFT_MESH_TOPICS_INDEX_SUBSCRIPTION_INDEX_H
 #define WEFT_MESH_TOPICS_INDEX_SUBSCRIPTION_INDEX_H
 
+#include "common/list.h"
 #include "mesh/base/hashmap.h"
 #include "mesh/base/records.h"
 #include "mesh/base/selector_trie.h"
@@ -40,6 +41,8 @@ struct subscription_entry {
     struct subscription_entry *next_of_session, *previous_of_session;
     /* Links it into a fan-out group (mesh/queue/fanout.h) instead of the trie node's list. */
     struct follower follower;
+    struct list *waitlist; /* in which it waits for a missing-topic handler; NULL: none */
+    struct list_node in_waitlist;
     uint16_t bytes;
     uint8_t text[]; /* the selector */
 };

@@ -240,6 +240,12 @@ static enum progress scan_slice(struct topics *topics, struct fetch *fetch, uint
 
 static void send_page(struct topics *topics, struct fetch *fetch)
 {
+    if (!sessions_admit_reply(topics->sessions, sessions_at(topics->sessions, fetch->session),
+                              fetch->page_bytes, 0)) {
+        refuse(topics, fetch->session, fetch->correlation, ERROR_LIMIT_REACHED,
+               SESSIONS_REPLY_DROPPED);
+        return;
+    }
     struct topic_rows rows = {.total = fetch->total};
     struct span page = arena_copy(&topics->context->scratch, /* it lives until the pull */
                                   span_of(fetch->page, fetch->page_bytes));

@@ -24,6 +24,12 @@ static void reply(struct topics *topics, struct session *session, uint64_t corre
                                .schema = &topic_rows_schema,
                                .fields = rows,
                                .body = body};
+    const struct topic_rows dropped = {.code = ERROR_LIMIT_REACHED,
+                                       .text = span_text(SESSIONS_REPLY_DROPPED)};
+    if (!sessions_admit_reply(topics->sessions, session, body.bytes, 0)) {
+        message.fields = &dropped;
+        message.body = (struct span){0};
+    }
     sessions_send(topics->sessions, session, &message);
 }
 

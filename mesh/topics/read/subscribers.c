@@ -37,9 +37,41 @@ static void prune_dropped(struct topics *topics, struct subscriber *subscriber)
     }
 }
 
+struct subscription_entry *subscribers_find(const struct topics *topics,
+                                            const struct session *session, struct span selector)
+{
+    return subscription_index_find(&topics->subscriptions, session->slot, selector);
+}
+
+bool subscribers_lacks_topic(const struct topics *topics,
+                             const struct subscription_entry *subscription)
+{
+    enum { SCANS_MAX = 16 }; /* a path needs two; a `+` may need one for every topic */
+    struct span selector = subscription_index_text(subscription);
+    struct topic *next, *topic = topic_tree_first(&topics->tree, TOPIC_ENTRY_SET);
+    for (int scans = 0; topic != NULL && scans < SCANS_MAX; scans++, topic = next) {
+        if (!topic_tree_is_selected(&topics->tree, selector, topic, &next))
+            continue;
+        const struct history *history = history_at(topic);
+        if (history == NULL ? topic_tree_has_value(topic) : history_exists(history))
+            return false;
+    }
+    return true;
+}
+
+void subscribers_set_waitlist(struct subscription_entry *subscription, struct list *waitlist)
+{
+    if (subscription->waitlist != NULL)
+        list_remove(subscription->waitlist, &subscription->in_waitlist);
+    subscription->waitlist = waitlist;
+    if (waitlist != NULL)
+        list_append(waitlist, &subscription->in_waitlist);
+}
+
 static void remove_subscription(struct topics *topics, struct subscriber *subscriber,
                                 struct subscription_entry *subscription)
 {
+    subscribers_set_waitlist(subscription, NULL);
     subscriber_state_unfollow(subscriber);
     if (subscriber->in_snapshot == subscription)
         snapshot_delivery_stop(topics, subscriber);

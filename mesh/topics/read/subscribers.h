@@ -13,6 +13,19 @@ enum error subscribers_add(struct topics *topics, struct session *session, struc
                            uint32_t last);
 bool subscribers_remove(struct topics *topics, struct session *session, struct span selector);
 
+/* Returns the session's subscription to a normalized selector, or NULL. */
+struct subscription_entry *subscribers_find(const struct topics *topics,
+                                            const struct session *session, struct span selector);
+
+/* Returns whether the subscription still matches no topic. The search is short, so the result may
+ * be true although a selector with wildcards has a match. */
+bool subscribers_lacks_topic(const struct topics *topics,
+                             const struct subscription_entry *subscription);
+
+/* Moves a subscription to the end of a list in which it waits for a missing-topic handler, or out
+ * of it (NULL). A subscription that ends leaves its list. */
+void subscribers_set_waitlist(struct subscription_entry *subscription, struct list *waitlist);
+
 /* Handles queue overflows between inputs: starts catch-up for skipped messages, and sends
  * UNSUBSCRIBED for topics dropped by backpressure. */
 void subscribers_end_dropped(struct topics *topics);

@@ -171,7 +171,7 @@ Test(directory, gives_each_of_many_handlers_its_share)
             cr_assert_eq(handlers(node, "work", entries, MOST), MOST);
             for (size_t i = 0; i < MOST; i++) {
                 uint32_t owner = entries[i].instance == instance_of(0) ? 0 : 1;
-                cr_assert(node != 0 || owner == 0, "those here first");
+                cr_assert(node != 0 || owner == (i >= MOST / 2), "local ones first, in proportion");
                 size_t at = 0;
                 while (
                     !session_id_equal(network->nodes[owner].truth.sessions[at], entries[i].session))
@@ -180,7 +180,7 @@ Test(directory, gives_each_of_many_handlers_its_share)
             }
         }
         for (size_t i = 0; i < WORKERS; i++)
-            cr_assert(node == 0 && i % 2 == 1 ? chosen[i] == 0 : chosen[i] > TURNS / 40);
+            cr_assert(chosen[i] > TURNS / 40);
     }
     directory_check(at(2));
 }

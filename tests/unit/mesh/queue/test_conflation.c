@@ -4,6 +4,7 @@
 
 #include "mesh/base/random.h"
 #include "mesh/queue/conflation.h"
+#include "mesh/queue/extension.h"
 #include "mesh/queue/scheduler.h"
 #include "mesh/queue/send_queue.h"
 #include "proto/kind.h"
@@ -370,10 +371,62 @@ Test(conflation, larger_values_count_against_the_limit_when_they_merge)
     start(100, 4000);
     cr_assert_eq(update_sized(1, TOPIC_POLICY_ALWAYS, 101, 1000, 0, false), ERROR_OK);
     cr_assert_eq(update_sized(2, TOPIC_POLICY_OFF, 201, 2000, 0, false), ERROR_OK);
-    cr_assert_eq(update_sized(1, TOPIC_POLICY_ALWAYS, 102, 3000, 0, false), ERROR_LIMIT_REACHED);
+    cr_assert_not(extension_is_active(&queue));
+    cr_assert_eq(update_sized(1, TOPIC_POLICY_ALWAYS, 102, 3000, 0, false), ERROR_OK);
+    cr_assert(extension_is_active(&queue));
     cr_assert_eq(update_sized(1, TOPIC_POLICY_ALWAYS, 103, 1900, 0, false), ERROR_OK);
     cr_assert_eq(queue.bytes, 1916 + 2016);
     LEAVE(103, 201);
+}
+
+static void update_topics(uint32_t count)
+{
+    for (uint32_t key = 1; key <= count; key++)
+        update_as(key, TOPIC_POLICY_CONFLATE, key);
+}
+
+Test(conflation, extends_a_queue_in_proportion_to_its_topics_until_it_drains)
+{
+    enum { TOPICS = 5 * MESSAGES_MAX };
+    uint64_t expected[TOPICS + 1] = {0};
+    for (int round = 0; round < 20; round++)
+        update_topics(TOPICS);
+    cr_assert_leq(send_queue_capacity(&queue), MESSAGES_MAX + 2 * TOPICS);
+    conflation_switch(&queue, true);
+    for (uint32_t i = 0; i < TOPICS; i++)
+        expected[i] = i + 1;
+    leave(expected);
+    cr_assert_not(extension_is_active(&queue));
+}
+
+Test(conflation, does_not_extend_a_queue_with_conflation_off)
+{
+    conflation_switch(&queue, false);
+    update_topics(MESSAGES_MAX);
+    cr_assert_eq(update_sized(99, TOPIC_POLICY_CONFLATE, 1, 10, 0, true), ERROR_LIMIT_REACHED);
+}
+
+Test(conflation, gives_up_an_extended_queue_only_when_it_has_stalled)
+{
+    const uint64_t stalled_ns = EXTENSION_STALLED_MS * UINT64_C(1000000);
+    update_topics(3 * MESSAGES_MAX);
+    outbox_set_time(outbox, stalled_ns / 2);
+    send_queue_grant(&queue, 1, UINT64_MAX);
+    LEAVE(1);
+    outbox_set_time(outbox, stalled_ns);
+    cr_assert_eq(queue.state, QUEUE_OPEN);
+    outbox_set_time(outbox, outbox_deadline_ns(outbox));
+    cr_assert_eq(queue.state, QUEUE_OVERFULL);
+    cr_assert_eq(outbox_next_flagged(outbox, NULL), &queue);
+}
+
+Test(conflation, stops_extending_a_queue_before_it_takes_all_memory)
+{
+    for (uint32_t key = 1;
+         update_sized(key, TOPIC_POLICY_CONFLATE, key, 100000, 0, true) == ERROR_OK;)
+        key++;
+    cr_assert_gt(queue.bytes, BYTES_MAX);
+    cr_assert_eq(outbox_overflow(outbox)->evicted, 0);
 }
 
 Test(conflation, large_values_are_held_once_by_all_who_wait_for_them)

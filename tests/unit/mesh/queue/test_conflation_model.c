@@ -21,7 +21,7 @@ struct entry {
     size_t body_bytes;
 };
 
-struct list {
+struct sequence {
     struct entry entries[LIST_MAX];
     uint32_t count;
 };
@@ -30,8 +30,8 @@ struct list {
 struct receiver {
     struct send_queue queue;
     uint32_t messages_max;
-    struct list waits, held, ended; /* ended: of the entries only the keys */
-    uint64_t received;              /* messages that left and are not held any more */
+    struct sequence waits, held, ended; /* ended: of the entries only the keys */
+    uint64_t received;                  /* messages that left and are not held any more */
     bool keeps_sent, is_conflated, is_merging, is_blocked;
     uint64_t merged;
     /* What its user has seen: */
@@ -56,7 +56,7 @@ static size_t entry_bytes(const struct entry *entry)
     return MESSAGE_HEADER_BYTES + topic_marks_encoded(entry->marks).bytes + entry->body_bytes;
 }
 
-static size_t list_bytes(const struct list *list)
+static size_t sequence_bytes(const struct sequence *list)
 {
     size_t bytes = 0;
     for (uint32_t i = 0; i < list->count; i++)
@@ -64,14 +64,14 @@ static size_t list_bytes(const struct list *list)
     return bytes;
 }
 
-static void list_remove(struct list *list, uint32_t at)
+static void sequence_remove(struct sequence *list, uint32_t at)
 {
     list->count--;
     memmove(&list->entries[at], &list->entries[at + 1],
             (list->count - at) * sizeof list->entries[0]);
 }
 
-static void list_push(struct list *list, struct entry entry)
+static void sequence_push(struct sequence *list, struct entry entry)
 {
     cr_assert_lt(list->count, LIST_MAX);
     list->entries[list->count++] = entry;
@@ -79,7 +79,7 @@ static void list_push(struct list *list, struct entry entry)
 
 static bool is_short(const struct receiver *to)
 {
-    return to->waits.count <= to->messages_max / 2 && list_bytes(&to->waits) <= BYTES_MAX / 2;
+    return to->waits.count <= to->messages_max / 2 && sequence_bytes(&to->waits) <= BYTES_MAX / 2;
 }
 
 static bool applies(const struct receiver *to, enum topic_policy policy, bool is_all)
@@ -89,7 +89,7 @@ static bool applies(const struct receiver *to, enum topic_policy policy, bool is
 }
 
 /* The last of the topic that waits, if something may merge into it. */
-static struct entry *open_of(struct list *list, uint32_t key)
+static struct entry *open_of(struct sequence *list, uint32_t key)
 {
     struct entry *found = NULL;
     for (uint32_t i = 0; i < list->count; i++) {
@@ -114,7 +114,7 @@ static void absorb(struct receiver *to, struct entry *older, const struct entry 
 static uint64_t merge_list(struct receiver *to, bool is_all)
 {
     uint64_t before = to->merged;
-    static struct list merged;
+    static struct sequence merged;
     merged.count = 0;
     for (uint32_t i = 0; i < to->waits.count; i++) {
         const struct entry *entry = &to->waits.entries[i];
@@ -122,7 +122,7 @@ static uint64_t merge_list(struct receiver *to, bool is_all)
         if (entry->is_update && applies(to, entry->policy, is_all) && !entry->is_start)
             older = open_of(&merged, entry->key);
         if (older == NULL)
-            list_push(&merged, *entry);
+            sequence_push(&merged, *entry);
         else
             absorb(to, older, entry);
     }
@@ -144,7 +144,7 @@ static void end_note(struct receiver *to, uint32_t key, uint32_t from)
     for (uint32_t i = from; i < to->ended.count; i++)
         if (to->ended.entries[i].key == key)
             return;
-    list_push(&to->ended, (struct entry){.key = key});
+    sequence_push(&to->ended, (struct entry){.key = key});
     endings++;
 }
 
@@ -155,7 +155,7 @@ static bool give_way(struct receiver *to)
         const struct entry *entry = &to->waits.entries[i];
         if (entry->is_update && entry->policy == TOPIC_POLICY_UNSUBSCRIBE && !entry->is_end) {
             end_note(to, entry->key, noted);
-            list_remove(&to->waits, i);
+            sequence_remove(&to->waits, i);
         } else {
             i++;
         }
@@ -176,17 +176,17 @@ static void seen(struct receiver *by, const struct entry *entry)
 static void let_go(struct receiver *by)
 {
     seen(by, &by->held.entries[0]);
-    list_remove(&by->held, 0);
+    sequence_remove(&by->held, 0);
 }
 
 /* Returns whether there is room if `replaced` leaves; held messages give way. */
 static bool has_room(struct receiver *to, uint32_t messages, size_t bytes, size_t replaced_bytes)
 {
-    size_t others = list_bytes(&to->waits) - replaced_bytes;
+    size_t others = sequence_bytes(&to->waits) - replaced_bytes;
     if (to->waits.count + messages > to->messages_max || others + bytes > BYTES_MAX)
         return false;
     while (to->held.count > 0 && (to->held.count + to->waits.count + messages > to->messages_max ||
-                                  list_bytes(&to->held) + others + bytes > BYTES_MAX))
+                                  sequence_bytes(&to->held) + others + bytes > BYTES_MAX))
         let_go(to);
     return true;
 }
@@ -196,7 +196,7 @@ static bool model_send_other(struct receiver *to, const struct entry *entry)
     while (!has_room(to, 1, entry_bytes(entry), 0))
         if (merge_all(to) == 0 && !give_way(to))
             return false;
-    list_push(&to->waits, *entry);
+    sequence_push(&to->waits, *entry);
     return true;
 }
 
@@ -230,7 +230,7 @@ static bool model_send_update(struct receiver *to, const struct entry *entry)
             if (older != NULL)
                 absorb(to, older, entry);
             else
-                list_push(&to->waits, *entry);
+                sequence_push(&to->waits, *entry);
             return true;
         }
         if (merge_all(to) > 0)
@@ -248,7 +248,7 @@ static bool model_send_update(struct receiver *to, const struct entry *entry)
 static void compare(struct receiver *to)
 {
     cr_assert_eq(to->queue.messages, to->waits.count);
-    cr_assert_eq(to->queue.bytes, list_bytes(&to->waits));
+    cr_assert_eq(to->queue.bytes, sequence_bytes(&to->waits));
     cr_assert_eq(to->queue.sent_messages, to->held.count);
     cr_assert_eq(to->queue.conflated_total, to->merged);
     send_queue_audit_count(&to->queue);
@@ -329,9 +329,9 @@ static void read_one(struct receiver *from, const struct message *message)
     cr_assert_eq(message->body.bytes, expected.body_bytes);
     for (size_t i = 0; i < message->body.bytes; i++)
         cr_assert_eq(message->body.data[i], expected.is_update ? expected.number % 251 : 0);
-    list_remove(&from->waits, 0);
+    sequence_remove(&from->waits, 0);
     if (from->keeps_sent)
-        list_push(&from->held, expected);
+        sequence_push(&from->held, expected);
 }
 
 static void pull(void)
@@ -366,9 +366,9 @@ static void resume(struct receiver *by)
 {
     acknowledge(by);
     cr_assert_eq(send_queue_rewind(&by->queue, by->received, by->queue.number), by->received);
-    struct list again = by->held;
+    struct sequence again = by->held;
     for (uint32_t i = 0; i < by->waits.count; i++)
-        list_push(&again, by->waits.entries[i]);
+        sequence_push(&again, by->waits.entries[i]);
     by->held.count = 0;
     by->waits = again;
     (void)merge_list(by, by->is_merging);

@@ -165,7 +165,7 @@ static uint64_t number_of(uint32_t topic)
 /* Sends an update to the queues of one side, and notes which of them had no room. */
 static void tell(struct side *side, uint32_t topic, struct update *update, bool is_full[SESSIONS])
 {
-    bool is_alike = !update->is_end && update->marks == 0 &&
+    bool is_alike = update->marks == 0 &&
                     (update->policy == TOPIC_POLICY_CONFLATE || update->policy == TOPIC_POLICY_OFF);
     if (side == &sides[FOLLOWING] && is_alike) {
         fanout_append(side->outbox, &selectors[topic % selectors_count], update);
@@ -383,7 +383,7 @@ static void step(uint32_t rarely)
     uint32_t what = draw(1000), s = draw(SESSIONS);
     struct send_queue *plain = &sides[PLAIN].queues[s], *following = &sides[FOLLOWING].queues[s];
     if (what < 900) {
-        topic_update(draw_topic(), what < 4 && !is_pure);
+        topic_update(draw_topic(), what < 4);
     } else if (what < 925) {
         if (!is_pure || draw(20) == 0)
             own_message(s);

@@ -111,3 +111,54 @@ Test(handler_select, gives_handlers_that_share_the_properties_they_want)
         cr_assert_eq(handler_select_find(&services->requests, &search, &choice), ERROR_OK);
     cr_assert(span_equal(choice.keys, span_text(keys)), "without the mark");
 }
+
+static void respond_near(void)
+{
+    const struct message *request = cluster_find(near, KIND_REQUEST, 0);
+    cr_assert_not_null(request);
+    cluster_respond(near, request->correlation, "y");
+    cluster_forget(near);
+}
+
+Test(handler_select, avoids_a_silent_handler_before_its_request_times_out)
+{
+    cluster_request(caller, 1, "jobs", "x");
+    cluster_wait_ms(3100);
+    cluster_request(caller, 2, "jobs", "x");
+    cr_assert_eq(shared(), 1);
+    respond_near();
+    cluster_request(caller, 3, "jobs", "x");
+    cr_assert_eq(shared(), 1, "one answer restores it");
+}
+
+Test(handler_select, keeps_a_handler_that_is_always_slow)
+{
+    cluster_request(caller, 1, "jobs", "x");
+    cluster_wait_ms(6000);
+    respond_near();
+    cluster_request(caller, 2, "jobs", "x");
+    cluster_wait_ms(5900);
+    cluster_request(caller, 3, "jobs", "x");
+    cr_assert_eq(shared(), 0);
+}
+
+Test(handler_select, does_not_count_idle_time_as_silence)
+{
+    for (uint64_t i = 1; i <= 3; i++) {
+        cluster_request(caller, i, "jobs", "x");
+        cluster_say(caller, KIND_CANCEL, i, NULL, NULL, (struct span){0});
+        cluster_wait_ms(4000);
+    }
+    cr_assert_eq(cluster_count(0, COUNTER_handlers_unresponsive), 0);
+}
+
+Test(handler_select, uses_an_unresponsive_handler_if_there_is_no_other)
+{
+    cluster_register(near, "only");
+    cluster_request(caller, 1, "only", "x");
+    cluster_wait_ms(10100);
+    cr_assert_eq(cluster_count(0, COUNTER_handlers_unresponsive), 1);
+    cluster_forget(near);
+    cluster_request(caller, 2, "only", "x");
+    respond_near();
+}
