@@ -332,7 +332,8 @@ struct reply {
     uint64_t waiting;
     uint64_t answered;
     bool is_ready, is_closed;
-    enum weft_error error; /* why it ends */
+    uint64_t stopping_until_ms; /* while the node has not confirmed the handler's end */
+    enum weft_error error;      /* why it ends */
     char errmsg[REASON_BYTES];
 };
 
@@ -652,15 +653,32 @@ static void on_closed(struct weft_client *client, const struct weft_closed *clos
                    closed->text.data);
 }
 
+static void on_stopped(struct weft_client *client, enum weft_error error, struct weft_text text,
+                       void *user)
+{
+    struct reply *reply = user;
+    (void)client;
+    (void)error;
+    (void)text;
+    reply->stopping_until_ms = 0;
+}
+
 /* Graceful shutdown: unregisters and completes the accepted requests. Ends early if the connection
  * is lost or a second signal arrives. */
 static void drain_requests(struct reply *reply)
 {
     bool is_direct = ctl_flag(reply->ctl, FLAG_DIRECT) != NULL;
-    if (count_running(reply) > 0)
+    enum { CONFIRM_MS = 1000 };                /* a hung node must not hold up the exit */
+    bool serves_more = reply->ctl->count == 0; /* requests in transit could exceed --count */
+    if (serves_more &&
+        weft_stop_handler(reply->client, is_direct ? WEFT_HANDLER_DIRECT : WEFT_HANDLER_REQUEST,
+                          reply->ctl->words[0], on_stopped) == WEFT_OK)
+        reply->stopping_until_ms = ctl_now_ms() + CONFIRM_MS;
+    else if (count_running(reply) > 0)
         (void)(is_direct ? weft_unhandle_direct : weft_unhandle)(reply->client,
                                                                  reply->ctl->words[0]);
-    while (count_running(reply) > 0 && weft_is_open(reply->client) && !ctl_has_second_signal()) {
+    while ((count_running(reply) > 0 || ctl_now_ms() < reply->stopping_until_ms) &&
+           weft_is_open(reply->client) && !ctl_has_second_signal()) {
         wait_for_work(reply);
         (void)weft_progress(reply->client);
         progress_commands(reply);

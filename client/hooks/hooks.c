@@ -20,6 +20,7 @@ enum {
 };
 
 struct hook {
+    bool is_stopping; /* the node has not confirmed its end */
     struct hooks *hooks;
     const struct hook_setting *setting;
     struct http_target target;
@@ -308,17 +309,38 @@ void hooks_progress(struct hooks *hooks)
     }
 }
 
+static void on_stopped(struct weft_client *client, enum weft_error error, struct weft_text text,
+                       void *user)
+{
+    struct hook *hook = user;
+    (void)client;
+    (void)error;
+    (void)text;
+    hook->is_stopping = false;
+}
+
 void hooks_stop(struct hooks *hooks)
 {
+    static const enum weft_handler_kind kinds[] = {
+        [HOOK_REQUEST] = WEFT_HANDLER_REQUEST,
+        [HOOK_LOGIN] = WEFT_HANDLER_AUTHENTICATION,
+        [HOOK_MISSING] = WEFT_HANDLER_MISSING_TOPIC,
+    };
     for (size_t i = 0; i < hooks->count; i++) {
-        const struct hook_setting *setting = hooks->list[i].setting;
-        if (setting->kind == HOOK_REQUEST)
-            (void)weft_unhandle(hooks->client, setting->name);
-        else if (setting->kind == HOOK_LOGIN)
-            (void)weft_authenticate_unhandle(hooks->client, setting->name);
-        else if (setting->kind == HOOK_MISSING)
-            (void)weft_missing_unhandle(hooks->client, setting->name);
+        struct hook *hook = &hooks->list[i];
+        if (hook->setting->kind == HOOK_ROOM)
+            presence_webhook_end(&hook->presence);
         else
-            presence_webhook_end(&hooks->list[i].presence);
+            hook->is_stopping = weft_stop_handler(hooks->client, kinds[hook->setting->kind],
+                                                  hook->setting->name, on_stopped) == WEFT_OK;
     }
+}
+
+bool hooks_are_stopping(const struct hooks *hooks)
+{
+    for (size_t i = 0; i < hooks->count; i++) {
+        if (hooks->list[i].is_stopping)
+            return weft_is_open(hooks->client);
+    }
+    return false;
 }

@@ -19,7 +19,11 @@ void hooks_destroy(struct hooks **hooks);
 /* Retries the events that the server has not accepted. Call it in each loop iteration. */
 void hooks_progress(struct hooks *hooks);
 
-/* Unregisters the hooks. Deliveries in flight continue. */
+/* Unregisters the hooks. They serve until the node has confirmed it, and deliveries in flight
+ * continue. */
 void hooks_stop(struct hooks *hooks);
+
+/* Returns whether such a confirmation is still expected. */
+bool hooks_are_stopping(const struct hooks *hooks);
 
 #endif

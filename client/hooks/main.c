@@ -157,7 +157,8 @@ static int serve_hooks(struct weft_client *client, struct http_client *http, str
         return EXIT_FAILURE;
     hooks_stop(hooks);
     time_t end = time(NULL) + STOP_S;
-    while (http_client_count(http) > 0 && time(NULL) < end && !weft_is_closed(client))
+    while ((hooks_are_stopping(hooks) || http_client_count(http) > 0) && time(NULL) < end &&
+           !weft_is_closed(client))
         run_iteration(client, http, hooks);
     (void)weft_close_wait(client, POLL_MS);
     return EXIT_SUCCESS;
