@@ -8,10 +8,19 @@ endif()
 function(weft_conformance client)
   weft_test(conformance_${client} LABEL live COMMAND
     "${WEFT_PYTHON}" -B "${PROJECT_SOURCE_DIR}/tests/conformance/run.py" ${ARGN})
+  if(WEFT_PROFILE STREQUAL "release" OR client STREQUAL "c")
+    foreach(scenarios bursts moves)
+      weft_test(conformance_${scenarios}_${client} LABEL live TIMEOUT 300 COMMAND
+        "${CMAKE_COMMAND}" -E env WEFT_LANGUAGE=${client} "WEFT_NODE=${WEFT_NODE}"
+        "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${scenarios}.py")
+    endforeach()
+  endif()
 endfunction()
 
 add_executable(conformance_runner runner.c)
-set_target_properties(conformance_runner PROPERTIES
+add_executable(conformance_service service.c)
+target_link_libraries(conformance_service PRIVATE weft_options weft_posix weft_static)
+set_target_properties(conformance_runner conformance_service PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
 target_link_libraries(conformance_runner PRIVATE weft_options weft_posix weft_static
   PkgConfig::CJSON)

@@ -1,0 +1,83 @@
+"""service.py - the scenarios' service in Python. README.md lists its commands and events."""
+
+import asyncio
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "python"))
+import weft  # noqa: E402
+
+WORK_S = 0.3
+
+
+def report(*words):
+    print(*words, flush=True)
+
+
+async def outcome(call):
+    try:
+        await call
+        return "OK"
+    except weft.Error as why:
+        return why.code.name
+
+
+class Commands:
+    def __init__(self, client):
+        self.client, self.topics = client, {}
+
+    async def handle(self, path):
+        async def serve(request):
+            verb = request.path.rpartition("/")[2]
+            if verb == "stop":
+                await stop()
+                report("stopped")
+            if verb in ("slow", "large", "store"):
+                await asyncio.sleep(WORK_S)
+            if verb == "store":
+                await self.client.set("stored", 1)
+            return bytes(request.value if verb == "large" else 0)
+
+        stop = await self.client.handle(path, serve)
+        report("handling")
+
+    async def create(self, path):
+        await self.client.handle_missing(path, lambda missing: self.client.set(missing.selector, 1))
+        report("handling")
+
+    async def call(self, path, count, size):
+        async def one():
+            report("called", await outcome(self.client.request(path, int(size))))
+
+        await asyncio.gather(*(one() for _ in range(int(count))))
+
+    async def set(self, path):
+        report("setting")
+        report("set", await outcome(self.client.set(path, 1)))
+
+    async def watch(self, selector):
+        def update(got):
+            self.topics[got.path] = got.value if got.ended is None else 0
+
+        await self.client.subscribe(selector, update)
+
+    async def sum(self):
+        report("sum", sum(self.topics.values()))
+
+
+async def main():
+    async def report_end():
+        report("closed", (await client.wait_closed()).reason.name.lower())
+
+    name = os.environ.get("SERVICE_NAME", "")
+    async with weft.Client(sys.argv[1], retry="SERVICE_RETRY" in os.environ, timeout=120,
+                           name=name, expiry=60 if name else 0,
+                           principal=os.environ.get("SERVICE_USER", ""),
+                           tls=os.environ.get("NODE_EXTRA_CA_CERTS"),
+                           opened=lambda how: report("open", how.node, how.session)) as client:
+        commands, tasks = Commands(client), [asyncio.create_task(report_end())]
+        while words := (await asyncio.to_thread(sys.stdin.readline)).split():
+            tasks.append(asyncio.create_task(getattr(commands, words[0])(*words[1:])))
+
+
+asyncio.run(main())
