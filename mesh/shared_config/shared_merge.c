@@ -136,7 +136,8 @@ static void clear_side(struct side *side)
 static bool find_named(const struct side *side, const struct shared_line *line,
                        struct shared_line *found)
 {
-    return shared_index_find(&side->index, line->kind, line->name, found);
+    return line->kind != SHARED_LINE_NOTHING &&
+           shared_index_find(&side->index, line->kind, line->name, found);
 }
 
 /* Returns whether only `side` can have caused the difference in the line's subject. */
