@@ -20,6 +20,7 @@ FIELDS(session_record) = {
     FIELD(session_record, 13, grant, BYTES, OPTIONAL, RECORD_GRANT_BYTES_MAX),
     FIELD(session_record, 14, credential, UINT, OPTIONAL, UINT64_MAX),
     FIELD(session_record, 15, emitted, GROUPS, OPTIONAL, RECORD_SELECTORS_BYTES_MAX),
+    FIELD(session_record, 16, overrides, BYTES, OPTIONAL, UINT16_MAX),
 };
 SCHEMA(session_record);
 

@@ -2,6 +2,7 @@
 #include "mesh/commands/command_apply.h"
 
 #include "mesh/durable/named_control.h"
+#include "mesh/emit/emit_subscriptions.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/topics/topics.h"
@@ -96,6 +97,47 @@ void command_apply_close(struct commands *commands, struct session *session, str
     sessions_close(commands->env.sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, text);
 }
 
+/* Only its client can end a subscription to emitted messages, because MQTT has no way to notify it.
+ * A command that finds only such a subscription fails, since the messages would keep arriving. */
+static enum error unsubscribe_session(struct commands *commands, struct session *session,
+                                      struct span selector)
+{
+    size_t bytes = emit_subscriptions_measure(commands->emitter, session);
+    if (bytes == 0 || topics_is_subscribed(commands->env.topics, session, selector))
+        return topics_unsubscribe(commands->env.topics, session, selector);
+    void *groups = arena_new(&commands->env.context->scratch, bytes);
+    struct subscription subscription;
+    struct writer writer;
+    enum error error;
+    if (groups == NULL)
+        return ERROR_LIMIT_REACHED;
+    writer_init(&writer, groups, bytes);
+    emit_subscriptions_encode(commands->emitter, session, &writer);
+    struct span rest = span_of(groups, bytes);
+    while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
+        if (span_equal(subscription.selector, selector))
+            return ERROR_INVALID_ARGUMENT;
+    }
+    return topics_unsubscribe(commands->env.topics, session, selector);
+}
+
+const char *command_apply_errmsg(uint8_t verb, enum error error)
+{
+    if (error == ERROR_ACCESS_DENIED)
+        return "the target session has no permission read_topic for that selector, so it would "
+               "receive nothing; nothing was changed";
+    if (error == ERROR_INVALID_ARGUMENT)
+        return "only its client can end a subscription to emitted messages; remove the session's "
+               "permission, or close it; nothing was changed";
+    if (verb == COMMAND_CHANGE_ROLES)
+        return "the session would have more than 32 roles; nothing was changed";
+    if (verb == COMMAND_SUBSCRIBE)
+        return "the session would have more than 10,000 selectors, its node more than 1,048,576, "
+               "or `+` in too many different positions; nothing was changed";
+    return "the session would have more than 128 properties, memory.properties is full, or large "
+           "properties were changed too often at once; nothing was changed";
+}
+
 enum error command_apply(struct commands *commands, const struct command_effect *effect,
                          struct session *session, uint32_t *removed)
 {
@@ -113,7 +155,7 @@ enum error command_apply(struct commands *commands, const struct command_effect 
                     ? topics_subscribe(commands->env.topics, session, effect->selector)
                     : ERROR_ACCESS_DENIED;
     else if (effect->verb == COMMAND_UNSUBSCRIBE)
-        error = topics_unsubscribe(commands->env.topics, session, effect->selector);
+        error = unsubscribe_session(commands, session, effect->selector);
     else
         error = session_overrides_set_conflated(sessions, session, effect->is_conflated, removed);
     if (error == ERROR_OK)

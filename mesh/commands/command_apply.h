@@ -29,11 +29,14 @@ bool command_apply_is_change(uint8_t verb);
 enum error command_apply_read(struct command_effect *effect, const struct command *command,
                               struct span body, struct strbuf *errmsg);
 
-/* Applies the effect to an open session. Returns ERROR_OK, or ERROR_LIMIT_REACHED with nothing
+/* Applies the effect to an open session. Returns ERROR_OK, or an error with nothing
  * changed. Adds conflated updates to *removed. A closed session keeps its slot until the pump
  * runs. */
 enum error command_apply(struct commands *commands, const struct command_effect *effect,
                          struct session *session, uint32_t *removed);
+
+/* Returns the explanation for an error of command_apply. */
+const char *command_apply_errmsg(uint8_t verb, enum error error);
 
 /* Closes a session for a controller, and leaves a tombstone if it could be resumed. */
 void command_apply_close(struct commands *commands, struct session *session, struct span text);

@@ -1,9 +1,7 @@
-/* command_coverage.c - the members' reports, and the coordinator's view of lost nodes. */
+/* command_coverage.c - the members' reports, and their explanations. */
 #include "mesh/commands/command_coverage.h"
 
 #include "mesh/durable/named_control.h"
-#include "mesh/service_base/lost_nodes.h"
-#include "mesh/service_base/tombstones.h"
 
 uint64_t command_coverage_members(const struct commands *commands)
 {
@@ -29,28 +27,6 @@ void command_coverage_report(const struct commands *commands, const struct comma
         result->departed_ms = (commands->env.context->now_ns - moves->departed_ns) / MS_NS + 1;
     else if (moves->departed > command->arrived_after)
         result->gaps |= RESULT_GAP_MOVING; /* a session has come and gone between two rounds */
-}
-
-static bool is_closed(const void *env, struct session_id id)
-{
-    return tombstones_has(env, id);
-}
-
-/* After sessions.reconnect, a lost node's sessions count as gone, as they do for listeners. */
-const struct node *command_coverage_silent_node(const struct commands *commands)
-{
-    const struct service_env *env = &commands->env;
-    uint64_t gone_ns = env->context->config->session_reconnect_ms * MS_NS;
-    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
-        struct lost_node *lost = &env->lost_nodes->all[i];
-        if (lost->node.instance == 0 || lost->is_vacated ||
-            env->context->now_ns - lost->lost_ns >= gone_ns)
-            continue;
-        if (!directory_all_stranded(env->directory, lost->node.instance, is_closed, env))
-            return &lost->node;
-        lost->is_vacated = true;
-    }
-    return NULL;
 }
 
 const char *command_coverage_errmsg(uint8_t gaps)

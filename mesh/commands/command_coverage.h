@@ -13,10 +13,6 @@ uint64_t command_coverage_members(const struct commands *commands);
 void command_coverage_report(const struct commands *commands, const struct command *command,
                              struct result *result);
 
-/* Returns a lost node that may only be paused or cut off, and that has sessions which were neither
- * continued elsewhere nor closed; NULL if there is none. O(its sessions). */
-const struct node *command_coverage_silent_node(const struct commands *commands);
-
 /* Returns the explanation for bits of enum result_gap. */
 const char *command_coverage_errmsg(uint8_t gaps);
 

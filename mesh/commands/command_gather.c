@@ -161,7 +161,8 @@ static void reset_round(struct pending_command *pending)
     pending->matched = pending->applied = pending->failed = 0;
     pending->total = pending->removed = 0;
     pending->first_error = ERROR_OK;
-    pending->gaps &= RESULT_GAP_UNREPLICATED; /* the next round reports the others anew */
+    /* The next round reports these anew. */
+    pending->gaps &= (uint8_t) ~(RESULT_GAP_MOVING | RESULT_GAP_SETTLING);
 }
 
 /* Reserves `bytes` more for replies. Returns false beyond the limit, or without memory. */
@@ -456,7 +457,7 @@ static bool append_gap(struct commands *commands, struct pending_command *pendin
     if (pending->members == 0 || pending->first_error != ERROR_OK)
         return false;
     const struct node *silent =
-        pending->is_counting ? NULL : command_coverage_silent_node(commands);
+        pending->is_counting ? NULL : session_match_silent_node(&commands->env);
     uint8_t gaps = silent != NULL ? RESULT_GAP_STRANDED : pending->gaps;
     if (gaps != 0)
         append_reply(

@@ -166,10 +166,11 @@ static void run_slice(struct commands *commands, struct command_job *job)
         } else {
             bytes += command_apply_weight(&effect, session);
             command_commit_note(commands, &job->needs, session);
-            bool is_applied =
-                command_apply(commands, &effect, session, &job->result.removed) == ERROR_OK;
-            job->result.applied += is_applied;
-            job->result.failed += !is_applied;
+            enum error error = command_apply(commands, &effect, session, &job->result.removed);
+            job->result.applied += error == ERROR_OK;
+            job->result.failed += error != ERROR_OK;
+            if (error != ERROR_OK)
+                job->result.text = span_text(command_apply_errmsg(effect.verb, error));
         }
     }
     if (effect.verb == COMMAND_CLOSE)
@@ -302,9 +303,12 @@ static bool run_command(struct commands *commands, struct job_start *start,
     bool is_found = session_match_parse(&commands->env, command->filter, &filter, reply) &&
                     find_matching(commands, start, filter, &matching, reply);
     bool only_counts = command->dry_run || command->phase == COMMAND_PIN;
+    /* A lost node's sessions are not counted, so a close with expect_max must not be final for
+     * them. */
     struct stranded_command stranded = {.filter = filter,
                                         .revokes = !only_counts && is_revoking(command),
-                                        .closes = !only_counts && command->verb == COMMAND_CLOSE,
+                                        .closes = !only_counts && command->verb == COMMAND_CLOSE &&
+                                                  command->phase == COMMAND_AT_ONCE,
                                         .text = command->text};
     if (is_found && (!only_counts || command->arrived_after != 0))
         failover_match_stranded(commands->failover, &stranded);

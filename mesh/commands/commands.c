@@ -454,18 +454,6 @@ static void make_success(struct commands *commands, const struct command_effect 
                               "no memory for the response (memory.queues)");
 }
 
-/* Returns the reason why such a change was refused. */
-static const char *limit_message(uint8_t verb)
-{
-    if (verb == COMMAND_CHANGE_ROLES)
-        return "the session would have more than 32 roles; nothing was changed";
-    if (verb == COMMAND_SUBSCRIBE)
-        return "the session would have more than 10,000 selectors, its node more than 1,048,576, "
-               "or `+` in too many different positions; nothing was changed";
-    return "the session would have more than 128 properties, memory.properties is full, or large "
-           "properties were changed too often at once; nothing was changed";
-}
-
 /* Applies a change other than a close (see C3). On failure, sets the error in `reply`. */
 static bool apply_change(struct commands *commands, const struct command_effect *effect,
                          struct session *session, struct command_result *reply)
@@ -473,12 +461,8 @@ static bool apply_change(struct commands *commands, const struct command_effect 
     enum error error = reply->result.code != ERROR_OK || effect->verb == COMMAND_CLOSE
                            ? ERROR_OK
                            : command_apply(commands, effect, session, &reply->result.removed);
-    if (error == ERROR_ACCESS_DENIED)
-        command_result_refuse(reply, error,
-                              "the target session has no permission read_topic for that selector, "
-                              "so it would receive nothing; nothing was changed");
-    else if (error != ERROR_OK)
-        command_result_refuse(reply, ERROR_LIMIT_REACHED, limit_message(effect->verb));
+    if (error != ERROR_OK)
+        command_result_refuse(reply, error, command_apply_errmsg(effect->verb, error));
     return reply->result.code == ERROR_OK;
 }
 

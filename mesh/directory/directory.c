@@ -391,21 +391,22 @@ void directory_push(struct directory *directory)
         log_push(&directory->log);
 }
 
-bool directory_all_stranded(const struct directory *directory, uint64_t instance,
-                            bool (*holds)(const void *owner, struct session_id id),
-                            const void *owner)
+bool directory_next_session_of(const struct directory *directory, uint64_t instance,
+                               struct session_id *id)
 {
     const struct host *host = host_find(directory, instance);
+    struct session_value value;
     for (uint32_t i = 0; host != NULL && i < host->shard->tables_count; i++) {
-        const struct hosted *table = host->shard->tables[i];
-        struct session_id id = {.instance = table->origin};
-        struct session_value value;
-        for (uint32_t at = 0; session_index_next(&table->serials, &at, &id.serial, &value);) {
-            if (directory_takeovers_find(&directory->index, id) == host->shard && !holds(owner, id))
-                return false;
+        const struct hosted *table = host->shard->tables[i]; /* they are sorted by origin */
+        uint32_t at =
+            table->origin == id->instance ? session_index_seek(&table->serials, id->serial) : 0;
+        if (table->origin >= id->instance &&
+            session_index_next(&table->serials, &at, &id->serial, &value)) {
+            id->instance = table->origin;
+            return true;
         }
     }
-    return true;
+    return false;
 }
 
 bool directory_has_log(const struct directory *directory, uint64_t instance, uint64_t version)

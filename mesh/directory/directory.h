@@ -57,11 +57,10 @@ void directory_delete(struct directory *directory, const struct directory_entry 
 /* Sends this node's new entries now, so that they precede whatever it sends next. */
 void directory_push(struct directory *directory);
 
-/* Returns whether `holds` is true for each session that a lost node has listed, and that no other
- * node has claimed since. O(its sessions). */
-bool directory_all_stranded(const struct directory *directory, uint64_t instance,
-                            bool (*holds)(const void *owner, struct session_id id),
-                            const void *owner);
+/* Advances *id to the next session that another node, live or lost, has listed. Starts with a
+ * zeroed id, and returns false at the end. */
+bool directory_next_session_of(const struct directory *directory, uint64_t instance,
+                               struct session_id *id);
 
 /* Returns all nodes' registrations at exactly that path, in shards of any visibility; NULL:
  * none. */

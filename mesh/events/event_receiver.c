@@ -23,6 +23,7 @@
 
 #include "mesh/events/event_sender.h"
 #include "mesh/events/event_subscriptions.h"
+#include "mesh/service_base/tombstones.h"
 
 /* A slice arrives within milliseconds. Half of this causes needless retries in a busy mesh; twice
  * as much makes a client wait longer after a loss. */
@@ -471,6 +472,14 @@ static bool deliver_lost(struct event_service *events, struct event_feed *feed, 
     struct event_snapshot_session *session =
         event_snapshot_at(&feed->subscription->snapshot, number);
     struct session_item item = {.id = session->id, .state = session->state};
+    if (tombstones_has(&events->env, item.id)) { /* no feed may have had it when it was closed */
+        item.state = SESSION_CLOSED;
+        item.reason = CLOSE_REASON_CLOSED_BY_CONTROLLER;
+        if (!deliver_event(events, feed, EVENT_SESSION_CLOSED, &item, true))
+            return false;
+        forget_session(events, feed, number);
+        return true;
+    }
     if (session->reach >= reach) /* already reported when the node was first lost */
         return true;
     if (!deliver_event(events, feed,
@@ -535,6 +544,12 @@ static void sweep_done(struct event_service *events, struct event_feed *feed)
     } else if (done == FEED_SWEEP_GONE) {
         feed->is_gone_sent = true;
         wait_for(events, feed, FORGET_NS);
+    } else {
+        /* While this feed lagged, its node may have adopted and closed sessions of a lost one. */
+        for (struct event_feed *lost = feed->subscription->feeds; lost != NULL; lost = lost->next) {
+            if (lost->state == FEED_LOST && !lost->is_gone_sent && lost->sweep != FEED_SWEEP_GONE)
+                sweep_begin(events, lost, FEED_SWEEP_UNREACHABLE);
+        }
     }
 }
 

@@ -19,7 +19,6 @@
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_import.h"
-#include "mesh/sessions/session_overrides.h"
 
 enum {
     ARRIVALS_MAX = 16384, /* clients of a lost node that come at once; 5 MiB */
@@ -120,8 +119,6 @@ static struct session *session_of(struct failover *failover, const struct arriva
 static void release_arrival(struct failover *failover, struct arrival *arrival)
 {
     session_of(failover, arrival)->arrival = 0;
-    (void)session_overrides_load(failover->env.sessions, session_of(failover, arrival),
-                                 (struct span){0});
     timer_wheel_cancel(failover->env.context->deadlines, &arrival->deadline);
     free_best(failover->env.context, arrival);
     records_release(failover->arrivals->records, arrival);

@@ -315,17 +315,27 @@ static void match_stranded(struct failover *failover, struct session_replica *re
         return;
     if (command->closes && is_newest && !command->budget.is_spent)
         tombstones_add(&failover->env, replica->session, record.token_hash.data, command->text);
+    else if (is_newest)
+        command->gaps |= RESULT_GAP_STRANDED;
     if (command->revokes)
         drop_replica(failover->replicas, replica);
-    else
-        command->gaps |= RESULT_GAP_STRANDED;
+}
+
+static bool has_lost_lease(const struct failover *failover, uint32_t bucket)
+{
+    const struct replica_lease *lease = failover->replicas->leases[bucket];
+    while (lease != NULL && lease->lost_ns == 0)
+        lease = lease->next;
+    return lease != NULL;
 }
 
 void session_replicas_match_stranded(struct failover *failover, struct stranded_command *command)
 {
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
+        if (!command->revokes && !has_lost_lease(failover, i))
+            continue; /* a revocation must also find the replicas from 0.2.0, which have no lease */
         struct session_replica *next, *replica = replica_of(failover->replicas->buckets[i].first);
-        for (; replica != NULL && (command->gaps & RESULT_GAP_STRANDED) == 0; replica = next) {
+        for (; replica != NULL && (command->revokes || command->gaps == 0); replica = next) {
             next = replica_of(replica->link.next);
             if (peers_find(failover->env.peers, replica->from) == NULL)
                 match_stranded(failover, replica, command);

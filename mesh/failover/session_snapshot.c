@@ -82,6 +82,7 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
         .properties = span_of(parts, properties_bytes),
         .selectors = span_of(parts + properties_bytes, selectors_bytes),
         .emitted = span_of(parts + properties_bytes + selectors_bytes, emitted_bytes),
+        .overrides = session->overrides,
         .granted = write_granted(session, bits),
     };
     reauth_write(failover->env.sessions, session, &record, hashes);

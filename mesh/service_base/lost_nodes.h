@@ -11,6 +11,7 @@ enum { LOST_NODES_MAX = 64 };
 struct lost_node {
     struct node node; /* as it was in peers.h; instance 0: the entry is free */
     uint64_t lost_ns;
+    struct session_id stranded; /* the session of it that was last found to be nowhere else */
     bool is_vacated; /* its process has ended, or all its sessions have moved or were closed */
 };
 

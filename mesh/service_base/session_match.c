@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "mesh/filter/filter.h"
+#include "mesh/service_base/lost_nodes.h"
+#include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_table.h"
 
 /* Ids in the first array; it doubles. */
@@ -215,6 +217,34 @@ bool session_match_recheck(struct service_env *env, const struct filter *filter,
     matching->count = kept;
     env->context->counters[COUNTER_filter_matches_limited] += budget.exceeded;
     return check_outcome(&budget, true, reply);
+}
+
+/* Each search continues where the last one stopped, so all together visit a session once. */
+static bool has_stranded(const struct service_env *env, struct lost_node *lost)
+{
+    uint64_t instance = lost->node.instance;
+    while (directory_locate(env->directory, lost->stranded).instance != instance ||
+           tombstones_has(env, lost->stranded)) {
+        if (!directory_next_session_of(env->directory, instance, &lost->stranded))
+            return false;
+    }
+    return true;
+}
+
+/* After sessions.reconnect, a lost node's sessions count as gone, as they do for listeners. */
+const struct node *session_match_silent_node(const struct service_env *env)
+{
+    uint64_t gone_ns = env->context->config->session_reconnect_ms * MS_NS;
+    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+        struct lost_node *lost = &env->lost_nodes->all[i];
+        if (lost->node.instance == 0 || lost->is_vacated ||
+            env->context->now_ns - lost->lost_ns >= gone_ns)
+            continue;
+        if (has_stranded(env, lost))
+            return &lost->node;
+        lost->is_vacated = true;
+    }
+    return NULL;
 }
 
 void session_match_clear(struct service_env *env, struct matching *matching)

@@ -2,6 +2,7 @@
 #include "mesh/sessions/login_result.h"
 
 #include "mesh/sessions/reauth.h"
+#include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
 
 static void init_result(struct login_result *login)
@@ -163,6 +164,8 @@ enum error login_result_apply(struct sessions *sessions, struct session *session
         session_table_free_renewal(sessions, &renewal);
         return error;
     }
+    if (!login->is_renewal)
+        session_overrides_forget_roles(sessions, session);
     if (session->credential != login->credential)
         sessions_changed(sessions, session, SESSION_CHANGED_RECORD);
     session->credential = login->credential;

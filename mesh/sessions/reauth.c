@@ -9,6 +9,7 @@
 #include "mesh/sessions/reauth.h"
 
 #include "mesh/sessions/session_lifecycle.h"
+#include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/hash.h"
 #include "proto/kind.h"
@@ -52,7 +53,8 @@ static bool was_granted(const struct renewal *renewal, struct span key, struct s
     return false;
 }
 
-/* Removes the roles that only the previous login granted, and adds the new ones. */
+/* Removes the roles that only the previous login granted, and adds the new ones. A
+ * controller's changes prevail over both. */
 static enum error renew_roles(const struct session *session, struct span given, struct span *roles,
                               char text[ROLES_TEXT_BYTES_MAX])
 {
@@ -70,6 +72,8 @@ static enum error renew_roles(const struct session *session, struct span given, 
         if (!was_granted(renewal, key, gets.names[i]))
             error = roles_add(&result, gets.names[i]);
     }
+    if (error == ERROR_OK && !session_overrides_adjust_roles(session, &result))
+        error = ERROR_LIMIT_REACHED;
     *roles = roles_print(&result, text);
     return error;
 }

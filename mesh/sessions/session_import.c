@@ -96,13 +96,27 @@ static enum error restore_properties(struct sessions *sessions, struct session *
     }
     if (properties_store(&restored, memory, &set) != ERROR_OK)
         return ERROR_LIMIT_REACHED;
-    /* The former node's record lacks what a controller has changed here meanwhile. */
-    if (!session_overrides_carry(sessions, session, &restored)) {
+    struct properties former = session->properties;
+    struct span overrides = session->overrides;
+    session->overrides = (struct span){0};
+    if (!session_overrides_load(sessions, session, record->overrides)) {
+        session->overrides = overrides;
         properties_clear(&restored, memory);
         return ERROR_LIMIT_REACHED;
     }
-    properties_clear(&session->properties, memory);
     session->properties = restored;
+    /* The former node's record lacks what a controller has changed here meanwhile. If both do not
+     * fit together, this node's state stays. */
+    if (!sessions_drain_has_moved(session) &&
+        !session_overrides_merge(sessions, session, overrides, &former)) {
+        properties_clear(&session->properties, memory);
+        session_table_free_overrides(sessions, &session->overrides);
+        session->properties = former;
+        session->overrides = overrides;
+        return ERROR_LIMIT_REACHED;
+    }
+    properties_clear(&former, memory);
+    session_table_free_overrides(sessions, &overrides);
     return ERROR_OK;
 }
 

@@ -131,16 +131,11 @@ static bool is_present(const struct properties *properties, uint8_t kind, struct
 static bool note_change(const struct sessions *sessions, const struct session *session,
                         struct overrides *list, struct override change)
 {
-    if (session->terms == NULL && session->arrival == 0)
-        return true;
     struct override *item = find_override(list, change.kind, change.key);
     uint64_t wall_ms = sessions->context->wall_ms;
     change.stamp = item != NULL && item->stamp >= wall_ms ? item->stamp + 1 : wall_ms;
-    /* An unnamed session has no further login that could withdraw a role. */
     change.is_granted =
-        item != NULL
-            ? item->is_granted
-            : session->terms != NULL && is_present(&session->properties, change.kind, change.key);
+        item != NULL ? item->is_granted : is_present(&session->properties, change.kind, change.key);
     item = item != NULL ? item : add_override(list);
     if (item != NULL)
         *item = change;
@@ -150,7 +145,7 @@ static bool note_change(const struct sessions *sessions, const struct session *s
 enum error session_overrides_change_properties(struct sessions *sessions, struct session *session,
                                                const struct property_set *changes)
 {
-    struct overrides list;
+    struct overrides list MEMORY_UNINITIALIZED;
     struct span packed;
     bool fits = true;
     unpack(&list, session->overrides);
@@ -168,7 +163,7 @@ enum error session_overrides_change_properties(struct sessions *sessions, struct
 enum error session_overrides_change_roles(struct sessions *sessions, struct session *session,
                                           const struct roles *remove, const struct roles *add)
 {
-    struct overrides list;
+    struct overrides list MEMORY_UNINITIALIZED;
     struct span packed;
     bool fits = true;
     unpack(&list, session->overrides);
@@ -188,7 +183,7 @@ enum error session_overrides_set_conflated(struct sessions *sessions, struct ses
 {
     const struct override change = {.kind = DURABLE_OVERRIDE_CONFLATION,
                                     .is_removed = !is_conflated};
-    struct overrides list;
+    struct overrides list MEMORY_UNINITIALIZED;
     struct span packed;
     unpack(&list, session->overrides);
     if (!note_change(sessions, session, &list, change) || !pack(sessions, &list, &packed))
@@ -197,8 +192,50 @@ enum error session_overrides_set_conflated(struct sessions *sessions, struct ses
     return conclude(sessions, session, packed, ERROR_OK);
 }
 
-/* Applies the overrides to `into`, with the property values of `values`. A controller that adds a
- * role of the login only undoes its removal, so that role is left to the login. */
+/* A controller that adds a role of the login only undoes its removal, so that role is left to the
+ * login. Removals come first, to make space. */
+static bool impose_roles(const struct overrides *list, struct roles *roles)
+{
+    const struct override *end = list->items + list->count;
+    for (const struct override *item = list->items; item < end; item++) {
+        if (item->kind == DURABLE_OVERRIDE_ROLE && item->is_removed)
+            roles_remove(roles, item->key);
+    }
+    for (const struct override *item = list->items; item < end; item++) {
+        if (item->kind == DURABLE_OVERRIDE_ROLE && !item->is_removed && !item->is_granted &&
+            roles_add(roles, item->key) != ERROR_OK)
+            return false;
+    }
+    return true;
+}
+
+bool session_overrides_adjust_roles(const struct session *session, struct roles *roles)
+{
+    struct overrides list MEMORY_UNINITIALIZED;
+    unpack(&list, session->overrides);
+    return impose_roles(&list, roles);
+}
+
+void session_overrides_forget_roles(struct sessions *sessions, struct session *session)
+{
+    struct overrides list MEMORY_UNINITIALIZED;
+    struct span packed;
+    size_t kept = 0;
+    unpack(&list, session->overrides);
+    for (size_t i = 0; i < list.count; i++) {
+        if (list.items[i].kind != DURABLE_OVERRIDE_ROLE)
+            list.items[kept++] = list.items[i];
+    }
+    if (kept == list.count)
+        return;
+    list.count = kept;
+    /* Without memory all are lost, which is safer than giving added roles to another principal. */
+    (void)pack(sessions, &list, &packed);
+    (void)conclude(sessions, session, packed, ERROR_OK);
+    sessions_changed(sessions, session, SESSION_CHANGED_ROLES);
+}
+
+/* Applies the overrides to `into`, with the property values of `values`. */
 static enum error impose(struct sessions *sessions, const struct overrides *list,
                          const struct properties *values, struct properties *into)
 {
@@ -207,16 +244,10 @@ static enum error impose(struct sessions *sessions, const struct overrides *list
     struct span before = {0};
     char text[ROLES_TEXT_BYTES_MAX];
     (void)properties_find(into, subject_key_text(KEY_ROLES), &before);
-    bool fits = roles_parse(&roles, before) == ERROR_OK;
-    for (size_t i = 0; i < list->count && fits; i++) {
-        if (list->items[i].kind == DURABLE_OVERRIDE_ROLE && list->items[i].is_removed)
-            roles_remove(&roles, list->items[i].key);
-    }
+    bool fits = roles_parse(&roles, before) == ERROR_OK && impose_roles(list, &roles);
     for (size_t i = 0; i < list->count && fits; i++) {
         const struct override *item = &list->items[i];
         struct property property = {.key = item->key};
-        if (item->kind == DURABLE_OVERRIDE_ROLE && !item->is_removed && !item->is_granted)
-            fits = roles_add(&roles, item->key) == ERROR_OK;
         if (item->kind != DURABLE_OVERRIDE_PROPERTY)
             continue;
         property.is_absent =
@@ -234,7 +265,7 @@ static enum error impose(struct sessions *sessions, const struct overrides *list
 bool session_overrides_carry(struct sessions *sessions, struct session *session,
                              struct properties *next)
 {
-    struct overrides list;
+    struct overrides list MEMORY_UNINITIALIZED;
     struct span packed;
     size_t kept = 0;
     if (session->overrides.bytes == 0)
@@ -242,7 +273,7 @@ bool session_overrides_carry(struct sessions *sessions, struct session *session,
     unpack(&list, session->overrides);
     for (size_t i = 0; i < list.count; i++) {
         struct override item = list.items[i];
-        bool is_granted = session->terms != NULL && is_present(next, item.kind, item.key);
+        bool is_granted = is_present(next, item.kind, item.key);
         if (item.is_removed || item.kind != DURABLE_OVERRIDE_ROLE)
             item.is_granted = is_granted;
         if (is_granted || !item.is_granted) /* otherwise the login has withdrawn the role */
@@ -256,7 +287,7 @@ bool session_overrides_carry(struct sessions *sessions, struct session *session,
 
 void session_overrides_restore_conflation(struct session *session)
 {
-    struct overrides list;
+    struct overrides list MEMORY_UNINITIALIZED;
     unpack(&list, session->overrides);
     const struct override *item = find_override(&list, DURABLE_OVERRIDE_CONFLATION, span_text(""));
     if (item != NULL)
@@ -265,7 +296,7 @@ void session_overrides_restore_conflation(struct session *session)
 
 bool session_overrides_load(struct sessions *sessions, struct session *session, struct span packed)
 {
-    struct overrides list;
+    struct overrides list MEMORY_UNINITIALIZED;
     unpack(&list, packed);
     if (!pack(sessions, &list, &packed))
         return false;
@@ -277,7 +308,7 @@ bool session_overrides_load(struct sessions *sessions, struct session *session, 
 bool session_overrides_merge(struct sessions *sessions, struct session *session, struct span packed,
                              const struct properties *values)
 {
-    struct overrides own, other;
+    struct overrides own MEMORY_UNINITIALIZED, other MEMORY_UNINITIALIZED;
     size_t later = 0;
     unpack(&own, session->overrides);
     unpack(&other, packed);

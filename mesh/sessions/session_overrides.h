@@ -1,10 +1,9 @@
 /* session_overrides.h - a controller's changes to a session, and the record of what they touched.
  *
- * A named session gets its roles and properties anew with each login, and two nodes can have copies
- * of it that must merge. Its overrides therefore list each role and property that a controller has
- * set or removed, and the conflation switch, with a timestamp: they prevail over a login, and in a
- * merge the later one wins. An unnamed session has overrides only just after a failover, while its
- * former node may still send a record.
+ * A session gets roles and properties anew from a renewed token, and a named one from each login.
+ * Two nodes can also have copies of it that must merge. Its overrides therefore list each role and
+ * property that a controller has set or removed, and the conflation switch, with a timestamp: they
+ * prevail over a login, and in a merge the later one wins.
  * Memory: one block of MEMORY_PROPERTIES, in the format of `overrides` in proto/durable.h. The
  * values stay in the session's properties. */
 #ifndef WEFT_MESH_SESSIONS_SESSION_OVERRIDES_H
@@ -25,6 +24,13 @@ enum error session_overrides_set_conflated(struct sessions *sessions, struct ses
  * false at the limit of roles, properties or memory. */
 bool session_overrides_carry(struct sessions *sessions, struct session *session,
                              struct properties *next);
+
+/* Imposes the session's overrides on the roles of a renewed login. Returns false beyond
+ * ROLES_MAX. */
+bool session_overrides_adjust_roles(const struct session *session, struct roles *roles);
+
+/* Forgets the changes of roles, because an explicit login has replaced them all. */
+void session_overrides_forget_roles(struct sessions *sessions, struct session *session);
 
 /* Restores the conflation switch after the session's queue was reset, or took a record's switch. */
 void session_overrides_restore_conflation(struct session *session);

@@ -97,8 +97,6 @@ class Soak:
 
     async def reconnect_next(self):
         device = self.devices.popleft()
-        if len(self.devices) > CONNECTED_MAX:
-            self.devices[-CONNECTED_MAX].hang_up()
         while True:
             try:
                 if await asyncio.wait_for(device.connect(random.choice(self.serving)), 15):
@@ -108,6 +106,8 @@ class Soak:
             await asyncio.sleep(0.05)
         self.counts["logins"] += 1
         self.devices.append(device)
+        if len(self.devices) > CONNECTED_MAX:
+            self.devices[-CONNECTED_MAX].hang_up()
 
     async def reconnect_all(self):
         async def work(turns):

@@ -40,11 +40,16 @@ async def a_complete_close_covers_sessions_in_adoption(mesh, connect):
     controller = await connect(a)
     leave_offline(b, 4000)
     nodes.wait_replicated()
+    last = {}
+    await (await connect(c)).listen_sessions(
+        lambda event: last.update({event.session: event.event.name}), matching="has $Name")
+    await until(lambda: len(last) == 4000, "the listener has all sessions")
     b.kill()
     while not await is_done(controller.close_sessions(NAMED)):
         pass  # without a pause, to get ahead of the adoption
     nodes.wait_replicated(a, c)
     check((await listing(controller)).matched == 0, "no session remains")
+    await until(lambda: set(last.values()) <= {"CLOSED", "LEFT"}, "the listener sees each end")
 
 
 @with_clients
@@ -61,12 +66,26 @@ async def a_paused_node_undoes_nothing(mesh, connect):
     result = await controller.close_sessions(weft.Matching("$Name matches 'pump.*|without.*'"))
     check(result.applied == 10 and not result.is_complete and result.nodes[-1].node == "b",
           f"the result names the node that has a session out of reach: {result}")
+    check(not await is_done(controller.set_conflated(NAMED, False)), "so does the next one")
     for row in (await listing(controller)).rows:
         await eventually(lambda: is_done(controller.set_properties(row.id, {"site": "x"})), "a tag")
     b.signal(signal.SIGCONT)
     mesh.wait_agreed(*nodes)
     await wait_count(controller, "has $Name", 11)
     await wait_count(controller, "has site and $ServerName is 'b'", 10)
+
+
+@with_clients
+async def a_crashed_node_leaves_no_doubt(mesh, connect):
+    nodes = victim, *others = Nodes(mesh, 5, "sessions.reconnect=10m")
+    device = _mqtt.connect(victim, "without-replica")
+    victim.kill()
+    device.sock.close()
+    nodes.wait_dead(victim)
+    # A slow node may learn of the crash before its own connection is refused.
+    witness = next(node for node in others if "connections refused" in node.log())
+    controller = await connect(witness)
+    await eventually(lambda: is_done(controller.close_sessions(NAMED)), "a close is complete")
 
 
 @with_clients
@@ -92,5 +111,6 @@ async def listeners_follow_a_drain(mesh, connect):
 
 
 _partitions.enter_own_network()
-run_tests([commands_follow_a_resuming_session, a_paused_node_undoes_nothing],
+run_tests([commands_follow_a_resuming_session, a_paused_node_undoes_nothing,
+           a_crashed_node_leaves_no_doubt],
           loads=[a_complete_close_covers_sessions_in_adoption, listeners_follow_a_drain])

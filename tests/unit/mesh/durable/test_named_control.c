@@ -2,6 +2,8 @@
  * meets. */
 #include <stdio.h>
 
+#include "mesh/core.h"
+#include "mesh/sessions/session_overrides.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(named_control, .init = devices_begin, .fini = cluster_end);
@@ -158,4 +160,34 @@ Test(named_control, a_tombstone_outlasts_a_partition_and_then_expires)
     uint64_t entries = devices_total(COUNTER_log_entries_out);
     cluster_wait_ms(80000);
     cr_assert_gt(devices_total(COUNTER_log_entries_out), entries, "its removal");
+}
+
+Test(named_control, unsubscribing_from_emitted_messages_fails)
+{
+    devices_start(1);
+    uint32_t controller = emitters_open(0), device = devices_subscriber(0, 1);
+    struct command command = {.verb = COMMAND_UNSUBSCRIBE,
+                              .session = cluster_clients[device].session,
+                              .selector = span_text("jobs/+")};
+    cr_assert_eq(cluster_command(controller, &command, 1).code, ERROR_INVALID_ARGUMENT);
+    command.selector = span_text("other");
+    cr_assert_eq(cluster_command(controller, &command, 2).code, ERROR_OK);
+}
+
+Test(named_control, damaged_overrides_never_change_the_identity)
+{
+    static const char rows[] = "11111111\1\1\0\5$Name22222222\2\0\0\2op33333333\3\1\0\0";
+    devices_start(1);
+    struct session_id id = cluster_clients[devices_open(0, DURABLE())].session;
+    struct sessions *sessions = cluster_nodes[0].mesh->sessions;
+    struct session *session = sessions_find(sessions, id);
+    for (size_t i = 0; i < sizeof rows * 256; i++) {
+        uint8_t bytes[sizeof rows];
+        memcpy(bytes, rows, sizeof rows);
+        bytes[i / 256] = (uint8_t)i;
+        cr_assert(session_overrides_load(sessions, session, span_of(bytes, i / 256)));
+        (void)session_overrides_merge(sessions, session, span_of(bytes, sizeof bytes),
+                                      &session->properties);
+    }
+    cr_assert_eq(count_matching(emitters_open(0), "$Name is 'pump'"), 1);
 }

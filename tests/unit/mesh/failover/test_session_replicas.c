@@ -540,3 +540,18 @@ Test(session_replicas, wait_for_a_node_that_may_be_dead)
     }
     cr_assert_eq(cluster_count(1, COUNTER_sessions_failed_over), CLIENTS);
 }
+
+Test(session_replicas, are_not_closed_for_good_by_a_command_that_could_not_count_them)
+{
+    const struct command close = {
+        .verb = COMMAND_CLOSE, .filter = span_text("has desk"), .expect_max = 1};
+    struct client_refused refused;
+    cluster_crash(0);
+    cluster_wait_ms(10000);
+    cr_assert_not(cluster_command(cluster_open(1, NULL, NULL), &close, 1).is_complete);
+    is_lost_at(2, &client);
+    cr_assert_eq(schema_decode(&client_refused_schema,
+                               cluster_find(client.connection, KIND_REFUSED, 0)->fields, &refused),
+                 ERROR_OK);
+    cr_assert_eq(refused.reason, CLOSE_REASON_NONE);
+}

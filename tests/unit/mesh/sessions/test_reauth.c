@@ -250,7 +250,8 @@ Test(reauth, changes_only_what_differs_from_the_last_login)
     renew(22, "ada", "fourth");
     allow(LOGIN_MS + 1);
     cr_assert_null(visitors_property(ada.connection, "tier"));
-    cr_assert_str_eq(visitors_property(ada.connection, "$Roles"), "\"desk\",\"extra\"");
+    cr_assert_str_eq(visitors_property(ada.connection, "$Roles"), "\"extra\"",
+                     "a removed role stays removed, even if it is granted anew");
 }
 
 Test(reauth, that_is_decided_after_the_grace_counts)
