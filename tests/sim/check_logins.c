@@ -16,7 +16,8 @@ static const uint64_t MS = 1000000;
 enum {
     LATE_MS = 1000,
     PROBE_MS = 2 * CHECK_LOGINS_STEP_MS + LATE_MS,
-    SLACK_MS = 20, /* on the way to the handler */
+    RESUMABLE_MS = 65000, /* sessions.reconnect, and the drift of clocks */
+    SLACK_MS = 20,        /* on the way to the handler */
     PROPERTY_BYTES = 64,
 };
 
@@ -261,7 +262,8 @@ void check_logins_look(struct check_logins *check, struct world *world)
     }
 }
 
-void check_logins_probe(struct check_logins *check, struct world *world)
+/* Lets all observers claim a name. Returns false if a lost handler explains their denial. */
+static bool probe_observers(struct check_logins *check, struct world *world, bool may_be_lost)
 {
     struct sim_clients *clients = check->clients;
     uint32_t first = check->count, deciders = 0;
@@ -274,8 +276,20 @@ void check_logins_probe(struct check_logins *check, struct world *world)
     uint32_t asked = check->count - first;
     world_run_ms(world, PROBE_MS);
     uint64_t expected = deciders > 0 || check->rules.ends_open ? asked : 0;
+    if (may_be_lost && deciders == 0 && check->allowed - allowed < expected)
+        return false;
     if (check->allowed - allowed != expected && !faults_can_forge(check->faults))
         world_fail(world, "logins",
                    "in quiet, with %u deciders, %" PRIu64 " of %u have the names they claim",
                    deciders, check->allowed - allowed, asked);
+    return true;
+}
+
+/* A lost handler's step denies while its session could resume (I75), and no longer. */
+void check_logins_probe(struct check_logins *check, struct world *world)
+{
+    if (probe_observers(check, world, check->had_decider && !check->rules.silence_abstains))
+        return;
+    world_run_ms(world, RESUMABLE_MS);
+    (void)probe_observers(check, world, false);
 }

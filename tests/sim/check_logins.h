@@ -41,6 +41,7 @@ struct check_logins {
     struct login_rules rules;
     struct sim_login *logins; /* [number - 1] */
     uint32_t count, capacity, settled;
+    bool had_decider;                        /* a client has asked to be a handler */
     uint64_t allowed, denied, silent, twice; /* logins; silent handlers; handlers that answered
                                                 twice */
 };

@@ -139,6 +139,7 @@ static void decide_from_now(void *state, struct world *world, uint32_t client)
     if (!logins->is_on || logins->clients->all[client].asks_to_decide)
         return;
     logins->clients->all[client].asks_to_decide = true;
+    logins->check.had_decider = true;
     sim_clients_say(logins->clients, world, client, KIND_REGISTER,
                     sim_clients_correlation(MATTER_GATE, ++logins->registrations),
                     &registration_schema, &registration, (struct span){0});
