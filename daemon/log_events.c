@@ -68,6 +68,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_GRANTS_RESUMED .values = {"members", "min_members"}
 #define NOTICES_SHARED .texts = {"principal", "node"}
 #define NOTICES_SHARED_CONFLICT .texts = {"versions"}
+#define NOTICES_AUTH_HANDLER_LOST .texts = {"name", "state", "step"}
 #define NOTICES_SHARED_FORCED .texts = {"what"}
 #define NOTICES_SHARED_REFUSED .texts = {"why"}
 #define NOTICES_SHARED_NOT_KEPT .texts = {"why"}

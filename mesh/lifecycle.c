@@ -307,6 +307,7 @@ static void unlist_handlers(struct mesh *mesh, struct session *session)
     struct span path;
     set_drain_state(mesh, session,
                     sessions_drain_has_moved(session) ? SESSION_MOVED_UNLISTED : SESSION_UNLISTED);
+    lost_handlers_session_leaving(&mesh->services->auth.lost, session);
     while (directory_handler_of_session(mesh->directory, session->id, &cursor, &kind, &path)) {
         if ((unsigned)kind < OWNERSHIP_KIND_LISTENER)
             (void)directory_handler_unregistered(mesh->directory, kind, path, session->id);

@@ -67,7 +67,7 @@ enum mesh_password {
     X(INVALID_ROLES, "the user's line has invalid roles")                                          \
     X(BY_HANDLER, "the authentication handler denied it")                                          \
     X(HANDLER_SILENT, "no authentication handler answered in time (auth.step_timeout)")            \
-    X(HANDLER_LOST, "the authentication handler lost its node and is not back (auth.on_timeout)")  \
+    X(HANDLER_LOST, "the handler is disconnected, or has lost its node (auth.on_timeout)")         \
     X(HANDLER_MISSING, "no authentication handler is registered (auth.on_missing)")                \
     X(NO_CREDENTIALS, "no credentials, and no step of auth.chain allows that")                     \
     X(UNKNOWN_PRINCIPAL, "no step of auth.chain knows the principal")                              \
@@ -252,11 +252,15 @@ enum mesh_denial {
     X(SHARED, info, "shared", "principal node lines version",                                      \
       "A new version of the shared configuration is active: who pushed it, through which "         \
       "node, and what changed. Passwords appear as `=`, and long keys are shortened.", "")         \
-    /* texts: versions; hourly */                                                                  \
+    X(AUTH_HANDLER_LOST, warn, "auth-handler-lost", "name state step",                             \
+      "The last authentication handler of a step is `unreachable`, or has not returned within "    \
+      "`sessions.reconnect` and is `missing`.",                                                    \
+      "restart the handler's program; auth.on_timeout and auth.on_missing decide meanwhile")       \
     X(SHARED_FORCED, warn, "shared-merge-forced", "what",                                          \
       "Conflicting versions of the shared configuration were merged, because there were eight "    \
       "or one was 512 versions behind.",                                                           \
       "bans were kept, and otherwise the higher version's lines; review weftctl config pull")      \
+    /* texts: versions; hourly */                                                                  \
     X(SHARED_CONFLICT, warn, "shared-conflict", "versions",                                        \
       "Several versions of the shared configuration are active, because they changed the "         \
       "same line concurrently or during a partition. Repeated hourly.",                            \

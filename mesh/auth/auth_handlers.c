@@ -179,12 +179,12 @@ enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login
     if (login->tries == TRIES_MAX)
         return AUTHENTICATOR_UNAVAILABLE;
     enum error error = handler_select_find(auth->requests, &search, &choice);
-    if (error != ERROR_OK && lost_handlers_has(&auth->lost, name))
-        return AUTHENTICATOR_LOST;
-    if (error == ERROR_NO_HANDLER && login->tries == 0)
+    if (error != ERROR_OK && login->tries > 0)
+        return AUTHENTICATOR_UNAVAILABLE;
+    if (error == ERROR_NO_HANDLER && !lost_handlers_has(&auth->lost, name))
         return AUTHENTICATOR_MISSING;
     if (error != ERROR_OK)
-        return AUTHENTICATOR_UNAVAILABLE;
+        return AUTHENTICATOR_LOST;
     login->tries++;
     login->handler = choice.session;
     login->handed_ns = context->now_ns;

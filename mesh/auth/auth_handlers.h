@@ -10,8 +10,8 @@
 enum authenticator_outcome {
     AUTHENTICATOR_PENDING,     /* the login waits; auth.h gets the decision */
     AUTHENTICATOR_MISSING,     /* no handler has that name */
-    AUTHENTICATOR_LOST,        /* none is available, and one may return: lost_handlers.h */
-    AUTHENTICATOR_UNAVAILABLE, /* handlers exist, but none is reachable, or two were lost */
+    AUTHENTICATOR_LOST,        /* all are disconnected, unreachable or in lost_handlers.h */
+    AUTHENTICATOR_UNAVAILABLE, /* a handler was chosen, but it has not decided */
 };
 
 /* Sends the login to a handler of that name, other than the one it tried last. */

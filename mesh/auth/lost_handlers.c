@@ -2,7 +2,11 @@
  * enum source, followed by the value of the handler's registration if that names a principal. */
 #include "mesh/auth/lost_handlers.h"
 
-#include "mesh/requests/registrations.h"
+#include "mesh/queue/outbox.h"
+
+/* An announcement outlasts the handler's return by this time. The new registration is in another
+ * node's log, so a third node could otherwise see neither of them for a moment. */
+#define OVERLAP_NS (1000 * MS_NS)
 
 /* When a node is gone, the others take over only what it announced as the handler's host, because
  * nobody else knew of that. Taking over the rest would prolong it with every restart. */
@@ -29,6 +33,23 @@ static struct directory_entry make_announcement(const struct lost_handlers *lost
     };
 }
 
+static void announce_handler(struct lost_handlers *lost, struct lost_handler *handler,
+                             enum source source, uint64_t for_ns)
+{
+    struct context *context = lost->env->context;
+    struct directory_entry entry = make_announcement(lost, handler);
+    handler->value[0] = (uint8_t)source;
+    entry.value = span_of(handler->value, handler->value_bytes);
+    (void)directory_put(lost->env->directory, &entry); /* without memory, only this node knows */
+    timer_wheel_set(context->deadlines, &handler->expiry, context->now_ns + for_ns);
+}
+
+static bool names_principal(struct span registered)
+{
+    return registered.bytes >= MARK_BYTES && registered.bytes <= MARK_BYTES + PRINCIPAL_BYTES_MAX &&
+           memcmp(registered.data, REGISTRATIONS_PRINCIPAL, MARK_BYTES) == 0;
+}
+
 static void forget_handler(struct lost_handlers *lost, struct lost_handler *handler)
 {
     const struct directory_entry entry = make_announcement(lost, handler);
@@ -37,9 +58,22 @@ static void forget_handler(struct lost_handlers *lost, struct lost_handler *hand
     lost->count--;
 }
 
+/* Warns unless another handler serves the step. */
+static void warn_if_last(const struct lost_handlers *lost, const struct lost_handler *handler,
+                         const char *state, bool denies)
+{
+    if (handler->others == 0 && !handler->has_returned)
+        outbox_notice(lost->env->context->outbox, NOTICE_AUTH_HANDLER_LOST, NULL,
+                      (struct span[3]){auth_chain_name(&handler->rule), span_text(state),
+                                       span_text(denies ? "denies" : "skipped")});
+}
+
 static void expire_handler(struct deadline *due)
 {
-    forget_handler(due->owner, CONTAINER_OF(due, struct lost_handler, expiry));
+    struct lost_handlers *lost = due->owner;
+    struct lost_handler *handler = CONTAINER_OF(due, struct lost_handler, expiry);
+    warn_if_last(lost, handler, "missing", lost->env->context->config->auth_missing_denies);
+    forget_handler(lost, handler);
 }
 
 void lost_handlers_clear(struct lost_handlers *lost)
@@ -83,8 +117,7 @@ static uint32_t count_others(const struct lost_handlers *lost, const struct lost
 static void remember_handler(struct lost_handlers *lost, const struct auth_chain_rule *rule,
                              struct session_id session, struct span registered, enum source source)
 {
-    struct context *context = lost->env->context;
-    uint8_t value[1 + MARK_BYTES + PRINCIPAL_BYTES_MAX] = {(uint8_t)source};
+    const struct context *context = lost->env->context;
     bool is_back;
     if (context->config->session_reconnect_ms == 0)
         return;
@@ -92,17 +125,13 @@ static void remember_handler(struct lost_handlers *lost, const struct auth_chain
     *handler = (struct lost_handler){
         .expiry = deadline_make(expire_handler, lost), .rule = *rule, .session = session};
     handler->others = count_others(lost, handler, &is_back);
-    timer_wheel_set(context->deadlines, &handler->expiry,
-                    context->now_ns + context->config->session_reconnect_ms * MS_NS);
-    lost->count++;
-    struct directory_entry entry = make_announcement(lost, handler);
-    entry.value = span_of(value, 1);
-    if (registered.bytes >= MARK_BYTES && registered.bytes < sizeof value &&
-        memcmp(registered.data, REGISTRATIONS_PRINCIPAL, MARK_BYTES) == 0) {
-        memcpy(value + 1, registered.data, registered.bytes);
-        entry.value.bytes += registered.bytes;
+    handler->value_bytes = 1;
+    if (names_principal(registered)) {
+        memcpy(handler->value + 1, registered.data, registered.bytes);
+        handler->value_bytes = (uint16_t)(1 + registered.bytes);
     }
-    (void)directory_put(lost->env->directory, &entry); /* without memory, only this node knows */
+    lost->count++;
+    announce_handler(lost, handler, source, context->config->session_reconnect_ms * MS_NS);
 }
 
 /* Returns a node's registration with that index among those at the name, or NULL. It looks the name
@@ -139,11 +168,10 @@ void lost_handlers_node_gone(struct lost_handlers *lost, uint64_t instance)
     }
 }
 
-void lost_handlers_session_ending(struct lost_handlers *lost, const struct session *session)
+void lost_handlers_session_leaving(struct lost_handlers *lost, const struct session *session)
 {
     const struct auth_chain *chain = sessions_chain(lost->env->sessions);
-    if (!session->has_served ||
-        (session->reason != CLOSE_REASON_MOVED && session->reason != CLOSE_REASON_NODE_STOPPING))
+    if (!session->has_served)
         return;
     for (uint32_t step = 0; step < chain->count; step++) {
         const struct auth_chain_rule *rule = &chain->rules[step];
@@ -158,6 +186,16 @@ void lost_handlers_session_ending(struct lost_handlers *lost, const struct sessi
     }
 }
 
+/* Unlike other sessions, a named one loses its registrations with its connection. */
+void lost_handlers_session_ending(struct lost_handlers *lost, const struct session *session)
+{
+    bool is_deliberate = session->reason == CLOSE_REASON_CLOSED_BY_CLIENT ||
+                         session->reason == CLOSE_REASON_CLOSED_BY_CONTROLLER;
+    if (session->reason == CLOSE_REASON_MOVED || session->reason == CLOSE_REASON_NODE_STOPPING ||
+        (session->terms != NULL && !is_deliberate))
+        lost_handlers_session_leaving(lost, session);
+}
+
 /* A program that restarts registers under a new session, so an additional handler counts as the
  * lost one's replacement. A handler that was there all along does not: it may yet unregister. */
 void lost_handlers_update(struct lost_handlers *lost)
@@ -165,12 +203,17 @@ void lost_handlers_update(struct lost_handlers *lost)
     for (uint32_t i = 0; lost->count > 0 && i < LOST_HANDLERS_MAX; i++) {
         struct lost_handler *handler = &lost->all[i];
         bool is_back;
-        if (!timer_wheel_is_set(&handler->expiry))
+        if (!timer_wheel_is_set(&handler->expiry) || handler->has_returned)
             continue;
         uint32_t others = count_others(lost, handler, &is_back);
-        if (is_back || others > handler->others)
-            forget_handler(lost, handler);
+        handler->has_returned = is_back || others > handler->others;
+        if (handler->has_returned)
+            announce_handler(lost, handler, SOURCE_OBSERVER, OVERLAP_NS);
         handler->others = others;
+        if (!handler->is_checked)
+            warn_if_last(lost, handler, "unreachable",
+                         !lost->env->context->config->auth_timeout_abstains);
+        handler->is_checked = true;
     }
 }
 
@@ -204,5 +247,12 @@ bool lost_handlers_has(const struct lost_handlers *lost, struct span name)
 bool lost_handlers_has_principal(const struct lost_handlers *lost, struct span name,
                                  struct span principal)
 {
+    const struct handler_path *path = find_registered(lost, HANDLER_AUTHENTICATION, name);
+    for (uint32_t i = 0; principal.bytes > 0 && i < path->count; i++) {
+        const struct span value = handler_index_value(path->at[i]);
+        if (path->at[i]->shard->visibility == SHARD_LIVE && names_principal(value) &&
+            span_equal(principal, span_of(value.data + MARK_BYTES, value.bytes - MARK_BYTES)))
+            return true;
+    }
     return is_announced(lost, name, &principal);
 }

@@ -19,11 +19,11 @@ def words(mesh, chain, *others):
                     f"permissions={json.dumps({'ops': ['*'], 'user': ['read']})}", *others)
 
 
-async def start_gate(node):
+async def start_gate(node, **options):
     """The handler's program logs in through the step `users`, and does not reconnect."""
     passwords = asyncio.Queue()
     passwords.put_nowait("secret")  # a second connection waits for another one
-    keeper = weft.Client(node.clients, principal="keeper", credentials=passwords.get)
+    keeper = weft.Client(node.clients, principal="keeper", credentials=passwords.get, **options)
     await keeper.open()
     await keeper.handle_logins(
         "gate", lambda login: login.deny() if login.principal == "eve" else login.abstain())

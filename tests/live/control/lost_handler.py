@@ -6,6 +6,7 @@ import functools
 import os
 import signal
 import subprocess
+import sys
 
 import _mqtt
 import _web
@@ -61,6 +62,8 @@ async def a_loss_ends_with_the_reconnect_time(mesh):
     await start_gate(b)
     b.kill()
     await wait_admitted(a)
+    a.wait_log("warn auth-handler-lost name=gate state=unreachable step=denies")
+    a.wait_log("warn auth-handler-lost name=gate state=missing step=skipped")
 
 
 @in_loop
@@ -76,6 +79,46 @@ async def on_timeout_applies_after_a_shutdown(mesh):
     await expect(a, "eve", "later")
     await expect(c, "eve", "allowed")
     await expect(c, "stranger", "later")
+
+
+@in_loop
+async def a_drain_opens_no_gap(mesh):
+    """A drain withdraws the registrations of a named session before its client reconnects."""
+    a, b, c = mesh.trio(*words(mesh, GATED, "drain.limit=25s"))
+    await start_gate(b, name="gate", expiry=600)
+    b.signal(signal.SIGTERM)
+    while b.process.poll() is None:
+        check(await login(a, "eve") != "allowed", "eve stays out during the drain")
+        await asyncio.sleep(0.05)
+    mesh.wait_members(c, {"a": "alive", "b": "left", "c": "alive"})
+    await expect(c, "eve", "later")
+
+
+KEEPER = """
+import asyncio, json, sys, types
+from _logins import start_gate
+async def main():
+    keeper = await start_gate(types.SimpleNamespace(clients=sys.argv[1]), **json.loads(sys.argv[2]))
+    print("registered", file=sys.stderr, flush=True)
+    await keeper.wait_closed()
+asyncio.run(main())
+"""
+
+
+@in_loop
+async def a_crashed_program_keeps_its_step_and_can_return(mesh):
+    for name, options in (("a", "{}"), ("b", '{"name": "gate", "expiry": 600}')):
+        node = mesh.start(name, *words(mesh, GATED))
+        mesh.wait_ready(node)
+        program = mesh.run("keeper", [sys.executable, "-B", "-c", KEEPER, node.clients, options],
+                           cwd=os.path.dirname(__file__))
+        program.wait_log("registered")
+        program.kill()
+        wait_until(lambda: "disconnected" in mesh.ctl(node, "session", "ls")[0], "it is noticed")
+        await expect(node, "eve", "later")
+        await expect(node, "admin", "later")
+        async with await start_gate(node):
+            await expect(node, "eve", "denied")
 
 
 @in_loop
@@ -140,7 +183,8 @@ async def durable_clients_outlast_the_absence_of_the_handler(mesh):
 
 
 run_tests([only_its_program_passes_a_lost_handler, a_loss_ends_with_the_reconnect_time,
-           on_timeout_applies_after_a_shutdown,
+           on_timeout_applies_after_a_shutdown, a_drain_opens_no_gap,
+           a_crashed_program_keeps_its_step_and_can_return,
            a_mandatory_step_fails_temporarily_on_every_transport,
            a_missing_handler_does_not_reveal_which_users_exist, check_config_warns_of_a_lockout,
            durable_clients_outlast_the_absence_of_the_handler])
