@@ -10,7 +10,7 @@ import re
 from _http import OPEN, Api
 from _mesh import check
 from _python import LIMIT_S, until, weft
-from _topics import FETCH, OK, Party, turn_until, wire
+from _topics import FETCH, OK, SUBSCRIBE, Party, turn_until, wire
 from _web import start
 
 LIMIT_REACHED = 48
@@ -110,6 +110,7 @@ async def large_responses_fail_single_calls(pair, scale):
     caller.receive = lambda kind, fields, *_: kind == wire.RESPONSE and codes.append(
         weft.Code(wire.number(fields, 1)).name)
     for _ in range(count):
+        caller.socket.poll(LIMIT_S * 1000, wire.zmq.POLLOUT)  # it never waits for its socket
         caller.ask(wire.REQUEST, {1: "documents", 2: wire.STRING, 3: TIMEOUT_S * 1000})
     caller.progress(0)
     await until(lambda: " queue-congested " in pair.a.log(), "the node names the caller")
@@ -154,20 +155,34 @@ async def busy_handler_gets_its_own_replies(pair, scale):
 
 
 async def missing_topics_wait_for_their_handler(pair, scale):
-    handler, created, is_free = await pair.client(pair.b), set(), asyncio.Event()
+    handler, is_free, batch, users = await pair.client(pair.b), asyncio.Event(), [], []
+    count = 24000 * scale
 
     async def create(missing):
+        """Awaits calls whose replies are behind further notices. Batches save round trips."""
         await is_free.wait()
-        await handler.set(missing.selector, "1", timeout=LIMIT_S)
+        batch.append(missing.selector)
+        if len(batch) == 200:
+            await asyncio.gather(*(handler.set(path, "1", timeout=LIMIT_S) for path in batch))
+            batch.clear()
+
+    def count_missing():
+        for user in users:
+            while user.socket.poll(0):
+                user.progress(0)
+        return count - sum(len(user.heard) for user in users)
 
     await handler.handle_missing("prices", create)
-    for k in range(24 * scale):
-        user = await pair.client(pair.b if k % 4 == 3 else pair.a)
-        await asyncio.gather(*(user.subscribe(f"prices/{k}/{i}", lambda got: created.add(got.path))
-                               for i in range(1000)))
+    for first in range(0, count, 500):
+        if first % 8000 == 0:
+            users.append(Party(pair.b if len(users) % 3 == 2 else pair.a))
+        numbers = [users[-1].ask(SUBSCRIBE, {1: f"prices/{first + i}"}) for i in range(500)]
+        check(set(map(users[-1].code, numbers)) == {OK}, "every subscription succeeds")
+        check(count_missing() == count, "the handler is still busy")
+        await asyncio.sleep(0)
     is_free.set()
-    await until_none(lambda: 24000 * scale - len(created), "every topic is created")
-    check(pair.total("missing_topics_told") == len(created), "each was reported once")
+    await until_none(count_missing, "every topic is created")
+    check(pair.total("missing_topics_told") == count, "each was reported once")
     check(pair.total("missing_topics_deferred") > 0, "the delays are counted")
     check(" queue-congested " in pair.b.log(), "the node names the handler")
 
