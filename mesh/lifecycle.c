@@ -333,6 +333,18 @@ static void request_move(struct mesh *mesh, struct session *session)
         unlist_handlers(mesh, session);
 }
 
+/* MOVE is queued behind the client's backlog, so its timeout restarts whenever a client that had
+ * run out of credit reads on. drain.limit bounds the total. */
+static void await_backlog(struct mesh *mesh, struct session *session)
+{
+    const struct send_queue *queue = &session->outbound;
+    uint32_t sent = (uint32_t)queue->credit_messages_sent;
+    if (session->leaving.had_backlog && session->leaving.sent != sent)
+        session->leaving.since_ns = mesh->context.now_ns;
+    session->leaving.had_backlog = send_queue_must_wait(queue);
+    session->leaving.sent = sent;
+}
+
 /* Advances a session whose move has begun. */
 static void advance_session(struct mesh *mesh, struct session *session)
 {
@@ -343,6 +355,8 @@ static void advance_session(struct mesh *mesh, struct session *session)
         [SESSION_MOVED_UNLISTED] = 0,
     };
     enum session_leaving state = session->leaving.state;
+    if (state == SESSION_MOVE_SENT)
+        await_backlog(mesh, session);
     if (sessions_drain_has_moved(session))
         failover_follow(&mesh->services->failover, session);
     if (mesh->context.now_ns - session->leaving.since_ns < min_ns[state])

@@ -148,6 +148,8 @@ struct session {
     struct {
         enum session_leaving state;
         uint64_t since_ns; /* when this state began */
+        uint32_t sent;     /* MOVE_SENT: messages sent to it by the last poll .. */
+        bool had_backlog;  /* .. and whether more were waiting for credit */
     } leaving;
     /* Used by mesh/failover: */
     uint32_t arrival; /* ARRIVING, and some seconds longer: slot of its arrival + 1; 0: none */

@@ -73,6 +73,25 @@ Test(failover_drain, ends_what_began_here)
     cr_assert_str_eq(returners_property(caller, &client, "desk"), "fx");
 }
 
+Test(failover_drain, waits_for_a_client_that_reads_the_backlog_before_its_move)
+{
+    enum { BACKLOG = 3 };
+    uint32_t former = client.connection;
+    const struct session *session = sessions_of_connection(cluster_nodes[0].mesh->sessions, former);
+    struct client_grant grant = {.received_seq = session->outbound.credit_messages_sent,
+                                 .bytes_limit = UINT32_MAX};
+    cluster_say(former, KIND_GRANT, 0, &client_grant_schema, &grant, (struct span){0});
+    for (uint64_t i = 1; i <= BACKLOG; i++)
+        cluster_request(former, i, "nobody", "tea");
+    drain(0);
+    for (grant.messages_limit = 1; grant.messages_limit <= BACKLOG + 1; grant.messages_limit++) {
+        cluster_wait_ms(2000);
+        cr_assert_eq(goodbye(former), CLOSE_REASON_NONE);
+        cluster_say(former, KIND_GRANT, 0, &client_grant_schema, &grant, (struct span){0});
+    }
+    cr_assert_eq(cluster_letters(former, KIND_MOVE), 1);
+}
+
 /* Returns the roles by which node 0 judges what comes over the old connection. */
 static const char *roles_here(void)
 {
