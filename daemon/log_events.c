@@ -45,8 +45,8 @@ static const struct notice_form forms[] = {
     .is_rate_limited = true
 #define NOTICES_COMMAND_REFUSED NOTICES_OVER_LIMIT
 #define NOTICES_QUEUE_CONGESTED .texts = {"principal", "address", "why"}, .is_rate_limited = true
-#define NOTICES_HANDLER_UNRESPONSIVE .is_rate_limited = true
-#define NOTICES_HANDLER_RECOVERED .is_rate_limited = true
+#define NOTICES_HANDLER_UNRESPONSIVE .texts = {"node", "path", "why"}, .is_rate_limited = true
+#define NOTICES_HANDLER_RECOVERED .texts = {"node", "path"}, .is_rate_limited = true
 #define NOTICES_OVER_LIMIT .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_SESSION_OPENED .texts = {"principal"}
 #define NOTICES_SESSION_CLOSED .texts = {"reason"}

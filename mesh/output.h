@@ -160,12 +160,12 @@ enum mesh_denial {
     X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session",                   \
       "Requests, results or notices did not fit into a session's queue; the session stays open. "  \
       "At most 20 lines per minute.", "")                                                          \
-    /* values: id */                                                                               \
-    X(HANDLER_UNRESPONSIVE, info, "handler-unresponsive", "session",                               \
-      "A handler session has stopped answering, so this node prefers other handlers. At most 20 "  \
-      "lines per minute.", "")                                                                     \
-    /* values: id */                                                                               \
-    X(HANDLER_RECOVERED, info, "handler-recovered", "session",                                     \
+    /* texts: node, path, why; values: id */                                                       \
+    X(HANDLER_UNRESPONSIVE, info, "handler-unresponsive", "node path why session",                 \
+      "A handler session has stopped answering, so this node prefers other handlers. The "         \
+      "session's own node adds one of its paths. At most 20 lines per minute.", "")                \
+    /* texts: node, path; values: id */                                                            \
+    X(HANDLER_RECOVERED, info, "handler-recovered", "node path session",                           \
       "An unresponsive handler session has answered again. At most 20 lines per minute.", "")      \
     /* texts: principal, address, why; values: id */                                               \
     X(OVER_LIMIT, info, "over-limit", "principal address why session",                             \

@@ -119,9 +119,21 @@ static struct health_record *get_record(struct handler_health *health, struct se
 static void log_change(const struct handler_health *health, const struct health_record *record,
                        enum mesh_notice_code code)
 {
-    outbox_notice(health->env->context->outbox, code,
-                  (uint64_t[4]){record->session.instance, record->session.serial},
-                  (struct span[3]){{0}});
+    const struct service_env *env = health->env;
+    bool is_down;
+    const struct node *node =
+        peers_find(env->peers, directory_find_session(env->directory, record->session, &is_down));
+    struct span texts[3] = {node == NULL ? (struct span){0} : peers_name(node)}, path;
+    enum handler_kind kind;
+    uint32_t cursor = 0;
+    while (directory_handler_of_session(env->directory, record->session, &cursor, &kind, &path)) {
+        if (kind == HANDLER_REQUEST || kind == HANDLER_AUTHENTICATION)
+            texts[1] = path;
+    }
+    if (code == NOTICE_HANDLER_UNRESPONSIVE)
+        texts[2] = span_text("it answers no requests, so other handlers are preferred");
+    outbox_notice(env->context->outbox, code,
+                  (uint64_t[4]){record->session.instance, record->session.serial}, texts);
 }
 
 void handler_health_answered(struct handler_health *health, struct session_id handler,

@@ -196,7 +196,7 @@ enum error handler_select_find(struct requests *requests, const struct choice_se
                                                 entries, ENTRIES_MAX);
         if (entries_count == 0)
             break;
-        if (entries_count > 1)
+        if (entries_count > 1 && search->kind != HANDLER_MISSING_TOPIC)
             handler_health_scan(&requests->health, requests->table);
         candidates_count =
             collect_best(requests, search, entries, entries_count, RANK_HERE, candidates, &best);

@@ -377,6 +377,77 @@ static bool return_notice(struct requests *requests, const struct node *node,
     return queue != NULL && send_notice(queue, &notice, (struct span){0}) == ERROR_OK;
 }
 
+/* An older node would mistake a returned notice for a new one. */
+static bool accepts_returns(const struct requests *requests, const struct node *node)
+{
+    return features_of_peer(&requests->env.context->features, node->instance,
+                            FEATURE_RETURNED_NOTICES);
+}
+
+struct reclaimed_notice {
+    struct reclaimed_notice *next;
+    const struct node *origin; /* NULL: this node */
+    struct missing_topic notice;
+};
+
+/* Copies a queued notice to scratch memory. Returns NULL if it must stay in its queue. */
+static struct reclaimed_notice *reclaim_notice(struct requests *requests, struct session_id handler,
+                                               const struct message *message)
+{
+    struct arena *scratch = &requests->env.context->scratch;
+    struct missing_topic notice;
+    struct choice other;
+    if (schema_decode(&missing_topic_schema, message->fields, &notice) != ERROR_OK)
+        return NULL;
+    const struct choice_search search = {.kind = HANDLER_MISSING_TOPIC,
+                                         .path = selector_prefix(notice.selector),
+                                         .except = handler,
+                                         .needs_connected = true};
+    const struct node *origin = NULL;
+    if (sessions_find(requests->env.sessions, notice.session) == NULL) {
+        bool is_down;
+        origin = peers_find(requests->env.peers, directory_find_session(requests->env.directory,
+                                                                        notice.session, &is_down));
+        if (origin == NULL || !accepts_returns(requests, origin))
+            return NULL;
+    }
+    if (handler_select_find(requests, &search, &other) != ERROR_OK)
+        return NULL;
+    struct reclaimed_notice *copy = arena_new(scratch, sizeof *copy);
+    struct span selector = arena_copy(scratch, notice.selector);
+    if (copy == NULL || selector.data == NULL)
+        return NULL;
+    *copy = (struct reclaimed_notice){
+        .origin = origin,
+        .notice = {.selector = selector, .session = notice.session, .handler = handler}};
+    return copy;
+}
+
+void missing_topics_handler_lost(struct requests *requests, struct session *handler)
+{
+    struct send_queue *queue = &handler->outbound;
+    struct reclaimed_notice *first = NULL, **end = &first;
+    struct waiting walk = {.position = 0};
+    struct message message;
+    while (handler->has_served && send_queue_waiting_next(queue, &walk, &message)) {
+        if (message.kind != KIND_MISSING_TOPIC || send_queue_waiting_is_resend(queue, &walk) ||
+            (*end = reclaim_notice(requests, handler->id, &message)) == NULL)
+            continue;
+        end = &(*end)->next;
+        send_queue_waiting_replace_this(queue, &walk, 0, KIND_CANCEL); /* cancels nothing */
+    }
+    /* Only now, because sending may evict the handler's queue. */
+    for (; first != NULL; first = first->next) {
+        bool is_new;
+        get_recent(requests->missing, first->notice.selector, &is_new)->notified_ns =
+            requests->env.context->now_ns - MISSING_QUIET_NS; /* the repeat must not be coalesced */
+        if (first->origin == NULL)
+            defer_notice(requests, &first->notice);
+        else if (!return_notice(requests, first->origin, first->notice))
+            count(requests->env.context, COUNTER_missing_topics_unheard);
+    }
+}
+
 enum error missing_topics_from_node(struct requests *requests, const struct node *node,
                                     const struct message *message)
 {
@@ -401,10 +472,8 @@ enum error missing_topics_from_node(struct requests *requests, const struct node
         count(requests->env.context, COUNTER_missing_topics_unheard);
         return ERROR_OK;
     }
-    /* An older node would mistake a returned notice for a new one. */
-    if (features_of_peer(&requests->env.context->features, node->instance,
-                         FEATURE_RETURNED_NOTICES) &&
-        !admit_notice(requests, choice.session) && return_notice(requests, node, notice))
+    if (accepts_returns(requests, node) && !admit_notice(requests, choice.session) &&
+        return_notice(requests, node, notice))
         return ERROR_OK;
     strbuf_start(&nodes, "");
     strbuf_add_span(&nodes, notice.nodes);

@@ -9,6 +9,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/local_handlers.h"
+#include "mesh/requests/missing_topics.h"
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
@@ -119,6 +120,7 @@ void request_recovery_session(struct requests *requests, struct session *session
 {
     struct reclaimed *reclaimed =
         dispatch_reclaim_session(requests->env.context, &session->outbound, NULL, NULL);
+    missing_topics_handler_lost(requests, session);
     cancel_own_requests(requests, session->slot);
     detach_reclaimed(requests, reclaimed);
     struct inflight *retries =
@@ -208,6 +210,7 @@ void request_recovery_connection(struct requests *requests, struct session *sess
     struct absence absence = {
         .requests = requests, .session = session, .local_handler = LOCAL_HANDLERS_NONE};
     struct inflight *retries = NULL, *failed = NULL;
+    missing_topics_handler_lost(requests, session);
     if (inflight_first(requests->table, INFLIGHT_HANDLER, INFLIGHT_AT_SESSION, session->slot) ==
         NULL)
         return;

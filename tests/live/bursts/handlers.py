@@ -8,7 +8,7 @@ from _python import LIMIT_S, until
 from _scenarios import on_pair, outcome
 from _topics import OK, Party, wire
 
-AUTHENTICATION = 2
+AUTHENTICATION, MISSING_TOPIC = 2, 3
 LOGINS = ["--set", "auth.chain=anonymous,handler:shop", "--set", 'permissions={"*": ["*"]}']
 
 
@@ -27,7 +27,7 @@ async def frozen_handler_is_avoided_until_it_recovers(pair):
     caller = await pair.client(pair.a)
     local.signal(signal.SIGSTOP)
     check(await outcome(caller.request("orders", timeout=3)) == "TIMEOUT", "one request is lost")
-    pair.a.wait_log(f" handler-unresponsive session={local.session}")
+    pair.a.wait_log(f" handler-unresponsive node=a path=orders why=.* session={local.session}")
     for _ in range(20):
         check(await caller.request("orders") == "remote", "the others go to the healthy handler")
     local.signal(signal.SIGCONT)
@@ -63,6 +63,20 @@ async def hung_authentication_handler_is_avoided(pair):
     check(pair.total("handlers_unresponsive") == 1, "it is counted")
 
 
+async def unsent_notices_go_to_another_handler(pair):
+    lost, noticed = Party(pair.a), set()
+    check(lost.code(lost.ask(wire.REGISTER, {1: MISSING_TOPIC, 2: "prices"})) == OK, "registered")
+    lost.send(wire.GRANT, {1: lost.received, 2: 0, 3: 0})
+    lost.set_later("credit", "none")
+    await until(lambda: Party(pair.a).fetch("credit"), "the handler has withdrawn its credit")
+    for node in pair.a, pair.b:
+        await (await pair.client(node)).subscribe(f"prices/{node.node_name}", print)
+    await until(lambda: pair.total("missing_topics_told") == 2, "both notices are queued")
+    await (await pair.client(pair.a)).handle_missing("prices", lambda m: noticed.add(m.selector))
+    lost.socket.close(0)
+    await until(lambda: len(noticed) == 2, "the other handler receives them")
+
+
 async def many_local_handlers_do_not_hide_remote_ones(pair):
     for node, count in (pair.a, 140), (pair.b, 70):
         for _ in range(count):
@@ -74,6 +88,6 @@ async def many_local_handlers_do_not_hide_remote_ones(pair):
 
 
 run_tests([on_pair(frozen_handler_is_avoided_until_it_recovers),
-           on_pair(slow_handler_keeps_its_share),
+           on_pair(slow_handler_keeps_its_share), on_pair(unsent_notices_go_to_another_handler),
            on_pair(hung_authentication_handler_is_avoided, settings=LOGINS)],
           loads=[on_pair(many_local_handlers_do_not_hide_remote_ones)])
