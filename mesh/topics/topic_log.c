@@ -126,6 +126,9 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
     if (schema_decode(&log_entries_schema, message->fields, &entries) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
     struct replica *replica = replica_set_find(&topics->replicas, entries.writer);
+    if (entries.head == 0 && replica != NULL && replica->witness == peer &&
+        replica->correlation == message->correlation)
+        sequencer_takeover_log_withdrawn(topics, log_writers_of(replica));
     enum replica_verdict verdict = replica_check_entries(
         replica, &topics->log, peer, message->correlation, &entries, message->body.bytes, &skip);
     if (verdict != REPLICA_REFUSE && entries.writer == topics->own.instance)

@@ -122,6 +122,8 @@ void sequencer_takeover_member_lost(struct topics *topics, const struct log_writ
 {
     struct sequencers *all = &topics->sequencers;
     bool served = log_writer->replica.have > 0;
+    if (!all->is_open && !log_writer->replica.is_complete && log_writer->replica.known_head > 1)
+        all->cut_off_ns = topics->context->now_ns;
     sequencer_map_members_changed(topics);
     if (!sequencer_map_has_min_members(topics))
         grant_store_suspend(topics);
@@ -181,6 +183,19 @@ void sequencer_takeover_head_received(struct topics *topics, struct log_writer *
         sequencer_takeover_member_back(topics);
     else if (all->is_tentative && replica->writer_can_reply && replica->known_head == 0)
         log_writer->collect = COLLECT_ANSWERED; /* it does not serve yet */
+}
+
+void sequencer_takeover_log_withdrawn(struct topics *topics, struct log_writer *dead)
+{
+    struct log_writer *member;
+    if (dead->is_live || dead->lost_era != 0 || dead->wanted <= dead->replica.have)
+        return;
+    dead->wanted = 0;
+    replica_unfollow(&dead->replica, &topics->log);
+    for (uint32_t number = 0; (member = log_writers_next(topics, &number)) != NULL;) {
+        if (member->collect == COLLECT_ANSWERED)
+            member->collect = COLLECT_AWAITED;
+    }
 }
 
 void sequencer_takeover_chunk_received(struct topics *topics, const struct log_writer *log_writer)

@@ -39,6 +39,11 @@ void sequencer_takeover_declared_dead(struct topics *topics);
 void sequencer_takeover_member_joined(struct topics *topics, struct log_writer *log_writer);
 void sequencer_takeover_head_received(struct topics *topics, struct log_writer *log_writer);
 
+/* Handles a former member's log that a peer has reported, but freed before it was pulled. All
+ * members are queried again, because the collection would otherwise wait for it until it times
+ * out. */
+void sequencer_takeover_log_withdrawn(struct topics *topics, struct log_writer *dead);
+
 /* Extends a joiner's collection for as long as a log that it needs keeps arriving. */
 void sequencer_takeover_chunk_received(struct topics *topics, const struct log_writer *log_writer);
 
