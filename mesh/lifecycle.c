@@ -19,6 +19,8 @@
 #define FEW_FIRST_NS (UINT64_C(5) * 1000000000) /* nodes that start together are up by then */
 #define FEW_INTERVAL_NS (UINT64_C(30) * 1000000000)
 
+#define SEEDS_AWAITED_NS (2000 * MS_NS) /* a running cluster ends the wait for seeds much sooner */
+
 /* Enough to listen for members, and to join and synchronize if one calls. Clients wait several
  * seconds for the answer to HELLO. */
 #define HOLD_CLIENTS_NS (1000 * MS_NS)
@@ -35,7 +37,43 @@ static void log_synced(struct mesh *mesh)
         topics_count(mesh->topics),
         (mesh->context.now_ns - mesh->joined_ns) / 1000000,
     };
+    mesh->synced_topics = topics_count(mesh->topics);
     outbox_notice(mesh->context.outbox, NOTICE_SYNCED, values, NULL);
+}
+
+/* Repeats a warning while a failed link holds up the synchronization. */
+static void warn_blocked_sync(struct mesh *mesh)
+{
+    const struct member *member = NULL;
+    if (mesh->context.now_ns < mesh->slow_next_ns)
+        return;
+    mesh->slow_next_ns = mesh->context.now_ns + FEW_FIRST_NS;
+    while ((member = membership_next(mesh->membership, member)) != NULL) {
+        if (!member->is_link_failed)
+            continue;
+        const struct span texts[3] = {span_text(member->name), span_text(member->forward_address)};
+        outbox_notice(mesh->context.outbox, NOTICE_SYNC_BLOCKED, NULL, texts);
+        mesh->slow_next_ns = mesh->context.now_ns + FEW_INTERVAL_NS;
+        return;
+    }
+}
+
+/* Warns if the node becomes ready only because a wait has timed out. One that has met no peer at
+ * all has logged ALONE. */
+static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
+{
+    const char *why = NULL, *seed = membership_silent_seed(mesh->membership);
+    if (topics_join_was_cut_off(mesh->topics))
+        why = "members were lost before all their topics had arrived";
+    else if (alive < mesh->context.config->expect)
+        why = "topics.wait has passed with fewer members than expect";
+    else if (alive > 1 && seed[0] != '\0' && !topics_has_met_serving_member(mesh->topics) &&
+             mesh->joined_ns - mesh->started_ns >= SEEDS_AWAITED_NS)
+        why = "it has met only starting nodes, and not all seeds have responded";
+    if (why == NULL)
+        return;
+    const struct span texts[3] = {span_text(why), span_text(seed)};
+    outbox_notice(mesh->context.outbox, NOTICE_INCOMPLETE, NULL, texts);
 }
 
 /* Repeats a warning while fewer members are alive than config.expect. */
@@ -72,14 +110,17 @@ static void update_sync_stage(struct mesh *mesh)
     if (is_first && directory_is_synced(mesh->directory))
         topics_joined(mesh->topics); /* not earlier: the session directory comes first */
     bool is_synced = has_cluster_state(mesh);
+    if (!is_synced)
+        warn_blocked_sync(mesh);
     if (is_synced == (mesh->stage == MESH_EXPECTING))
         return;
     mesh->stage = is_synced ? MESH_EXPECTING : MESH_SYNCING;
     if (is_first) {
         mesh->synced_ns = mesh->context.now_ns;
         mesh->few_next_ns = mesh->context.now_ns + FEW_FIRST_NS;
-        log_synced(mesh);
     }
+    if (is_first || (is_synced && topics_count(mesh->topics) != mesh->synced_topics))
+        log_synced(mesh);
     report_status(mesh); /* NO_HANDLER may be returned only while it is synchronized */
 }
 
@@ -104,6 +145,7 @@ static void open_if_complete(struct mesh *mesh)
         mesh->stage = MESH_READY;
         sessions_set_ready(mesh->sessions, true);
         membership_set_ready(mesh->membership);
+        warn_if_incomplete(mesh, alive);
         outbox_notice(mesh->context.outbox, NOTICE_READY, NULL, NULL);
     }
 }
@@ -115,6 +157,7 @@ void lifecycle_ready_update(struct mesh *mesh)
     if (mesh->stage == MESH_JOINING && !membership_awaits_seeds(mesh->membership)) {
         mesh->stage = MESH_SYNCING; /* membership has logged JOINED or ALONE */
         mesh->joined_ns = mesh->context.now_ns;
+        mesh->slow_next_ns = mesh->context.now_ns + FEW_FIRST_NS;
         shared_config_members_start(mesh->shared);
     }
     if (mesh->stage == MESH_SYNCING || mesh->stage == MESH_EXPECTING)

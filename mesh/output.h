@@ -110,8 +110,19 @@ enum mesh_denial {
       "The node is not ready because fewer than `expect` members are alive. Repeated every 30 "    \
       "s.",                                                                                        \
       "waiting for more nodes; bring up the missing ones or lower expect")                         \
+    /* texts: name, address; every 30 s until READY */                                             \
+    X(SYNC_BLOCKED, warn, "sync-blocked", "name address",                                          \
+      "The node is still synchronizing, and its link to this member has failed. Repeated every "   \
+      "30 s.",                                                                                     \
+      "check the firewall and routes between the two nodes, or stop that member")                  \
+    /* texts: why, seed; before READY */                                                           \
+    X(INCOMPLETE, warn, "incomplete", "why seed",                                                  \
+      "The node serves clients because a wait has timed out, and may lack the cluster's data. "    \
+      "`seed` is one that has not responded, if any.",                                             \
+      "unless this is a new cluster, restore the connection to the other nodes")                   \
     X(READY, info, "ready", "",                                                                    \
-      "The node is synchronized, `expect` members are alive, and clients are served.", "")         \
+      "Clients are served: the node is synchronized, and `expect` members are alive or "           \
+      "`topics.wait` has passed.", "")                                                             \
     /* texts: name, state, why; values: instance, its number */                                    \
     X(MEMBER, info, "member", "name state why instance",                                           \
       "Another node became `alive`, `suspect`, `dead` or `left`.", "")                             \
@@ -125,11 +136,11 @@ enum mesh_denial {
     /* we refused; texts: name, why, address */                                                    \
     X(REFUSED_PEER, warn, "refused", "name why address",                                           \
       "This node refused another node.",                                                           \
-      "correct the settings of the other node, or remove this one from its seeds")                 \
+      "if the other node should join, correct its settings; otherwise check its seeds")            \
     /* we were refused; texts: by, why */                                                          \
     X(REFUSED_BY, warn, "refused", "by why",                                                       \
       "Another node refused this one, which keeps retrying.",                                      \
-      "retrying; compare the cluster name, node name and version of both nodes")                   \
+      "retrying; if they belong together, compare both nodes' cluster, name and version")          \
     /* texts: name; values: instance: frames dropped 60 s */                                       \
     X(PEER_STRUCK, warn, "struck", "name instance",                                                \
       "A peer sent 16 invalid frames in 10 s.",                                                    \

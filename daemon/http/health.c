@@ -21,18 +21,18 @@ bool health_is_ready(const struct node_stats *stats, uint64_t now_ns, char text[
     if (!health_is_alive(stats, now_ns, text))
         return false;
     const char *state = "ready";
+    uint32_t alive = mesh->members[MEMBER_ALIVE] + mesh->members[MEMBER_SUSPECT];
     if (stats->is_stopping || mesh->stage >= MESH_STOPPING)
         state = "stopping";
     else if (mesh->stage <= MESH_JOINING)
         state = "joining";
-    else if (mesh->stage == MESH_SYNCING)
+    else if (mesh->stage < MESH_READY)
         state = "syncing";
     else if (mesh->lacks_members)
         state = "below writes.min_members";
     bool is_ready = mesh->stage == MESH_READY && !stats->is_stopping && !mesh->lacks_members;
-    if (mesh->stage == MESH_EXPECTING && !stats->is_stopping)
-        snprintf(text, HEALTH_TEXT_BYTES, "expecting %" PRIu32 " of %" PRIu32,
-                 mesh->members[MEMBER_ALIVE] + mesh->members[MEMBER_SUSPECT], mesh->expect);
+    if (mesh->stage == MESH_EXPECTING && alive < mesh->expect && !stats->is_stopping)
+        snprintf(text, HEALTH_TEXT_BYTES, "expecting %" PRIu32 " of %" PRIu32, alive, mesh->expect);
     else
         snprintf(text, HEALTH_TEXT_BYTES, "%s", state);
     return is_ready;

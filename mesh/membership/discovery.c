@@ -66,6 +66,14 @@ static bool is_found(const struct membership *membership, const struct seed *see
     return false;
 }
 
+static void text_copy(char *to, size_t bytes, struct span from)
+{
+    size_t max = from.bytes < bytes - 1 ? from.bytes : bytes - 1;
+    if (max > 0)
+        memcpy(to, from.data, max);
+    to[max] = '\0';
+}
+
 /* Takes the next line that is not empty from the text. Returns false at its end. */
 static bool next_address(struct span *text, struct span *address)
 {
@@ -101,6 +109,7 @@ static void dial_addresses(struct membership *membership, uint32_t number, struc
         if (at < first || is_found(membership, seed, address))
             continue;
         seed->is_complete = false;
+        text_copy(membership->seed_wait.silent, sizeof membership->seed_wait.silent, address);
         if (!may_dial_more(membership, number))
             return;
         discovery_dial_start(membership, address, number);
@@ -708,14 +717,6 @@ void discovery_dial_due(struct deadline *due)
         }
     }
     arm_timer(membership);
-}
-
-static void text_copy(char *to, size_t bytes, struct span from)
-{
-    size_t max = from.bytes < bytes - 1 ? from.bytes : bytes - 1;
-    if (max > 0)
-        memcpy(to, from.data, max);
-    to[max] = '\0';
 }
 
 static void stop_node(struct membership *membership, enum mesh_notice_code code, struct span by,

@@ -520,8 +520,9 @@ enum error join_accept_receive(struct membership *membership, const struct envel
     else if (cluster_match_accepts(membership, &join, &record))
         handle_join(membership, &origin, &join, &record);
     else if (membership->seed_wait.is_established) /* otherwise its seeds may yet show a match */
-        join_accept_refuse(membership, &origin, ERROR_WRONG_MESH,
-                           span_text("a former member's address now belongs to another cluster of "
-                                     "the same name; to merge the two, make it a seed"));
+        join_accept_refuse(
+            membership, &origin, ERROR_WRONG_MESH,
+            span_text("a redial reached another cluster of the same name at a reused "
+                      "address; the two stay apart, and no action is needed"));
     return ERROR_OK;
 }

@@ -172,6 +172,9 @@ const char *membership_verdict_name(enum verdict_event event);
 bool membership_awaits_seeds(const struct membership *membership);
 bool membership_has_found_seeds(const struct membership *membership);
 
+/* Returns the address of one seed that has not responded; empty if none is known. */
+const char *membership_silent_seed(const struct membership *membership);
+
 /* Records that this node serves clients, so that joiners need not wait for other seeds. */
 void membership_set_ready(struct membership *membership);
 

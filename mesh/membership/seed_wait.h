@@ -8,11 +8,12 @@
 #ifndef WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
 #define WEFT_MESH_MEMBERSHIP_SEED_WAIT_H
 
-#include <stdbool.h>
+#include "proto/client.h"
 
 struct membership;
 
 struct seed_wait {
+    char silent[ADDRESS_BYTES_MAX + 1]; /* the last address of a seed that was no member */
     bool is_established;
     bool has_found_all; /* all seeds and remembered peers have been members at one time */
 };

@@ -105,6 +105,11 @@ void topics_advance(struct topics *topics);
 void topics_flush(struct topics *topics);
 void topics_pull_ended(struct topics *topics);
 
+/* Return whether a member that serves clients has responded to this joiner, and whether the joiner
+ * instead lost members of whose logs it had only a part. */
+bool topics_has_met_serving_member(const struct topics *topics);
+bool topics_join_was_cut_off(const struct topics *topics);
+
 /* Accepts the files that this node has merged as current; see store/persist.h. */
 void topics_confirm_files(struct topics *topics);
 

@@ -80,6 +80,16 @@ def expect_waits_for_the_state_of_late_members(mesh):
     check_state_when_ready(mesh, new)
 
 
+def nodes_that_stop_waiting_log_why(mesh):
+    machines, seeds = Machines(mesh), [host_of(index) for index in range(3)]
+    nodes = [machines.spawn(index, seeds=seeds) for index in (1, 2)]
+    few = machines.start(5, "expect=2", "topics.wait=1s", has_files=True)
+    few.wait_log(" warn incomplete .*topics.wait")
+    mesh.wait_ready(*nodes)
+    check(any(f" seed={seeds[0]}:7311" in node.log() or " alone " in node.log() for node in nodes),
+          "the silent seed is reported")
+
+
 def an_old_file_expires_no_refreshed_value(mesh):
     machines = Machines(mesh)
     stays = machines.start(0, has_files=True)
@@ -98,5 +108,5 @@ def an_old_file_expires_no_refreshed_value(mesh):
 
 
 _partitions.enter_own_network()
-run_tests([starting_nodes_keep_waiting_for_a_silent_seed,
+run_tests([starting_nodes_keep_waiting_for_a_silent_seed, nodes_that_stop_waiting_log_why,
            expect_waits_for_the_state_of_late_members, an_old_file_expires_no_refreshed_value])
