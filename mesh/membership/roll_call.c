@@ -8,8 +8,13 @@ enum {
     /* One per period: 4.5 s by default. With up to 3.5 s until a first probe fails and 1.5 s of
      * suspicion, the loss is known within 10 s. */
     ROUNDS = 9,
-    CORRELATION = 1,     /* below the numbers of probes, so that no ACK completes one */
-    ABSENT_MIN = 2,      /* the other members confirm the loss of a single one */
+    /* Packet loss looks similar at first, and more frames on stalled links would delay refutations.
+     * It also causes so much gossip that listening for a while usually ends the roll call. */
+    LISTENING_ROUNDS = 3,
+    DIRECT_ROUNDS = 6, /* helpers are asked only after these */
+    CORRELATION = 1,   /* below the numbers of probes, so that no ACK completes one */
+    ABSENT_MIN = 2,    /* the other members confirm the loss of a single one */
+    ABSENT_SHARE = 3,  /* heavy packet loss silences a few members for that long, but not a third */
     SUSPECTED_SHARE = 8, /* with fewer than an eighth lost, enough helpers and observers remain */
 };
 
@@ -55,7 +60,7 @@ static void ping_absent(struct membership *membership)
         };
         gossip_send_plain(membership, slot, KIND_SWIM_NEWS, CORRELATION, &(struct gossip_swim){0});
         helper = next_helper(members, helper);
-        if (helper != MEMBER_NONE)
+        if (helper != MEMBER_NONE && membership->roll_call.rounds > DIRECT_ROUNDS)
             gossip_send_plain(membership, helper, KIND_SWIM_PING_REQUEST, CORRELATION, &request);
     }
 }
@@ -77,13 +82,14 @@ static void run_round(struct deadline *due)
     struct membership *membership = due->owner;
     struct roll_call *call = &membership->roll_call;
     if (!call->is_running || membership_is_leaving(membership) ||
-        count_absent(&membership->members) < ABSENT_MIN) {
+        count_absent(&membership->members) < call->absent_min) {
         call->is_running = false;
     } else if (call->rounds++ == ROUNDS) {
         suspect_absent(membership);
         call->is_running = false;
     } else {
-        ping_absent(membership);
+        if (call->rounds > LISTENING_ROUNDS)
+            ping_absent(membership);
         membership_set_deadline(membership, due, run_round,
                                 membership->context->now_ns +
                                     membership_config(membership)->period_ms * MS_NS);
@@ -105,6 +111,8 @@ void roll_call_start(struct membership *membership)
         if (peer != NULL)
             peer->is_absent = is_called;
     }
+    uint32_t share = members_live(members) / ABSENT_SHARE;
+    call->absent_min = share > ABSENT_MIN ? share : ABSENT_MIN;
     call->rounds = 0;
     call->is_running = true;
     membership_set_deadline(membership, &call->deadline, run_round, membership->context->now_ns);

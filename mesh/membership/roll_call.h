@@ -4,7 +4,7 @@
  * to help and to confirm. A few survivors would find the lost ones one by one, and ever more
  * slowly, because missing helpers count against their own health.
  *
- * A node that sees signs of such a loss pings all members in parallel. If several stay silent for
+ * A node that sees signs of such a loss pings all members in parallel. If a third stay silent for
  * nine periods, both directly and through those that respond, it suspects them with the shortest
  * timeout. An ordinary probe fails after one period, so a roll call accuses nobody that ordinary
  * probes would spare.
@@ -19,7 +19,8 @@ struct membership;
 struct roll_call {
     void (*on_absent)(struct membership *membership, uint32_t slot); /* receives the result */
     struct deadline deadline;
-    uint32_t rounds; /* of pings so far */
+    uint32_t rounds;     /* of pings so far */
+    uint32_t absent_min; /* with fewer silent members, it ends without a result */
     bool is_running;
 };
 
