@@ -99,8 +99,9 @@ static bool may_dial_more(const struct membership *membership, uint32_t seed)
            dialing < (is_searching ? JOIN_OUT_MAX / 4 * 3 : MESH_ADDRESSES_PER_SEED_MAX);
 }
 
-/* Dials the addresses at the positions from `first` to before `end` that lead to no member. */
-static void dial_addresses(struct membership *membership, uint32_t number, struct span addresses,
+/* Dials the addresses at the positions from `first` to before `end` that lead to no member.
+ * Returns false if some must wait for a later lookup. */
+static bool dial_addresses(struct membership *membership, uint32_t number, struct span addresses,
                            uint32_t first, uint32_t end)
 {
     struct seed *seed = &membership->seeds.list[number];
@@ -111,10 +112,11 @@ static void dial_addresses(struct membership *membership, uint32_t number, struc
         seed->is_complete = false;
         text_copy(membership->seed_wait.silent, sizeof membership->seed_wait.silent, address);
         if (!may_dial_more(membership, number))
-            return;
+            return false;
         discovery_dial_start(membership, address, number);
         seed->next = at + 1;
     }
+    return true;
 }
 
 void discovery_seeds_resolved(struct membership *membership, uint32_t number, struct span addresses)
@@ -131,8 +133,11 @@ void discovery_seeds_resolved(struct membership *membership, uint32_t number, st
         if (!span_equal(address, span_text(membership->context->config->gossip_address)))
             seed->listed[seed->others++] = envelope_mesh_name_hash(address);
     }
-    dial_addresses(membership, number, addresses, next, UINT32_MAX);
-    dial_addresses(membership, number, addresses, 0, next);
+    if (dial_addresses(membership, number, addresses, next, UINT32_MAX))
+        seed->has_tried_all = seed->has_tried_all || addresses.bytes > 0;
+    else if (!seed->has_tried_all)
+        membership->seeds.untried_ns = membership->context->now_ns;
+    (void)dial_addresses(membership, number, addresses, 0, next);
     seed_wait_update(membership);
 }
 
@@ -286,6 +291,8 @@ void discovery_heal_partition(struct membership *membership)
 
 enum { LISTEN_MS = 3 * SEED_REDIAL_MS, ALONE_MS = 3000, STILL_ALONE_MS = 30000 };
 
+enum { SEARCH_MS = 60000 }; /* at most, for a first attempt at each address of a long list */
+
 static void notice_alone(struct membership *membership, enum mesh_notice_code code)
 {
     const uint64_t values[4] = {membership->context->config->seeds};
@@ -358,7 +365,9 @@ static void alone_check(struct membership *membership)
 {
     struct join *join = &membership->join;
     uint64_t now_ns = membership->context->now_ns;
-    if (now_ns - join->started_ns < ALONE_MS * MS_NS)
+    uint64_t untried_ns = membership->seeds.untried_ns;
+    bool is_searching = untried_ns != 0 && now_ns - join->started_ns < SEARCH_MS * MS_NS;
+    if (now_ns - (is_searching ? untried_ns : join->started_ns) < ALONE_MS * MS_NS)
         return;
     seed_wait_establish(&membership->seed_wait);
     if (!join->has_joined)

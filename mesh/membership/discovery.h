@@ -30,15 +30,17 @@ struct seed {
     struct seed_address addresses[MESH_ADDRESSES_PER_SEED_MAX];
     uint64_t listed[MESH_ADDRESSES_PER_SEED_MAX]; /* hashes of the `others` */
     uint32_t addresses_count;
-    uint32_t next;    /* position in a lookup's result at which dialing continues */
-    uint32_t others;  /* the first addresses of the last lookup, excluding this node's */
-    bool is_resolved; /* at least once */
-    bool is_complete; /* each of its addresses is that of a live member or of this node */
+    uint32_t next;      /* position in a lookup's result at which dialing continues */
+    uint32_t others;    /* the first addresses of the last lookup, excluding this node's */
+    bool is_resolved;   /* at least once */
+    bool has_tried_all; /* dialing has reached the end of a lookup's result */
+    bool is_complete;   /* each of its addresses is that of a live member or of this node */
 };
 
 struct seeds {
     struct seed list[MESH_SEEDS_MAX];
     uint32_t next;         /* round-robin position */
+    uint64_t untried_ns;   /* when a seed last had addresses that were never dialed; 0: never */
     uint64_t refreshed_ns; /* when complete seeds were last resolved again */
     struct deadline deadline;
     bool is_due; /* the deadline is set */

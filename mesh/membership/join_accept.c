@@ -107,7 +107,9 @@ void join_accept_refuse(struct membership *membership, const struct join_origin 
     };
     (void)outbox_reply(membership->context->outbox, CHANNEL_GOSSIP, origin->connection, &envelope,
                        &message); /* dropped under load; the joiner retries */
-    if (!log_limiter_admit(&membership->log_limiter,
+    /* Members redial a seed as soon as it leaves, which is no reason for a warning. */
+    if (code == ERROR_LEAVING ||
+        !log_limiter_admit(&membership->log_limiter,
                            membership_refusal_source(origin->name, (unsigned)code),
                            membership->context->now_ns))
         return;

@@ -23,7 +23,9 @@ def every_address_of_a_name_gets_its_turn(mesh):
     machines.silence(*gone)
     live = machines.start(199)
     machines.resolve_to([*gone, live.host])
-    mesh.wait_agreed(machines.start(0, seeds=[NAME]), live)
+    new = machines.start(0, seeds=[NAME])
+    check(" alone " not in new.log(), "the node tries every address before it serves")
+    mesh.wait_agreed(new, live)
 
 
 def a_reused_address_does_not_merge_two_clusters(mesh):
