@@ -199,6 +199,7 @@ struct persist {
     uint64_t written_term; /* the file's highest term now */
     bool is_in_progress;   /* a batch of several blocks is being written */
     bool was_outdated;     /* the file was discarded */
+    bool is_unrelated;     /* the cluster never had the file's data, and so cannot outdate it */
     bool is_confirmed;     /* files are no longer provisional */
     uint64_t forgotten;    /* the highest term of an expired tombstone */
 };

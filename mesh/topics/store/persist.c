@@ -208,6 +208,25 @@ static void rewind_dead_logs(struct topics *topics)
     }
 }
 
+static bool is_own_file_older(const struct topics *topics, uint64_t forgotten)
+{
+    return topics->persist.writer != 0 && topics->persist.term < forgotten;
+}
+
+bool persist_can_decide(const struct topics *topics, uint64_t forgotten)
+{
+    return !is_own_file_older(topics, forgotten) || topics->sequencers.is_open ||
+           replica_set_are_synced(&topics->replicas);
+}
+
+/* A node that started with an empty disk while the cluster was down counts terms of its own. It
+ * has begun the file's age a second time, and has none of the file's entries. */
+static bool is_cluster_unrelated(struct topics *topics)
+{
+    const struct log_writer *file = log_writers_find(topics, topics->persist.writer);
+    return topics->sequencers.is_age_reused && file != NULL && file->elsewhere == 0;
+}
+
 bool persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
 {
     struct persist *persist = &topics->persist;
@@ -215,9 +234,14 @@ bool persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
     uint64_t entries[4] = {0};
     if (forgotten > persist->forgotten)
         persist->forgotten = forgotten;
-    if (persist->is_confirmed && topics->sequencers.is_open)
+    if (persist->is_unrelated || (persist->is_confirmed && topics->sequencers.is_open))
         return false;
-    bool is_own_stale = persist->writer != 0 && persist->term < forgotten;
+    bool is_own_stale = is_own_file_older(topics, forgotten);
+    if (is_own_stale && is_cluster_unrelated(topics)) {
+        persist->is_unrelated = true;
+        (void)log_writers_confirm_files(topics); /* the next sweep adopts them */
+        return false;
+    }
     bool has_discarded = is_own_stale;
     for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
         bool is_stale = log_writer->instance == persist->writer

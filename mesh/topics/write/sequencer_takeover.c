@@ -384,6 +384,8 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
     struct log_writer *log_writer = log_writers_find(topics, peer);
     if (log_writer == NULL || !log_writer->is_live || log_writer->replica.have < fields.head)
         return ERROR_OK; /* the peer retries */
+    if (!persist_can_decide(topics, fields.forgotten))
+        return ERROR_OK;
     topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max);
     if (persist_discard_if_stale(topics, fields.forgotten) || /* before reporting the file's head */
         must_collect_file(topics, log_writer, fields.term))
@@ -456,6 +458,10 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
     if (log_writer->replica.have == 0 && is_among_starting_nodes(&topics->sequencers) &&
         fields.is_provisional && fields.term == 0)
         return ERROR_OK; /* it is queried again */
+    if (!persist_can_decide(topics, fields.forgotten)) {
+        topics->sequencers.has_newcomers = true; /* in case this collection times out */
+        return ERROR_OK;
+    }
     log_writer->collect = COLLECT_ANSWERED;
     log_writer->may_lack_grants = false; /* it has read GRANTS_SUSPEND, which was sent earlier */
     topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max);

@@ -189,3 +189,25 @@ Test(persist, the_expiry_of_an_old_version_spares_an_appended_one)
     expire_behind_cut((struct topic_set){.ttl_ms = 60000},
                       (struct topic_set){.mode = TOPIC_SET_APPEND}, "oldnew");
 }
+
+Test(persist, a_cluster_that_never_had_the_file_does_not_outdate_it)
+{
+    char value[64];
+    cluster_start(0);
+    pubsub_set(cluster_open(0, NULL, NULL), "stays", "1");
+    size_t bytes = save_all(0);
+    cluster_end();
+    keep_topics();
+    cluster_nodes[0].config.random_seed[0] = 99; /* another instance, with an empty disk */
+    cluster_start(0);
+    uint32_t client = cluster_open(0, NULL, NULL);
+    pubsub_set(client, "gone", "1");
+    cr_assert_eq(pubsub_remove(client, "gone").count, 1);
+    cluster_disconnect(client);
+    for (int hour = 0; hour < 25; hour++)
+        cluster_wait_ms(3600 * 1000);
+    start_with(1, span_of(room, bytes));
+    cluster_wait_ms(5000);
+    cr_assert_not(cluster_heard(1, NOTICE_TOPICS_OUTDATED));
+    cr_assert_eq(pubsub_fetch(cluster_open(0, NULL, NULL), "stays", value), 1);
+}
