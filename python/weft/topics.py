@@ -712,11 +712,12 @@ class Topics:
         """All topics that there are have come: the others are gone."""
         if not self._is_comparing or channel is not self._session.here:
             return
-        subscriptions = self._all()
-        if not all(each.standing.is_answered for each in subscriptions):
+        # Answers come in order, so searching from the newest takes constant time during a burst.
+        if not all(each.standing.is_answered
+                   for sharing in reversed(self._subscriptions.values()) for each in sharing):
             return  # it comes again behind the others
         self._is_comparing = self._has_moved = False
-        for subscription in subscriptions:
+        for subscription in self._all():
             gone, subscription.unseen = subscription.unseen or (), None
             for path in gone:
                 subscription.put(Update(path, ended=Ended.REMOVED), 0,
