@@ -224,8 +224,14 @@ class Requests:
 
     async def _unregister(self, key: tuple[int, str]) -> None:
         self._stopping[key] = entry = self._handlers.pop(key)
+        session, former = self._session, None
+        if session.former is not None:  # during a move, the old node routes to the handler too
+            former = session.send(Kind.UNREGISTER, entry[1].fields, b"", session.options.timeout,
+                                  True, session.former)[1]
         try:
-            await self._session.standings.end(entry[1])
+            await session.standings.end(entry[1])
+            if former is not None:
+                await former
         finally:
             if self._stopping.get(key) is entry:
                 del self._stopping[key]

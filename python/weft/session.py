@@ -163,13 +163,13 @@ class Session:
         """Whether two nodes may send messages, now or soon."""
         return self._move is not None or self.former is not None
 
-    def send(self, kind: int, fields: bytes, body: bytes, timeout: float, is_exempt: bool = False
-             ) -> tuple[int, asyncio.Future[Message]]:
-        """Sends a call over the current channel. Returns its correlation and its answer.
+    def send(self, kind: int, fields: bytes, body: bytes, timeout: float, is_exempt: bool = False,
+             channel: Channel | None = None) -> tuple[int, asyncio.Future[Message]]:
+        """Sends a call, by default on the current channel. Returns its correlation and its answer.
         is_exempt: the client's own call, which must not fail because the outbox is full"""
         if not is_exempt:
             self.check(len(fields) + len(body))
-        channel = self.here
+        channel = channel or self.here
         self._last = number = self._last + 1
         future: asyncio.Future[Message] = self.loop.create_future()
         channel.calls[number] = future, self.loop.time() + timeout + GRACE_S

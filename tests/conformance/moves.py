@@ -158,6 +158,28 @@ async def a_stopping_handler_serves_what_is_in_transit(cluster):
 
 
 @scenario
+async def a_handler_stops_during_a_move(cluster):
+    nodes = [await cluster.start() for _ in range(2)]
+    service = await cluster.service(*(node.address for node in nodes))
+    old, new = sorted(nodes, key=lambda node: node.node_name != service.node())
+    # This caller cannot move, and its request in flight keeps it on the old node.
+    stayer, other = await cluster.client(old, reconnect=0), await cluster.client(new)
+    is_held, is_done = asyncio.Event(), asyncio.Event()
+    await service.register("handle", "work")
+    await other.handle("hold", lambda _: is_held.set() or is_done.wait())
+    holding = asyncio.ensure_future(stayer.request("hold", wait=LIMIT_S))
+    await is_held.wait()
+    stopping = asyncio.create_task(cluster.stop(old))
+    await service.wait("open", 2)
+    await stayer.request("work/stop")
+    await service.wait("stopped")
+    got = await outcomes(stayer.request("work") for _ in range(20))
+    is_done.set()
+    await asyncio.gather(holding, stopping)
+    check(set(got) == {"NO_HANDLER"}, f"neither node routes to the stopped handler: {got}")
+
+
+@scenario
 async def a_write_in_doubt_ends_after_a_full_restart(cluster):
     """The service's timeout is longer than this test waits."""
     old = await cluster.start()
@@ -216,7 +238,7 @@ if __name__ == "__main__":
     run_tests([all_nodes_are_replaced_and_go_silent, a_member_that_joined_later_survives_a_crash,
                silent_addresses_do_not_delay_a_move, two_drains_overlap,
                one_name_has_several_addresses_with_tls, a_load_balancer_lags,
-               a_stopping_handler_serves_what_is_in_transit,
+               a_stopping_handler_serves_what_is_in_transit, a_handler_stops_during_a_move,
                a_write_in_doubt_ends_after_a_full_restart,
                a_client_learns_that_it_was_closed_while_away,
                a_login_that_no_handler_decides_is_repeated])

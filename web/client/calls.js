@@ -20,7 +20,8 @@ export const GRACE_MS = 2000; // a node reports a timeout itself, unless its con
  *     wasCutOff: an earlier node may have executed it
  * @typedef {import('./weft.js').CallOptions & { isRepeatable?: boolean,
  *             part?: (message: Incoming) => void, begun?: (number: number) => void,
- *             done?: (answer: Answer) => void, isResent?: boolean }} CallOptions
+ *             done?: (answer: Answer) => void, isResent?: boolean,
+ *             connection?: Connection }} CallOptions
  */
 
 /** What an aborted call is rejected with: it has the name of the signal's reason.
@@ -74,8 +75,9 @@ export class Calls {
         checkSignal(signal);
         while (isChange && this.#changes) await this.#changes;
         if (signal?.aborted) throw cancelled(signal, false);
-        const number = ++this.#last, connection = this.#here();
-        const held = this.#say({ kind, fields, body, correlation: number, flags: WANTS_ANSWER });
+        const number = ++this.#last, connection = options.connection ?? this.#here();
+        const held = this.#say({ kind, fields, body, correlation: number, flags: WANTS_ANSWER },
+            connection);
         begun?.(number);
         const dueAt = Date.now() + timeout + GRACE_MS;
         this.#timer ??= setInterval(() => this.#endLate(), 1000);

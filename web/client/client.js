@@ -47,6 +47,8 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  *     & { body?: Uint8Array }) => Promise<WireAnswer>} stand asks for something that stands until
  *     it is ended
  * @property {(kind: Kind, fields: Fields) => Promise<void>} end
+ * @property {(fields: Fields) => Promise<unknown>} unregister ends a handler; during a move at
+ *     both nodes, because the old one routes to it too
  * @property {(options?: CallOptions) => Promise<unknown>} roundTrip resolves when the node has
  *     processed all that was sent, and the client all that the node had queued
  * @property {(connection: Connection, message: import('./codec.js').Outgoing) => void} reply
@@ -129,6 +131,8 @@ export class Client {
                 this.#calls.call(kind, fields, body,
                     { timeout, signal, begun, done, isRepeatable: true }),
             end: (kind, fields) => this.#end(kind, fields),
+            unregister: fields => Promise.all([this.#session.here, this.#session.former].map(
+                connection => connection && this.#end('UNREGISTER', fields, connection))),
             roundTrip: ({ timeout, signal } = {}) =>
                 this.#calls.call('ACK', {}, undefined, { timeout, signal, isRepeatable: true }),
             reply: (connection, message) => {
@@ -421,13 +425,15 @@ export class Client {
         return this.#calls.call(kind, fields, body, { timeout, signal });
     }
 
-    /** @param {Kind} kind @param {Fields} fields */
-    async #end(kind, fields) {
+    /** @param {Kind} kind @param {Fields} fields @param {Connection} [connection] */
+    async #end(kind, fields, connection) {
         try {
             await this.#calls.call(kind, fields, undefined,
-                { isRepeatable: kind === 'UNSUBSCRIBE' });
+                { isRepeatable: kind === 'UNSUBSCRIBE', connection });
         } catch (error) {
-            if (!ENDED.has(/** @type {WeftError} */ (error).code)) throw error;
+            // A hung node has the message, and reads it if it continues.
+            const { code, mayHaveRun } = /** @type {WeftError} */ (error);
+            if (!ENDED.has(code) && !(code === 'TIMEOUT' && mayHaveRun)) throw error;
         }
     }
 

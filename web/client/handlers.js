@@ -95,7 +95,7 @@ export class Handlers {
     async #unregister(key, handler) {
         if (handler.isReady) this.#stopping.set(key, handler);
         try {
-            await this.#wire.end('UNREGISTER', handler.fields);
+            await this.#wire.unregister(handler.fields);
         } finally {
             if (this.#stopping.get(key) === handler) this.#stopping.delete(key);
         }

@@ -116,6 +116,11 @@ export class Session {
         return this.#isDraining || this.#former !== null;
     }
 
+    /** The connection to the node that the session has just left, while that still works. */
+    get former() {
+        return this.#former;
+    }
+
     /** Sends a message now, or once the session is open again. All that is said in one turn of the
      *  event loop leaves in one frame. @param {Outgoing} message
      *  @param {Connection} [connection] without effect if that one has ended */

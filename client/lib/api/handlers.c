@@ -108,13 +108,21 @@ static void remove_handler(struct handlers *handlers, uint32_t at)
             (handlers->count - at) * sizeof *handlers->items);
 }
 
+static bool send_registration(struct weft_client *client, enum kind kind, struct handler *handler);
+
+static bool stop_at_current(struct weft_client *client, struct handler *handler)
+{
+    handler->is_at_former = false;
+    return !client_is_in_session(client) || send_registration(client, KIND_UNREGISTER, handler);
+}
+
 /* Handles the reply to REGISTER or UNREGISTER. */
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
     struct weft_client *client = slot->client;
     struct handler *handler = handler_numbered(&client->handlers, slot->of.handler);
     slot_table_release(&client->slots, slot);
-    if (handler == NULL)
+    if (handler == NULL || (handler->is_at_former && stop_at_current(client, handler)))
         return;
     if (handler->is_stopping) { /* an error means that the node did not have it */
         const struct handler stopped = *handler;
@@ -143,8 +151,9 @@ static bool send_registration(struct weft_client *client, enum kind kind, struct
     };
     bool is_new = kind == KIND_REGISTER;
     struct span data = span_of(handler->data.bytes, is_new ? handler->data.length : 0);
-    struct slot *slot = calls_send_untimed(client, SLOT_REGISTRATION, on_reply, kind,
-                                           &registration_schema, &registration, data);
+    enum slot_route route = handler->is_at_former ? SLOT_FORMER : SLOT_CURRENT;
+    struct slot *slot = calls_send_untimed_on(client, route, SLOT_REGISTRATION, on_reply, kind,
+                                              &registration_schema, &registration, data);
     if (slot != NULL)
         slot->of.handler = handler->number;
     return slot != NULL;
@@ -156,6 +165,14 @@ void handlers_register_all(struct weft_client *client)
         struct handler *handler = &client->handlers.items[i];
         (void)send_registration(client, handler->is_stopping ? KIND_UNREGISTER : KIND_REGISTER,
                                 handler);
+    }
+}
+
+void handlers_on_former_end(struct weft_client *client)
+{
+    for (uint32_t i = 0; i < client->handlers.count; i++) {
+        if (client->handlers.items[i].is_at_former)
+            (void)stop_at_current(client, &client->handlers.items[i]);
     }
 }
 
@@ -330,8 +347,7 @@ enum weft_error handlers_remove(struct weft_client *client, enum handler_kind ki
     if (!is_found)
         return last_error_set(client, WEFT_INVALID_ARGUMENT, "there is no handler at '%.100s'",
                               path);
-    if (client_is_in_session(client) &&
-        !send_registration(client, KIND_UNREGISTER, &client->handlers.items[at]))
+    if (!stop_at_current(client, &client->handlers.items[at]))
         return WEFT_LIMIT_REACHED;
     remove_handler(&client->handlers, at);
     return WEFT_OK;
@@ -353,6 +369,7 @@ enum weft_error weft_stop_handler(struct weft_client *client, enum weft_handler_
     struct handler handler = client->handlers.items[at];
     handler.number = ++client->handlers.last_number; /* a reply to REGISTER no longer finds it */
     handler.is_stopping = true;
+    handler.is_at_former = client->migration != NULL && client->migration->scout == NULL;
     handler.registered = stopped;
     if (client_is_in_session(client) && !send_registration(client, KIND_UNREGISTER, &handler))
         return WEFT_LIMIT_REACHED;

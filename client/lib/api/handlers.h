@@ -35,8 +35,9 @@ struct handler {
     } of;
     weft_registered_fn *registered;
     void *user;
-    bool is_stopping; /* it serves until UNREGISTER is answered; `registered` reports that */
-    bool is_answered; /* the current node has answered the registration */
+    bool is_stopping;  /* it serves until UNREGISTER is answered; `registered` reports that */
+    bool is_at_former; /* during a move, it stops at the former node first */
+    bool is_answered;  /* the current node has answered the registration */
     enum weft_error answer;
 };
 
@@ -73,6 +74,9 @@ const struct handler *handlers_find(const struct handlers *handlers, enum handle
 
 /* Registers all handlers at a new node. */
 void handlers_register_all(struct weft_client *client);
+
+/* Continues to stop handlers at the current node, after the former one has gone. */
+void handlers_on_former_end(struct weft_client *client);
 
 /* Handles an UNREGISTER of the node: the session may no longer serve that path. */
 void handlers_on_unregister(struct weft_client *client, const struct message *message);

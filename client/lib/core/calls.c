@@ -152,11 +152,21 @@ struct slot *calls_send_untimed(struct weft_client *client, enum slot_kind slot_
                                 slot_reply_fn *on_reply, enum kind kind,
                                 const struct schema *schema, const void *fields, struct span body)
 {
+    return calls_send_untimed_on(client, SLOT_CURRENT, slot_kind, on_reply, kind, schema, fields,
+                                 body);
+}
+
+struct slot *calls_send_untimed_on(struct weft_client *client, enum slot_route route,
+                                   enum slot_kind slot_kind, slot_reply_fn *on_reply,
+                                   enum kind kind, const struct schema *schema, const void *fields,
+                                   struct span body)
+{
     struct slot *slot =
         slot_table_acquire(&client->slots, &client->context->timers, client, slot_kind, on_reply);
     if (slot == NULL)
         return NULL;
-    if (!send_buffer_put(&client->connection.buffer, schema, fields, (uint8_t)kind,
+    slot->route = route;
+    if (!send_buffer_put(&client_connection(client, route)->buffer, schema, fields, (uint8_t)kind,
                          slot_table_number(slot), body)) {
         slot_table_release(&client->slots, slot);
         return NULL;

@@ -38,6 +38,12 @@ struct slot *calls_send_untimed(struct weft_client *client, enum slot_kind slot_
                                 slot_reply_fn *on_reply, enum kind kind,
                                 const struct schema *schema, const void *fields, struct span body);
 
+/* Does the same on the connection that the route names. */
+struct slot *calls_send_untimed_on(struct weft_client *client, enum slot_route route,
+                                   enum slot_kind slot_kind, slot_reply_fn *on_reply,
+                                   enum kind kind, const struct schema *schema, const void *fields,
+                                   struct span body);
+
 /* Sends a REQUEST. The caller sets the target in `fields`, and slot_kind, on_reply and user in
  * `call`. Returns the errors of weft_request. */
 enum weft_error calls_request(struct weft_client *client, const char *path,

@@ -416,6 +416,7 @@ void migration_end_former(struct weft_client *client)
     bool must_move_again = client->migration->must_move_again;
     send_buffer_append(&client->connection.buffer, &client->migration->held);
     migration_clear(client);
+    handlers_on_former_end(client);
     bases_clear(&client->deltas.former);
     reactor_make_ready(client->context, client);
     inbox_release(client);
