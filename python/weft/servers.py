@@ -96,7 +96,7 @@ class Servers:
         self.host = ""  # the IP address of the last session
         self._home = ""  # its server, if the session is to resume there
         self._nodes: set[str] = set()  # given servers that were advertised at some time
-        self._has_many_hosts = False  # the last name had several addresses
+        self._hosts: list[str] = []  # of the name that was resolved last
         self._pause_max = PAUSE_MAX_S
         self._rounds = 0
         self._is_return = False
@@ -138,12 +138,13 @@ class Servers:
         self._pause_min = pause
 
     def has_others(self) -> bool:
-        """Whether there is a server besides the current one, which is among those it named."""
-        return len(self.given) > 1 or len(self.told) > 1
+        """Whether another node is known. An IPv4 and an IPv6 address may be those of one node."""
+        v6 = sum(":" in host for host in self._hosts)
+        return max(len(self.given), len(self.told), v6, len(self._hosts) - v6) > 1
 
     def has_choice(self) -> bool:
         """Whether there is more than one address to dial."""
-        return self._has_many_hosts or len({*self.given, *self.told}) > 1
+        return len(self._hosts) > 1 or len({*self.given, *self.told}) > 1
 
     def is_home(self, server: str, host: str) -> bool:
         """Whether this is the first attempt to resume at the session's node, or its lookup."""
@@ -151,7 +152,7 @@ class Servers:
 
     def sort(self, hosts: list[str]) -> list[str]:
         """Orders the addresses of a name as a round orders the servers."""
-        self._has_many_hosts = len(hosts) > 1
+        self._hosts = hosts
         if not self.host:
             return hosts
         return sorted(random.sample(hosts, len(hosts)), key=lambda host: host == self.host,

@@ -82,6 +82,21 @@ async def a_member_that_joined_later_survives_a_crash(cluster):
 
 
 @scenario
+async def a_hung_node_is_left_for_another_of_its_name(cluster):
+    """A C or Python client that knew no other node would wait longer than this test does."""
+    if not in_own_network(a_hung_node_is_left_for_another_of_its_name):
+        return
+    name = Name(cluster)
+    for _ in range(2):
+        await name.start()
+    service = await cluster.service("ws://weft.test:8310")
+    hung = cluster.nodes[service.node()]
+    hung.signal(signal.SIGSTOP)
+    await service.wait("open", 2)
+    hung.kill()
+
+
+@scenario
 async def silent_addresses_do_not_delay_a_move(cluster):
     """One after the other, two of them would take longer than a draining node waits."""
     nodes = [await cluster.start() for _ in range(2)]
@@ -236,6 +251,7 @@ async def a_login_that_no_handler_decides_is_repeated(cluster):
 
 if __name__ == "__main__":
     run_tests([all_nodes_are_replaced_and_go_silent, a_member_that_joined_later_survives_a_crash,
+               a_hung_node_is_left_for_another_of_its_name,
                silent_addresses_do_not_delay_a_move, two_drains_overlap,
                one_name_has_several_addresses_with_tls, a_load_balancer_lags,
                a_stopping_handler_serves_what_is_in_transit, a_handler_stops_during_a_move,

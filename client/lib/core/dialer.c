@@ -350,6 +350,10 @@ bool dialer_on_resolved(struct weft_client *client)
                            servers_current(&client->servers), answer.reason);
         return false;
     }
+    uint32_t v6 = 0;
+    for (uint32_t i = 0; i < answer.count; i++)
+        v6 += answer.addresses[i][0] == '[';
+    client->dialer.current.names_others = v6 > 1 || answer.count - v6 > 1;
     client->dialer.current.first = choose_first(client, &answer);
     return connect_to_next(client, &answer);
 }

@@ -18,6 +18,7 @@ struct dial_attempt {
     uint32_t first;     /* index of the address that is tried first */
     uint32_t tried;     /* how many addresses have failed */
     uint32_t addresses; /* of the name */
+    bool names_others;  /* it has several of one family; an IPv4 and an IPv6 may be one node */
     uint32_t timeout_ms;
     uint64_t deadline_ns;
     char host[RESOLVER_ADDRESS_BYTES]; /* the IP address being dialled if the server has a name */

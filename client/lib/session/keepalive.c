@@ -13,8 +13,9 @@
 static uint64_t idle_timeout_ns(const struct weft_client *client)
 {
     uint32_t timeout_ms = client->options.silence_ms;
+    bool has_others = client->servers.count > 1 || client->dialer.current.names_others;
     if (timeout_ms == 0)
-        timeout_ms = client->servers.count > 1 ? KEEPALIVE_IDLE_MS : KEEPALIVE_ALONE_MS;
+        timeout_ms = has_others ? KEEPALIVE_IDLE_MS : KEEPALIVE_ALONE_MS;
     return client_ms_to_ns(timeout_ms);
 }
 
