@@ -132,12 +132,12 @@ struct send_queue {
     /* For outbox.c: */
     uint64_t last_frame_pull; /* the pull in which it last gave a frame */
     struct chain urgent;      /* like chain, for urgent messages */
-    uint32_t urgent_messages;
     size_t urgent_bytes;
+    uint32_t urgent_messages;
+    uint32_t copied_messages;     /* oldest waiting ones that no longer refer to the input */
+    struct chain_cursor uncopied; /* after those */
     struct chain chain;           /* of records; see entry.h */
     struct chain_cursor waiting;  /* after the held ones */
-    uint32_t copied_messages;     /* the oldest that no longer refer to the input */
-    struct chain_cursor uncopied; /* after those */
     /* For conflation.c: */
     uint32_t ending_updates;   /* waiting updates with policy `unsubscribe` */
     bool has_off;              /* an update that never merges came since it was empty */

@@ -125,10 +125,10 @@ static struct recent_selector *get_recent(struct missing_topics *missing, struct
     struct hashmap_key key = hashmap_key_of_bytes(&missing->by_selector, selector);
     uint32_t slot = hashmap_get(&missing->by_selector, key);
     struct recent_selector *recent = slot == HASHMAP_NONE ? NULL : &missing->recent[slot];
-    *is_new = recent == NULL || !span_equal(span_of(recent->text, recent->bytes), selector);
+    *is_new = slot == HASHMAP_NONE || !span_equal(span_of(recent->text, recent->bytes), selector);
     if (!*is_new)
         return recent;
-    if (recent == NULL) {
+    if (slot == HASHMAP_NONE) {
         slot = missing->next;
         missing->next = slot + 1 == MISSING_MAX ? 0 : slot + 1;
         recent = &missing->recent[slot];
