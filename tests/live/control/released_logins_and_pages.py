@@ -20,11 +20,15 @@ def a_handler_is_lost_with_an_old_node(mesh, release):
 
     async def run():
         await start_gate(lost)
+        # Early releases confirm a registration before other nodes have it.
+        mesh.wait_agreed(new, lost, old)
+        check(await login(new, "eve") == "denied", "the new node knows the handler")
         lost.kill()
         mesh.wait_members(new, {"a": "alive", "b": "dead", "c": "alive"})
         check(await login(new, "eve") == "later", "the step still counts")
         mesh.wait_agreed(new, old)
         async with await start_gate(new):
+            mesh.wait_agreed(new, old)
             check(await login(old, "eve") == "denied", "the old node uses the new registration")
             check(await login(old, "admin") == "allowed", "and gets its decisions")
     asyncio.run(run())
