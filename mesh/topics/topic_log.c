@@ -126,7 +126,7 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
     if (schema_decode(&log_entries_schema, message->fields, &entries) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
     struct replica *replica = replica_set_find(&topics->replicas, entries.writer);
-    if (entries.head == 0 && replica != NULL && replica->witness == peer &&
+    if (entries.head == 0 && replica != NULL && replica->source == peer &&
         replica->correlation == message->correlation)
         sequencer_takeover_log_withdrawn(topics, log_writers_of(replica));
     enum replica_verdict verdict = replica_check_entries(
@@ -242,7 +242,8 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
         count(topics->context, COUNTER_log_rejected);
         return is_valid ? ERROR_OK : ERROR_INVALID_MESSAGE;
     }
-    sequencer_takeover_chunk_received(topics, log_writer);
+    if (!snapshot.is_last)
+        sequencer_takeover_chunk_received(topics, log_writer);
     record_receipts(topics, log_writer, receipts, &after);
     receipts_note_gap(topics, snapshot.horizon_ms);
     replica_chunk_applied(replica, &topics->log, &snapshot, set_cursor(log_writer, after));

@@ -32,6 +32,8 @@ static void on_notice(void *state, struct world *world, uint32_t node,
     /* A member that died, joined or came back is met anew, and so is the link to it. */
     bool is_over =
         notice->code == NOTICE_LINK_RESTORED ||
+        (notice->code == NOTICE_MEMBER &&
+         span_equal(notice->texts[2], span_text("new instance"))) ||
         (notice->code == NOTICE_MEMBER && views_state(notice->texts[1]) != VIEW_SUSPECT &&
          !span_equal(notice->texts[2], span_text("refuted")));
     if (!has_failed && !is_over)

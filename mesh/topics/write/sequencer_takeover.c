@@ -188,7 +188,9 @@ void sequencer_takeover_head_received(struct topics *topics, struct log_writer *
 void sequencer_takeover_log_withdrawn(struct topics *topics, struct log_writer *dead)
 {
     struct log_writer *member;
-    if (dead->is_live || dead->lost_era != 0 || dead->wanted <= dead->replica.have)
+    /* A peer that still considers the writer alive may withhold its log, but has not freed it. */
+    bool may_return = dead->lost_era != 0 && dead->lost_ns != 0;
+    if (dead->is_live || may_return || dead->wanted <= dead->replica.have)
         return;
     dead->wanted = 0;
     replica_unfollow(&dead->replica, &topics->log);
