@@ -283,7 +283,8 @@ static bool fetch_pages(struct ctl *ctl, struct listing *listing)
                 weft_node(ctl->client), weft_error_name(page->error),
                 page->error == WEFT_VERSION_MISMATCH ? "; connect to a node of 0.5.0 or later"
                                                      : "");
-            mark_partial(listing);
+            if (page->error != WEFT_VERSION_MISMATCH) /* scripts expect 0 from such a node */
+                mark_partial(listing);
             break;
         }
         if (fetched == 0)

@@ -19,9 +19,8 @@ def open_sessions(mesh, nodes, each):
     return total
 
 
-def list_with_ctl(mesh, node, *words, code=0):
-    out, _ = mesh.ctl(node, "-o", "jsonl", "session", "ls", "-f", FILTER, "--keys", "pad", *words,
-                      code=code)
+def list_with_ctl(mesh, node, *words):
+    out, _ = mesh.ctl(node, "-o", "jsonl", "session", "ls", "-f", FILTER, "--keys", "pad", *words)
     return [json.loads(line)["id"] for line in out.splitlines()]
 
 

@@ -52,7 +52,8 @@ def pages_include_the_sessions_of_old_nodes(mesh, release):
     check(len(ids) == len(set(ids)) == total, f"{total} sessions, not {len(ids)}")
     check(list_with_python(new, 37) == ids, "in small pages")
     if not release.is_at_least("0.5.0"):
-        check(0 < len(list_with_ctl(mesh, old, code=4)) < total, "truncation is reported")
+        out, note = mesh.ctl(old, "-o", "jsonl", "session", "ls", "--keys", "pad")
+        check(0 < out.count("\n") < total and "LIMIT_REACHED" in note, "truncation is reported")
     check_no_strikes(mesh, new, old)
 
 
