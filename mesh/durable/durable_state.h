@@ -239,6 +239,7 @@ struct durable {
     struct named **by_slot;   /* hosted ones, by their session's slot */
     struct list awake;
     uint32_t unreplicated;
+    uint32_t contested; /* hosted ones whose name another node has too */
 
     struct {
         uint64_t number, ns; /* of the name whose number was furthest ahead when it came */

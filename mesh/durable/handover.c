@@ -206,6 +206,17 @@ static void review_released(struct durable *durable, struct named *named)
         durable_arm(durable, &named->timer, now_ns + 100 * MS_NS);
 }
 
+/* Returns when to review a contested session again. After a pause, all of a node's sessions are
+ * contested at once, and polling each of them every few milliseconds would leave no time for the
+ * merges that they wait for. So all together are polled about 16,000 times a second at most. */
+static uint64_t next_review_ns(const struct durable *durable, const struct named *named)
+{
+    enum { BATCH = 64, BATCH_MS = 4, DELAY_MS_MAX = 2000 };
+    uint64_t delay_ms = (uint64_t)(durable->contested / BATCH) * BATCH_MS;
+    return durable_poll_ns(durable, named->host.contested_ns) +
+           (delay_ms < DELAY_MS_MAX ? delay_ms : DELAY_MS_MAX) * MS_NS;
+}
+
 enum handover_verdict handover_review(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -219,12 +230,14 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         review_released(durable, named);
         return HANDOVER_WAITS;
     }
+    durable->contested -= host->contested_ns != 0;
     if (holders.live.instance == 0 && !holders.has_pending && host->transfer.instance == 0)
         host->contested_ns = 0;
     else if (host->contested_ns == 0)
         host->contested_ns = now_ns;
+    durable->contested += host->contested_ns != 0;
     if (host->contested_ns != 0)
-        durable_arm(durable, &named->timer, durable_poll_ns(durable, host->contested_ns));
+        durable_arm(durable, &named->timer, next_review_ns(durable, named));
     if (host->transfer.instance != 0 && awaits_release(durable, named, winner))
         return HANDOVER_WAITS;
     if (winner != NULL) {

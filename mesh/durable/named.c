@@ -138,6 +138,7 @@ static void clear_hosted(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     host->is_stored = false;
+    durable->contested -= host->contested_ns != 0;
     named_update_gauge(durable, named);
     durable->env.context->counters[COUNTER_sessions_offline] -= !host->is_connected;
     set_dirty(named, NULL);
