@@ -20,8 +20,10 @@ void command_coverage_report(const struct commands *commands, const struct comma
         return;
     result->arrivals = moves->arrivals;
     result->gaps |= named_control_gaps(commands->durable);
-    /* This node may hold replicas of a member whose loss only the coordinator knows so far. */
-    if (command->members != command_coverage_members(commands))
+    /* This node may hold replicas of a member whose loss only the coordinator knows so far.
+     * Views also differ during every join, which must not hold up a listing. */
+    if (command->members != command_coverage_members(commands) &&
+        (command->verb != COMMAND_LIST_SESSIONS || named_control_may_adopt(commands->durable)))
         result->gaps |= RESULT_GAP_SETTLING;
     if (command->arrived_after == 0 && moves->departed_ns != 0)
         result->departed_ms = (commands->env.context->now_ns - moves->departed_ns) / MS_NS + 1;

@@ -30,6 +30,11 @@ uint8_t named_control_gaps(const struct durable *durable)
     return durable->sync.lacks_members ? RESULT_GAP_STRANDED : RESULT_GAP_SETTLING;
 }
 
+bool named_control_may_adopt(const struct durable *durable)
+{
+    return peer_stream_is_busy(durable);
+}
+
 const uint8_t *named_control_proof(const struct durable *durable, const struct session *session)
 {
     const struct named *named = durable->by_slot[session->slot];

@@ -12,6 +12,9 @@ bool named_control_is_moving(const struct durable *durable, const struct session
 /* Returns bits of enum result_gap for the sessions that await adoption here, or soon elsewhere. */
 uint8_t named_control_gaps(const struct durable *durable);
 
+/* Returns whether this node has replicas from a member that is suspected or unreachable. */
+bool named_control_may_adopt(const struct durable *durable);
+
 /* Returns the proof for a session's tombstone (tombstones.h); NULL if no client can resume it. */
 const uint8_t *named_control_proof(const struct durable *durable, const struct session *session);
 

@@ -209,8 +209,7 @@ static void seal_chunks(struct durable *durable, struct durable_peer *peer)
         peer->out.unsent = peer->out.unsent->next;
 }
 
-/* Returns whether replicas here may become orphans soon, or are orphans that nobody hosts. */
-static bool is_busy(const struct durable *durable)
+bool peer_stream_is_busy(const struct durable *durable)
 {
     const struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
@@ -242,7 +241,7 @@ static void send_acknowledgment(struct durable *durable, struct durable_peer *pe
         .has_gap = peer->in.has_gap,
         .is_broken = peer->in.is_broken,
         .is_full = peer->in.is_full,
-        .is_busy = answers && is_busy(durable),
+        .is_busy = answers && peer_stream_is_busy(durable),
         .is_established = answers && is_established(durable),
     };
     const struct outgoing message = {

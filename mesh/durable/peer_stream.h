@@ -41,6 +41,9 @@ void peer_stream_rewind(struct durable *durable, struct durable_peer *peer);
 
 bool peer_stream_has_timed_out(const struct durable *durable, const struct durable_peer *peer);
 
+/* Returns whether replicas here may become orphans soon, or are orphans that nobody hosts. */
+bool peer_stream_is_busy(const struct durable *durable);
+
 /* Sends the chunks, pings and acknowledgments that are due. */
 void peer_stream_flush(struct durable *durable);
 
