@@ -342,6 +342,8 @@ bool links_up(struct links *links, uint32_t number, enum channel channel)
     if (link == NULL)
         return false;
     *up_of(link, channel) = true;
+    if (channel == CHANNEL_FORWARD)
+        link->forward_up_ns = links->context->now_ns;
     queue_of(link, channel)->envelope.sequence = 0;
     send_queue_unblock(queue_of(link, channel));
     count(links->context, COUNTER_links_up);
@@ -363,6 +365,12 @@ bool links_lost(struct links *links, uint32_t number, enum channel channel)
 
 bool links_redial(struct links *links, struct link *link, enum channel channel)
 {
+    /* A connection that was just made is not the one that fell silent, and the answers to all that
+     * was queued for it are about to arrive. */
+    enum { FRESH_MS = 100 };
+    if (channel == CHANNEL_FORWARD &&
+        links->context->now_ns - link->forward_up_ns < FRESH_MS * MS_NS)
+        return false;
     if (!*up_of(link, channel) || !links_lost(links, link->number, channel))
         return false;
     channel_disconnect(links, link, channel);

@@ -26,6 +26,7 @@ struct link {
     uint32_t redial_ms;             /* as in MESH_OPEN_LINK, for the gossip channel */
     bool gossip_open, forward_open; /* MESH_OPEN_LINK was sent */
     bool gossip_up, forward_up;     /* the daemon has connected */
+    uint64_t forward_up_ns;         /* when the forward channel last connected */
     char gossip_address[LINK_ADDRESS_BYTES], forward_address[LINK_ADDRESS_BYTES];
     char name[NAME_BYTES_MAX + 1];       /* of the node; empty: not known yet */
     struct send_queue gossip, forward;   /* blocked while the channel is down or full */

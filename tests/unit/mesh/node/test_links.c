@@ -127,6 +127,8 @@ Test(links, that_carry_nothing_are_dialled_anew_and_forward_is_kept)
     cr_assert_not(links_redial(links, link, CHANNEL_FORWARD), "it is not up yet");
     links_up(links, link->number, CHANNEL_FORWARD);
     end_expect(context.outbox);
+    cr_assert_not(links_redial(links, link, CHANNEL_FORWARD), "it has only just connected");
+    context.now_ns += 100 * MS_NS;
     cr_assert(links_redial(links, link, CHANNEL_FORWARD));
     cr_assert_not(link->forward_up);
     message_send(&link->forward, 1, span_text("request"));
