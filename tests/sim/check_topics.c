@@ -332,7 +332,9 @@ static void note_sent(struct reading *reader, const struct message *message)
 static uint32_t bound_of(const struct reading *reader, uint32_t limit)
 {
     uint32_t distinct = (uint32_t)__builtin_popcount(reader->sent_topics) + reader->sent_boundaries;
-    return reader->is_plain || distinct == 0 ? limit : limit + limit / 4 * 3 + 2 * distinct;
+    if (reader->is_plain || distinct == 0)
+        return limit;
+    return limit + limit / 4 * 3 + 2 * distinct;
 }
 
 /* How many messages were in a queue at once. */
