@@ -378,3 +378,12 @@ test('a first login that no handler decides fails, and reports the delay', async
     mesh.greet = () => ({ kind: 'REFUSED', fields: { code: 33, retry_after_ms: 1000 } });
     await assert.rejects(mesh.connect(), { code: 'ACCESS_DENIED', retryAfter: 1000 });
 });
+
+test('a handler stops although its node hangs', async () => {
+    const mesh = new FakeMesh(), client = await mesh.connect();
+    const [stop] = await Promise.all([client.handle('a', () => 'ok'), mesh.done('REGISTER')]);
+    await Promise.all([stop(), mesh.heard('UNREGISTER')]);
+    mesh.say({ kind: 'REQUEST', correlation: 1, fields: { path: 'a', type: 2 } });
+    assert.equal((await mesh.heard('RESPONSE')).fields.outcome, 1, 'REJECTED: it did not run');
+    client.close();
+});
