@@ -50,14 +50,15 @@ def forms_without_a_total_are_whole(mesh):
           "of topics too")
 
 
-def a_listing_beyond_a_nodes_answer_says_so(mesh):
+def a_listing_beyond_one_result_is_paged(mesh):
     a = mesh.start("a")
     mesh.wait_ready(a)
     notes = [word for number in range(10) for word in ("--prop", f"note{number}=" + 4000 * "x")]
     mesh.ctl_stream(a, *notes, "session", "open", "--number", "30")
-    for words in ((), ("--limit", "29")):
-        rows, said = rows_of(mesh, a, "jsonl", "session", "ls", "--keys", "*U", *words)
-        check(0 < len(rows) < 29 and "LIMIT_REACHED: only " in said, f"{len(rows)}: {said!r}")
+    for words, count in (((), 30), (("--limit", "29"), 29)):
+        rows, said = rows_of(mesh, a, "jsonl", "session", "ls", "--keys", "*U",
+                             "-f", "has note0", *words)
+        check(len(rows) == count and not said, f"{len(rows)}: {said!r}")
 
 
 def the_slowest_session_of_all_nodes_comes_first(mesh):
@@ -277,7 +278,7 @@ def a_service_ends_when_its_commands_have_answered(mesh):
 
 
 if __name__ == "__main__":
-    run_tests([forms_without_a_total_are_whole, a_listing_beyond_a_nodes_answer_says_so,
+    run_tests([forms_without_a_total_are_whole, a_listing_beyond_one_result_is_paged,
                the_slowest_session_of_all_nodes_comes_first, raw_values_are_the_bytes,
                a_topic_gives_its_type_to_a_value, removing_many_asks_on_a_terminal_only,
                other_systems_words_get_a_hint, a_session_shows_what_it_subscribes_to,
