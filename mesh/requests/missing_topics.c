@@ -29,6 +29,11 @@ enum { RETRY_NOTICES = 512 };
 /* A handler that has stopped reading costs one slice of returned notices per pause. */
 #define PAUSE_NS (200 * MS_NS)
 
+/* Notices have no answer, so only its queue shows that a handler hangs. It has stalled if a message
+ * has waited this long for credit. */
+enum { STALLED_MS = 3000 };
+#define STALL_CHECK_NS (1000 * MS_NS)
+
 /* The subscriptions that wait for one handler, oldest first. */
 struct waitlist {
     struct list_node node;
@@ -52,9 +57,10 @@ struct missing_topics {
     struct hashmap by_selector;
     struct list waitlists; /* few, because each stands for a handler with a long queue */
     struct deadline deadline;
+    struct deadline stall_check; /* set while notices may be queued for a local handler */
 };
 
-static deadline_fn retry_waiting;
+static deadline_fn retry_waiting, relieve_stalled;
 
 static struct subscription_entry *first_waiting(const struct waitlist *waitlist)
 {
@@ -90,6 +96,7 @@ struct missing_topics *missing_topics_new(struct requests *requests)
         return NULL;
     *missing = (struct missing_topics){
         .context = context,
+        .stall_check = deadline_make(relieve_stalled, requests),
         .deadline = deadline_make(retry_waiting, requests),
         .recent = memory_new(memory, MEMORY_TABLES, MISSING_MAX * sizeof(struct recent_selector)),
     };
@@ -106,6 +113,7 @@ void missing_topics_destroy(struct missing_topics **missing)
         return;
     struct memory *memory = &self->context->memory;
     timer_wheel_cancel(self->context->deadlines, &self->deadline);
+    timer_wheel_cancel(self->context->deadlines, &self->stall_check);
     while (self->waitlists.count > 0) {
         struct waitlist *waitlist = pop_waitlist(self);
         while (waitlist->subscriptions.count > 0)
@@ -154,6 +162,13 @@ static enum error send_notice(struct send_queue *queue, const struct missing_top
     return send_queue_send(queue, &message);
 }
 
+static void schedule_stall_check(struct missing_topics *missing)
+{
+    if (!timer_wheel_is_set(&missing->stall_check))
+        timer_wheel_set(missing->context->deadlines, &missing->stall_check,
+                        missing->context->now_ns + STALL_CHECK_NS);
+}
+
 /* Sends the notice to the handler, unless it got the same one within MISSING_QUIET_NS. */
 static void notify_handler(struct requests *requests, struct session_id handler,
                            const struct missing_topic *notice, struct span properties)
@@ -187,6 +202,7 @@ static void notify_handler(struct requests *requests, struct session_id handler,
     recent->notified_ns = context->now_ns;
     recent->coalesced = 0;
     count(context, COUNTER_missing_topics_told);
+    schedule_stall_check(requests->missing);
 }
 
 static enum error find_handler(struct requests *requests, struct span selector,
@@ -200,8 +216,24 @@ static enum error find_handler(struct requests *requests, struct span selector,
     return handler_select_find(requests, &search, choice);
 }
 
+static bool has_other_handler(struct requests *requests, struct session_id handler,
+                              struct span selector)
+{
+    const struct choice_search search = {.kind = HANDLER_MISSING_TOPIC,
+                                         .path = selector_prefix(selector),
+                                         .except = handler,
+                                         .needs_connected = true};
+    struct choice other;
+    return handler_select_find(requests, &search, &other) == ERROR_OK;
+}
+
+static bool is_stalled(const struct send_queue *queue)
+{
+    return queue->others > 0 && send_queue_lag_ms(queue) >= STALLED_MS;
+}
+
 /* Returns whether a local handler has space for a notice, and logs it if not. */
-static bool admit_notice(struct requests *requests, struct session_id handler)
+static bool admit_notice(struct requests *requests, struct session_id handler, struct span selector)
 {
     const struct session *session = sessions_find(requests->env.sessions, handler);
     require(session != NULL); /* handler_select_find checked it */
@@ -209,7 +241,8 @@ static bool admit_notice(struct requests *requests, struct session_id handler)
     /* Updates do not count, or a handler that also follows a busy feed would never be notified. */
     if (queue->others < send_queue_share(queue->messages_max, QUEUE_FOR_DEFERRABLE) &&
         send_queue_admits(queue, QUEUE_FOR_DEFERRABLE, 0, 0) &&
-        dispatch_has_space(requests, session, REQUEST_PROPERTIES_BYTES_MAX))
+        dispatch_has_space(requests, session, REQUEST_PROPERTIES_BYTES_MAX) &&
+        !(is_stalled(queue) && has_other_handler(requests, handler, selector)))
         return true;
     sessions_log_congested(requests->env.sessions, session,
                            "its missing-topic handler is behind, so further notices wait");
@@ -233,7 +266,7 @@ static bool offer_notice(struct requests *requests, const struct session *subscr
 {
     struct context *context = requests->env.context;
     struct send_queue *queue = choice->is_local ? NULL : find_link_queue(requests, choice);
-    if (choice->is_local ? !admit_notice(requests, choice->session) : queue == NULL)
+    if (choice->is_local ? !admit_notice(requests, choice->session, selector) : queue == NULL)
         return false;
     const struct missing_topic notice = {
         .selector = selector,
@@ -396,13 +429,8 @@ static struct reclaimed_notice *reclaim_notice(struct requests *requests, struct
 {
     struct arena *scratch = &requests->env.context->scratch;
     struct missing_topic notice;
-    struct choice other;
     if (schema_decode(&missing_topic_schema, message->fields, &notice) != ERROR_OK)
         return NULL;
-    const struct choice_search search = {.kind = HANDLER_MISSING_TOPIC,
-                                         .path = selector_prefix(notice.selector),
-                                         .except = handler,
-                                         .needs_connected = true};
     const struct node *origin = NULL;
     if (sessions_find(requests->env.sessions, notice.session) == NULL) {
         bool is_down;
@@ -411,7 +439,7 @@ static struct reclaimed_notice *reclaim_notice(struct requests *requests, struct
         if (origin == NULL || !accepts_returns(requests, origin))
             return NULL;
     }
-    if (handler_select_find(requests, &search, &other) != ERROR_OK)
+    if (!has_other_handler(requests, handler, notice.selector))
         return NULL;
     struct reclaimed_notice *copy = arena_new(scratch, sizeof *copy);
     struct span selector = arena_copy(scratch, notice.selector);
@@ -429,12 +457,25 @@ void missing_topics_handler_lost(struct requests *requests, struct session *hand
     struct reclaimed_notice *first = NULL, **end = &first;
     struct waiting walk = {.position = 0};
     struct message message;
+    uint32_t left = 0;
     while (handler->has_served && send_queue_waiting_next(queue, &walk, &message)) {
-        if (message.kind != KIND_MISSING_TOPIC || send_queue_waiting_is_resend(queue, &walk) ||
-            (*end = reclaim_notice(requests, handler->id, &message)) == NULL)
+        if (message.kind != KIND_MISSING_TOPIC || send_queue_waiting_is_resend(queue, &walk))
             continue;
+        *end = reclaim_notice(requests, handler->id, &message);
+        if (*end == NULL) {
+            left++;
+            continue;
+        }
         end = &(*end)->next;
         send_queue_waiting_replace_this(queue, &walk, 0, KIND_CANCEL); /* cancels nothing */
+    }
+    if (left > 0 && handler->phase != SESSION_PHASE_OPEN) {
+        requests->env.context->counters[COUNTER_missing_topics_unheard] += left;
+        outbox_notice(
+            requests->env.context->outbox, NOTICE_QUEUE_CONGESTED,
+            (uint64_t[4]){handler->id.instance, handler->id.serial},
+            (struct span[3]){[2] = span_text("it ended with unsent missing-topic notices, "
+                                             "which no other handler could take")});
     }
     /* Only now, because sending may evict the handler's queue. */
     for (; first != NULL; first = first->next) {
@@ -445,6 +486,25 @@ void missing_topics_handler_lost(struct requests *requests, struct session *hand
             defer_notice(requests, &first->notice);
         else if (!return_notice(requests, first->origin, first->notice))
             count(requests->env.context, COUNTER_missing_topics_unheard);
+    }
+}
+
+static void relieve_stalled(struct deadline *due)
+{
+    struct requests *requests = due->owner;
+    const struct local_handler *at = NULL;
+    const struct session *relieved = NULL;
+    while ((at = local_handlers_next(requests->local_handlers, at)) != NULL) {
+        struct session *session = sessions_at(requests->env.sessions, at->session);
+        if (at->kind != HANDLER_MISSING_TOPIC || at->requests == 0 || session == relieved ||
+            session->phase != SESSION_PHASE_OPEN || session->outbound.others == 0)
+            continue;
+        schedule_stall_check(requests->missing);
+        if (is_stalled(&session->outbound) &&
+            has_other_handler(requests, session->id, local_handlers_path(at))) {
+            missing_topics_handler_lost(requests, session);
+            relieved = session;
+        }
     }
 }
 
@@ -472,7 +532,7 @@ enum error missing_topics_from_node(struct requests *requests, const struct node
         count(requests->env.context, COUNTER_missing_topics_unheard);
         return ERROR_OK;
     }
-    if (accepts_returns(requests, node) && !admit_notice(requests, choice.session) &&
+    if (accepts_returns(requests, node) && !admit_notice(requests, choice.session, selector) &&
         return_notice(requests, node, notice))
         return ERROR_OK;
     strbuf_start(&nodes, "");

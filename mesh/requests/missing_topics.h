@@ -23,8 +23,9 @@ void missing_topics_destroy(struct missing_topics **missing);
 void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,
                                struct span selector);
 
-/* Takes the unsent notices from a handler that has ended or lost its connection, if another handler
- * is connected. Their subscriptions are then reported again. O(queued messages). */
+/* Takes the unsent notices from a handler that has ended, stalled or lost its connection, if
+ * another one is connected. Their subscriptions are then reported again. Counts and logs the
+ * notices that end with the handler. O(queued messages). */
 void missing_topics_handler_lost(struct requests *requests, struct session *handler);
 
 /* Handles MISSING_TOPIC from the subscriber's node, or one that the handler's node has returned. An

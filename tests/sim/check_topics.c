@@ -319,7 +319,7 @@ static void on_heard(void *state, struct world *world, uint32_t client,
 static void note_sent(struct reading *reader, const struct message *message)
 {
     struct topic_update update;
-    reader->sent_boundaries += message->kind == KIND_UNSUBSCRIBED;
+    reader->sent_boundaries += message->kind == KIND_UNSUBSCRIBED || message->kind == KIND_MISSED;
     if (message->kind != KIND_UPDATE ||
         schema_decode(&topic_update_schema, message->fields, &update) != ERROR_OK)
         return;

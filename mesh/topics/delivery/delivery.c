@@ -104,6 +104,23 @@ static void send_update(struct topics *topics, struct session *session,
     sessions_send_update(topics->sessions, session, &message->update);
 }
 
+/* Queues MISSED. The loss of a node can cause one for every path, so in a long queue it counts as
+ * an end, which merges with nothing and may extend the queue. */
+static void queue_missed(struct topics *topics, struct session *session,
+                         const struct outgoing *missed)
+{
+    struct outbox *outbox = topics->context->outbox;
+    struct update update = {.key = UINT32_MAX, .policy = TOPIC_POLICY_OFF, .is_end = true};
+    fanout_catch_up(&session->outbound);
+    if (!subscriber_state_has_space(session))
+        update.message = conflation_share(outbox, missed);
+    if (update.message == NULL)
+        sessions_send(topics->sessions, session, missed);
+    else
+        sessions_send_update(topics->sessions, session, &update);
+    conflation_unshare(outbox, &update.message);
+}
+
 /* Sends MISSED. A session with `late` first gets the late messages that fit into its queue, and a
  * count that is lower by as many. */
 static void send_missed(struct topics *topics, struct session *session,
@@ -136,7 +153,7 @@ static void send_missed(struct topics *topics, struct session *session,
     }
     outgoing.fields = &missed;
     if (subscriber->supports_missed)
-        sessions_send(topics->sessions, session, &outgoing);
+        queue_missed(topics, session, &outgoing);
 }
 
 /* Queues the message as a delta, if that is possible and worthwhile. */

@@ -13,7 +13,8 @@ from _python import LIMIT_S, until, weft
 from _topics import FETCH, OK, SUBSCRIBE, Party, turn_until, wire
 from _web import start
 
-LIMIT_REACHED = 48
+OUTCOME_UNKNOWN, LIMIT_REACHED = 44, 48
+COMMAND, RESULT, LIST_HANDLERS = 24, 25, 17
 QUEUE_MEMORY_BYTES = 1 << 30
 TIMEOUT_S = 240
 
@@ -122,13 +123,27 @@ async def large_responses_fail_single_calls(pair, scale):
     check(pair.total("replies_dropped") > 0, "the dropped responses are counted")
 
 
+class Reader(Party):
+    def receive(self, kind, fields, body, correlation):
+        super().receive(wire.DONE if kind == RESULT else kind, fields, b"", correlation)
+
+
 async def large_pages_fail_single_calls(pair, scale):
-    reader = Party(pair.a)
-    check(reader.set_now("document", "." * 800000) == OK, "the topic is set")
-    numbers = [reader.ask(FETCH, {1: "document"}) for _ in range(40 * scale)]
-    reader.progress(0)
-    await until(lambda: " queue-congested " in pair.a.log(), "the node names the reader")
-    check(set(map(reader.code, numbers)) == {OK, LIMIT_REACHED}, "truthful outcomes")
+    """Reads pages of values, of messages and of a listing, each of about 800 KB."""
+    writer = await pair.client(pair.a)
+    pair.mesh.ctl(pair.a, "topic", "keep", "chat", "--last", "1")
+    await writer.set("document", bytes(800000))
+    await writer.publish("chat", bytes(800000))
+    await asyncio.gather(*(writer.handle(f"{i}" + ("/" + "x" * 240) * 4, print)
+                           for i in range(800)))
+    for kind, fields, failure in ((FETCH, {1: "document"}, LIMIT_REACHED),
+                                  (FETCH, {1: "chat", 5: 1}, LIMIT_REACHED),
+                                  (COMMAND, {1: LIST_HANDLERS}, OUTCOME_UNKNOWN)):
+        reader, logged = Reader(pair.a), pair.a.log().count(" queue-congested ")
+        numbers = [reader.ask(kind, fields) for _ in range(40 * scale)]
+        await until(lambda: pair.a.log().count(" queue-congested ") > logged, f"{fields} is logged")
+        codes = set(map(reader.code, numbers))
+        check(codes == {OK, failure}, f"truthful outcomes of {fields}: {codes}")
 
 
 async def javascript_handler_responds_at_once(pair, scale):

@@ -63,8 +63,9 @@ async def hung_authentication_handler_is_avoided(pair):
     check(pair.total("handlers_unresponsive") == 1, "it is counted")
 
 
-async def unsent_notices_go_to_another_handler(pair):
-    lost, noticed = Party(pair.a), set()
+async def queue_notices(pair):
+    """Returns a handler without credit, for which a notice from each node is queued."""
+    lost = Party(pair.a)
     check(lost.code(lost.ask(wire.REGISTER, {1: MISSING_TOPIC, 2: "prices"})) == OK, "registered")
     lost.send(wire.GRANT, {1: lost.received, 2: 0, 3: 0})
     lost.set_later("credit", "none")
@@ -72,6 +73,25 @@ async def unsent_notices_go_to_another_handler(pair):
     for node in pair.a, pair.b:
         await (await pair.client(node)).subscribe(f"prices/{node.node_name}", print)
     await until(lambda: pair.total("missing_topics_told") == 2, "both notices are queued")
+    return lost
+
+
+async def notices_of_a_stalled_handler_go_to_another(pair):
+    stalled, noticed = await queue_notices(pair), set()
+    await (await pair.client(pair.b)).handle_missing("prices", lambda m: noticed.add(m.selector))
+    await until(lambda: len(noticed) == 2, "the other handler receives them")
+    stalled.socket.close(0)
+
+
+async def notices_that_end_with_the_only_handler_are_logged(pair):
+    lost = await queue_notices(pair)
+    lost.send(wire.GOODBYE, {1: 1})
+    pair.a.wait_log(" queue-congested .*ended with unsent")
+    check(pair.total("missing_topics_unheard") == 2, "they are counted")
+
+
+async def unsent_notices_go_to_another_handler(pair):
+    lost, noticed = await queue_notices(pair), set()
     await (await pair.client(pair.a)).handle_missing("prices", lambda m: noticed.add(m.selector))
     lost.socket.close(0)
     await until(lambda: len(noticed) == 2, "the other handler receives them")
@@ -89,5 +109,7 @@ async def many_local_handlers_do_not_hide_remote_ones(pair):
 
 run_tests([on_pair(frozen_handler_is_avoided_until_it_recovers),
            on_pair(slow_handler_keeps_its_share), on_pair(unsent_notices_go_to_another_handler),
+           on_pair(notices_of_a_stalled_handler_go_to_another),
+           on_pair(notices_that_end_with_the_only_handler_are_logged),
            on_pair(hung_authentication_handler_is_avoided, settings=LOGINS)],
           loads=[on_pair(many_local_handlers_do_not_hide_remote_ones)])
