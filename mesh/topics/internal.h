@@ -52,6 +52,7 @@ struct log_writer {
     bool is_unreachable; /* a write timed out waiting for a link to it */
     uint64_t wanted;     /* collection waits until `replica.have` reaches this position */
     struct topic_limits limits;
+    bool has_joined;      /* it is or was a member, not only a log that peers relay */
     bool ignores_grants;  /* it lacks FEATURE_GRANTS; kept while it is not a member */
     bool may_lack_grants; /* was dead when a grant write was confirmed: grant_log.h */
     /* highest correlation of its SETs and REMOVEs; detects duplicates */
@@ -132,7 +133,7 @@ struct topic_quota {
     uint64_t bytes;             /* sum of topic_quota_cost over all topics */
     struct topic_limits limits; /* the smallest limits of the serving members */
     bool lacks_limits;          /* a serving member announces no limits (release 0.1) */
-    bool has_receipts_gap;      /* no receipts were stored since the members last changed */
+    bool has_receipts_gap;      /* a member lacked FEATURE_RECEIPTS at the last change of members */
     bool peer_stores_messages;  /* a serving peer supports TOPIC_ENTRY_MESSAGE */
     uint64_t logged_ns;         /* when a refusal was last logged; 0: never */
 };

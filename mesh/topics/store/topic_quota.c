@@ -57,7 +57,7 @@ static void drop_logged_parts(struct topics *topics)
 void topic_quota_member_joined(struct topics *topics, const struct log_writer *log_writer)
 {
     topic_quota_members_changed(topics);
-    if (log_writer->died_ns == 0 || topics->expiry.count > 0)
+    if (!log_writer->has_joined || topics->expiry.count > 0)
         drop_logged_parts(topics);
 }
 

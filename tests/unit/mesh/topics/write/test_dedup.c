@@ -349,3 +349,12 @@ Test(dedup, an_older_member_disables_retries_until_it_has_left)
                  ERROR_OUTCOME_UNKNOWN);
     expect_messages("m");
 }
+
+/* Entries in the ring would give it receipts without their age, and messages that are erased. */
+Test(dedup, a_joiner_cannot_replay_the_ring)
+{
+    cr_assert_eq(write_at(X, attempt(TOPIC_SET_MESSAGE, 1), "m").code, ERROR_OK);
+    cr_assert(topics_of(S)->has_logged_parts);
+    topics_member_joined(topics_of(S), 4711);
+    cr_assert_not(topics_of(S)->has_logged_parts, "the ring is emptied before its first pull");
+}
