@@ -289,7 +289,7 @@ static void doubt_network(struct durable *durable)
     }
 }
 
-/* Drops members that have stopped responding, and forgets those that were lost long ago. */
+/* Stops replicating to unresponsive members, and forgets those that were lost long ago. */
 static void review_peers(struct durable *durable)
 {
     struct durable_peer *peer;
@@ -342,6 +342,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer == NULL || peer->is_member)
         return;
     peer->is_member = true;
+    peer->was_linked = peer->was_linked || durable_is_reachable(durable, peer);
     if (!peer->has_streams &&
         features_of_peer(&durable->env.context->features, instance, FEATURE_EMIT)) {
         peer->has_streams = durable->has_new_peers = true;
@@ -384,6 +385,8 @@ void durable_link_up(struct durable *durable, uint64_t instance)
     struct durable_peer *peer = durable_peer_of(durable, instance);
     if (peer == NULL)
         return;
+    if (!peer->was_linked)
+        peer->was_linked = durable->has_new_peers = durable->has_work = true;
     peer->in.must_acknowledge = peer->in.stream != 0;
     peer->out.ping_ns = 0;
     peer_stream_rewind(durable, peer);

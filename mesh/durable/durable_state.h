@@ -138,6 +138,7 @@ struct durable_peer {
     uint32_t slot;
     bool is_member;
     bool has_streams;  /* FEATURE_EMIT; kept while it is not a member */
+    bool was_linked;   /* before that it gets no replicas, which would stall every commit */
     bool had_replicas; /* here, when it was lost */
     bool is_gone;      /* it never returns */
     uint64_t lost_ns;  /* when it ceased to be a member */

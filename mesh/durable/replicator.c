@@ -18,7 +18,7 @@ static const struct state_cursor nothing;
 
 static bool is_usable(const struct durable_peer *peer)
 {
-    return peer->is_member && peer->has_streams && !peer->out.has_failed;
+    return peer->is_member && peer->has_streams && peer->was_linked && !peer->out.has_failed;
 }
 
 static bool is_eligible(const void *durable, uint64_t instance)

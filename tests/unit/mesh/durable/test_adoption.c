@@ -1,4 +1,5 @@
 /* test_adoption.c - sessions and their messages while nodes fail, stop, and lose contact. */
+#include "mesh/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 #include "tests/unit/mesh/returners.h"
 
@@ -389,4 +390,16 @@ Test(adoption, an_older_replica_does_not_revive_a_session_that_its_node_has_adop
     devices_goodbye(devices_open(2, (struct device){.is_fresh = true}), (struct client_goodbye){0});
     cluster_wait_ms(7000);
     (void)devices_open(2, DURABLE());
+}
+
+Test(adoption, a_member_whose_link_has_never_been_up_delays_no_delivery)
+{
+    devices_start(1);
+    uint32_t device = devices_subscriber(0, 1), publisher = emitters_open(0);
+    services_node_joined(cluster_nodes[0].mesh->services, 4711, span_text("firewalled"),
+                         span_text(""));
+    cluster_wait_ms(600);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cr_assert_gt(cluster_clients[device].unacked_count, 0, "no time has passed");
+    EXPECT_VALUES(device, "1");
 }
