@@ -195,14 +195,17 @@ struct retention {
 
 /* State of persist.c. */
 struct persist {
-    uint64_t writer;       /* instance of the log writer that represents the file; 0: no file */
-    uint64_t term;         /* the file's highest term at startup */
-    uint64_t written_term; /* the file's highest term now */
-    bool is_in_progress;   /* a batch of several blocks is being written */
-    bool was_outdated;     /* the file was discarded */
-    bool is_unrelated;     /* the cluster never had the file's data, and so cannot outdate it */
-    bool is_confirmed;     /* files are no longer provisional */
-    uint64_t forgotten;    /* the highest term of an expired tombstone */
+    uint64_t writer;          /* instance of the log writer that represents the file; 0: no file */
+    uint64_t term;            /* the file's highest term at startup */
+    uint64_t written_term;    /* the file's highest term now */
+    bool is_in_progress;      /* a batch of several blocks is being written */
+    bool was_outdated;        /* the file was discarded */
+    struct topic_version age; /* of the file's AGE entry */
+    uint64_t doubted_ns;      /* since when persist_resolve_doubt has waited for logs; 0: never */
+    bool shares_age;          /* a live member's log has that entry too */
+    bool is_unrelated;        /* the cluster never had the file's data, and so cannot outdate it */
+    bool is_confirmed;        /* files are no longer provisional */
+    uint64_t forgotten;       /* the highest term of an expired tombstone */
 };
 
 /* State of receipts.c. Times are on its clock. */

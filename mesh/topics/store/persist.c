@@ -12,6 +12,7 @@
 
 enum {
     HEAD_BYTES = 16,
+    DOUBT_MS = 1000,   /* for gossip to name the members whose logs may have the file's entries */
     WALK_SLOTS = 4096, /* visited per block */
 };
 
@@ -159,6 +160,9 @@ bool persist_restore(struct topics *topics, struct span block)
     while (log_writer != NULL && topic_entry_next(&entries, &entry, &error)) {
         entry.position = log_writer->replica.have + 1;
         age_ttl(topics, &entry);
+        const struct topic_version version = {entry.term, entry.instance, entry.n};
+        if (entry.type == TOPIC_ENTRY_AGE && topic_version_compare(&version, &persist->age) > 0)
+            persist->age = version;
         if (topic_merge_entry(topics, log_writer, &entry) != ERROR_OK)
             break;
         log_writer->replica.have = log_writer->replica.known_head = entry.position;
@@ -213,18 +217,49 @@ static bool is_own_file_older(const struct topics *topics, uint64_t forgotten)
     return topics->persist.writer != 0 && topics->persist.term < forgotten;
 }
 
-bool persist_can_decide(const struct topics *topics, uint64_t forgotten)
+static bool may_discard(const struct topics *topics)
 {
-    return !is_own_file_older(topics, forgotten) || topics->sequencers.is_open ||
-           replica_set_are_synced(&topics->replicas);
+    const struct persist *persist = &topics->persist;
+    return !persist->is_unrelated && !(persist->is_confirmed && topics->sequencers.is_open);
 }
 
-/* A node that started with an empty disk while the cluster was down counts terms of its own. It
- * has begun the file's age a second time, and has none of the file's entries. */
-static bool is_cluster_unrelated(struct topics *topics)
+/* Returns whether the file has entries, but no live member's log has had any of them. */
+static bool shares_no_entry(struct topics *topics)
 {
     const struct log_writer *file = log_writers_find(topics, topics->persist.writer);
-    return topics->sequencers.is_age_reused && file != NULL && file->elsewhere == 0;
+    return file != NULL && file->elsewhere == 0 && !topics->persist.shares_age;
+}
+
+bool persist_is_in_doubt(struct topics *topics, uint64_t forgotten)
+{
+    return may_discard(topics) && is_own_file_older(topics, forgotten) && shares_no_entry(topics);
+}
+
+static bool has_starting_peer(const struct topics *topics)
+{
+    const struct log_writer *log_writer;
+    for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
+        if (log_writer->is_live && log_writer->replica.known_head <= 1)
+            return true;
+    }
+    return false;
+}
+
+/* A node that started with an empty disk while the cluster was down counts terms of its own, and
+ * has none of the file's entries. Unless it has begun the file's age a second time, it looks like a
+ * cluster that has restarted and changed every topic. A single joiner assumes the latter. Several
+ * nodes, or serving ones, may be the real cluster, and must not lose all its data. */
+bool persist_resolve_doubt(struct topics *topics)
+{
+    const struct sequencers *all = &topics->sequencers;
+    struct persist *persist = &topics->persist;
+    if (persist->doubted_ns == 0)
+        persist->doubted_ns = topics->context->now_ns;
+    if (topics->context->now_ns - persist->doubted_ns < DOUBT_MS * MS_NS ||
+        !replica_set_are_synced(&topics->replicas))
+        return false;
+    persist->is_unrelated = all->is_age_reused || all->is_open || has_starting_peer(topics);
+    return true;
 }
 
 bool persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
@@ -232,16 +267,12 @@ bool persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
     struct persist *persist = &topics->persist;
     struct log_writer *log_writer;
     uint64_t entries[4] = {0};
-    if (forgotten > persist->forgotten)
+    if (forgotten > persist->forgotten &&
+        !persist->is_unrelated) /* else peers would take it from here */
         persist->forgotten = forgotten;
-    if (persist->is_unrelated || (persist->is_confirmed && topics->sequencers.is_open))
+    if (!may_discard(topics))
         return false;
     bool is_own_stale = is_own_file_older(topics, forgotten);
-    if (is_own_stale && is_cluster_unrelated(topics)) {
-        persist->is_unrelated = true;
-        (void)log_writers_confirm_files(topics); /* the next sweep adopts them */
-        return false;
-    }
     bool has_discarded = is_own_stale;
     for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
         bool is_stale = log_writer->instance == persist->writer

@@ -30,9 +30,13 @@ bool persist_restore(struct topics *topics, struct span block);
 /* Restarts the adoption delay of the file's entries, when the first collection has ended. */
 void persist_joined(struct topics *topics);
 
-/* Returns whether persist_discard_if_stale can decide yet. To discard its file, a starting node
- * needs the members' logs, which show whether they descend from it. */
-bool persist_can_decide(const struct topics *topics, uint64_t forgotten);
+/* Returns whether that term would outdate this node's file, although no member is known to have
+ * ever had the file's data. */
+bool persist_is_in_doubt(struct topics *topics, uint64_t forgotten);
+
+/* Resolves that doubt about a serving cluster, by keeping the file for good if the cluster is
+ * unrelated. Returns false if the members' logs have yet to arrive. */
+bool persist_resolve_doubt(struct topics *topics);
 
 /* Takes a peer's highest expired tombstone term, and discards the older provisional files, and this
  * node's own if it admits no clients yet. Returns whether it did; dead logs must then be collected

@@ -324,6 +324,14 @@ static void replace_large_value(struct topics *topics, struct topic *topic,
     rest_free(topics, block, block_bytes);
 }
 
+static void note_other_age(struct topics *topics, const struct log_writer *log_writer,
+                           const struct topic *local, const struct topic_version *version)
+{
+    eras_compare_age(topics, local, version->term);
+    if (log_writer->is_live && topic_version_compare(version, &topics->persist.age) == 0)
+        topics->persist.shares_age = true;
+}
+
 /* Orders an entry and a topic that have the same version; see sequencer_expire. */
 static int break_tie(const struct topic_entry *entry, const struct topic *topic)
 {
@@ -352,7 +360,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
     if (order == 0)
         order = break_tie(entry, topic);
     if (entry->type == TOPIC_ENTRY_AGE && order != 0 && topic != NULL)
-        eras_compare_age(topics, topic, entry->term);
+        note_other_age(topics, log_writer, topic, &version);
     if (order == 0 && topic->log_writer != NULL)
         return merge_copy(topics, topic, log_writer, entry);
     if (order <= 0)

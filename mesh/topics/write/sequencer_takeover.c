@@ -386,8 +386,8 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
     struct log_writer *log_writer = log_writers_find(topics, peer);
     if (log_writer == NULL || !log_writer->is_live || log_writer->replica.have < fields.head)
         return ERROR_OK; /* the peer retries */
-    if (!persist_can_decide(topics, fields.forgotten))
-        return ERROR_OK;
+    if (fields.term == 0 && persist_is_in_doubt(topics, fields.forgotten))
+        return ERROR_OK; /* this node's own collection decides first */
     topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max);
     if (persist_discard_if_stale(topics, fields.forgotten) || /* before reporting the file's head */
         must_collect_file(topics, log_writer, fields.term))
@@ -460,7 +460,8 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
     if (log_writer->replica.have == 0 && is_among_starting_nodes(&topics->sequencers) &&
         fields.is_provisional && fields.term == 0)
         return ERROR_OK; /* it is queried again */
-    if (!persist_can_decide(topics, fields.forgotten)) {
+    if (fields.term != 0 && persist_is_in_doubt(topics, fields.forgotten) &&
+        !persist_resolve_doubt(topics)) {
         topics->sequencers.has_newcomers = true; /* in case this collection times out */
         return ERROR_OK;
     }

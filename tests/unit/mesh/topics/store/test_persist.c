@@ -190,24 +190,77 @@ Test(persist, the_expiry_of_an_old_version_spares_an_appended_one)
                       (struct topic_set){.mode = TOPIC_SET_APPEND}, "oldnew");
 }
 
-Test(persist, a_cluster_that_never_had_the_file_does_not_outdate_it)
+static void remove_and_forget(const char *path)
 {
-    char value[64];
+    uint32_t client = cluster_open(0, NULL, NULL);
+    pubsub_set(client, path, "1");
+    cr_assert_eq(pubsub_remove(client, path).count, 1);
+    cluster_disconnect(client);
+    for (int hour = 0; hour < 25; hour++)
+        cluster_wait_ms(3600 * 1000);
+}
+
+/* Returns a file with the topic `stays`. Node 0 never had it, and has forgotten a later term. */
+static struct span start_unrelated(uint64_t age)
+{
+    uint8_t head[16] = {0};
+    struct writer writer;
     cluster_start(0);
     pubsub_set(cluster_open(0, NULL, NULL), "stays", "1");
     size_t bytes = save_all(0);
     cluster_end();
     keep_topics();
-    cluster_nodes[0].config.random_seed[0] = 99; /* another instance, with an empty disk */
+    cluster_nodes[0].config.random_seed[0] = 99; /* another instance */
+    writer_init(&writer, head, sizeof head);
+    writer_u64(&writer, age << 40);
+    start_with(0, span_of(head, sizeof head));
+    remove_and_forget("gone");
+    return span_of(room, bytes);
+}
+
+static uint32_t count_at_node_0(const char *path)
+{
+    char value[64];
+    cluster_wait_ms(10000);
+    return pubsub_fetch(cluster_open(0, NULL, NULL), path, value);
+}
+
+static void serve_alone_and_join(struct span file)
+{
+    cluster_nodes[1].is_cut_off = true;
+    start_with(1, file);
+    cr_assert(cluster_heard(1, NOTICE_READY));
+    cluster_heal(1);
+}
+
+Test(persist, an_unrelated_node_does_not_outdate_a_joiners_file)
+{
+    start_with(1, start_unrelated(0));
+    cr_assert_eq(count_at_node_0("stays"), 1);
+}
+
+Test(persist, an_unrelated_node_does_not_outdate_a_serving_nodes_file)
+{
+    serve_alone_and_join(start_unrelated(0));
+    cr_assert_eq(count_at_node_0("stays"), 1);
+}
+
+Test(persist, a_restarted_unrelated_node_does_not_outdate_a_returning_cluster)
+{
+    struct span file = start_unrelated(1);
+    cluster_nodes[2].mesh = mesh_new(&cluster_nodes[2].config);
+    cr_assert(
+        mesh_restore(cluster_nodes[2].mesh, &(struct mesh_input){.now_ns = cluster_now_ns}, file));
+    start_with(1, file);
+    cr_assert_eq(count_at_node_0("stays"), 1);
+}
+
+Test(persist, a_serving_node_recognizes_its_cluster_by_the_age_alone)
+{
     cluster_start(0);
-    uint32_t client = cluster_open(0, NULL, NULL);
-    pubsub_set(client, "gone", "1");
-    cr_assert_eq(pubsub_remove(client, "gone").count, 1);
-    cluster_disconnect(client);
-    for (int hour = 0; hour < 25; hour++)
-        cluster_wait_ms(3600 * 1000);
-    start_with(1, span_of(room, bytes));
-    cluster_wait_ms(5000);
-    cr_assert_not(cluster_heard(1, NOTICE_TOPICS_OUTDATED));
-    cr_assert_eq(pubsub_fetch(cluster_open(0, NULL, NULL), "stays", value), 1);
+    pubsub_set(cluster_open(0, NULL, NULL), "gone", "1");
+    size_t bytes = save_all(0);
+    remove_and_forget("gone");
+    serve_alone_and_join(span_of(room, bytes));
+    cr_assert_eq(count_at_node_0("gone"), 0);
 }
