@@ -34,6 +34,8 @@ enum {
     OUSTED_PEER_MS = 24 * 3600 * 1000, /* one that may return and must learn what it has missed */
 };
 
+enum { LATER_LOSSES_MAX = 32 };
+
 #define NUMBER_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
 
 /* ---- callbacks of mesh/emit ---- */
@@ -277,6 +279,27 @@ uint32_t durable_sessions_due(const struct durable *durable)
 
 /* ---- members ---- */
 
+/* Where machines keep failing for good, each would collect reports for a day. The one that was lost
+ * first is therefore forgotten once many have followed it. Losses in the same minute do not count,
+ * so a partition of any size keeps all its peers. */
+static void limit_lost_peers(struct durable *durable)
+{
+    struct durable_peer *peer, *first = NULL;
+    uint32_t later = 0;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (!peer->is_member && peer->in.replicas == 0 &&
+            (first == NULL || peer->lost_ns < first->lost_ns))
+            first = peer;
+    }
+    for (uint32_t slot = 0; first != NULL && (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (!peer->is_member && !peer->is_gone &&
+            peer->lost_ns > first->lost_ns + LOST_PEER_MS * MS_NS)
+            later++;
+    }
+    if (later >= LATER_LOSSES_MAX)
+        peer_stream_destroy(durable, first);
+}
+
 /* A silent member may mean that this node is cut off. With writes.min_members, nothing commits
  * until that many have answered. */
 static void doubt_network(struct durable *durable)
@@ -473,6 +496,8 @@ static void update_node(struct durable *durable)
         durable->repeat_ns = durable_now_ns(durable) + REPEAT_MS * MS_NS;
         handover_repeat_barriers(durable);
     }
+    if (durable->is_tick_due)
+        limit_lost_peers(durable);
     durable->is_tick_due = false;
     adoption_accept_returning(durable);
     if (durable->sync.lacks_answers)
