@@ -78,6 +78,18 @@ def expect_waits_for_the_state_of_late_members(mesh):
     new.wait_log(" synced ")
     _partitions.heal()
     check_state_when_ready(mesh, new)
+    check(f" topics={TOPICS} " in new.log(), "the second synchronization is logged too")
+
+
+def a_joiner_names_the_member_that_it_cannot_reach(mesh):
+    machines = Machines(mesh)
+    first = machines.start(0)
+    second = machines.start(1, seeds=[first.host])
+    _partitions.cut([second], [types.SimpleNamespace(host=host_of(2))])
+    new = machines.spawn(2, "gossip.suspicion_factor=20", seeds=[first.host])
+    new.wait_log(" warn sync-blocked name=n1 ", limit_s=60)
+    _partitions.heal()
+    mesh.wait_ready(new)
 
 
 def nodes_that_stop_waiting_log_why(mesh):
@@ -109,4 +121,5 @@ def an_old_file_expires_no_refreshed_value(mesh):
 
 _partitions.enter_own_network()
 run_tests([starting_nodes_keep_waiting_for_a_silent_seed, nodes_that_stop_waiting_log_why,
+           a_joiner_names_the_member_that_it_cannot_reach,
            expect_waits_for_the_state_of_late_members, an_old_file_expires_no_refreshed_value])

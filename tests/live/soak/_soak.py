@@ -8,6 +8,7 @@ import importlib
 import logging
 import os
 import pkgutil
+import re
 import signal
 import time
 
@@ -102,6 +103,8 @@ class Cluster:
         node.signal(signal.SIGKILL if is_crash else signal.SIGTERM)
         await until(lambda: node.process.poll() is not None, f"{node.name} exits")
         check(is_crash or node.process.returncode == 0, f"{node.name} stops cleanly")
+        check(not re.search(" refused name=.* is leaving", node.log()),
+              f"{node.name} does not warn about members that redial it")
 
     async def agree(self):
         """Waits as an operator does before stopping the next node."""

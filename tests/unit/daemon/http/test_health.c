@@ -22,6 +22,8 @@ Test(health, a_node_is_ready_only_in_between)
     says(stats, false, "syncing");
     stats.mesh.stage = MESH_EXPECTING;
     says(stats, false, "expecting 2 of 3");
+    stats.mesh.expect = 2;
+    says(stats, false, "syncing");
     stats.mesh.stage = MESH_READY;
     says(stats, true, "ready");
     stats.mesh.lacks_members = true;
