@@ -45,6 +45,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_QUEUE_FULL                                                                         \
     .texts = {"principal", "address", "why"}, .values = {NULL, NULL, "messages"},                  \
     .is_rate_limited = true
+#define NOTICES_COMMAND_FORGOTTEN .texts = {"why"}, .is_rate_limited = true
 #define NOTICES_COMMAND_REFUSED NOTICES_OVER_LIMIT
 #define NOTICES_QUEUE_CONGESTED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_UNRESPONSIVE .texts = {"node", "path", "why"}, .is_rate_limited = true
@@ -146,6 +147,7 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
     case NOTICE_HANDLER_UNRESPONSIVE:
     case NOTICE_HANDLER_RECOVERED:
     case NOTICE_INBOX_FULL:
+    case NOTICE_COMMAND_FORGOTTEN:
     case NOTICE_COMMAND_REFUSED:
     case NOTICE_OVER_LIMIT:
     case NOTICE_SESSION_OPENED:

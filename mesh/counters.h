@@ -135,6 +135,8 @@
     X(commands_applied, "Times that a command was applied to a session on this node.")             \
     X(commands_incomplete, "Commands by filter whose result was incomplete.")                      \
     X(commands_refused, "Commands refused because too many were waiting for other nodes.")         \
+    X(session_overrides_dropped,                                                                   \
+      "Controllers' changes of ended sessions that were not kept for a lost node, at a limit.")    \
     X(session_tombstones_evicted,                                                                  \
       "Records of sessions closed by a controller that were dropped early, at their limit.")       \
     X(topic_updates, "Topic updates and messages sequenced by this node.")                         \

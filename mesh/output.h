@@ -167,6 +167,9 @@ enum mesh_denial {
     /* texts: principal, address, why; values: id */                                               \
     X(COMMAND_REFUSED, info, "command-refused", "principal address why session",                   \
       "Too many commands were waiting for other nodes. At most 20 lines per minute.", "")          \
+    /* texts: why; values: id */                                                                   \
+    X(COMMAND_FORGOTTEN, info, "command-forgotten", "why session",                                 \
+      "A close or change is no longer kept for lost nodes. At most 20 lines per minute.", "")      \
     /* texts: principal, address, why; values: id */                                               \
     X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session",                   \
       "Requests, results or notices did not fit into a session's queue; the session stays open. "  \

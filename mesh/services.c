@@ -3,6 +3,7 @@
 
 #include "mesh/auth/auth_handlers.h"
 #include "mesh/commands/command_commit.h"
+#include "mesh/commands/command_coverage.h"
 #include "mesh/commands/command_dedup.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/events/event_sender.h"
@@ -50,6 +51,8 @@ struct services *services_new(struct context *context, struct sessions *sessions
     struct auth *auth = &services->auth;
     auth->requests = commands->requests = requests;
     commands->failover = failover;
+    requests->report_gaps = command_coverage_of_request;
+    requests->gaps_owner = commands;
     tombstones_init(&services->env);
     commands->on_timeout = commands_due;
     requests->on_timeout = request_recovery_due;

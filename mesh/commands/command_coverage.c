@@ -2,6 +2,12 @@
 #include "mesh/commands/command_coverage.h"
 
 #include "mesh/durable/named_control.h"
+#include "mesh/failover/failover.h"
+#include "proto/request.h"
+
+/* Requests are far more frequent than commands, so each decodes at most this many replicas, which
+ * takes about a millisecond. If there are more, one is assumed to match. */
+enum { REQUEST_REPLICAS_MAX = 512 };
 
 uint64_t command_coverage_members(const struct commands *commands)
 {
@@ -29,6 +35,19 @@ void command_coverage_report(const struct commands *commands, const struct comma
         result->departed_ms = (commands->env.context->now_ns - moves->departed_ns) / MS_NS + 1;
     else if (moves->departed > command->arrived_after)
         result->gaps |= RESULT_GAP_MOVING; /* a session has come and gone between two rounds */
+}
+
+/* A request has no further round, because it must not be delivered twice. So only sessions with
+ * handlers count as moving; otherwise every reconnecting device would make requests fail. */
+void command_coverage_of_request(void *self, const struct filter *filter, struct spread *spread)
+{
+    struct commands *commands = self;
+    struct stranded_command stranded = {.filter = filter, .replicas_max = REQUEST_REPLICAS_MAX};
+    uint64_t left_ns = commands->failover->handler_left_ns;
+    failover_match_stranded(commands->failover, &stranded);
+    spread->gaps =
+        (uint8_t)(stranded.gaps | (named_control_gaps(commands->durable) & ~RESULT_GAP_MOVING));
+    spread->departed_ms = left_ns == 0 ? 0 : (commands->env.context->now_ns - left_ns) / MS_NS + 1;
 }
 
 const char *command_coverage_errmsg(uint8_t gaps)

@@ -13,6 +13,12 @@ uint64_t command_coverage_members(const struct commands *commands);
 void command_coverage_report(const struct commands *commands, const struct command *command,
                              struct result *result);
 
+struct filter;
+struct spread;
+
+/* Fills in `gaps` and `departed_ms` for a request to a filter. `self` is the struct commands. */
+void command_coverage_of_request(void *self, const struct filter *filter, struct spread *spread);
+
 /* Returns the explanation for bits of enum result_gap. */
 const char *command_coverage_errmsg(uint8_t gaps);
 

@@ -119,6 +119,15 @@ static void report_gone(struct durable *durable, const struct named *named)
     }
 }
 
+static void log_unreported(struct context *context, struct session_id id)
+{
+    static const char why[] = "a lost node's share of the 32 MiB for changes of ended sessions is "
+                              "full; if it returns with this session, its copy may lack them";
+    count(context, COUNTER_session_overrides_dropped);
+    outbox_notice(context->outbox, NOTICE_COMMAND_FORGOTTEN, (uint64_t[4]){id.instance, id.serial},
+                  (struct span[3]){span_text(why)});
+}
+
 /* A copy may end, for example by expiry, while its client continues the session on a node that is
  * paused or cut off. No merge will follow, so such nodes get a controller's changes on their
  * return. */
@@ -134,9 +143,12 @@ static void report_overrides(struct durable *durable, const struct named *named)
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         bool may_have_copy = peer->out.has_failed || peer->instance == host->adopted_from ||
                              (holders.has_same_session && peer->instance == holders.live.instance);
-        if (!may_have_copy || peer->is_gone || !peer->has_streams ||
-            peer->out.ousts.bytes > REPORTED_BYTES_MAX / durable->peers.count)
+        if (!may_have_copy || peer->is_gone || !peer->has_streams)
             continue;
+        if (peer->out.ousts.bytes > REPORTED_BYTES_MAX / durable->peers.count) {
+            log_unreported(durable->env.context, named->id);
+            continue;
+        }
         if (oust.record.bytes == 0)
             oust.record = state_codec_encode_record(durable, named);
         if (oust.record.bytes > 0)

@@ -19,6 +19,7 @@ struct failover {
     struct arrivals *arrivals;
     struct session_replicator *replicator;
     struct session_replicas *replicas;
+    uint64_t handler_left_ns; /* when a session with handlers last moved away; 0: none has */
 };
 
 struct arrivals *failover_new(struct context *context);
@@ -50,6 +51,7 @@ void failover_follow(struct failover *failover, struct session *session);
 struct stranded_command {
     const struct filter *filter;
     struct filter_budget budget;
+    uint32_t replicas, replicas_max; /* tested so far; beyond a maximum above 0, all match */
     bool revokes;     /* they must not fail over, because a replica would undo the command */
     bool closes;      /* they also get a tombstone .. */
     struct span text; /* .. with this text */

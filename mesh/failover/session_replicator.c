@@ -319,8 +319,11 @@ static size_t send_first_due(struct failover *failover, struct bucket *bucket)
 void session_replicator_ended(struct failover *failover, struct session *session)
 {
     struct bucket *bucket = bucket_of(failover, session);
-    if (session_import_continues_elsewhere(failover->env.sessions, session))
+    if (session_import_continues_elsewhere(failover->env.sessions, session)) {
         sessions_note_departure(failover->env.sessions, session);
+        if (session->has_served)
+            failover->handler_left_ns = failover->env.context->now_ns;
+    }
     if (!session->replica.is_listed)
         return;
     if (!session_import_continues_elsewhere(failover->env.sessions, session))

@@ -8,6 +8,8 @@
 #include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
 
+struct filter;
+
 struct requests {
     struct service_env env;
     struct inflight_table *table;
@@ -17,6 +19,9 @@ struct requests {
     struct local_handlers *local_handlers;
     struct records *scatters;       /* requests to filters that began here */
     struct records *scatter_shares; /* this node's shares of requests to filters */
+    /* Reports the sessions that a filter may miss here: command_coverage_of_request. */
+    void (*report_gaps)(void *owner, const struct filter *filter, struct spread *spread);
+    void *gaps_owner;
     struct missing_topics *missing;
     struct handler_health health;
     uint8_t sender[REQUEST_PROPERTIES_BYTES_MAX]; /* properties of a caller (dispatch.h) */

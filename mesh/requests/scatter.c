@@ -28,6 +28,9 @@
 
 enum { PART_BYTES_MIN = 128 }; /* assumed size of a PART before the first one */
 
+static const char out_of_reach[] =
+    "other matching sessions may be on a lost node, or changing nodes, and were not reached";
+
 bool scatter_init(struct requests *requests)
 {
     requests->scatters =
@@ -87,7 +90,7 @@ struct scatter *scatter_find(const struct requests *requests, uint32_t requester
 /* Returns the result of each node for the caller, as groups; empty if there is no memory. */
 static struct span encode_node_results(struct requests *requests, const struct scatter *scatter)
 {
-    size_t space = scatter->replies.count * (NAME_BYTES_MAX + TEXT_BYTES_MAX / 4);
+    size_t space = ((size_t)scatter->replies.count + 1) * (NAME_BYTES_MAX + TEXT_BYTES_MAX / 4);
     void *memory = arena_new(&requests->env.context->scratch, space);
     struct writer writer;
     if (memory == NULL)
@@ -107,6 +110,11 @@ static struct span encode_node_results(struct requests *requests, const struct s
         if (4 + schema_measure(&node_answer_schema, &answer) <= writer.left)
             schema_group_encode(&node_answer_schema, &answer, &writer);
     }
+    /* As for commands, the sessions out of reach appear as one more node that did not answer. */
+    const struct node_answer gap = {
+        .node = span_text("?"), .code = ERROR_CLUSTER_ROUTING, .text = span_text(out_of_reach)};
+    if (scatter->gaps != 0 && 4 + schema_measure(&node_answer_schema, &gap) <= writer.left)
+        schema_group_encode(&node_answer_schema, &gap, &writer);
     return span_of(memory, space - writer.left);
 }
 
@@ -123,8 +131,10 @@ static uint32_t count_done_nodes(const struct scatter *scatter)
 /* Records how many sessions match on a node. Returns false, and changes nothing, if there is no
  * memory to remember their outcomes. */
 static bool record_count(struct requests *requests, struct scatter *scatter,
-                         struct scatter_node *part, uint32_t sent)
+                         struct scatter_node *part, const struct spread *spread)
 {
+    uint64_t took_ms = (requests->env.context->now_ns - scatter->started_ns) / MS_NS;
+    uint32_t sent = spread->sent;
     struct scatter_node counted = {.sent = sent};
     if (sent > 0)
         part->received =
@@ -133,6 +143,12 @@ static bool record_count(struct requests *requests, struct scatter *scatter,
         return false;
     part->sent = sent;
     scatter->sent += sent;
+    scatter->gaps |= spread->gaps;
+    /* A session that has left since the request began may have reached a node after its count.
+     * Doubling the time allows for the two clocks. */
+    if (spread->departed_ms != 0 && spread->departed_ms / 2 <= took_ms &&
+        part->tracked.instance != requests->env.context->instance)
+        scatter->gaps |= RESULT_GAP_MOVING;
     return reply_tracker_end(&scatter->replies, part->tracked.instance, ERROR_OK);
 }
 
@@ -185,7 +201,10 @@ static enum error final_outcome(const struct scatter *scatter, struct strbuf *te
             return ERROR_HANDLER_LOST;
         return code == ERROR_HANDLER_LOST ? ERROR_CLUSTER_ROUTING : code;
     }
-    return ERROR_OK;
+    if (scatter->gaps == 0)
+        return ERROR_OK;
+    strbuf_start(text, out_of_reach);
+    return scatter->allowed > 0 ? ERROR_HANDLER_LOST : ERROR_CLUSTER_ROUTING;
 }
 
 static deadline_fn wake_scatter;
@@ -210,6 +229,8 @@ static struct scatter *alloc_scatter(struct requests *requests, const struct ses
         .deadline = deadline_make(wake_scatter, requests),
         .path = memory_new(&context->memory, MEMORY_QUEUES, path.bytes),
         .path_bytes = path.bytes,
+        .started_ns = context->now_ns,
+        .gaps = session_match_silent_node(&requests->env) != NULL ? RESULT_GAP_STRANDED : 0,
         .largest_bytes = PART_BYTES_MIN,
     };
     if (scatter->path == NULL || !reply_tracker_init(&scatter->replies, requests->env.peers, NULL,
@@ -287,7 +308,7 @@ static void send_response(struct requests *requests, struct scatter *scatter, en
         .message = text,
         .sent = scatter->sent,
         .answered = answered,
-        .nodes_asked = scatter->replies.count,
+        .nodes_asked = scatter->replies.count + (scatter->gaps != 0),
         .nodes_answered = count_done_nodes(scatter),
     };
     struct outgoing message = {
@@ -421,7 +442,7 @@ static void start_if_counted(struct requests *requests, struct scatter *scatter)
         return;
     struct spread spread = {
         .sent = scatter->sent,
-        .nodes_asked = scatter->replies.count,
+        .nodes_asked = scatter->replies.count + (scatter->gaps != 0),
         .nodes_answered = count_done_nodes(scatter),
     };
     struct outgoing message = {
@@ -451,11 +472,11 @@ static void send_to_node(struct requests *requests, struct scatter *scatter,
 {
     const struct node *node = peers_find(requests->env.peers, part->tracked.instance);
     struct span reason;
-    uint32_t sent;
+    struct spread spread;
     if (node->instance == requests->env.context->instance) {
         enum error error = scatter_local_begin(requests, origin_of(requests, scatter), request,
-                                               payload, &sent, &reason);
-        if (error == ERROR_OK && !record_count(requests, scatter, part, sent)) {
+                                               payload, &spread, &reason);
+        if (error == ERROR_OK && !record_count(requests, scatter, part, &spread)) {
             scatter_local_cancel(requests, origin_of(requests, scatter));
             error = ERROR_LIMIT_REACHED;
         }
@@ -547,7 +568,7 @@ enum error scatter_spread_from_node(struct requests *requests, const struct node
     enum error code = (enum error)spread.code;
     if (spread.sent > SCATTER_SENT_MAX || scatter->sent > UINT32_MAX - SCATTER_SENT_MAX)
         return ERROR_INVALID_MESSAGE;
-    if (code == ERROR_OK && !record_count(requests, scatter, part, spread.sent)) {
+    if (code == ERROR_OK && !record_count(requests, scatter, part, &spread)) {
         cancel_node(requests, scatter, part);
         code = ERROR_LIMIT_REACHED;
     }

@@ -32,7 +32,8 @@ struct scatter {
     uint8_t *path;
     size_t path_bytes;
     uint64_t correlation;
-    uint64_t ends_ns;
+    uint64_t started_ns, ends_ns;
+    uint8_t gaps; /* bits of enum result_gap: matching sessions may not have been counted */
     struct deadline deadline;     /* the next poll of the queue, or the timeout */
     struct reply_tracker replies; /* struct scatter_node */
     uint32_t next_node;

@@ -81,11 +81,13 @@ static struct scatter_share *find_share(struct requests *requests, struct scatte
 
 /* Finds the sessions that match now. On failure, sets the error in `reply`. */
 static bool match_sessions(struct requests *requests, struct span text, struct matching *matching,
-                           struct command_result *reply)
+                           struct spread *spread, struct command_result *reply)
 {
     struct filter *filter = NULL;
     bool is_found = session_match_parse(&requests->env, text, &filter, reply) &&
                     session_match_find(&requests->env, filter, matching, reply);
+    if (is_found)
+        requests->report_gaps(requests->gaps_owner, filter, spread);
     filter_destroy(&filter);
     return is_found;
 }
@@ -118,12 +120,12 @@ static deadline_fn wake_share;
 
 enum error scatter_local_begin(struct requests *requests, struct scatter_origin origin,
                                const struct request *request, const struct payload *payload,
-                               uint32_t *sent, struct span *reason)
+                               struct spread *spread, struct span *reason)
 {
     struct command_result reply;
     struct matching matching = {0};
-    *sent = 0;
-    if (!match_sessions(requests, request->filter, &matching, &reply)) {
+    *spread = (struct spread){0};
+    if (!match_sessions(requests, request->filter, &matching, spread, &reply)) {
         session_match_clear(&requests->env, &matching);
         *reason = reply.result.text;
         return (enum error)reply.result.code;
@@ -155,7 +157,7 @@ enum error scatter_local_begin(struct requests *requests, struct scatter_origin 
         return ERROR_LIMIT_REACHED;
     }
     wake_at(requests, share, share->ends_ns);
-    *sent = matching.count;
+    spread->sent = matching.count;
     return ERROR_OK;
 }
 
@@ -172,7 +174,7 @@ void scatter_local_from_node(struct requests *requests, const struct node *node,
     reason = span_text("the request may have waited longer than its timeout before this node read "
                        "it; no session received it");
     if (request->timeout_ms > 0)
-        error = scatter_local_begin(requests, origin, request, payload, &spread.sent, &reason);
+        error = scatter_local_begin(requests, origin, request, payload, &spread, &reason);
     if (error != ERROR_OK) {
         spread.code = (uint16_t)error;
         spread.text = reason;

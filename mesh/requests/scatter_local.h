@@ -23,11 +23,11 @@ void scatter_local_from_node(struct requests *requests, const struct node *node,
                              const struct request *request, const struct payload *payload,
                              uint64_t number);
 
-/* Finds the matching sessions without sending to them, and sets *sent to their number. No share is
- * created if that is 0, or on an error, which sets *reason. */
+/* Finds the matching sessions without sending to them, and fills in `sent`, `gaps` and
+ * `departed_ms`. No share is created if none match, or on an error, which sets *reason. */
 enum error scatter_local_begin(struct requests *requests, struct scatter_origin origin,
                                const struct request *request, const struct payload *payload,
-                               uint32_t *sent, struct span *reason);
+                               struct spread *spread, struct span *reason);
 
 /* Sets how many sessions, in total, may receive the request. Does nothing if the share has
  * ended. */

@@ -93,6 +93,13 @@ void tombstones_clear(const struct service_env *env)
     chain_pool_trim(&env->tombstones->pool);
 }
 
+static void log_eviction(struct context *context, struct session_id id, const char *why)
+{
+    count(context, COUNTER_session_tombstones_evicted);
+    outbox_notice(context->outbox, NOTICE_COMMAND_FORGOTTEN, (uint64_t[4]){id.instance, id.serial},
+                  (struct span[3]){span_text(why)});
+}
+
 void tombstones_add(const struct service_env *env, struct session_id id, const uint8_t *proof,
                     struct span text)
 {
@@ -109,7 +116,10 @@ void tombstones_add(const struct service_env *env, struct session_id id, const u
     writer_span(&writer, text);
     entry.value = span_of(value, sizeof value - writer.left);
     if (tombstones->count == TOMBSTONES_MAX) {
-        count(context, COUNTER_session_tombstones_evicted);
+        const struct written *oldest = chain_front(&tombstones->written);
+        log_eviction(context, oldest->id,
+                     "this node remembers at most 131,072 closes; a node that is lost now could "
+                     "bring this session back");
         remove_oldest(env);
     }
     struct written *written = chain_push(&tombstones->pool, &tombstones->written, sizeof *written);
@@ -118,7 +128,9 @@ void tombstones_add(const struct service_env *env, struct session_id id, const u
         tombstones->count++;
     }
     if (written == NULL || directory_put(env->directory, &entry) != ERROR_OK)
-        count(context, COUNTER_session_tombstones_evicted);
+        log_eviction(context, id,
+                     "the directory has no memory for the close; a node that is lost now could "
+                     "bring this session back");
     if (!timer_wheel_is_set(&tombstones->sweep))
         timer_wheel_set(context->deadlines, &tombstones->sweep,
                         context->now_ns + KEPT_MS_MIN * MS_NS);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "proto/command.h"
 #include "proto/request.h"
 #include "tests/sim/check_outcomes.h"
 #include "tests/sim/clocks.h"
@@ -42,10 +43,20 @@ static void on_over(void *state, struct world *world, uint32_t client);
 static void on_delivered(void *state, struct world *world, uint32_t client, uint64_t correlation,
                          uint64_t stood_ns);
 
+static void on_notice(void *state, struct world *world, uint32_t node,
+                      const struct mesh_notice *notice)
+{
+    struct check_direct *check = state;
+    (void)node;
+    if (notice->code == NOTICE_MEMBER && (span_equal(notice->texts[1], span_text("dead")) ||
+                                          span_equal(notice->texts[1], span_text("left"))))
+        check->loss_ns = world->now_ns;
+}
+
 void check_direct_init(struct check_direct *check, struct world *world, const struct faults *faults,
                        struct sim_clients *clients)
 {
-    (void)world;
+    world_watch(world, (struct world_watcher){.state = check, .on_notice = on_notice});
     *check = (struct check_direct){.faults = faults,
                                    .clients = clients,
                                    .by_client = calloc(clients->count, sizeof *check->by_client)};
@@ -319,6 +330,12 @@ static void take_end(struct check_direct *check, struct world *world, struct dir
         return;
     }
     check->incomplete += response.outcome != ERROR_OK;
+    struct span rows = message->body;
+    struct node_answer row;
+    enum error error;
+    while (schema_group_next(&node_answer_schema, &rows, &row, &error))
+        ask->has_only_gap =
+            row.instance == 0 && response.nodes_answered + 1 == response.nodes_asked;
     for (uint32_t i = 0; i < ask->parts_count; i++)
         judge_no(check, world, number, &ask->parts[i], ask->outcome);
     if (response.answered != ask->told && !ask->may_be_silent)
@@ -431,6 +448,15 @@ static uint32_t matching(const struct check_direct *check, const struct world *w
     return count;
 }
 
+/* Returns whether the sessions of a lost node could still have continued when the probe began. A
+ * node's clock may be a tenth slower than the world's. */
+static bool has_recent_loss(const struct check_direct *check, const struct world *world)
+{
+    uint64_t window_ms =
+        (uint64_t)world->nodes[0].config.session_reconnect_ms * 11 / 10 + PROBE_MS + LATE_MS;
+    return check->loss_ns != 0 && world->now_ns - check->loss_ns <= window_ms * MS;
+}
+
 static void judge_probe(struct check_direct *check, struct world *world,
                         const struct direct_ask *ask, uint32_t number)
 {
@@ -440,7 +466,9 @@ static void judge_probe(struct check_direct *check, struct world *world,
                            number);
     } else if (ask->filter < CHECK_DIRECT_FILTERS) {
         uint32_t count = matching(check, world, ask->filter);
-        if (ask->outcome != ERROR_OK || ask->told != count)
+        bool is_right =
+            ask->outcome == ERROR_OK || (ask->has_only_gap && has_recent_loss(check, world));
+        if (!is_right || ask->told != count)
             fail_unless_forged(check->faults, world, "direct",
                                "in quiet, %u match %s; request %u is told of %u: %s", count,
                                filters[ask->filter].text, number, ask->told,

@@ -14,6 +14,7 @@ enum { CHECK_DIRECT_PATHS = 3, CHECK_DIRECT_FILTERS = 4 };
 struct direct_part; /* one session that was asked */
 
 struct direct_ask {
+    bool has_only_gap; /* every member did its part, but other sessions may be out of reach */
     uint32_t caller, visit;
     uint32_t path, timeout_ms;
     uint32_t filter;      /* CHECK_DIRECT_FILTERS: to the session */
@@ -41,6 +42,7 @@ struct check_direct {
     uint32_t count, capacity, settled;
     struct direct_client *by_client;
     uint32_t registrations;
+    uint64_t loss_ns; /* when a node last logged a member as dead or left; 0: never */
     uint64_t spread, parts, unhandled, incomplete; /* how often */
 };
 

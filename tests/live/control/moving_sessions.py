@@ -67,12 +67,14 @@ async def a_paused_node_undoes_nothing(mesh, connect):
     check(result.applied == 10 and not result.is_complete and result.nodes[-1].node == "b",
           f"the result names the node that has a session out of reach: {result}")
     check(not await is_done(controller.set_conflated(NAMED, False)), "so does the next one")
+    mesh.ctl(a, "req", "-f", "has $Name", "ping", code=4)
     for row in (await listing(controller)).rows:
         await eventually(lambda: is_done(controller.set_properties(row.id, {"site": "x"})), "a tag")
     b.signal(signal.SIGCONT)
     mesh.wait_agreed(*nodes)
     await wait_count(controller, "has $Name", 11)
     await wait_count(controller, "has site and $ServerName is 'b'", 10)
+    mesh.ctl(a, "req", "-f", "has site", "ping")
 
 
 @with_clients

@@ -6,6 +6,7 @@
 #include "mesh/failover/failover.h"
 #include "mesh/failover/session_replicas.h"
 #include "mesh/filter/program.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/session_match.h"
 #include "proto/topic.h"
 #include "tests/unit/mesh/returners.h"
@@ -554,4 +555,42 @@ Test(session_replicas, are_not_closed_for_good_by_a_command_that_could_not_count
                                cluster_find(client.connection, KIND_REFUSED, 0)->fields, &refused),
                  ERROR_OK);
     cr_assert_eq(refused.reason, CLOSE_REASON_NONE);
+}
+
+static void request_matching(uint32_t caller, uint64_t correlation, const char *filter)
+{
+    const struct request request = {
+        .path = span_text("ping"), .type = VALUE_STRING, .filter = span_text(filter)};
+    cluster_say(caller, KIND_REQUEST, correlation, &request_schema, &request, span_text("x"));
+}
+
+Test(session_replicas, that_wait_for_their_client_make_only_matching_requests_incomplete)
+{
+    uint64_t instance = cluster_nodes[0].mesh->context.instance;
+    cluster_crash(0);
+    cluster_wait_ms(10000);
+    uint32_t caller = cluster_open(1, NULL, NULL);
+    request_matching(caller, 3, "has nothing"); /* a silent node may still run, with any session */
+    cr_assert_eq(cluster_outcome(caller, 3), ERROR_CLUSTER_ROUTING);
+    lost_nodes_refused(&cluster_nodes[1].mesh->services->env, instance);
+    request_matching(caller, 1, "has desk");
+    cr_assert_eq(cluster_outcome(caller, 1), ERROR_CLUSTER_ROUTING);
+    request_matching(caller, 2, "has nothing");
+    cr_assert_eq(cluster_outcome(caller, 2), ERROR_OK);
+}
+
+Test(session_replicas, a_handler_that_slips_between_two_nodes_makes_a_request_incomplete)
+{
+    uint32_t caller = cluster_open(2, NULL, NULL);
+    cluster_register(client.connection, "work");
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    request_matching(caller, 1, "has desk");
+    returners_move(&client, 1);
+    cluster_wait_ms(100);
+    cluster_nodes[2].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_outcome(caller, 1), ERROR_CLUSTER_ROUTING);
+    request_matching(caller, 2, "has desk");
+    cr_assert_eq(cluster_outcome(caller, 2), ERROR_OK);
 }
