@@ -16,6 +16,8 @@ enum {
 
 struct span shared_text_word(struct span *rest)
 {
+    if (rest->bytes == 0) /* its data may be NULL */
+        return *rest;
     struct span text = span_trimmed(*rest);
     size_t bytes = 0;
     while (bytes < text.bytes && !byte_is_blank(text.data[bytes]))
