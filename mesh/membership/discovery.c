@@ -78,9 +78,7 @@ static void text_copy(char *to, size_t bytes, struct span from)
 static bool next_address(struct span *text, struct span *address)
 {
     while (text->bytes > 0) {
-        const uint8_t *end = memchr(text->data, '\n', text->bytes);
-        *address = span_of(text->data, end == NULL ? text->bytes : (size_t)(end - text->data));
-        *text = end == NULL ? (struct span){0} : span_of(end + 1, text->bytes - address->bytes - 1);
+        *address = span_split(text, '\n');
         if (address->bytes > 0)
             return true;
     }

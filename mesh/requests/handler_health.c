@@ -123,7 +123,7 @@ static void log_change(const struct handler_health *health, const struct health_
     bool is_down;
     const struct node *node =
         peers_find(env->peers, directory_find_session(env->directory, record->session, &is_down));
-    struct span texts[3] = {node == NULL ? (struct span){0} : peers_name(node)}, path;
+    struct span texts[3] = {node == NULL ? span_of(NULL, 0) : peers_name(node)}, path;
     enum handler_kind kind;
     uint32_t cursor = 0;
     while (directory_handler_of_session(env->directory, record->session, &cursor, &kind, &path)) {

@@ -119,7 +119,7 @@ static void send_order(struct fleet *fleet, struct order order)
     for (uint32_t i = 0; i < nodes && fleet->clients->all[observer].state != CLIENT_OPEN; i++)
         observer = (observer + 1) % nodes;
     struct span body =
-        order.target == LISTING ? (struct span){0} : encode_write(&order, &command, room);
+        order.target == LISTING ? span_of(NULL, 0) : encode_write(&order, &command, room);
     if (order.principal != NULL)
         snprintf(filter, sizeof filter, "$Principal is '%s'", order.principal);
     if (session_id_is_none(order.session)) {
