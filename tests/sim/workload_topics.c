@@ -12,7 +12,8 @@
  * sequencer begins many terms. They stop when a SET waits for a second. If it ends unknown, they
  * set the topic once more when all have ended, until that is confirmed. Unseen or late changes
  * of a lost sequencer must not replace that: weftsim --renew-topic --faults F5,F17 --runs 100
- * --minutes 1 */
+ * --minutes 1
+ * With three nodes, each quiet phase of --renew-topic also stages such a late change. */
 
 #include <stdlib.h>
 
@@ -39,6 +40,7 @@ enum {
     PROBE_MS = 15000, /* a SET without an answer is given up after 10 s */
     ROUND_MS = 60,
     AGAIN_MS = 200,
+    SUSPENDED_MS = 8000, /* a SET has ended unknown by then, and another one has followed */
 };
 
 struct topics_work {
@@ -233,9 +235,41 @@ static const char *difference(struct topics_work *work, struct world *world)
     return NULL;
 }
 
+/* Suspends the topic's sequencer with its clock, while a SET for it waits in a cut. That SET
+ * arrives after a later one was acknowledged, and seems to be in time, so only its era can stop
+ * it. */
+static void delay_set(struct topics_work *work, struct world *world)
+{
+    struct random *random = &world->random[STREAM_RENEW];
+    uint32_t client = (uint32_t)random_below(random, world->nodes_count), sequencer = client;
+    if (!sim_clients_is_present(work->clients, world, client))
+        return;
+    uint32_t first = check_sets_ask(&work->sets, world, client, work->renewed, SET_PLAINLY, 0);
+    world_run_ms(world, AGAIN_MS);
+    for (uint32_t node = 0; first != 0 && node < world->nodes_count; node++) {
+        if (world->nodes[node].instance == work->sets.sets[first - 1].version.instance)
+            sequencer = node;
+    }
+    if (sequencer == client)
+        return;
+    faults_disturb(world, true);
+    world_cut(world, client, sequencer);
+    world_pause(world, sequencer, SUSPENDED_MS, true);
+    check_sets_ask(&work->sets, world, client, work->renewed, SET_PLAINLY, 0);
+    world_run_ms(world, SUSPENDED_MS - AGAIN_MS);
+    check_sets_ask(&work->sets, world, client, work->renewed, SET_PLAINLY, 0);
+    world_run_ms(world, random_below(random, SUSPENDED_MS / 4));
+    world_mend(world, client, sequencer);
+    world_run_ms(world, PROBE_MS);
+    faults_disturb(world, false);
+}
+
 static void probe(void *state, struct world *world)
 {
     struct topics_work *work = state;
+    if (world->subject == SUBJECT_RENEW_TOPIC && world->nodes_count == 3 &&
+        world->spare == UINT32_MAX)
+        delay_set(work, world);
     uint64_t end_ns = world->now_ns + PROBE_MS * MS;
     work->probe = 0;
     while (work->is_on && !world_has_failed(world)) {
