@@ -39,6 +39,7 @@ enum option_key {
     KEY_CONTROL,
     KEY_TOPIC_MEMORY,
     KEY_OLDER,
+    KEY_FLAP,
     KEY_SUBJECT, /* and an enum world_subject */
 };
 
@@ -86,6 +87,7 @@ static const struct argp_option options[] = {
      "clients pipeline writes and retry them, while one node after another fails", 0},
     {"grants", KEY_SUBJECT + SUBJECT_GRANTS, NULL, 0,
      "a backend grants and revokes channels, and publishes to users at changing nodes", 0},
+    {"flap", KEY_FLAP, NULL, 0, "with --grants: an isolated node reaches one peer for a moment", 0},
     {"expiry", KEY_SUBJECT + SUBJECT_EXPIRY, NULL, 0,
      "clients set values with a TTL, and replace and erase messages, while nodes fail", 0},
     {"churn", KEY_SUBJECT + SUBJECT_CHURN, NULL, 0,
@@ -221,6 +223,29 @@ static void choose_subject(struct argp_state *state, struct arguments *arguments
     arguments->run.subject = subject;
 }
 
+static error_t parse_switch(int key, struct arguments *arguments)
+{
+    switch (key) {
+    case KEY_FLAP:
+        arguments->run.flaps = true;
+        return 0;
+    case KEY_BENCH:
+        arguments->is_bench = true;
+        return 0;
+    case KEY_SOMETIMES:
+        arguments->is_sometimes = true;
+        return 0;
+    case KEY_TWICE:
+        arguments->is_twice = true;
+        return 0;
+    case KEY_ALONE:
+        arguments->is_alone = true;
+        return 0;
+    default: /* argp's own keys */
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
 static error_t parse(int key, char *text, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
@@ -264,18 +289,6 @@ static error_t parse(int key, char *text, struct argp_state *state)
     case KEY_BUG:
         parse_bug(state, arguments, text);
         return 0;
-    case KEY_BENCH:
-        arguments->is_bench = true;
-        return 0;
-    case KEY_SOMETIMES:
-        arguments->is_sometimes = true;
-        return 0;
-    case KEY_TWICE:
-        arguments->is_twice = true;
-        return 0;
-    case KEY_ALONE:
-        arguments->is_alone = true;
-        return 0;
     case KEY_MEASURE:
         if (!measure_is_known(text))
             argp_error(state, "--measure takes " MEASURE_NAMES ", not '%s'", text);
@@ -287,8 +300,8 @@ static error_t parse(int key, char *text, struct argp_state *state)
     case ARGP_KEY_ARG:
         argp_error(state, "takes no argument '%s'", text);
         return 0;
-    default: /* argp's own keys */
-        return ARGP_ERR_UNKNOWN;
+    default: /* switches, and argp's own keys */
+        return parse_switch(key, arguments);
     }
 }
 
@@ -300,6 +313,7 @@ static char last_words[512];
 static void print_replay(char *line, size_t bytes, const struct arguments *arguments)
 {
     char bug[64] = "", asks[32] = "", memory[32] = "", subject[32] = "", older[32] = "";
+    const char *flap = arguments->run.flaps ? " --flap" : "";
     if (arguments->run.older != NULL)
         snprintf(older, sizeof older, " --older %s", arguments->run.older);
     if (arguments->bug != NULL)
@@ -313,9 +327,9 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
                  arguments->run.has_controllers ? "control" : subject_name(arguments->run.subject));
     snprintf(line, bytes,
              "replay: weftsim --seed %" PRIu64 " --nodes %" PRIu32
-             " --minutes %g --faults %s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
+             " --minutes %g --faults %s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
              arguments->run.seed, arguments->run.nodes, (double)arguments->run.ms / 60000,
-             arguments->faults, asks, memory, subject, older, bug);
+             arguments->faults, asks, memory, subject, flap, older, bug);
 }
 
 static void prepare_last_words(const struct arguments *arguments)

@@ -204,6 +204,7 @@ static struct world *world_of(const struct run_options *options)
     world->has_controllers = options->has_controllers;
     world->asks_in_a_row = options->asks;
     world->older = options->older;
+    world->flaps = options->flaps;
     world->topic_memory = (uint64_t)options->topic_kib * 1024;
     return world;
 }

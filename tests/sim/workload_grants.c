@@ -175,6 +175,50 @@ static void restart_node(struct grants_work *work, struct world *world)
     check_grants_cover_all(&work->check, false);
 }
 
+static void set_cut(struct world *world, uint32_t a, uint32_t b, bool is_cut)
+{
+    (is_cut ? world_cut : world_mend)(world, a, b);
+    (is_cut ? world_cut : world_mend)(world, b, a);
+}
+
+static void set_isolated(struct world *world, uint32_t node, bool is_cut)
+{
+    for (uint32_t other = 0; other < world->nodes_count; other++)
+        if (other != node)
+            set_cut(world, node, other, is_cut);
+}
+
+/* With --flap, an isolated node misses revocations, and then reaches one peer for a moment. It may
+ * receive later values without the revocations, so its grants must stay suspended afterwards. */
+static void flap_link(struct grants_work *work, struct world *world)
+{
+    enum { CONTACT_MS = 30, REDIAL_MS = 60000 };
+    struct sim_clients *clients = work->movers.clients;
+    uint32_t node = clients->all[clients->observers].node;
+    uint32_t writer = movers_draw_node(world, node), peer = movers_draw_node(world, node);
+    if (peer == UINT32_MAX || count_nodes(world, true) > 0)
+        return;
+    faults_disturb(world, true);
+    set_isolated(world, node, true);
+    world_run_ms(world, SETTLE_MS);
+    for (uint32_t user = 0; user < CHECK_GRANTS_USERS; user++)
+        check_grants_write(&work->check, world, writer, user, 0);
+    world_run_ms(world, BUSY_STEPS * STEP_MS);
+    set_cut(world, node, peer, false);
+    for (uint32_t ms = 0; ms < REDIAL_MS && views_at(world->views, node, peer)->state != VIEW_ALIVE;
+         ms++)
+        world_run_ms(world, 1);
+    world_run_ms(world, movers_draw(world, CONTACT_MS));
+    set_cut(world, node, peer, true);
+    world_run_ms(world, SETTLE_MS);
+    check_grants_subscribe(&work->check, world, clients->observers);
+    world_run_ms(world, STEP_MS);
+    set_isolated(world, node, false);
+    (void)world_run_until(world, world_agrees, REDIAL_MS);
+    await_convergence(work, world);
+    faults_disturb(world, false);
+}
+
 static void probe(void *state, struct world *world)
 {
     struct grants_work *work = state;
@@ -183,7 +227,7 @@ static void probe(void *state, struct world *world)
     await_convergence(work, world);
     await_access(work, world);
     if (!world_has_failed(world))
-        restart_node(work, world);
+        (world->flaps ? flap_link : restart_node)(work, world);
 }
 
 const struct concern workload_grants = {

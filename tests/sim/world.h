@@ -184,6 +184,7 @@ struct world {
     uint32_t asks_in_a_row;  /* of a client that asks a path; 0: one */
     uint32_t queue_messages; /* of each session at most; 0: the default */
     uint32_t queue_bytes;    /* likewise */
+    bool flaps;              /* --flap, for workload_grants.c */
     const char *older;       /* the release of the nodes with odd numbers; NULL: this one */
     uint64_t topic_memory;   /* of each node, in bytes; 0: the default, which is never full */
     enum world_subject subject;
