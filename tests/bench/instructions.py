@@ -87,8 +87,8 @@ def run_mqtt(programs: str, messages: int, qos: int) -> collections.Counter:
             received = [reader.receive() for _ in range(100)]
             if qos > 0:
                 reader.send(b"".join(_mqtt.ack_packet(_mqtt.PUBACK, got.id) for got in received))
-                for _ in received:
-                    writer.expect(_mqtt.PUBACK)
+                for number in range(100):
+                    writer.expect(_mqtt.PUBACK, number + 1)
         a.signal(signal.SIGTERM)
         a.wait_exit(LIMIT_S)
         return by_file(report)
