@@ -4,6 +4,7 @@
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -132,16 +133,34 @@ static int await_fd(bool is_open)
     return accepted_fd();
 }
 
+static int count_open_fds(void)
+{
+    int count = 0;
+    for (int fd = 0; fd < 1024; fd++)
+        count += fcntl(fd, F_GETFD) >= 0;
+    return count;
+}
+
+/* Waits until libzmq's reaper thread has closed the descriptors of a closed socket. */
+static void await_open_fds(int count)
+{
+    uint64_t until_ns = 0;
+    while (count_open_fds() != count && !world_patience_is_over(&until_ns))
+        usleep(1000);
+    cr_assert_eq(count_open_fds(), count);
+}
+
 /* The first client's frame is read when the second one already has its descriptor. */
 Test(router, a_client_is_heard_whose_descriptor_belonged_to_one_that_went)
 {
-    int second = 1000;
+    int second = 1000, open_fds = count_open_fds();
     void *gone = world_dial(CHANNEL_CLIENT, NULL);
     int fd = await_fd(true);
     zmq_setsockopt(gone, ZMQ_LINGER, &second, sizeof(second));
     world_send(gone, "first", 0);
     world_hang_up(&gone);
     cr_assert_lt(await_fd(false), 0);
+    await_open_fds(open_fds);
     void *client = world_dial(CHANNEL_CLIENT, NULL);
     cr_assert_eq(await_fd(true), fd, "the system gives the lowest free one");
     cr_assert(world_until_told(MESH_FRAME, 1));
