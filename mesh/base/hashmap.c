@@ -10,12 +10,17 @@
  *
  * (H1) a cell is empty if its hash is 0; no key hashes to 0
  * (H2) between a cell and its home (hash & mask) no cell is empty
- * (H3) count <= 3/4 of capacity */
+ * (H3) count <= 3/4 of capacity
+ * (H4) no key is both in `cells` and in `previous` */
 #include "mesh/base/hashmap.h"
 
 #include "proto/reader.h"
 
-enum { CAPACITY_MIN = 16 };
+enum {
+    CAPACITY_MIN = 16,
+    INCREMENTAL_FROM = 32768, /* cells; fewer are rehashed at once, within a millisecond */
+    REHASH_STEP = 16,         /* cells per change, which ends before the map has grown by 9% */
+};
 
 struct sip {
     uint64_t v0, v1, v2, v3;
@@ -88,35 +93,96 @@ void hashmap_init_trusted(struct hashmap *map, struct memory *memory, enum memor
     map->is_trusted = true;
 }
 
-void hashmap_clear(struct hashmap *map)
+static void free_cells(const struct hashmap *map)
 {
     memory_free(map->memory, map->kind, map->cells, map->capacity * sizeof *map->cells);
+}
+
+static void free_previous(struct hashmap *map)
+{
+    free_cells(map->previous);
+    memory_free(map->memory, map->kind, map->previous, sizeof *map->previous);
+    map->previous = NULL;
+}
+
+void hashmap_clear(struct hashmap *map)
+{
+    if (map->previous != NULL)
+        free_previous(map);
+    free_cells(map);
     map->cells = NULL;
     map->capacity = map->count = 0;
+}
+
+uint32_t hashmap_get_previous(const struct hashmap *map, struct hashmap_key key)
+{
+    const struct hashmap_cell *cell = hashmap_cell_of(map->previous, key, hashmap_hash(map, key));
+    return cell->hash == 0 ? HASHMAP_NONE : cell->slot;
 }
 
 uint32_t *hashmap_slot(struct hashmap *map, struct hashmap_key key)
 {
     if (map->count == 0)
         return NULL;
-    struct hashmap_cell *cell = hashmap_cell_of(map, key, hashmap_hash(map, key));
+    uint32_t hash = hashmap_hash(map, key);
+    struct hashmap_cell *cell = hashmap_cell_of(map, key, hash);
+    if (cell->hash == 0 && map->previous != NULL)
+        cell = hashmap_cell_of(map->previous, key, hash);
     return cell->hash == 0 ? NULL : &cell->slot;
+}
+
+/* Moves the keys from a cell up to the next empty one into the map. Removing the end of a run keeps
+ * H2 for the rest. Returns the position after that empty cell, without wrapping around. */
+static uint32_t move_run(const struct hashmap *map, const struct hashmap *from, uint32_t at)
+{
+    for (;; at++) {
+        struct hashmap_cell *cell = &from->cells[at & (from->capacity - 1)];
+        if (cell->hash == 0)
+            return at + 1;
+        *hashmap_cell_of(map, cell->key, cell->hash) = *cell;
+        cell->hash = 0;
+    }
+}
+
+static void move_all(const struct hashmap *map, const struct hashmap *from, uint32_t at)
+{
+    while (at < from->capacity)
+        at = move_run(map, from, at);
+}
+
+/* Moves any key with this hash out of `previous`, so that a change need not look there, and
+ * advances the rehashing by one step. */
+static void rehash_some(struct hashmap *map, uint32_t hash)
+{
+    (void)move_run(map, map->previous, hash);
+    for (uint32_t end = map->rehashed + REHASH_STEP; map->rehashed < end;)
+        map->rehashed = move_run(map, map->previous, map->rehashed);
+    if (map->rehashed >= map->previous->capacity)
+        free_previous(map);
 }
 
 static bool map_rebuild(struct hashmap *map, uint32_t capacity)
 {
-    struct hashmap larger = *map;
-    larger.capacity = capacity;
-    larger.cells = memory_new(map->memory, map->kind, capacity * sizeof *map->cells);
-    if (larger.cells == NULL)
+    struct hashmap_cell *cells = memory_new(map->memory, map->kind, capacity * sizeof *cells);
+    if (cells == NULL)
         return false;
-    for (uint32_t i = 0; i < map->capacity; i++) {
-        const struct hashmap_cell *cell = &map->cells[i];
-        if (cell->hash != 0)
-            *hashmap_cell_of(&larger, cell->key, cell->hash) = *cell;
+    struct hashmap smaller = *map;
+    smaller.previous = NULL;
+    map->cells = cells;
+    map->capacity = capacity;
+    if (map->previous != NULL) { /* only a large reservation comes this early */
+        move_all(map, map->previous, map->rehashed);
+        free_previous(map);
     }
-    memory_free(map->memory, map->kind, map->cells, map->capacity * sizeof *map->cells);
-    *map = larger;
+    if (smaller.capacity >= INCREMENTAL_FROM)
+        map->previous = memory_new(map->memory, map->kind, sizeof smaller);
+    if (map->previous != NULL) {
+        *map->previous = smaller;
+        map->rehashed = 0;
+    } else {
+        move_all(map, &smaller, 0);
+        free_cells(&smaller);
+    }
     return true;
 }
 
@@ -133,6 +199,8 @@ bool hashmap_put(struct hashmap *map, struct hashmap_key key, uint32_t slot)
     uint32_t hash = hashmap_hash(map, key);
     if (map->capacity == 0 && !hashmap_reserve(map, 1))
         return false;
+    if (map->previous != NULL)
+        rehash_some(map, hash);
     struct hashmap_cell *cell = hashmap_cell_of(map, key, hash);
     bool is_new = cell->hash == 0;
     if (is_new && map->count >= map->capacity / 4 * 3) {
@@ -149,7 +217,10 @@ bool hashmap_remove(struct hashmap *map, struct hashmap_key key)
 {
     if (map->count == 0)
         return false;
-    struct hashmap_cell *gap = hashmap_cell_of(map, key, hashmap_hash(map, key));
+    uint32_t hash = hashmap_hash(map, key);
+    if (map->previous != NULL)
+        rehash_some(map, hash);
+    struct hashmap_cell *gap = hashmap_cell_of(map, key, hash);
     if (gap->hash == 0)
         return false;
     uint32_t mask = map->capacity - 1;

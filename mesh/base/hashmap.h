@@ -1,7 +1,8 @@
 /* hashmap.h - open-addressing hash map from 128-bit keys to 32-bit values. For string keys, use
  * hashmap_key_of_bytes and compare the string after the lookup. A random salt per map prevents hash
  * flooding.
- * Memory: one array of 24-byte cells, at most 3/4 full. It doubles, so a put is amortized O(1). */
+ * Memory: one array of 24-byte cells, at most 3/4 full. It doubles. A large map keeps its previous
+ * array while puts and removals move the keys over, so that no call takes long. */
 #ifndef WEFT_MESH_BASE_HASHMAP_H
 #define WEFT_MESH_BASE_HASHMAP_H
 
@@ -23,8 +24,10 @@ struct hashmap {
     struct memory *memory;
     enum memory_kind kind;
     struct hashmap_cell *cells;
-    uint32_t capacity; /* 0 or a power of two */
-    uint32_t count;
+    uint32_t capacity;        /* 0 or a power of two */
+    uint32_t count;           /* including the keys in `previous` */
+    struct hashmap *previous; /* the keys that are yet to be rehashed; usually NULL */
+    uint32_t rehashed;        /* the cells of `previous` below this are empty */
     bool is_trusted;
     uint64_t salt;
 };
@@ -81,13 +84,18 @@ static inline struct hashmap_cell *hashmap_cell_of(const struct hashmap *map,
     }
 }
 
+/* The slow path of hashmap_get. */
+uint32_t hashmap_get_previous(const struct hashmap *map, struct hashmap_key key);
+
 /* Returns the value, or HASHMAP_NONE. O(1). Inline because a request needs a dozen lookups. */
 static inline uint32_t hashmap_get(const struct hashmap *map, struct hashmap_key key)
 {
     if (map->count == 0)
         return HASHMAP_NONE;
     const struct hashmap_cell *cell = hashmap_cell_of(map, key, hashmap_hash(map, key));
-    return cell->hash == 0 ? HASHMAP_NONE : cell->slot;
+    if (cell->hash != 0)
+        return cell->slot;
+    return map->previous == NULL ? HASHMAP_NONE : hashmap_get_previous(map, key);
 }
 
 /* Returns a pointer to the value, or NULL. It is valid until the next put or remove. O(1). */

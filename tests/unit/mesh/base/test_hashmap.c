@@ -183,3 +183,43 @@ Test(hashmap, keys_of_bytes_differ_with_every_byte_the_length_and_the_salt)
         previous = key;
     }
 }
+
+Test(hashmap, a_large_map_is_rehashed_in_steps_and_stays_correct_meanwhile)
+{
+    enum { MANY = 200000 };
+    static uint32_t model[MANY];
+    struct memory memory = {.limit = {[MEMORY_TABLES] = 1 << 26}};
+    struct hashmap map;
+    struct random random;
+    const uint8_t seed[32] = {1};
+    uint32_t wrong = 0, rehashing = 0, count = 0;
+    random_init(&random, seed, 0);
+    hashmap_init(&map, &memory, MEMORY_TABLES, 1);
+    for (uint32_t number = 0; number < MANY; number++) {
+        uint64_t changed = random_below(&random, number + 1);
+        uint64_t asked = random_below(&random, number + 1);
+        model[number] = number;
+        wrong += !hashmap_put(&map, key_of(number), number);
+        if (number % 4 == 0)
+            wrong += hashmap_remove(&map, key_of(changed)) != (model[changed] != HASHMAP_NONE);
+        else
+            wrong += !hashmap_put(&map, key_of(changed), number);
+        model[changed] = number % 4 == 0 ? HASHMAP_NONE : number;
+        const uint32_t *slot = hashmap_slot(&map, key_of(asked));
+        wrong += (slot == NULL ? HASHMAP_NONE : *slot) != model[asked];
+        wrong += hashmap_get(&map, key_of(asked)) != model[asked];
+        rehashing += map.previous != NULL;
+    }
+    cr_assert_gt(rehashing, 3000);
+    cr_assert_null(map.previous);
+    cr_assert(hashmap_reserve(&map, map.capacity));
+    cr_assert(hashmap_reserve(&map, map.capacity), "also while it is being rehashed");
+    for (uint32_t number = 0; number < MANY; number++) {
+        wrong += hashmap_get(&map, key_of(number)) != model[number];
+        count += model[number] != HASHMAP_NONE;
+    }
+    cr_assert_eq(wrong, 0);
+    cr_assert_eq(map.count, count);
+    hashmap_clear(&map);
+    cr_assert_eq(memory.used[MEMORY_TABLES], 0);
+}
