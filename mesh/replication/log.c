@@ -26,6 +26,11 @@ enum {
     COMPARES = 4,
 };
 
+/* A joiner replays a log from its start if the ring still has that. Without a limit on their age,
+ * it would receive the entries about every node and session that has come and gone meanwhile. A
+ * peer that is further behind than this gets a snapshot. */
+static const uint64_t RETENTION_NS = 300 * UINT64_C(1000000000);
+
 void log_init(struct log *log, struct context *context, enum log_stream stream,
               struct deadline push, struct deadline compare, uint32_t ring_blocks)
 {
@@ -56,6 +61,7 @@ void log_schedule_compare(struct log *log)
     uint64_t about_ns = (uint64_t)context->config->gossip.sync_ms * NS_PER_MS;
     uint64_t at_ns = context->now_ns + about_ns / 2 + random_below(&context->random, about_ns + 1);
     timer_wheel_set_flexible(context->deadlines, &log->compare, at_ns);
+    ring_expire(&log->ring, context->now_ns, RETENTION_NS);
 }
 
 bool log_should_compare(struct log *log, uint64_t hash)

@@ -86,7 +86,7 @@ void log_respond_chunk(struct log *log, uint64_t peer, uint64_t correlation,
 /* Sends a message on a peer's forward link. Returns false if that is absent, down or congested. */
 bool log_send(struct log *log, uint64_t peer, const struct outgoing *message);
 
-/* Schedules the next comparison of heads, in about gossip.sync_ms. */
+/* Schedules the next comparison of heads, in about gossip.sync_ms, and expires old entries. */
 void log_schedule_compare(struct log *log);
 
 /* Returns true if the hash of all heads changed recently, otherwise one time in four. */

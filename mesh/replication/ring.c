@@ -11,7 +11,8 @@
 #include "mesh/base/require.h"
 
 struct ring_block {
-    uint64_t before; /* version of the entry before the first one here */
+    uint64_t before;  /* version of the entry before the first one here */
+    uint64_t full_ns; /* when ring_expire first saw a newer block; 0: not yet */
     uint32_t count;
     uint32_t bytes;  /* of entries */
     size_t capacity; /* of `data` */
@@ -54,6 +55,14 @@ void ring_clear(struct ring *ring)
     while (ring->count > 0)
         oldest_drop(ring);
     ring->first = 0;
+}
+
+void ring_expire(struct ring *ring, uint64_t now_ns, uint64_t retention_ns)
+{
+    for (uint32_t i = ring->count; i > 1 && block_at(ring, i - 2)->full_ns == 0; i--)
+        block_at(ring, i - 2)->full_ns = now_ns;
+    while (ring->count > 1 && now_ns - block_at(ring, 0)->full_ns >= retention_ns)
+        oldest_drop(ring);
 }
 
 static bool block_has_space(const struct ring_block *block, size_t bytes)

@@ -38,6 +38,9 @@ void ring_enlarge(struct ring *ring, uint32_t block_bytes, size_t bytes_max);
  * the oldest is dropped. Returns false and changes nothing without memory. */
 bool ring_append(struct ring *ring, struct span entry);
 
+/* Drops the blocks that have been full for retention_ns. Must be called periodically. */
+void ring_expire(struct ring *ring, uint64_t now_ns, uint64_t retention_ns);
+
 /* Advances the head without storing the entry, which empties the ring. */
 void ring_skip(struct ring *ring);
 

@@ -1,8 +1,8 @@
 """Memory, files and the cost of a join level off.
 
 Some records of departed nodes are kept for ten minutes, or for the last 256 nodes, so the verdict
-compares the last fifth of a long run with the fifth before. Something that grows in proportion to
-the replacements rises by 29% between them. Join time is only reported, because it depends on the
+compares the last fifth of a long run with the middle one. Something that grows in proportion to
+the replacements rises by 80% between them. Join time is only reported, because it depends on the
 machine; the bytes that a joiner receives stand in for it."""
 
 import asyncio
@@ -63,6 +63,6 @@ class Growth(Workload):
         if self.cluster.replacements < JUDGED_FROM:
             return f"{len(self.series)} quantities sampled; too few replacements for a verdict"
         growing = [name for name in self.series if name != JOIN_TIME and
-                   self.fifths(name)[4] > TOLERANCE * self.fifths(name)[3] + NOISE_BYTES]
+                   self.fifths(name)[4] > TOLERANCE * self.fifths(name)[2] + NOISE_BYTES]
         check(not growing, f"these keep growing: {growing}{self.table()}")
         return "medians of each fifth of the run" + self.table()

@@ -154,3 +154,17 @@ Test(ring, stays_within_its_bytes)
     cr_assert_eq(append_large(RING_ENTRY_BYTES_MAX), RING_ENTRY_BYTES_MAX);
     cr_assert_eq(ring_floor(&ring), 40, "one that is larger than all may be stays alone");
 }
+
+Test(ring, full_blocks_expire_in_order_and_the_newest_stays)
+{
+    append(1000);
+    ring_expire(&ring, 10, 100);
+    append(1000);
+    ring_expire(&ring, 109, 100);
+    cr_assert(ring.count == 3 && ring_floor(&ring) == 0);
+    ring_expire(&ring, 110, 100);
+    cr_assert(ring.count == 2 && ring_floor(&ring) > 0 && ring_floor(&ring) < 1000);
+    ring_expire(&ring, 1000, 100);
+    cr_assert(ring.count == 1 && ring.head == 2000);
+    check_run(ring_floor(&ring), 1 << 20);
+}
