@@ -128,7 +128,7 @@ static void dispatch_session_change(struct mesh *mesh, struct session *session, 
 /* Removes a session's handlers, listener and rooms from the directory. */
 static void remove_registrations(struct directory *directory, struct session_id id)
 {
-    uint32_t cursor = 0;
+    struct handler_cursor cursor = {0};
     enum handler_kind kind;
     struct span path;
     while (directory_handler_of_session(directory, id, &cursor, &kind, &path)) {

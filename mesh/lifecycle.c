@@ -345,7 +345,7 @@ static void set_drain_state(struct mesh *mesh, struct session *session, enum ses
 
 static void unlist_handlers(struct mesh *mesh, struct session *session)
 {
-    uint32_t cursor = 0;
+    struct handler_cursor cursor = {0};
     enum handler_kind kind;
     struct span path;
     set_drain_state(mesh, session,

@@ -161,9 +161,10 @@ void lost_handlers_node_gone(struct lost_handlers *lost, uint64_t instance)
             remember_handler(lost, rule, at->session, handler_index_value(at), SOURCE_OBSERVER);
         while ((at = find_of_node(lost, OWNERSHIP_KIND_LOST_HANDLER, name, instance, j++)) !=
                NULL) {
-            if (at->value_bytes > 0 && at->value[0] == SOURCE_HOST)
-                remember_handler(lost, rule, at->session,
-                                 span_of(at->value + 1, at->value_bytes - 1), SOURCE_OBSERVER);
+            const struct span value = handler_index_value(at);
+            if (value.bytes > 0 && value.data[0] == SOURCE_HOST)
+                remember_handler(lost, rule, at->session, span_of(value.data + 1, value.bytes - 1),
+                                 SOURCE_OBSERVER);
         }
     }
 }
@@ -227,7 +228,8 @@ static bool is_announced(const struct lost_handlers *lost, struct span name,
         const struct handler *at = path->at[i];
         if (at->shard->visibility == SHARD_LIVE &&
             (principal == NULL || at->value_bytes < skipped ||
-             span_equal(*principal, span_of(at->value + skipped, at->value_bytes - skipped))))
+             span_equal(*principal, span_of(handler_index_value(at).data + skipped,
+                                            at->value_bytes - skipped))))
             return true;
     }
     return false;

@@ -10,7 +10,6 @@
  * (D3) lookups are local */
 #include "mesh/directory/directory.h"
 
-#include "mesh/base/slots.h"
 #include "mesh/directory/directory_host.h"
 #include "mesh/directory/directory_search.h"
 #include "mesh/directory/directory_takeovers.h"
@@ -21,6 +20,9 @@
 
 enum {
     SESSION_HANDLERS_MAX = 1024,
+    /* A follower needs all entries that were written while it read a snapshot, or it must read
+     * another one. The ring therefore grows with the shard, to about half of a snapshot's size. */
+    RING_BYTES_PER_REGISTRATION = 32,
     ENTRY_BYTES_MAX = 32 + PATH_BYTES_MAX + OWNERSHIP_VALUE_BYTES_MAX,
 };
 
@@ -97,6 +99,8 @@ static enum error record_entry(struct directory *directory, const struct directo
     directory_entry_encode(entry, instance, &writer);
     require(!writer.is_bad);
     enum error error = directory_shard_apply(directory->own, entry);
+    ring_resize(&directory->log.ring,
+                (size_t)directory->own->registrations * RING_BYTES_PER_REGISTRATION);
     if (error == ERROR_OK)
         log_append(&directory->log, span_of(bytes, length));
     return error;
@@ -172,15 +176,17 @@ void directory_session_closed(struct directory *directory, struct session_id id)
 static const struct handler *handler_of(const struct directory *directory, enum handler_kind kind,
                                         struct span path, struct session_id session)
 {
-    return handler_index_find(&directory->index.handlers, directory->own, (uint8_t)kind, path,
-                              session);
+    return handler_index_find(directory->own, (uint8_t)kind, path, session);
 }
 
 static uint32_t handlers_of(const struct directory *directory, struct session_id session)
 {
     const struct handler *handler =
         handler_index_of_session(&directory->index.handlers, directory->own, session);
-    return handler == NULL ? 0 : handler->count;
+    uint32_t count = 0;
+    for (; handler != NULL; handler = handler_index_next_of_session(handler))
+        count++;
+    return count;
 }
 
 enum error directory_handler_registered(struct directory *directory, enum handler_kind kind,
@@ -216,8 +222,7 @@ enum error directory_handler_unregistered(struct directory *directory, enum hand
 static const struct handler *registration_of(const struct directory *directory,
                                              const struct directory_entry *entry)
 {
-    return handler_index_find(&directory->index.handlers, directory->own, entry->handler_kind,
-                              entry->path, entry->session);
+    return handler_index_find(directory->own, entry->handler_kind, entry->path, entry->session);
 }
 
 enum error directory_put(struct directory *directory, const struct directory_entry *entry)
@@ -241,6 +246,11 @@ const struct handler_path *directory_registered_at(const struct directory *direc
                                                    struct span path)
 {
     return handler_index_at(&directory->index.handlers, kind, path);
+}
+
+const struct handler *directory_first_name(const struct directory *directory, struct span path)
+{
+    return handler_index_first_name(&directory->index.handlers, path);
 }
 
 uint32_t directory_registrations(const struct directory *directory)
@@ -282,21 +292,22 @@ uint32_t directory_unconfirmed(const struct directory *directory)
 }
 
 bool directory_handler_of_session(const struct directory *directory, struct session_id session,
-                                  uint32_t *cursor, enum handler_kind *kind, struct span *path)
+                                  struct handler_cursor *cursor, enum handler_kind *kind,
+                                  struct span *path)
 {
-    const struct handler_index *handlers = &directory->index.handlers;
-    const struct handler *handler = NULL;
-    if (*cursor == 0)
-        handler = handler_index_of_session(handlers, directory->own, session);
-    else if (*cursor != UINT32_MAX)
-        handler = slots_get(&handlers->slots, *cursor - 1);
-    while (handler != NULL && handler->shard != directory->own)
-        handler = handler->next_of_session;
+    const struct handler *handler =
+        cursor->has_started
+            ? cursor->next
+            : handler_index_of_session(&directory->index.handlers, directory->own, session);
     if (handler == NULL)
         return false;
-    *cursor = handler->next_of_session == NULL ? UINT32_MAX : handler->next_of_session->number + 1;
-    *kind = (enum handler_kind)handler->path->kind;
-    *path = handler_index_path(handler->path);
+    /* Removing this one may also remove the session's room entries in other shards. */
+    const struct handler *next = handler_index_next_of_session(handler);
+    while (next != NULL && next->shard != directory->own)
+        next = handler_index_next_of_session(next);
+    *cursor = (struct handler_cursor){.has_started = true, .next = next};
+    *kind = (enum handler_kind)handler->kind;
+    *path = handler_index_path(handler);
     return true;
 }
 
@@ -309,8 +320,7 @@ static struct span listeners_path(void)
 static const struct handler *listener_of(const struct directory *directory,
                                          struct session_id session)
 {
-    return handler_index_find(&directory->index.handlers, directory->own, OWNERSHIP_KIND_LISTENER,
-                              listeners_path(), session);
+    return handler_index_find(directory->own, OWNERSHIP_KIND_LISTENER, listeners_path(), session);
 }
 
 enum error directory_listener_registered(struct directory *directory, struct session_id session,
@@ -599,8 +609,8 @@ enum error directory_room_entered(struct directory *directory, struct session_id
                                                .handler_kind = OWNERSHIP_KIND_ROOM,
                                                .path = span_of(path, sizeof path),
                                                .value = span_of(value, bytes)};
-    const struct handler *before = handler_index_find(
-        &directory->index.handlers, directory->own, OWNERSHIP_KIND_ROOM, registered.path, session);
+    const struct handler *before =
+        handler_index_find(directory->own, OWNERSHIP_KIND_ROOM, registered.path, session);
     bool is_same = before != NULL && span_equal(handler_index_value(before), registered.value);
     return is_same ? ERROR_OK : record_entry(directory, &registered);
 }
@@ -615,8 +625,7 @@ void directory_room_left(struct directory *directory, struct session_id session,
                                             .session = session,
                                             .handler_kind = OWNERSHIP_KIND_ROOM,
                                             .path = span_of(path, sizeof path)};
-    if (handler_index_find(&directory->index.handlers, directory->own, OWNERSHIP_KIND_ROOM,
-                           removed.path, session) != NULL)
+    if (handler_index_find(directory->own, OWNERSHIP_KIND_ROOM, removed.path, session) != NULL)
         (void)record_entry(directory, &removed);
 }
 

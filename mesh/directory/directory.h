@@ -63,9 +63,13 @@ bool directory_next_session_of(const struct directory *directory, uint64_t insta
                                struct session_id *id);
 
 /* Returns all nodes' registrations at exactly that path, in shards of any visibility; NULL:
- * none. */
+ * none. It is not for rooms, interests or names. */
 const struct handler_path *directory_registered_at(const struct directory *directory, uint8_t kind,
                                                    struct span path);
+
+/* Returns one such registration of OWNERSHIP_KIND_NAME. handler_index_next_name finds others. */
+const struct handler *directory_first_name(const struct directory *directory, struct span path);
+
 uint32_t directory_registrations(const struct directory *directory); /* of this node, of any kind */
 void directory_set_observer(struct directory *directory, struct registration_observer observer);
 
@@ -86,11 +90,16 @@ bool directory_next_confirmed(struct directory *directory, struct session_id *se
                               uint64_t *correlation);              /* O(1) if there is none */
 uint32_t directory_unconfirmed(const struct directory *directory); /* that wait */
 
-/* Iterates over the registrations of a local session in no order, starting with *cursor = 0.
+/* Iterates over the registrations of a local session in no order, from a zeroed cursor.
  * Returns false at the end. *path is valid until the directory changes. The caller may remove the
  * registration just returned. O(1). */
+struct handler_cursor {
+    bool has_started;
+    const struct handler *next;
+};
 bool directory_handler_of_session(const struct directory *directory, struct session_id session,
-                                  uint32_t *cursor, enum handler_kind *kind, struct span *path);
+                                  struct handler_cursor *cursor, enum handler_kind *kind,
+                                  struct span *path);
 
 /* Register or remove a local session as a listener to session events. `number` identifies the
  * LISTEN to other nodes and replaces the previous one. Returns ERROR_OK, or ERROR_LIMIT_REACHED as

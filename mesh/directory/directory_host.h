@@ -9,7 +9,7 @@
 #include "mesh/replication/replica_set.h"
 
 enum {
-    HOST_RING_BLOCKS = 2, /* some 2,700 entries: half a minute at 100 changes a second */
+    HOST_RING_BLOCKS = 2, /* some 2,300 entries: twenty seconds at 100 changes a second */
 };
 
 struct host {

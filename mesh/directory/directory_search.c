@@ -23,7 +23,7 @@ static struct handler_entry entry_of(const struct handler *handler, enum session
 {
     return (struct handler_entry){.instance = handler->shard->writer,
                                   .session = handler->session,
-                                  .path = handler_index_path(handler->path),
+                                  .path = handler_index_path(handler),
                                   .value = handler_index_value(handler),
                                   .state = state};
 }

@@ -77,12 +77,12 @@ void directory_shard_destroy(struct directory_shard **holder)
 bool directory_shard_free(struct directory_shard *shard, uint32_t max)
 {
     struct directory_index *directory = shard->directory;
-    for (; shard->registered != NULL && max > 0; max--) {
-        struct handler *handler = shard->registered;
+    struct handler *handler;
+    for (; (handler = handler_index_first_of_shard(shard)) != NULL && max > 0; max--) {
         if (!presence_entries_ended(&directory->entries, handler, ENTRIES_FORGOTTEN))
             handler_index_remove(&directory->handlers, handler);
     }
-    if (shard->registered != NULL)
+    if (handler != NULL)
         return false;
     memory_free(directory->memory, MEMORY_DIRECTORY, shard, sizeof *shard);
     return true;
@@ -150,9 +150,9 @@ static bool is_known(uint8_t kind)
 
 static struct directory_totals handler_part(const struct handler *handler)
 {
-    uint8_t kind = handler->path->kind;
+    uint8_t kind = handler->kind;
     uint64_t hash = hash_key(handler->shard, handler->session, (uint8_t)~kind);
-    hash = hash_bytes(hash, handler_index_path(handler->path));
+    hash = hash_bytes(hash, handler_index_path(handler));
     hash = hash_bytes(hash, handler_index_value(handler));
     return (struct directory_totals){.handlers = is_known(kind) ? 1 : 0, .hash = hash};
 }
@@ -257,6 +257,9 @@ static enum error session_set(struct directory_shard *shard, struct session_id s
     if (before.state != 0)
         note_removed(shard, session_part(shard, session, before));
     note_added(shard, session_part(shard, session, value));
+    const struct registration_observer *observer = &shard->directory->handlers.observer;
+    if (value.state == SESSION_ACTIVE && observer->activated != NULL)
+        observer->activated(observer->self, session);
     return ERROR_OK;
 }
 
@@ -273,7 +276,7 @@ static bool may_register(const struct directory_shard *shard, uint8_t kind)
 
 static bool notify_observer(const struct handler_index *handlers, struct handler *handler)
 {
-    return !is_pseudo(handler->path->kind) || handlers->observer.added == NULL ||
+    return !is_pseudo(handler->kind) || handlers->observer.added == NULL ||
            handlers->observer.added(handlers->observer.self, handler);
 }
 
@@ -282,7 +285,7 @@ static void handler_remove(struct directory_shard *shard, struct handler *handle
 {
     note_removed(shard, handler_part(handler));
     shard->registrations--;
-    shard->pseudo -= is_pseudo(handler->path->kind);
+    shard->pseudo -= is_pseudo(handler->kind);
     if (!presence_entries_ended(&shard->directory->entries, handler, reason))
         handler_index_remove(&shard->directory->handlers, handler);
 }
@@ -307,8 +310,7 @@ static void session_close(struct directory_shard *shard, struct session_id sessi
 static struct handler *handler_of(const struct directory_shard *shard,
                                   const struct directory_entry *entry)
 {
-    return handler_index_find(&shard->directory->handlers, shard, entry->handler_kind, entry->path,
-                              entry->session);
+    return handler_index_find(shard, entry->handler_kind, entry->path, entry->session);
 }
 
 static enum error handler_set(struct directory_shard *shard, const struct directory_entry *entry)
@@ -318,9 +320,7 @@ static enum error handler_set(struct directory_shard *shard, const struct direct
         return ERROR_OK;
     if (before == NULL && !may_register(shard, entry->handler_kind))
         return ERROR_LIMIT_REACHED;
-    struct handler *handler =
-        handler_index_add(&shard->directory->handlers, shard, entry->handler_kind, entry->path,
-                          entry->session, entry->value);
+    struct handler *handler = handler_index_add(&shard->directory->handlers, shard, entry);
     if (handler == NULL)
         return ERROR_LIMIT_REACHED;
     if (!notify_observer(&shard->directory->handlers, handler) ||
@@ -396,9 +396,12 @@ void directory_shard_check(const struct directory_shard *shard)
         }
     }
     uint32_t registrations = 0;
-    for (const struct handler *at = shard->registered; at != NULL; at = at->next) {
-        struct directory_totals part = handler_part(at);
-        require(at->shard == shard);
+    const struct handler *handler;
+    for (struct sorted_position at = {0};
+         (handler = sorted_set_get(&shard->registered, at)) != NULL;
+         at = sorted_set_next(&shard->registered, at)) {
+        struct directory_totals part = handler_part(handler);
+        require(handler->shard == shard);
         directory_shard_totals_add(&sum, &part);
         registrations++;
     }
@@ -462,42 +465,16 @@ static int compare_sessions(struct session_id a, struct session_id b)
     return a.serial == b.serial ? 0 : (a.serial < b.serial ? -1 : 1);
 }
 
-/* Writes the registrations of one path after `above` (NULL: all). */
-static bool path_write(struct chunk *chunk, const struct handler_path *path,
-                       const struct session_id *above)
-{
-    struct directory_entry entry = {.type = OWNERSHIP_HANDLER_REGISTERED,
-                                    .handler_kind = path->kind,
-                                    .path = handler_index_path(path)};
-    uint32_t count;
-    uint32_t first = handler_index_range(path, chunk->shard, &count);
-    for (uint32_t i = 0; i < count; i++) {
-        const struct handler *at = path->at[first + i];
-        bool is_wanted = above == NULL || compare_sessions(*above, at->session) < 0;
-        entry.session = at->session;
-        entry.value = handler_index_value(at);
-        if (is_wanted && !entry_write(chunk, &entry))
-            return false;
-    }
-    return true;
-}
-
 static bool handlers_write(struct chunk *chunk, const struct directory_entry *cursor)
 {
-    struct handler_index *handlers = &chunk->shard->directory->handlers;
-    const struct handler_path *path = handler_index_in_order(handlers);
-    /* The cursor's path usually still exists, which spares a walk from the first one. */
-    const struct handler_path *resumed =
-        cursor == NULL ? NULL : handler_index_at(handlers, cursor->handler_kind, cursor->path);
-    if (resumed != NULL)
-        path = resumed;
-    for (; path != NULL; path = path->next) {
-        int order = cursor == NULL
-                        ? 1
-                        : handler_index_compare_paths(path->kind, handler_index_path(path),
-                                                      cursor->handler_kind, cursor->path);
-        const struct session_id *above = order == 0 ? &cursor->session : NULL;
-        if (order >= 0 && !path_write(chunk, path, above))
+    const struct sorted_set *set = &chunk->shard->registered;
+    struct sorted_position at = {0};
+    const struct handler *handler;
+    if (cursor != NULL)
+        at = handler_index_after(chunk->shard, cursor);
+    for (; (handler = sorted_set_get(set, at)) != NULL; at = sorted_set_next(set, at)) {
+        const struct directory_entry entry = handler_index_entry(handler);
+        if (!entry_write(chunk, &entry))
             return false;
     }
     return true;
@@ -516,7 +493,7 @@ size_t directory_shard_snapshot_write(const struct directory_shard *shard,
     writer_init(&chunk.writer, out, max);
     bool in_handlers = cursor != NULL && is_handler(cursor);
     *is_last = (in_handlers || sessions_write(&chunk, cursor)) &&
-               (shard->registrations == 0 || handlers_write(&chunk, in_handlers ? cursor : NULL));
+               handlers_write(&chunk, in_handlers ? cursor : NULL);
     return max - chunk.left;
 }
 

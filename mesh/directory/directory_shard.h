@@ -77,8 +77,8 @@ struct directory_shard {
     uint32_t registrations; /* of any kind; the totals count only known kinds */
     uint32_t pseudo;        /* of these, the kinds from OWNERSHIP_KIND_NODE_INTEREST on */
     uint64_t lost_ns; /* LOST: when its node was lost; 0: it was never live, or is destroyed */
-    struct handler *registered;
-    struct hosted **tables; /* ascending by origin */
+    struct sorted_set registered; /* struct handler, by kind, path and session */
+    struct hosted **tables;       /* ascending by origin */
     uint32_t tables_count, tables_capacity;
     bool is_present; /* its sessions count in their rooms: it is alive or in its grace period */
     /* Used by presence_entries.c: */
@@ -106,7 +106,7 @@ void directory_shard_show(struct directory_shard *shard, enum shard_visibility v
 
 /* Applies a log entry. Each sets or removes a key, so applying it twice, or late and followed by
  * all later ones again, gives the same result. Returns ERROR_OK, or ERROR_LIMIT_REACHED with
- * nothing changed. Amortized O(1). A staged shard accepts only snapshot entries, in ascending
+ * nothing changed. O(log entries). A staged shard accepts only snapshot entries, in ascending
  * order. */
 enum error directory_shard_apply(struct directory_shard *shard,
                                  const struct directory_entry *entry);
@@ -127,8 +127,7 @@ void directory_shard_check(const struct directory_shard *shard);
  * previous chunk, so any replica can send the next chunk at any time without per-peer state. */
 
 /* Writes the entries after the cursor (NULL: from the start), as many as fit into `max` bytes.
- * Returns the number of bytes; *is_last: there are no more entries. O(entries written + registered
- * paths). */
+ * Returns the number of bytes; *is_last: there are no more entries. O(entries written). */
 size_t directory_shard_snapshot_write(const struct directory_shard *shard,
                                       const struct directory_entry *cursor, uint8_t *out,
                                       size_t max, bool *is_last);

@@ -13,7 +13,22 @@
 
 enum { RUNS = 32 }; /* run i holds 2^i paths: more than there can be */
 
-void handler_index_path_order_insert(struct handler_path **list, struct handler_path *path)
+static bool is_interest(uint8_t kind)
+{
+    return kind == OWNERSHIP_KIND_NODE_INTEREST || kind == OWNERSHIP_KIND_SESSION_INTEREST;
+}
+
+static bool has_path_record(uint8_t kind)
+{
+    return !is_interest(kind) && kind != OWNERSHIP_KIND_ROOM && kind != OWNERSHIP_KIND_NAME;
+}
+
+static struct span text_of(const struct handler_path *path)
+{
+    return span_of(path->text, path->bytes);
+}
+
+static void push_path(struct handler_path **list, struct handler_path *path)
 {
     path->previous = NULL;
     path->next = *list;
@@ -22,7 +37,7 @@ void handler_index_path_order_insert(struct handler_path **list, struct handler_
     *list = path;
 }
 
-void handler_index_path_order_remove(struct handler_path **list, struct handler_path *path)
+static void unlist_path(struct handler_path **list, struct handler_path *path)
 {
     *(path->previous == NULL ? list : &path->previous->next) = path->next;
     if (path->next != NULL)
@@ -31,8 +46,7 @@ void handler_index_path_order_remove(struct handler_path **list, struct handler_
 
 static bool is_before(const struct handler_path *a, const struct handler_path *b)
 {
-    return handler_index_compare_paths(a->kind, handler_index_path(a), b->kind,
-                                       handler_index_path(b)) < 0;
+    return handler_index_compare_paths(a->kind, text_of(a), b->kind, text_of(b)) < 0;
 }
 
 /* Merges two sorted lists, along `next` only. */
@@ -72,7 +86,7 @@ static struct handler_path *sort_paths(struct handler_path *list)
     return sorted;
 }
 
-void handler_index_path_order_merge(struct handler_path **ordered, struct handler_path **unordered)
+static void merge_unordered(struct handler_path **ordered, struct handler_path **unordered)
 {
     if (*unordered == NULL)
         return;
@@ -86,32 +100,51 @@ void handler_index_path_order_merge(struct handler_path **ordered, struct handle
     }
 }
 
+static uint32_t hash_session(const struct hashset *set, struct session_id session)
+{
+    return hashmap_spread(set->salt, (struct hashmap_key){session.instance, session.serial});
+}
+
+static uint32_t hash_name(const struct hashset *set, struct span path)
+{
+    return (uint32_t)hashmap_digest(set->salt, path).low;
+}
+
+static uint32_t hash_by_session(const struct hashset *set, struct hashset_link *link)
+{
+    return hash_session(set, CONTAINER_OF(link, struct handler, of_session)->session);
+}
+
+static uint32_t hash_by_name(const struct hashset *set, struct hashset_link *link)
+{
+    return hash_name(set, handler_index_path(CONTAINER_OF(link, struct handler, of_name)));
+}
+
 void handler_index_init(struct handler_index *handlers, struct memory *memory, uint64_t salt)
 {
     *handlers = (struct handler_index){.memory = memory};
-    slots_init(&handlers->slots, memory);
     slots_init(&handlers->paths, memory);
     hashmap_init_trusted(&handlers->by_path, memory, MEMORY_DIRECTORY, salt);
-    hashmap_init_trusted(&handlers->by_session, memory, MEMORY_DIRECTORY, ~salt);
+    hashset_init(&handlers->by_session, memory, MEMORY_DIRECTORY, ~salt, hash_by_session);
+    hashset_init(&handlers->by_name, memory, MEMORY_DIRECTORY, salt, hash_by_name);
 }
 
 void handler_index_clear(struct handler_index *handlers)
 {
-    require(handlers->slots.count == 0 && handlers->paths.count == 0);
-    slots_clear(&handlers->slots);
+    require(handlers->by_session.count == 0 && handlers->paths.count == 0);
     slots_clear(&handlers->paths);
     hashmap_clear(&handlers->by_path);
-    hashmap_clear(&handlers->by_session);
+    hashset_clear(&handlers->by_session);
+    hashset_clear(&handlers->by_name);
 }
 
-struct span handler_index_path(const struct handler_path *path)
+struct directory_entry handler_index_entry(const struct handler *handler)
 {
-    return span_of(path->text, path->bytes);
-}
-
-struct span handler_index_value(const struct handler *handler)
-{
-    return span_of(handler->value, handler->value_bytes);
+    return (struct directory_entry){.type = OWNERSHIP_HANDLER_REGISTERED,
+                                    .handler_kind = handler->kind,
+                                    .path = handler_index_path(handler),
+                                    .session = handler->session,
+                                    .value = handler_index_value(handler)};
 }
 
 int handler_index_compare_paths(uint8_t kind_a, struct span path_a, uint8_t kind_b,
@@ -119,11 +152,7 @@ int handler_index_compare_paths(uint8_t kind_a, struct span path_a, uint8_t kind
 {
     if (kind_a != kind_b)
         return kind_a < kind_b ? -1 : 1;
-    size_t bytes = path_a.bytes < path_b.bytes ? path_a.bytes : path_b.bytes;
-    int order = bytes == 0 ? 0 : memcmp(path_a.data, path_b.data, bytes);
-    if (order != 0 || path_a.bytes == path_b.bytes)
-        return order;
-    return path_a.bytes < path_b.bytes ? -1 : 1;
+    return span_compare(path_a, path_b);
 }
 
 /* Returns the key of kind and path. Different kinds may share a key, because paths are compared
@@ -145,7 +174,7 @@ static struct handler_path *first_of_key(const struct handler_index *handlers,
 
 static bool is_at(const struct handler_path *path, uint8_t kind, struct span text)
 {
-    return path->kind == kind && span_equal(handler_index_path(path), text);
+    return path->kind == kind && span_equal(text_of(path), text);
 }
 
 static struct handler_path *path_find(const struct handler_index *handlers, uint8_t kind,
@@ -160,6 +189,7 @@ static struct handler_path *path_find(const struct handler_index *handlers, uint
 const struct handler_path *handler_index_at(const struct handler_index *handlers, uint8_t kind,
                                             struct span path)
 {
+    require(has_path_record(kind));
     return path_find(handlers, kind, path);
 }
 
@@ -193,7 +223,7 @@ static struct handler_path *path_add(struct handler_index *handlers, uint8_t kin
     path->next_of_key = first_of_key(handlers, key);
     bool is_numbered = slots_add(&handlers->paths, path, &path->number);
     if (is_numbered && hashmap_put(&handlers->by_path, key, path->number)) {
-        handler_index_path_order_insert(&handlers->unordered, path);
+        push_path(&handlers->unordered, path);
         return path;
     }
     if (is_numbered)
@@ -204,7 +234,7 @@ static struct handler_path *path_add(struct handler_index *handlers, uint8_t kin
 
 static void path_remove(struct handler_index *handlers, struct handler_path *path)
 {
-    struct hashmap_key key = key_of(handlers, path->kind, handler_index_path(path));
+    struct hashmap_key key = key_of(handlers, path->kind, text_of(path));
     struct handler_path *first = first_of_key(handlers, key);
     require(first != NULL);
     if (first == path && path->next_of_key == NULL) {
@@ -216,8 +246,7 @@ static void path_remove(struct handler_index *handlers, struct handler_path *pat
             first = first->next_of_key;
         first->next_of_key = path->next_of_key;
     }
-    handler_index_path_order_remove(path->is_ordered ? &handlers->ordered : &handlers->unordered,
-                                    path);
+    unlist_path(path->is_ordered ? &handlers->ordered : &handlers->unordered, path);
     slots_remove(&handlers->paths, path->number);
     if (handlers->last_found == path)
         handlers->last_found = NULL;
@@ -227,7 +256,7 @@ static void path_remove(struct handler_index *handlers, struct handler_path *pat
 
 const struct handler_path *handler_index_in_order(struct handler_index *handlers)
 {
-    handler_index_path_order_merge(&handlers->ordered, &handlers->unordered);
+    merge_unordered(&handlers->ordered, &handlers->unordered);
     return handlers->ordered;
 }
 
@@ -272,15 +301,25 @@ uint32_t handler_index_range(const struct handler_path *path, const struct direc
     return first;
 }
 
-static struct hashmap_key session_key(struct session_id session)
+static struct handler *find_session(struct hashset_link *link, struct session_id session)
 {
-    return (struct hashmap_key){.high = session.instance, .low = session.serial};
+    for (; link != NULL; link = link->next) {
+        struct handler *handler = CONTAINER_OF(link, struct handler, of_session);
+        if (session_id_equal(handler->session, session))
+            return handler;
+    }
+    return NULL;
 }
 
 struct handler *handler_index_first(const struct handler_index *handlers, struct session_id session)
 {
-    uint32_t number = hashmap_get(&handlers->by_session, session_key(session));
-    return number == HASHMAP_NONE ? NULL : slots_get(&handlers->slots, number);
+    const struct hashset *set = &handlers->by_session;
+    return find_session(hashset_chain(set, hash_session(set, session)), session);
+}
+
+struct handler *handler_index_next_of_session(const struct handler *handler)
+{
+    return find_session(handler->of_session.next, handler->session);
 }
 
 struct handler *handler_index_of_session(const struct handler_index *handlers,
@@ -289,20 +328,88 @@ struct handler *handler_index_of_session(const struct handler_index *handlers,
 {
     struct handler *handler = handler_index_first(handlers, session);
     while (handler != NULL && handler->shard != shard)
-        handler = handler->next_of_session;
+        handler = handler_index_next_of_session(handler);
     return handler;
 }
 
-struct handler *handler_index_find(const struct handler_index *handlers,
-                                   const struct directory_shard *shard, uint8_t kind,
+static const struct handler *find_name(struct hashset_link *link, struct span path)
+{
+    for (; link != NULL; link = link->next) {
+        const struct handler *handler = CONTAINER_OF(link, struct handler, of_name);
+        if (span_equal(handler_index_path(handler), path))
+            return handler;
+    }
+    return NULL;
+}
+
+const struct handler *handler_index_first_name(const struct handler_index *handlers,
+                                               struct span path)
+{
+    return find_name(hashset_chain(&handlers->by_name, hash_name(&handlers->by_name, path)), path);
+}
+
+const struct handler *handler_index_next_name(const struct handler *handler)
+{
+    return find_name(handler->of_name.next, handler_index_path(handler));
+}
+
+/* Compares in the order of snapshots. */
+static int compare_entry(const struct handler *handler, const struct directory_entry *entry)
+{
+    int order = handler_index_compare_paths(handler->kind, handler_index_path(handler),
+                                            entry->handler_kind, entry->path);
+    const struct session_id *a = &handler->session, *b = &entry->session;
+    if (order != 0)
+        return order;
+    if (a->instance != b->instance)
+        return a->instance < b->instance ? -1 : 1;
+    return (a->serial > b->serial) - (a->serial < b->serial);
+}
+
+static bool is_below(const void *handler, const void *entry)
+{
+    return compare_entry(handler, entry) < 0;
+}
+
+static bool is_not_above(const void *handler, const void *entry)
+{
+    return compare_entry(handler, entry) <= 0;
+}
+
+struct handler *handler_index_find(const struct directory_shard *shard, uint8_t kind,
                                    struct span path, struct session_id session)
 {
-    const struct handler_path *at = path_find(handlers, kind, path);
-    uint32_t index = at == NULL ? 0 : index_of(at, shard, session);
-    struct handler *handler = at == NULL || index == at->count ? NULL : at->at[index];
-    bool is_it =
-        handler != NULL && handler->shard == shard && session_id_equal(handler->session, session);
-    return is_it ? handler : NULL;
+    const struct directory_entry key = {.handler_kind = kind, .path = path, .session = session};
+    struct handler *handler =
+        sorted_set_get(&shard->registered, sorted_set_seek(&shard->registered, is_below, &key));
+    return handler != NULL && compare_entry(handler, &key) == 0 ? handler : NULL;
+}
+
+struct sorted_position handler_index_after(const struct directory_shard *shard,
+                                           const struct directory_entry *entry)
+{
+    return sorted_set_seek(&shard->registered, is_not_above, entry);
+}
+
+static struct sorted_position position_of(const struct handler *handler)
+{
+    const struct sorted_set *set = &handler->shard->registered;
+    const struct directory_entry key = handler_index_entry(handler);
+    struct sorted_position at = sorted_set_seek(set, is_below, &key);
+    while (sorted_set_get(set, at) != handler)
+        at = sorted_set_next(set, at); /* past a newer value of the same key */
+    return at;
+}
+
+struct handler *handler_index_first_of_shard(const struct directory_shard *shard)
+{
+    return sorted_set_get(&shard->registered, (struct sorted_position){0});
+}
+
+struct handler *handler_index_next_of_shard(const struct handler *handler)
+{
+    const struct sorted_set *set = &handler->shard->registered;
+    return sorted_set_get(set, sorted_set_next(set, position_of(handler)));
 }
 
 static bool path_grow(struct handler_index *handlers, struct handler_path *path)
@@ -320,137 +427,123 @@ static bool path_grow(struct handler_index *handlers, struct handler_path *path)
 }
 
 /* Adds the registration to those of its path. Returns false if out of memory. */
-static bool link_at_path(struct handler_index *handlers, struct handler *handler,
-                         struct handler_path *path)
+static bool link_at_path(struct handler_index *handlers, struct handler *handler)
 {
-    if (!path_grow(handlers, path))
+    if (handler->kind == OWNERSHIP_KIND_NAME)
+        return hashset_add(&handlers->by_name, &handler->of_name);
+    if (!has_path_record(handler->kind))
+        return true;
+    struct handler_path *path = path_find(handlers, handler->kind, handler_index_path(handler));
+    if (path == NULL)
+        path = path_add(handlers, handler->kind, handler_index_path(handler));
+    if (path == NULL || !path_grow(handlers, path)) {
+        if (path != NULL && path->count == 0)
+            path_remove(handlers, path);
         return false;
+    }
     uint32_t index = index_of(path, handler->shard, handler->session);
     memmove(path->at + index + 1, path->at + index, (path->count - index) * sizeof path->at[0]);
     path->at[index] = handler;
     path->count++;
-    handler->path = path;
     return true;
 }
 
-static void unlink_from_path(struct handler *handler)
+static void unlink_from_path(struct handler_index *handlers, struct handler *handler)
 {
-    struct handler_path *path = handler->path;
+    if (handler->kind == OWNERSHIP_KIND_NAME)
+        hashset_remove(&handlers->by_name, &handler->of_name);
+    if (!has_path_record(handler->kind))
+        return;
+    struct handler_path *path = path_find(handlers, handler->kind, handler_index_path(handler));
+    require(path != NULL);
     uint32_t index = index_of(path, handler->shard, handler->session);
     while (path->at[index] != handler)
         index++; /* an older value of the same key is beside it until it is removed */
     path->count--;
     memmove(path->at + index, path->at + index + 1, (path->count - index) * sizeof path->at[0]);
-}
-
-static size_t record_bytes(size_t value_bytes)
-{
-    return sizeof(struct handler) + value_bytes;
-}
-
-/* Makes a record that is found by its session. NULL: no memory, unchanged. */
-static struct handler *record_add(struct handler_index *handlers, struct session_id session,
-                                  struct span value)
-{
-    size_t bytes = record_bytes(value.bytes);
-    struct handler *handler = memory_new(handlers->memory, MEMORY_DIRECTORY, bytes);
-    if (handler == NULL)
-        return NULL;
-    handler->session = session;
-    handler->value_bytes = (uint32_t)value.bytes;
-    if (value.bytes > 0)
-        memcpy(handler->value, value.data, value.bytes);
-    handler->next_of_session = handler_index_first(handlers, session);
-    handler->count = 1 + (handler->next_of_session == NULL ? 0 : handler->next_of_session->count);
-    bool is_numbered = slots_add(&handlers->slots, handler, &handler->number);
-    if (is_numbered && hashmap_put(&handlers->by_session, session_key(session), handler->number))
-        return handler;
-    if (is_numbered)
-        slots_remove(&handlers->slots, handler->number);
-    memory_free(handlers->memory, MEMORY_DIRECTORY, handler, bytes);
-    return NULL;
-}
-
-static void record_remove(struct handler_index *handlers, struct handler *handler)
-{
-    struct hashmap_key key = session_key(handler->session);
-    struct handler *first = handler_index_first(handlers, handler->session);
-    if (first == handler && handler->next_of_session == NULL) {
-        hashmap_remove(&handlers->by_session, key);
-    } else if (first == handler) {
-        require(hashmap_put(&handlers->by_session, key, handler->next_of_session->number));
-    } else {
-        for (; first->next_of_session != handler; first = first->next_of_session)
-            first->count--;
-        first->count--;
-        first->next_of_session = handler->next_of_session;
-    }
-    slots_remove(&handlers->slots, handler->number);
-    memory_free(handlers->memory, MEMORY_DIRECTORY, handler, record_bytes(handler->value_bytes));
-}
-
-static void link_at_content(struct handler *handler, struct directory_shard *shard)
-{
-    handler->shard = shard;
-    handler->previous = NULL;
-    handler->next = shard->registered;
-    if (handler->next != NULL)
-        handler->next->previous = handler;
-    shard->registered = handler;
-}
-
-static void unlink_from_content(struct handler *handler)
-{
-    struct directory_shard *shard = handler->shard;
-    *(handler->previous == NULL ? &shard->registered : &handler->previous->next) = handler->next;
-    if (handler->next != NULL)
-        handler->next->previous = handler->previous;
-    if (shard->swept == handler)
-        shard->swept = handler->next;
-}
-
-struct handler *handler_index_add(struct handler_index *handlers, struct directory_shard *shard,
-                                  uint8_t kind, struct span path, struct session_id session,
-                                  struct span value)
-{
-    struct handler *handler = record_add(handlers, session, value);
-    if (handler == NULL)
-        return NULL;
-    struct handler_path *at = path_find(handlers, kind, path);
-    if (at == NULL)
-        at = path_add(handlers, kind, path);
-    handler->shard = shard;
-    if (at != NULL && link_at_path(handlers, handler, at)) {
-        link_at_content(handler, shard);
-        handlers->listeners_changes += kind == OWNERSHIP_KIND_LISTENER;
-        return handler;
-    }
-    if (at != NULL && at->count == 0)
-        path_remove(handlers, at);
-    record_remove(handlers, handler);
-    return NULL;
-}
-
-void handler_index_remove(struct handler_index *handlers, struct handler *handler)
-{
-    struct handler_path *path = handler->path;
-    handlers->listeners_changes += path->kind == OWNERSHIP_KIND_LISTENER;
-    if (handler->interest != NULL && handlers->observer.removed != NULL)
-        handlers->observer.removed(handlers->observer.self, handler->interest);
-    unlink_from_path(handler);
-    unlink_from_content(handler);
-    record_remove(handlers, handler);
     if (path->count == 0)
         path_remove(handlers, path);
 }
 
-void handler_index_move(struct handler_index *handlers, struct handler *handler,
+static bool link_at_shard(struct handler_index *handlers, struct handler *handler,
+                          struct directory_shard *shard)
+{
+    const struct directory_entry key = handler_index_entry(handler);
+    return sorted_set_insert(&shard->registered, handlers->memory,
+                             sorted_set_seek(&shard->registered, is_below, &key), handler);
+}
+
+static void unlink_from_shard(struct handler_index *handlers, const struct handler *handler)
+{
+    struct directory_shard *shard = handler->shard;
+    if (shard->swept == handler)
+        shard->swept = handler_index_next_of_shard(handler);
+    sorted_set_remove(&shard->registered, handlers->memory, position_of(handler));
+}
+
+/* Adds a registration to all its indexes, or without memory to none. */
+static bool link_handler(struct handler_index *handlers, struct handler *handler)
+{
+    if (!link_at_shard(handlers, handler, handler->shard))
+        return false;
+    if (link_at_path(handlers, handler)) {
+        if (is_interest(handler->kind) || hashset_add(&handlers->by_session, &handler->of_session))
+            return true;
+        unlink_from_path(handlers, handler);
+    }
+    unlink_from_shard(handlers, handler);
+    return false;
+}
+
+static size_t record_bytes(size_t data_bytes)
+{
+    size_t bytes = offsetof(struct handler, data) + data_bytes;
+    return bytes > sizeof(struct handler) ? bytes : sizeof(struct handler);
+}
+
+struct handler *handler_index_add(struct handler_index *handlers, struct directory_shard *shard,
+                                  const struct directory_entry *entry)
+{
+    size_t bytes = record_bytes(entry->path.bytes + entry->value.bytes);
+    struct handler *handler = memory_new(handlers->memory, MEMORY_DIRECTORY, bytes);
+    if (handler == NULL)
+        return NULL;
+    handler->shard = shard;
+    handler->session = entry->session;
+    handler->kind = entry->handler_kind;
+    handler->path_bytes = (uint16_t)entry->path.bytes;
+    handler->value_bytes = (uint16_t)entry->value.bytes;
+    memcpy(handler->data, entry->path.data, entry->path.bytes);
+    if (entry->value.bytes > 0)
+        memcpy(handler->data + entry->path.bytes, entry->value.data, entry->value.bytes);
+    if (!link_handler(handlers, handler)) {
+        memory_free(handlers->memory, MEMORY_DIRECTORY, handler, bytes);
+        return NULL;
+    }
+    handlers->listeners_changes += handler->kind == OWNERSHIP_KIND_LISTENER;
+    return handler;
+}
+
+void handler_index_remove(struct handler_index *handlers, struct handler *handler)
+{
+    handlers->listeners_changes += handler->kind == OWNERSHIP_KIND_LISTENER;
+    if (!is_interest(handler->kind))
+        hashset_remove(&handlers->by_session, &handler->of_session);
+    else if (handler->interest != NULL && handlers->observer.removed != NULL)
+        handlers->observer.removed(handlers->observer.self, handler->interest);
+    unlink_from_path(handlers, handler);
+    unlink_from_shard(handlers, handler);
+    memory_free(handlers->memory, MEMORY_DIRECTORY, handler,
+                record_bytes((size_t)handler->path_bytes + handler->value_bytes));
+}
+
+bool handler_index_move(struct handler_index *handlers, struct handler *handler,
                         struct directory_shard *shard)
 {
-    struct handler_path *path = handler->path;
-    unlink_from_path(handler);
-    unlink_from_content(handler);
-    link_at_content(handler, shard);
-    bool is_linked = link_at_path(handlers, handler, path); /* cannot fail: it was just removed */
-    require(is_linked);
+    require(handler->kind == OWNERSHIP_KIND_ROOM);
+    if (!link_at_shard(handlers, handler, shard))
+        return false;
+    unlink_from_shard(handlers, handler);
+    handler->shard = shard;
+    return true;
 }

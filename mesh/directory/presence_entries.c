@@ -15,6 +15,11 @@ enum {
 
 static deadline_fn continue_work;
 
+static struct presence_entry *presence_of(const struct handler *handler)
+{
+    return handler->kind == OWNERSHIP_KIND_ROOM ? handler->presence : NULL;
+}
+
 void presence_entries_init(struct presence_entries *entries, struct directory_index *directory,
                            struct context *context)
 {
@@ -35,7 +40,8 @@ void presence_entries_clear(struct presence_entries *entries)
         entries->discarded = shard->next;
         (void)directory_shard_free(shard, UINT32_MAX);
     }
-    while (entries->moved != NULL && (handler = entries->moved->registered) != NULL) {
+    while (entries->moved != NULL &&
+           (handler = handler_index_first_of_shard(entries->moved)) != NULL) {
         presence_index_entry_remove(&entries->directory->rooms, handler->presence);
         handler_index_remove(handlers, handler);
     }
@@ -50,7 +56,7 @@ bool presence_entries_added(struct presence_entries *entries, struct handler *ha
                             const struct handler *before)
 {
     struct room_entry entry;
-    if (handler->path->kind != OWNERSHIP_KIND_ROOM || handler->path->bytes != ENTRIES_PATH_BYTES ||
+    if (handler->kind != OWNERSHIP_KIND_ROOM || handler->path_bytes != ENTRIES_PATH_BYTES ||
         schema_decode(&room_entry_schema, handler_index_value(handler), &entry) != ERROR_OK)
         return true; /* of a later version, perhaps: it is kept, and in no room */
     struct presence_entry *presence =
@@ -124,8 +130,8 @@ static bool is_at_host(const struct presence_entry *presence, const struct direc
 static bool has_arrived(const struct presence_entry *presence, const struct handler *handler,
                         const struct directory_shard *host)
 {
-    for (; handler != NULL; handler = handler->next_of_session) {
-        const struct presence_entry *other = handler->presence;
+    for (; handler != NULL; handler = handler_index_next_of_session(handler)) {
+        const struct presence_entry *other = presence_of(handler);
         if (other != NULL && presence_index_entry_shares_room(other, presence) &&
             is_at_host(other, host))
             return true;
@@ -162,8 +168,8 @@ void presence_entries_evaluate(struct presence_entries *entries, struct session_
     const struct directory_shard *host =
         handler == NULL ? NULL : directory_takeovers_find(entries->directory, session);
     for (; handler != NULL; handler = next) {
-        struct presence_entry *presence = handler->presence;
-        next = handler->next_of_session;
+        struct presence_entry *presence = presence_of(handler);
+        next = handler_index_next_of_session(handler);
         if (presence == NULL || handler->shard->visibility == SHARD_STAGED)
             continue;
         presence_index_entry_count(
@@ -189,15 +195,14 @@ static bool moved_make(struct presence_entries *entries)
 bool presence_entries_ended(struct presence_entries *entries, struct handler *handler,
                             enum entries_end reason)
 {
-    struct presence_entry *presence = handler->presence;
+    struct presence_entry *presence = presence_of(handler);
     if (presence == NULL)
         return false;
     bool may_stay =
         reason == ENTRIES_FORGOTTEN || (reason == ENTRIES_CLOSED && presence->until_ns > 0);
-    if (presence->counts && may_stay && moved_make(entries) && hold_entry(entries, presence)) {
-        handler_index_move(&entries->directory->handlers, handler, entries->moved);
+    if (presence->counts && may_stay && moved_make(entries) && hold_entry(entries, presence) &&
+        handler_index_move(&entries->directory->handlers, handler, entries->moved))
         return true;
-    }
     presence_index_entry_remove(&entries->directory->rooms, presence);
     return false;
 }
@@ -207,7 +212,7 @@ bool presence_entries_ended(struct presence_entries *entries, struct handler *ha
 /* Decodes the registration's value. False: it is no entry. */
 static bool entry_read(const struct handler *handler, struct room_entry *entry)
 {
-    return handler->presence != NULL &&
+    return presence_of(handler) != NULL &&
            schema_decode(&room_entry_schema, handler_index_value(handler), entry) == ERROR_OK;
 }
 
@@ -216,7 +221,7 @@ bool presence_entries_of_session(const struct presence_entries *entries, struct 
 {
     const struct handler *handler = handler_index_first(&entries->directory->handlers, session);
     uint32_t skipped = 0;
-    for (; handler != NULL; handler = handler->next_of_session) {
+    for (; handler != NULL; handler = handler_index_next_of_session(handler)) {
         if (handler->shard == entries->directory->own && skipped++ >= *cursor &&
             entry_read(handler, entry)) {
             *cursor = skipped;
@@ -240,7 +245,7 @@ bool presence_entries_has(const struct presence_entries *entries, struct session
 {
     const struct handler *handler = handler_index_first(&entries->directory->handlers, session);
     struct room_entry older;
-    for (; handler != NULL; handler = handler->next_of_session) {
+    for (; handler != NULL; handler = handler_index_next_of_session(handler)) {
         if (handler->shard == entries->directory->own && entry_read(handler, &older) &&
             span_equal(older.room, entry->room))
             return span_equal(older.principal, entry->principal) && older.state == entry->state &&
@@ -258,12 +263,12 @@ bool presence_entries_path(const struct presence_entries *entries, struct sessio
                                      ? UINT64_MAX
                                      : entries->directory->rooms.number + 1;
     struct room_entry older;
-    for (; handler != NULL; handler = handler->next_of_session) {
+    for (; handler != NULL; handler = handler_index_next_of_session(handler)) {
         if (!entry_read(handler, &older))
             continue;
         bool is_own = handler->shard == entries->directory->own;
         bool is_same_room = span_equal(older.room, entry->room);
-        taken |= is_own ? UINT64_C(1) << handler->path->text[0] % ENTRIES_OF_SESSION_MAX : 0;
+        taken |= is_own ? UINT64_C(1) << handler->data[0] % ENTRIES_OF_SESSION_MAX : 0;
         before = is_own && is_same_room ? handler : before;
         if (is_same_room && keeps_number(entry, &older, handler->presence, is_own))
             number = older.number;
@@ -275,7 +280,7 @@ bool presence_entries_path(const struct presence_entries *entries, struct sessio
     if (before == NULL && !has_capacity)
         return false;
     entry->number = entry->number == 0 ? number : entry->number;
-    path[0] = before != NULL ? before->path->text[0] : (uint8_t)__builtin_ctzll(~taken);
+    path[0] = before != NULL ? before->data[0] : (uint8_t)__builtin_ctzll(~taken);
     path[1] = (uint8_t)session.serial;
     return true;
 }
@@ -284,14 +289,14 @@ bool presence_entries_path(const struct presence_entries *entries, struct sessio
 
 void presence_entries_shard_changed(struct presence_entries *entries, struct directory_shard *shard)
 {
-    if (entries->directory->rooms.entries == 0 || shard->registered == NULL)
+    if (entries->directory->rooms.entries == 0 || shard->registrations == 0)
         return;
     if (!shard->is_swept) {
         shard->next = entries->swept;
         entries->swept = shard;
     }
     shard->is_swept = true;
-    shard->swept = shard->registered;
+    shard->swept = handler_index_first_of_shard(shard);
     work_plan(entries);
 }
 
@@ -318,7 +323,8 @@ static void sweep_shard(struct presence_entries *entries)
     struct directory_shard *shard = entries->swept;
     for (uint32_t i = 0; i < EVALUATED_AT_ONCE && shard->swept != NULL; i++) {
         struct session_id session = shard->swept->session;
-        shard->swept = shard->swept->next;
+        bool is_past_rooms = shard->swept->kind > OWNERSHIP_KIND_ROOM;
+        shard->swept = is_past_rooms ? NULL : handler_index_next_of_shard(shard->swept);
         presence_entries_evaluate(entries, session);
     }
     if (shard->swept == NULL)

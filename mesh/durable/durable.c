@@ -106,9 +106,9 @@ static void on_name_registered(void *self, const struct handler *handler)
     struct name_key key;
     struct session_id closed;
     if (entry.instance != durable->env.context->instance &&
-        tombstones_parse(handler_index_path(handler->path), &closed))
+        tombstones_parse(handler_index_path(handler), &closed))
         on_tombstone(durable, closed);
-    if (!name_index_parse(handler_index_path(handler->path), &key) ||
+    if (!name_index_parse(handler_index_path(handler), &key) ||
         schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
         return;
     if (!entry.name.is_served && handler->shard->visibility == SHARD_LIVE)

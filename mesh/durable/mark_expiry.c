@@ -55,10 +55,10 @@ static bool is_member(const struct durable *durable, uint64_t origin)
 static bool is_pinned(const struct durable *durable, uint64_t origin)
 {
     uint8_t bytes[PATH_BYTES];
-    const struct handler_path *path = directory_registered_at(
-        durable->env.directory, OWNERSHIP_KIND_NAME, entry_of(durable, origin, bytes).path);
-    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
-        if (path->at[i]->shard->visibility == SHARD_LIVE)
+    const struct handler *at =
+        directory_first_name(durable->env.directory, entry_of(durable, origin, bytes).path);
+    for (; at != NULL; at = handler_index_next_name(at)) {
+        if (at->shard->visibility == SHARD_LIVE)
             return true;
     }
     return false;

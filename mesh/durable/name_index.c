@@ -69,19 +69,17 @@ bool name_index_outranks(const struct name_entry *a, const struct name_entry *b)
     return a->instance > b->instance;
 }
 
-static const struct handler_path *find_path(const struct durable *durable,
-                                            const struct name_key *key)
+static const struct handler *find_first(const struct durable *durable, const struct name_key *key)
 {
-    return directory_registered_at(durable->env.directory, OWNERSHIP_KIND_NAME, name_key_span(key));
+    return directory_first_name(durable->env.directory, name_key_span(key));
 }
 
 struct name_holders name_index_find(const struct durable *durable, const struct name_key *key,
                                     struct session_id session)
 {
-    const struct handler_path *path = find_path(durable, key);
+    const struct handler *handler = find_first(durable, key);
     struct name_holders holders = {.number = 0};
-    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
-        const struct handler *handler = path->at[i];
+    for (; handler != NULL; handler = handler_index_next_name(handler)) {
         struct name_entry entry = {.instance = handler->shard->writer, .session = handler->session};
         if (entry.instance == durable->env.context->instance ||
             schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) !=
@@ -141,9 +139,9 @@ void name_index_update_will(struct durable *durable, struct named *named)
 bool name_index_has_will(const struct durable *durable, const struct named *named)
 {
     const struct name_key key = will_key(named->session);
-    const struct handler_path *path = find_path(durable, &key);
-    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
-        if (path->at[i]->shard->visibility == SHARD_LIVE)
+    const struct handler *at = find_first(durable, &key);
+    for (; at != NULL; at = handler_index_next_name(at)) {
+        if (at->shard->visibility == SHARD_LIVE)
             return true;
     }
     return false;

@@ -82,13 +82,13 @@ static bool is_registered(const struct durable *durable, uint64_t host, uint32_t
                           uint64_t placement)
 {
     uint8_t bytes[PATH_BYTES];
-    const struct handler_path *path = directory_registered_at(
-        durable->env.directory, OWNERSHIP_KIND_NAME, entry_of(durable, host, bytes).path);
-    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
+    const struct handler *at =
+        directory_first_name(durable->env.directory, entry_of(durable, host, bytes).path);
+    for (; at != NULL; at = handler_index_next_name(at)) {
         struct reader reader;
-        reader_init(&reader, handler_index_value(path->at[i]));
+        reader_init(&reader, handler_index_value(at));
         uint64_t buckets = reader_u64(&reader);
-        if (path->at[i]->shard->visibility == SHARD_LIVE && (buckets >> bucket & 1) != 0 &&
+        if (at->shard->visibility == SHARD_LIVE && (buckets >> bucket & 1) != 0 &&
             placement <= reader_u64(&reader))
             return true;
     }

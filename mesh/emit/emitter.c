@@ -21,7 +21,7 @@
 static bool on_registered(void *self, struct handler *handler)
 {
     struct emitter *emitter = self;
-    uint8_t kind = handler->path->kind;
+    uint8_t kind = handler->kind;
     if (kind == OWNERSHIP_KIND_NAME && emitter->on_name_registered != NULL)
         emitter->on_name_registered(emitter->owner, handler);
     return (kind != OWNERSHIP_KIND_NODE_INTEREST && kind != OWNERSHIP_KIND_SESSION_INTEREST) ||
@@ -97,8 +97,9 @@ struct emitter *emitter_new(const struct service_env *env)
         return NULL;
     }
     emitter->peers->instance = context->instance;
-    directory_set_observer(env->directory,
-                           (struct registration_observer){emitter, on_registered, on_unregistered});
+    directory_set_observer(
+        env->directory, (struct registration_observer){
+                            .self = emitter, .added = on_registered, .removed = on_unregistered});
     retained_values_set_observer(
         env->topics, (struct topic_observer){emitter, on_topic_changed, on_topic_written});
     outbox_set_drop_observer(context->outbox, on_dropped, emitter);

@@ -92,8 +92,8 @@ static bool decode_registration(const struct interest_index *index, const struct
                                 struct session_interest *value, struct span *group,
                                 struct span *selector)
 {
-    struct span key = handler_index_path(handler->path);
-    if (handler->path->kind == OWNERSHIP_KIND_NODE_INTEREST
+    struct span key = handler_index_path(handler);
+    if (handler->kind == OWNERSHIP_KIND_NODE_INTEREST
             ? handler->shard->writer == index->context->instance
             : schema_decode(&session_interest_schema, handler_index_value(handler), value) !=
                       ERROR_OK ||

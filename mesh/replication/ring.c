@@ -1,4 +1,4 @@
-/* ring.c - a block is a slotted page. Entries grow from its start and their 16-bit end offsets
+/* ring.c - a block is a slotted page. Entries grow from its start and their 32-bit end offsets
  * backwards from its end, so the entries from any version on are contiguous and ready to send.
  *
  *     +---------+---------+------ ... ------+------+------+------+
@@ -9,6 +9,8 @@
 #include "mesh/replication/ring.h"
 
 #include "mesh/base/require.h"
+
+enum { END_BYTES = sizeof(uint32_t) };
 
 struct ring_block {
     uint64_t before;  /* version of the entry before the first one here */
@@ -33,6 +35,12 @@ void ring_enlarge(struct ring *ring, uint32_t block_bytes, size_t bytes_max)
     require(ring->count == 0 && block_bytes <= RING_BLOCK_BYTES_MAX);
     ring->block_bytes = block_bytes;
     ring->bytes_max = bytes_max;
+}
+
+void ring_resize(struct ring *ring, size_t bytes)
+{
+    size_t each = bytes / ring->blocks_max;
+    ring->block_bytes = each > RING_BLOCK_BYTES ? (uint32_t)each : RING_BLOCK_BYTES;
 }
 
 static struct ring_block *block_at(const struct ring *ring, uint32_t index)
@@ -67,25 +75,24 @@ void ring_expire(struct ring *ring, uint64_t now_ns, uint64_t retention_ns)
 
 static bool block_has_space(const struct ring_block *block, size_t bytes)
 {
-    return block->bytes + bytes + 2 * ((size_t)block->count + 1) <= block->capacity;
+    return block->bytes + bytes + END_BYTES * ((size_t)block->count + 1) <= block->capacity;
 }
 
-/* Returns the end of an entry. That of the last one is not read from the table, because it may not
- * fit into two bytes. */
+/* Returns the end of an entry. */
 static uint32_t end_of(const struct ring_block *block, uint64_t index)
 {
-    uint16_t end;
+    uint32_t end;
     if (index + 1 >= block->count)
         return block->bytes;
-    memcpy(&end, block->data + block->capacity - 2 * (index + 1), sizeof end);
+    memcpy(&end, block->data + block->capacity - END_BYTES * (index + 1), sizeof end);
     return end;
 }
 
 static void end_set(struct ring_block *block)
 {
-    uint16_t end = (uint16_t)block->bytes;
-    memcpy(block->data + block->capacity - 2 * ((size_t)block->count + 1), &end, sizeof end);
     block->count++;
+    memcpy(block->data + block->capacity - (size_t)END_BYTES * block->count, &block->bytes,
+           END_BYTES);
 }
 
 /* Starts a block that can hold the entry. Drops the oldest ones if there are too many blocks or
@@ -93,8 +100,8 @@ static void end_set(struct ring_block *block)
 static struct ring_block *block_start(struct ring *ring, size_t entry_bytes)
 {
     size_t capacity = ring->block_bytes - sizeof(struct ring_block);
-    if (entry_bytes + 2 > capacity)
-        capacity = entry_bytes + 2;
+    if (entry_bytes + END_BYTES > capacity)
+        capacity = entry_bytes + END_BYTES;
     size_t bytes = sizeof(struct ring_block) + capacity;
     while (ring->count > 0 &&
            (ring->count == ring->blocks_max || ring->bytes + bytes > ring->bytes_max))

@@ -1,7 +1,7 @@
 /* ring.h - ring buffer of a writer's newest encoded entries, for peers that missed some. Its floor
  * is the newest version that it no longer holds.
  * Memory: up to `blocks_max` blocks of MEMORY_DIRECTORY, allocated on demand. An entry takes its
- * size plus two bytes; one larger than a block gets a block of its own. */
+ * size plus four bytes; one larger than a block gets a block of its own. */
 #ifndef WEFT_MESH_REPLICATION_RING_H
 #define WEFT_MESH_REPLICATION_RING_H
 
@@ -9,7 +9,7 @@
 
 enum {
     RING_BLOCK_BYTES = 16 * 1024,
-    RING_BLOCK_BYTES_MAX = 64 * 1024, /* entry offsets have 16 bits */
+    RING_BLOCK_BYTES_MAX = 64 * 1024, /* for ring_enlarge */
     RING_BLOCKS_MAX = 64,
     RING_ENTRY_BYTES_MAX = 2 * 1024 * 1024
 };
@@ -33,6 +33,9 @@ void ring_clear(struct ring *ring);
 /* Sets the size of blocks, at most RING_BLOCK_BYTES_MAX, and of all blocks together. The ring must
  * be empty. */
 void ring_enlarge(struct ring *ring, uint32_t block_bytes, size_t bytes_max);
+
+/* Sizes future blocks so that the ring holds about that many bytes, but no fewer than at first. */
+void ring_resize(struct ring *ring, size_t bytes);
 
 /* Appends an entry of 1 to RING_ENTRY_BYTES_MAX bytes as version head + 1. If all blocks are full,
  * the oldest is dropped. Returns false and changes nothing without memory. */

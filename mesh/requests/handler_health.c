@@ -125,7 +125,7 @@ static void log_change(const struct handler_health *health, const struct health_
         peers_find(env->peers, directory_find_session(env->directory, record->session, &is_down));
     struct span texts[3] = {node == NULL ? span_of(NULL, 0) : peers_name(node)}, path;
     enum handler_kind kind;
-    uint32_t cursor = 0;
+    struct handler_cursor cursor = {0};
     while (directory_handler_of_session(env->directory, record->session, &cursor, &kind, &path)) {
         if (kind == HANDLER_REQUEST || kind == HANDLER_AUTHENTICATION)
             texts[1] = path;

@@ -191,7 +191,7 @@ static void revoke_handler(struct requests *requests, struct session *session,
 
 void registrations_permissions_changed(struct requests *requests, struct session *session)
 {
-    uint32_t cursor = 0;
+    struct handler_cursor cursor = {0};
     enum handler_kind kind;
     struct span path;
     while (

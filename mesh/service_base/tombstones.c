@@ -142,11 +142,10 @@ static const uint8_t *find_tombstone(const struct service_env *env, struct sessi
                                      struct span *text)
 {
     uint8_t bytes[PATH_BYTES];
-    const struct handler_path *path =
-        directory_registered_at(env->directory, OWNERSHIP_KIND_NAME, entry_of(env, id, bytes).path);
-    if (path == NULL || path->count == 0)
+    const struct handler *at = directory_first_name(env->directory, entry_of(env, id, bytes).path);
+    if (at == NULL)
         return NULL;
-    struct span value = handler_index_value(path->at[0]);
+    struct span value = handler_index_value(at);
     if (value.bytes < TOMBSTONE_PROOF_BYTES)
         return NULL;
     *text = span_of(value.data + TOMBSTONE_PROOF_BYTES, value.bytes - TOMBSTONE_PROOF_BYTES);
