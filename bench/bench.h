@@ -42,6 +42,8 @@ struct bench_settings {
     uint32_t servers_count;
     enum bench_transport transport;
     const char *key_file, *server_keys; /* NULL: nothing is encrypted */
+    const char *user, *password;        /* NULL: none; a token is a password without a user */
+    const char *ca_file;                /* NULL: the system's authorities */
     uint32_t spawn;                     /* nodes that weftbench starts; 0: none */
     uint32_t clients, handlers;         /* callers in all; handlers a node */
     uint32_t publishers, topics;        /* of pubsub, in all */
@@ -71,11 +73,16 @@ struct bench_settings {
     /* of emit, mqtt and nats: */
     enum bench_protocol protocol;
     enum bench_shape shape;
-    uint32_t level;              /* QoS */
-    uint32_t mqtt_version;       /* 3 or 5 */
-    uint32_t spare;              /* the last servers get no clients */
-    bool is_persistent;          /* sessions are named and durable */
-    const char *user, *password; /* NULL: none */
+    uint32_t level;        /* QoS */
+    uint32_t mqtt_version; /* 3 or 5 */
+    uint32_t spare;        /* the last servers get no clients */
+    bool is_persistent;    /* sessions are named and durable */
+    bool uses_tls;         /* mqtt, nats and fleet */
+    /* of fleet: */
+    uint32_t connected;   /* devices at a time */
+    uint64_t interval_ns; /* of a connected device's telemetry */
+    bool broadcasts;      /* all devices have the same second subscription */
+    bool keeps;           /* sessions and retained messages stay on the broker */
 };
 
 const char *report_route_name(enum bench_route route);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "bench/conn_group.h"
+#include "bench/login.h"
 #include "bench/machine.h"
 #include "bench/report.h"
 #include "bench/stop.h"
@@ -212,7 +213,7 @@ static bool check_effect(struct cmd *cmd)
     if (!execute_command(cmd, list, filter))
         return false;
     cmd->strays += differ(cmd->total, cmd->settings->clients);
-    snprintf(own, sizeof own, "bench_run is '%" PRIu64 "' and bench_half is 'a' and %s",
+    snprintf(own, sizeof own, "$Environment is 'weftbench %" PRIu64 " a' and %s",
              cmd->settings->seed, filter);
     if (!execute_command(cmd, list, own))
         return false;
@@ -225,7 +226,7 @@ static bool run_once(struct cmd *cmd)
     char filter[FILTER_BYTES];
     const uint32_t targets = cmd->settings->clients;
     bool is_listing = strcmp(cmd->command->name, "ls") == 0;
-    snprintf(filter, sizeof filter, "bench_run is '%" PRIu64 "' and bench_half is 'a'",
+    snprintf(filter, sizeof filter, "$Environment is 'weftbench %" PRIu64 " a'",
              cmd->settings->seed);
     if (!execute_command(cmd, cmd->command, filter))
         return false;
@@ -261,10 +262,8 @@ static bool begin_group(struct cmd *cmd)
 
 static bool begin_client(struct cmd *cmd)
 {
-    const struct weft_options options = {.servers = cmd->settings->servers[0],
-                                         .key_file = cmd->settings->key_file,
-                                         .server_keys = cmd->settings->server_keys};
-    cmd->client = weft_new(&options);
+    const struct weft_options options = {.servers = cmd->settings->servers[0]};
+    cmd->client = login_new_client(cmd->settings, &options);
     if (cmd->client != NULL && weft_connect(cmd->client, CONNECT_MS) == WEFT_OK)
         return true;
     fprintf(stderr, "weftbench: %s: %s\n", cmd->settings->servers[0],

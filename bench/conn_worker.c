@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "bench/event_loop.h"
+#include "bench/login.h"
 #include "bench/machine.h"
 #include "bench/procs.h"
 
@@ -186,11 +187,13 @@ static bool open_session(struct conn_worker *worker, uint32_t index, uint64_t fr
     own[0] = (struct weft_property){"bench_run", run};
     own[1] = (struct weft_property){"bench_number", number};
     own[2] = (struct weft_property){"bench_half", conn_worker_half(settings, session->number)};
+    /* `cmd` selects by this, because a node with authentication drops the offered properties. */
+    char environment[48];
+    snprintf(environment, sizeof environment, "weftbench %s %s", run, own[2].value);
     struct weft_options options = {
+        .environment = environment,
         .context = worker->context,
         .servers = settings->servers[session->number % settings->servers_count],
-        .key_file = settings->key_file,
-        .server_keys = settings->server_keys,
         .properties = properties,
         .properties_count = settings->properties_count + 3,
         .no_reconnect = !settings->reconnects,
@@ -201,7 +204,7 @@ static bool open_session(struct conn_worker *worker, uint32_t index, uint64_t fr
         .user = session,
     };
     worker->report.begun++;
-    session->client = weft_new(&options);
+    session->client = login_new_client(settings, &options);
     weft_begin_anywhere(session->client); /* of a name's addresses */
     if (session->client == NULL) {
         if (worker->report.abandoned++ == 0)

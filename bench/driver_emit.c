@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "bench/login.h"
 #include "client/weft_emit.h"
 
 enum { EXPIRY_S = 600, CONNECT_TIMEOUT_MS = 20000, REASON_BYTES = 512 };
@@ -92,11 +93,6 @@ static void open_endpoint(struct endpoint *endpoint)
     const struct weft_options options = {
         .context = endpoint->load->transport,
         .servers = settings->servers[endpoint->server],
-        .key_file = settings->key_file,
-        .server_keys = settings->server_keys,
-        .principal = settings->user,
-        .credentials = settings->password,
-        .credentials_bytes = settings->password == NULL ? 0 : strlen(settings->password),
         .connect_timeout_ms = CONNECT_TIMEOUT_MS,
         .request_timeout_ms = settings->timeout_ms,
         .no_reconnect = !settings->reconnects,
@@ -107,7 +103,7 @@ static void open_endpoint(struct endpoint *endpoint)
     };
     struct session *session = calloc(1, sizeof *session);
     endpoint->connection = session;
-    if (session == NULL || (session->client = weft_new(&options)) == NULL) {
+    if (session == NULL || (session->client = login_new_client(settings, &options)) == NULL) {
         load_on_closed(endpoint, strerror(errno));
         return;
     }

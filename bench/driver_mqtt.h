@@ -3,7 +3,7 @@
 #ifndef WEFT_BENCH_DRIVER_MQTT_H
 #define WEFT_BENCH_DRIVER_MQTT_H
 
-#include "bench/sockets.h"
+#include "bench/load.h"
 
 extern const struct load_driver driver_mqtt;
 

@@ -1,39 +1,60 @@
 #include "bench/driver_nats.h"
 
+#include <cjson/cJSON.h>
 #include <stdio.h>
 
 enum { LINE_BYTES_MAX = 256 };
 
+static void send_connect(struct connection *socket, const struct bench_settings *settings)
+{
+    cJSON *options = cJSON_Parse("{\"verbose\":false,\"echo\":false}");
+    if (settings->user != NULL)
+        cJSON_AddStringToObject(options, "user", settings->user);
+    if (settings->password != NULL)
+        cJSON_AddStringToObject(options, settings->user != NULL ? "pass" : "auth_token",
+                                settings->password);
+    char *text = cJSON_PrintUnformatted(options);
+    cJSON_Delete(options);
+    if (text == NULL) {
+        sockets_fail(socket, "out of memory");
+        return;
+    }
+    sockets_write(socket, "CONNECT ", 8);
+    sockets_write(socket, text, strlen(text));
+    sockets_write(socket, "\r\n", 2);
+    cJSON_free(text);
+}
+
 static void open_endpoint(struct endpoint *endpoint)
 {
-    static const char connect[] = "CONNECT {\"verbose\":false,\"echo\":false}\r\n";
     for (char *at = endpoint->topic; *at != '\0'; at++)
         if (*at == '/' || *at == '+')
             *at = *at == '/' ? '.' : '*';
-    sockets_open(endpoint);
-    sockets_write(endpoint, connect, sizeof connect - 1);
+    sockets_open(endpoint->load->transport, &endpoint->socket, endpoint->server, endpoint);
+    endpoint->socket.awaits_greeting = endpoint->socket.tls != NULL;
+    send_connect(&endpoint->socket, endpoint->load->settings);
     if (!endpoint->is_publisher) {
         char line[LINE_BYTES_MAX];
         int bytes = snprintf(line, sizeof line, "SUB %s %s1\r\n", endpoint->topic,
                              endpoint->load->settings->shape == SHAPE_SHARED ? "weftbench " : "");
-        sockets_write(endpoint, line, (size_t)bytes);
+        sockets_write(&endpoint->socket, line, (size_t)bytes);
     }
-    sockets_write(endpoint, "PING\r\n", 6); /* its PONG confirms the lines above */
+    sockets_write(&endpoint->socket, "PING\r\n", 6); /* its PONG confirms the lines above */
 }
 
 static enum weft_error publish(struct endpoint *endpoint, const void *payload, size_t bytes)
 {
     char line[LINE_BYTES_MAX];
     int line_bytes = snprintf(line, sizeof line, "PUB %s %zu\r\n", endpoint->topic, bytes);
-    sockets_write(endpoint, line, (size_t)line_bytes);
-    sockets_write(endpoint, payload, bytes);
-    sockets_write(endpoint, "\r\n", 2);
+    sockets_write(&endpoint->socket, line, (size_t)line_bytes);
+    sockets_write(&endpoint->socket, payload, bytes);
+    sockets_write(&endpoint->socket, "\r\n", 2);
     return WEFT_OK;
 }
 
 static void close_endpoint(struct endpoint *endpoint)
 {
-    sockets_close(endpoint, false);
+    sockets_close(&endpoint->socket, false);
 }
 
 const struct load_driver driver_nats = {open_endpoint, publish, close_endpoint};
@@ -49,8 +70,9 @@ static size_t payload_bytes(const uint8_t *line, size_t line_bytes)
     return scale > 1 && line[at] == ' ' ? value : SIZE_MAX;
 }
 
-size_t driver_nats_receive(struct endpoint *endpoint, const uint8_t *input, size_t bytes)
+size_t driver_nats_receive(void *owner, const uint8_t *input, size_t bytes)
 {
+    struct endpoint *endpoint = owner;
     const uint8_t *end = memchr(input, '\n', bytes);
     if (end == NULL)
         return 0;
@@ -65,7 +87,7 @@ size_t driver_nats_receive(struct endpoint *endpoint, const uint8_t *input, size
         return line_bytes + size + 2;
     }
     if (has_verb && memcmp(input, "PING", 4) == 0) {
-        sockets_write(endpoint, "PONG\r\n", 6);
+        sockets_write(&endpoint->socket, "PONG\r\n", 6);
     } else if (has_verb && memcmp(input, "PONG", 4) == 0) {
         load_on_ready(endpoint);
     } else if (!has_verb || memcmp(input, "INFO", 4) != 0) {
@@ -73,7 +95,7 @@ size_t driver_nats_receive(struct endpoint *endpoint, const uint8_t *input, size
         for (size_t i = 0, at = strlen(why); at + 1 < sizeof why && i < line_bytes; i++)
             if (input[i] >= ' ' && input[i] <= '~')
                 why[at++] = (char)input[i];
-        load_on_closed(endpoint, why);
+        sockets_fail(&endpoint->socket, why);
     }
     return line_bytes;
 }

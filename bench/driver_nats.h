@@ -2,7 +2,7 @@
 #ifndef WEFT_BENCH_DRIVER_NATS_H
 #define WEFT_BENCH_DRIVER_NATS_H
 
-#include "bench/sockets.h"
+#include "bench/load.h"
 
 extern const struct load_driver driver_nats;
 

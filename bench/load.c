@@ -149,7 +149,7 @@ static bool publish(struct endpoint *publisher, uint64_t from_ns)
 
 static bool can_publish(const struct endpoint *publisher)
 {
-    return !publisher->is_closed && !publisher->is_congested &&
+    return !publisher->is_closed && !publisher->socket.is_congested &&
            publisher->unacknowledged < publisher->window;
 }
 

@@ -10,17 +10,18 @@
 #define WEFT_BENCH_LOAD_H
 
 #include "bench/ledger.h"
+#include "bench/sockets.h"
 
 enum { LOAD_TOPIC_BYTES = 48 };
 
 /* One connection. */
 struct endpoint {
     struct load *load;
-    void *connection; /* the driver's */
-    uint32_t number;  /* among this process's publishers, or subscribers */
+    void *connection;         /* of driver_emit */
+    struct connection socket; /* of the other drivers */
+    uint32_t number;          /* among this process's publishers, or subscribers */
     uint32_t server;
     bool is_publisher, is_ready, is_closed;
-    bool is_congested;            /* set by the driver, which then calls load_resume */
     uint32_t window;              /* unacknowledged messages allowed; the driver may lower it */
     uint32_t unacknowledged;      /* messages */
     uint64_t due, sent, failed;   /* messages; sequence numbers count from 1 */

@@ -5,6 +5,7 @@
 
 #include "bench/cmd.h"
 #include "bench/conn.h"
+#include "bench/fleet.h"
 #include "bench/options.h"
 #include "bench/pubsub.h"
 #include "bench/req.h"
@@ -22,8 +23,9 @@ static const struct {
     const char *name;
     enum bench_exit (*run)(const struct bench_settings *settings, struct spawn *spawn);
 } verbs[] = {
-    {"req", req_run}, {"pubsub", pubsub_run}, {"conn", conn_run},    {"churn", conn_run},
-    {"cmd", cmd_run}, {"emit", traffic_run},  {"mqtt", traffic_run}, {"nats", traffic_run},
+    {"req", req_run},      {"pubsub", pubsub_run}, {"conn", conn_run},
+    {"churn", conn_run},   {"cmd", cmd_run},       {"emit", traffic_run},
+    {"mqtt", traffic_run}, {"nats", traffic_run},  {"fleet", fleet_run},
 };
 
 static enum bench_exit run(const struct bench_settings *settings, struct spawn *spawn)

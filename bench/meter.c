@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "bench/login.h"
 #include "bench/machine.h"
 
 enum { PATH_BYTES = 300, LINE_BYTES = 512, QUERY_TIMEOUT_MS = 2000, THREADS_MAX = 64 };
@@ -204,10 +205,8 @@ void meter_begin(struct meter *meter, const struct bench_settings *settings, con
         meter->nodes[i].pid = pids[i] > 0 ? pids[i] : pid_of_server(settings->servers[i]);
     if (settings->protocol != PROTOCOL_WEFT)
         return;
-    const struct weft_options options = {.servers = settings->servers[0],
-                                         .key_file = settings->key_file,
-                                         .server_keys = settings->server_keys};
-    meter->client = weft_new(&options);
+    const struct weft_options options = {.servers = settings->servers[0]};
+    meter->client = login_new_client(settings, &options);
     if (meter->client != NULL)
         (void)weft_connect(meter->client, QUERY_TIMEOUT_MS);
 }

@@ -11,6 +11,7 @@
 #include "bench/cmd.h"
 #include "bench/compare.h"
 #include "bench/conn_worker.h"
+#include "bench/login.h"
 #include "bench/payload.h"
 #include "common/units.h"
 
@@ -50,9 +51,17 @@ enum option_key {
     KEY_PERSISTENT,
     KEY_SPARE,
     KEY_USER,
+    KEY_PASSWORD_FILE,
+    KEY_CA,
+    KEY_TLS,
+    KEY_CONNECTED,
+    KEY_INTERVAL,
+    KEY_BROADCAST,
+    KEY_KEEP,
 };
 
-enum { SPAWN_MAX = 32, TOPICS_MAX = 100000, PUBLISHERS_MAX = 1000000, LOGIN_BYTES_MAX = 65535 };
+enum { SPAWN_MAX = 32, TOPICS_MAX = 100000, PUBLISHERS_MAX = 1000000 };
+enum { DEVICES_MAX = 100000000, CONNECTED_DEFAULT = 1000 };
 
 static const uint64_t SECOND_NS = 1000000000;
 static const uint64_t CHURN_MARGIN_NS = 30000000000; /* for the last ones, in a stall */
@@ -61,6 +70,7 @@ static const double CHURN_RATE = 100;
 struct arguments {
     struct bench_settings *settings;
     char *servers;
+    const char *password_file;
     bool has_seed, has_duration;
     uint32_t given; /* a bit for each of `particular` */
 };
@@ -73,25 +83,29 @@ static const struct {
     {KEY_NUMBER, "--number", "req, pubsub and conn"},
     {KEY_HANDLERS, "--handlers", "req"},
     {KEY_PIPELINE, "--pipeline", "req, pubsub, emit, mqtt and nats"},
-    {KEY_SIZE, "--size", "req, pubsub, emit, mqtt and nats"},
+    {KEY_SIZE, "--size", "req, pubsub, emit, mqtt, nats and fleet"},
     {KEY_WARMUP, "--warmup", "req, pubsub, emit, mqtt and nats"},
     {KEY_ROUTE, "--route", "req, pubsub, emit, mqtt and nats"},
     {KEY_CHECK, "--check", "req, pubsub, emit, mqtt and nats"},
-    {KEY_TIMEOUT, "--timeout", "req, pubsub, emit, mqtt and nats"},
+    {KEY_TIMEOUT, "--timeout", "req, pubsub, emit, mqtt, nats and fleet"},
     {KEY_MAX_FAILED, "--max-failed", "req"},
     {KEY_PUBLISHERS, "--publishers", "pubsub, emit, mqtt and nats"},
     {KEY_TOPICS, "--topics", "pubsub"},
     {KEY_CONFLATE, "--conflate", "pubsub"},
     {KEY_RETRY, "--retry", "pubsub and emit"},
     {KEY_PROPERTY, "--prop", "conn, churn and cmd"},
-    {KEY_HOLD, "--hold", "conn"},
+    {KEY_HOLD, "--hold", "conn and fleet"},
     {KEY_RUNS, "--repeat", "cmd"},
     {KEY_SHAPE, "--shape", "emit, mqtt and nats"},
     {KEY_SPARE, "--spare", "emit, mqtt and nats"},
     {KEY_QOS, "--qos", "emit and mqtt"},
     {KEY_PERSISTENT, "--persistent", "emit and mqtt"},
-    {KEY_USER, "--user", "emit and mqtt"},
-    {KEY_MQTT_VERSION, "--mqtt-version", "mqtt"},
+    {KEY_MQTT_VERSION, "--mqtt-version", "mqtt and fleet"},
+    {KEY_TLS, "--tls", "mqtt, nats and fleet"},
+    {KEY_CONNECTED, "--connected", "fleet"},
+    {KEY_INTERVAL, "--interval", "fleet"},
+    {KEY_BROADCAST, "--broadcast", "fleet"},
+    {KEY_KEEP, "--keep", "fleet"},
 };
 
 enum { PARTICULAR = sizeof particular / sizeof particular[0] };
@@ -109,12 +123,23 @@ static const struct argp_option options[] = {
      "the client's secret key file (weftctl key new; default: a new key)", 0},
     {"server-key", KEY_SERVER_KEY, "KEY,..", 0,
      "the nodes' public keys: files, directories or keys (default: no encryption)", 0},
+    {"user", KEY_USER, "NAME", 0, "log in, with the password in --password-file or WEFT_PASSWORD",
+     0},
+    {"password-file", KEY_PASSWORD_FILE, "FILE", 0,
+     "file whose first line is the password or token; - is standard input", 0},
+    {"tls", KEY_TLS, NULL, 0, "mqtt, nats, fleet: connect with TLS (default port of MQTT: 8883)",
+     0},
+    {"ca", KEY_CA, "FILE", 0,
+     "CA certificates (PEM) for wss:// and --tls, which it implies (default SSL_CERT_FILE, else "
+     "the system's)",
+     0},
     {"spawn", KEY_SPAWN, "N", 0, "start N local nodes, and stop them afterwards (instead of -s)",
      0},
     {"clients", KEY_CLIENTS, "N", 0,
-     "callers, subscribers or sessions, spread over the nodes (default 10)", 0},
+     "callers, subscribers, sessions or devices, spread over the nodes (default 10)", 0},
     {"rate", KEY_RATE, "N", 0,
-     "open loop: total requests, updates or sessions per second (default: closed loop; churn: 100)",
+     "open loop: total requests, updates or sessions per second (default: closed loop; churn, "
+     "fleet: 100)",
      0},
     {"duration", KEY_DURATION, "TIME", 0,
      "how long to measure: 500ms 10s 5m (default 10s); conn: time limit for "
@@ -170,7 +195,6 @@ static const struct argp_option options[] = {
     {"mqtt-version", KEY_MQTT_VERSION, "VERSION", 0, "3.1.1 or 5 (default)", 0},
     {"persistent", KEY_PERSISTENT, NULL, 0,
      "emit, mqtt: use durable sessions, and remove them afterwards", 0},
-    {"user", KEY_USER, "NAME", 0, "emit, mqtt: log in, with the password in WEFT_PASSWORD", 0},
     {"spare", KEY_SPARE, "N", 0, "give the last N nodes no clients, but report their CPU time", 0},
     {NULL, 0, NULL, 0, "Options of conn, churn and cmd:", 4},
     {"prop", KEY_PROPERTY, "KEY=VALUE", 0,
@@ -180,8 +204,18 @@ static const struct argp_option options[] = {
     {"repeat", KEY_RUNS, "N", 0, "cmd: run the command this many times (default 20)", 0},
     {"hold", KEY_HOLD, "TIME", OPTION_ARG_OPTIONAL,
      "conn: hold the sessions open until SIGINT or SIGTERM, or for this long; prints 'holding N "
-     "sessions' on standard error",
+     "sessions' on standard error; fleet: run until then, instead of --duration",
      0},
+    {NULL, 0, NULL, 0,
+     "Options of fleet, besides --size, --timeout, --mqtt-version and --hold:", 5},
+    {"connected", KEY_CONNECTED, "N", 0, "devices that are connected at a time (default 1000)", 0},
+    {"interval", KEY_INTERVAL, "TIME", 0,
+     "between a connected device's telemetry messages (default 10s)", 0},
+    {"broadcast", KEY_BROADCAST, NULL, 0,
+     "all devices share one filter, which gets a message halfway through --duration and at each "
+     "SIGUSR1",
+     0},
+    {"keep", KEY_KEEP, NULL, 0, "leave the sessions and retained messages on the broker", 0},
     {0},
 };
 
@@ -264,10 +298,30 @@ static error_t parse_traffic(int key, const char *text, struct argp_state *state
         return 0;
     case KEY_USER:
         settings->user = text;
-        settings->password = getenv("WEFT_PASSWORD");
-        if (strlen(text) > LOGIN_BYTES_MAX ||
-            (settings->password != NULL && strlen(settings->password) > LOGIN_BYTES_MAX))
-            argp_error(state, "--user and WEFT_PASSWORD take at most %d bytes", LOGIN_BYTES_MAX);
+        return 0;
+    case KEY_PASSWORD_FILE:
+        ((struct arguments *)state->input)->password_file = text;
+        return 0;
+    case KEY_CA:
+        settings->ca_file = text;
+        settings->uses_tls = true;
+        return 0;
+    case KEY_TLS:
+        settings->uses_tls = true;
+        return 0;
+    case KEY_CONNECTED:
+        settings->connected = (uint32_t)parse_number(state, text, "--connected", 1, DEVICES_MAX);
+        return 0;
+    case KEY_INTERVAL:
+        settings->interval_ns = parse_duration_ns(state, text, "--interval");
+        if (settings->interval_ns < SECOND_NS / 10)
+            argp_error(state, "--interval must be at least 100ms, not '%s'", text);
+        return 0;
+    case KEY_BROADCAST:
+        settings->broadcasts = true;
+        return 0;
+    case KEY_KEEP:
+        settings->keeps = true;
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -279,8 +333,7 @@ static error_t parse_size(int key, char *text, struct argp_state *state)
     struct bench_settings *settings = ((struct arguments *)state->input)->settings;
     switch (key) {
     case KEY_CLIENTS:
-        settings->clients = (uint32_t)parse_number(state, text, "--clients", 1,
-                                                   (double)CONN_SESSIONS_MAX * BENCH_PROCS_MAX);
+        settings->clients = (uint32_t)parse_number(state, text, "--clients", 1, DEVICES_MAX);
         return 0;
     case KEY_SPAWN:
         settings->spawn = (uint32_t)parse_number(state, text, "--spawn", 1, SPAWN_MAX);
@@ -351,8 +404,8 @@ static error_t parse_time(int key, char *text, struct argp_state *state)
 static void parse_argument(struct argp_state *state, const char *text,
                            struct bench_settings *settings)
 {
-    static const char *const verbs[] = {"req",  "pubsub", "emit",  "mqtt",
-                                        "nats", "conn",   "churn", "cmd"};
+    static const char *const verbs[] = {"req",  "pubsub", "emit", "mqtt", "nats",
+                                        "conn", "churn",  "cmd",  "fleet"};
     if (settings->subcommand != NULL) {
         if (strcmp(settings->subcommand, "cmd") != 0 || settings->command != NULL ||
             !cmd_is_known(text))
@@ -367,10 +420,10 @@ static void parse_argument(struct argp_state *state, const char *text,
         if (strcmp(text, verbs[i]) == 0)
             settings->subcommand = verbs[i];
     if (settings->subcommand == NULL)
-        argp_error(
-            state,
-            "the subcommand must be req, pubsub, emit, mqtt, nats, conn, churn or cmd, not '%s'",
-            text);
+        argp_error(state,
+                   "the subcommand must be req, pubsub, emit, mqtt, nats, fleet, conn, churn or "
+                   "cmd, not '%s'",
+                   text);
 }
 
 static error_t parse_option(int key, char *text, struct argp_state *state)
@@ -425,8 +478,9 @@ static error_t parse_option(int key, char *text, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         if (settings->subcommand == NULL)
-            argp_error(state,
-                       "missing subcommand: req, pubsub, emit, mqtt, nats, conn, churn or cmd");
+            argp_error(
+                state,
+                "missing subcommand: req, pubsub, emit, mqtt, nats, fleet, conn, churn or cmd");
         if (strcmp(settings->subcommand, "cmd") == 0 && settings->command == NULL)
             argp_error(state, "missing command: close, conflate, roles, set or ls");
         return 0;
@@ -446,7 +500,7 @@ static bool has_port(const char *address)
 /* "a:1,:2" -> full addresses. Those with ws:// or wss:// are complete. */
 static bool split_servers(struct bench_settings *settings, char *list)
 {
-    static const char *const ports[] = {":7310", ":1883", ":4222"};
+    const char *const ports[] = {":7310", settings->uses_tls ? ":8883" : ":1883", ":4222"};
     if (strstr(list, "://") != NULL)
         settings->transport = TRANSPORT_WEBSOCKET;
     bool is_web = settings->transport == TRANSPORT_WEBSOCKET;
@@ -479,15 +533,28 @@ static bool is_traffic(const struct bench_settings *settings)
     return settings->protocol != PROTOCOL_WEFT || is_subcommand(settings, "emit");
 }
 
+static void apply_fleet_defaults(struct bench_settings *settings)
+{
+    if (settings->connected == 0)
+        settings->connected = CONNECTED_DEFAULT;
+    if (settings->connected > settings->clients)
+        settings->connected = settings->clients;
+    if (settings->rate == 0)
+        settings->rate = CHURN_RATE;
+    if (settings->hold_ns != 0)
+        settings->duration_ns = settings->hold_ns;
+}
+
 /* Applies the subcommand's defaults. */
 static void apply_defaults(struct arguments *arguments)
 {
     struct bench_settings *settings = arguments->settings;
     bool is_req = is_subcommand(settings, "req") || is_subcommand(settings, "pubsub");
     bool is_churn = is_subcommand(settings, "churn");
-    settings->protocol = is_subcommand(settings, "mqtt")   ? PROTOCOL_MQTT
-                         : is_subcommand(settings, "nats") ? PROTOCOL_NATS
-                                                           : PROTOCOL_WEFT;
+    bool is_fleet = is_subcommand(settings, "fleet");
+    settings->protocol = is_fleet || is_subcommand(settings, "mqtt") ? PROTOCOL_MQTT
+                         : is_subcommand(settings, "nats")           ? PROTOCOL_NATS
+                                                                     : PROTOCOL_WEFT;
     if (settings->publishers == 0)
         settings->publishers =
             is_traffic(settings) && settings->shape == SHAPE_PAIRS ? settings->clients : 1;
@@ -497,6 +564,8 @@ static void apply_defaults(struct arguments *arguments)
     if (settings->procs == 0)
         settings->procs = is_req ? 2 : 1;
     settings->opening_ns = settings->duration_ns;
+    if (is_fleet)
+        apply_fleet_defaults(settings);
     if (is_churn) {
         settings->opening_ns += CHURN_MARGIN_NS;
         settings->rate = settings->rate > 0 ? settings->rate : CHURN_RATE;
@@ -559,8 +628,10 @@ static const char *validate_traffic(const struct bench_settings *settings, uint3
                    : NULL;
     if (settings->transport != TRANSPORT_ZMQ || settings->server_keys != NULL ||
         settings->key_file != NULL || settings->reconnects)
-        return "mqtt and nats use plain TCP connections: give --servers as HOST:PORT, and omit "
+        return "mqtt, nats and fleet use TCP or --tls: give --servers as HOST:PORT, and omit "
                "--transport, --key, --server-key and --reconnect";
+    if (settings->connected != 0 && settings->connected < settings->procs)
+        return "each process needs a connected device: lower --procs";
     if (settings->protocol == PROTOCOL_NATS && settings->spawn > 0)
         return "--spawn starts weft nodes: give NATS servers with --servers";
     return NULL;
@@ -593,6 +664,11 @@ static const char *validate_options(const struct arguments *arguments)
         return "--servers uses running nodes, --spawn starts new ones: give only one of them";
     if (settings->transport != TRANSPORT_ZMQ && settings->server_keys != NULL)
         return "--server-key requires --transport zmq: use wss:// to encrypt WebSockets";
+    if (settings->spawn > 0 && settings->uses_tls)
+        return "--spawn starts nodes without certificates: omit --tls and --ca";
+    if (settings->clients > CONN_SESSIONS_MAX * BENCH_PROCS_MAX &&
+        !is_subcommand(settings, "fleet"))
+        return "--clients takes a number from 1 to 256000; only fleet takes more";
     if (settings->route == ROUTE_REMOTE && nodes < 2)
         return "--route remote needs two nodes";
     if (settings->route == ROUTE_NOWHERE && (!is_subcommand(settings, "req") || settings->checks))
@@ -642,7 +718,8 @@ static void finish_options(struct arguments *arguments)
         problem = validate_options(arguments);
     if (problem != NULL)
         fprintf(stderr, "weftbench: %s\n", problem);
-    if (problem != NULL || !can_compare(settings) || !can_write(settings))
+    if (problem != NULL || !login_load(settings, arguments->password_file) ||
+        !can_compare(settings) || !can_write(settings))
         exit(BENCH_USAGE);
 }
 
@@ -651,11 +728,13 @@ void options_parse(int count, char **words, struct bench_settings *settings)
     static const struct argp parser = {
         .options = options,
         .parser = parse_option,
-        .args_doc = "req\npubsub\nemit\nmqtt\nnats\nconn\nchurn\ncmd close|conflate|roles|set|ls",
+        .args_doc =
+            "req\npubsub\nemit\nmqtt\nnats\nfleet\nconn\nchurn\ncmd close|conflate|roles|set|ls",
         .doc = "Benchmarks a weft cluster. req: requests between callers and built-in echo "
                "handlers. pubsub: topic updates, from publishing to each delivery. emit: the same "
                "for emitted messages. mqtt, nats: the load of emit on any MQTT broker or NATS "
-               "server. conn: opens and "
+               "server. fleet: MQTT devices with persistent sessions that take turns being "
+               "connected, on any broker. conn: opens and "
                "holds sessions. churn: opens sessions at --rate, closing the oldest beyond "
                "--clients; can run alongside other load. cmd: one filter command on --clients "
                "sessions among twice as many, until the last response.\v"
@@ -665,6 +744,7 @@ void options_parse(int count, char **words, struct bench_settings *settings)
                "  weftbench pubsub --spawn 3 -c 3000 -r 20 -d 30s\n"
                "  weftbench emit --spawn 5 -c 100 -r 50000 --route remote\n"
                "  weftbench mqtt -s :1883 --shape shared --publishers 1000 -c 5 --qos 1\n"
+               "  weftbench fleet --spawn 3 -c 100000 --connected 5000 --broadcast -d 1m\n"
                "  weftbench churn -s :7310,:7320,:7330 -c 100 -r 200 -d 1m\n"
                "  weftbench conn --spawn 5 -c 20000 --procs 5 -r 2000\n"
                "  weftbench cmd close --spawn 3 -c 10000 --procs 5 --repeat 3\n\n"
@@ -677,6 +757,7 @@ void options_parse(int count, char **words, struct bench_settings *settings)
                                         .handlers = 1,
                                         .mqtt_version = 5,
                                         .topics = 1,
+                                        .interval_ns = 10 * SECOND_NS,
                                         .runs = 20,
                                         .pipeline = 1,
                                         .size_bytes = 128,

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "bench/login.h"
 #include "bench/machine.h"
 #include "bench/payload.h"
 #include "client/weft_topics.h"
@@ -136,11 +137,9 @@ bool publishers_open(struct publishers *publishers)
         const struct weft_options options = {
             .context = publishers->context,
             .servers = settings->servers[publishers_server(settings, i)],
-            .key_file = settings->key_file,
-            .server_keys = settings->server_keys,
             .no_reconnect = !settings->reconnects,
         };
-        publisher->client = weft_new(&options);
+        publisher->client = login_new_client(settings, &options);
         weft_begin_anywhere(publisher->client); /* among a host name's addresses */
         if (publisher->client == NULL ||
             weft_set_retry(publisher->client, settings->retries) != WEFT_OK)

@@ -134,9 +134,10 @@ static void add_settings(cJSON *to, const struct bench_settings *settings)
     char seed[24];
     snprintf(seed, sizeof seed, "%" PRIu64, settings->seed);
     cJSON *object = cJSON_AddObjectToObject(to, "settings");
-    cJSON_AddStringToObject(
-        object, "transport",
-        settings->protocol == PROTOCOL_WEFT ? report_transport_name(settings->transport) : "tcp");
+    const char *transport = settings->uses_tls ? "tls" : "tcp";
+    if (settings->protocol == PROTOCOL_WEFT)
+        transport = report_transport_name(settings->transport);
+    cJSON_AddStringToObject(object, "transport", transport);
     cJSON_AddStringToObject(object, "loop", settings->rate > 0 ? "open" : "closed");
     cJSON_AddNumberToObject(object, "rate", settings->rate);
     cJSON_AddNumberToObject(object, "clients", settings->clients);

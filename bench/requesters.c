@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "bench/login.h"
 #include "bench/machine.h"
 #include "bench/payload.h"
 
@@ -200,11 +201,9 @@ bool requesters_open(struct requesters *requesters)
             .requesters = requesters, .number = number, .node = number % settings->servers_count};
         const struct weft_options options = {.context = requesters->context,
                                              .servers = settings->servers[requester->node],
-                                             .key_file = settings->key_file,
-                                             .server_keys = settings->server_keys,
                                              .request_timeout_ms = settings->timeout_ms,
                                              .no_reconnect = !settings->reconnects};
-        requester->client = weft_new(&options);
+        requester->client = login_new_client(settings, &options);
         weft_begin_anywhere(requester->client); /* among a host name's addresses */
         if (requester->client == NULL)
             return false;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "bench/login.h"
 #include "bench/payload.h"
 #include "bench/requesters.h"
 
@@ -73,15 +74,13 @@ static bool open_one(struct responders *responders, struct responder *responder,
         (struct responder){.responders = responders, .server = number % settings->servers_count};
     const struct weft_options options = {.context = responders->context,
                                          .servers = settings->servers[responder->server],
-                                         .key_file = settings->key_file,
-                                         .server_keys = settings->server_keys,
                                          .no_reconnect = !settings->reconnects};
     if (responders->seen != NULL) {
         responder->callers = calloc(settings->clients, sizeof *responder->callers);
         if (responder->callers == NULL)
             return false;
     }
-    responder->client = weft_new(&options);
+    responder->client = login_new_client(settings, &options);
     weft_begin_anywhere(responder->client); /* among a host name's addresses */
     requesters_path(settings, responder->server, path);
     return responder->client != NULL &&

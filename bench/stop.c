@@ -23,3 +23,11 @@ bool stop_is_requested(void)
 {
     return is_wanted != 0;
 }
+
+bool stop_take_request(void)
+{
+    if (is_wanted == 0)
+        return false;
+    is_wanted = 0;
+    return true;
+}

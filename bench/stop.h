@@ -7,4 +7,7 @@
 void stop_watch(void);
 bool stop_is_requested(void);
 
+/* Also resets the request, for a workload that has more to do after its first signal. */
+bool stop_take_request(void);
+
 #endif

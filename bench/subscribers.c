@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "bench/login.h"
 #include "bench/machine.h"
 #include "bench/payload.h"
 #include "bench/publishers.h"
@@ -122,15 +123,13 @@ static bool open_subscriber(struct subscribers *subscribers, uint32_t index)
     const struct weft_options options = {
         .context = subscribers->context,
         .servers = settings->servers[server_of(settings, number)],
-        .key_file = settings->key_file,
-        .server_keys = settings->server_keys,
         .connect_timeout_ms = 20000,
         .no_reconnect = !settings->reconnects,
         .closed = on_closed,
         .user = subscriber,
     };
     const struct weft_watcher watcher = {.value = on_value, .user = subscriber};
-    subscriber->client = weft_new(&options);
+    subscriber->client = login_new_client(settings, &options);
     weft_begin_anywhere(subscriber->client); /* among a host name's addresses */
     if (subscriber->client == NULL)
         return false;

@@ -25,6 +25,16 @@ static bool poll_sockets(struct worker *worker, uint64_t until_ns)
     return sockets_poll(self->sockets, worker->commands, until_ns);
 }
 
+static void on_ended(void *endpoint, const char *why)
+{
+    load_on_closed(endpoint, why);
+}
+
+static void on_writable(void *endpoint)
+{
+    load_resume(endpoint);
+}
+
 static bool prepare_driver(struct traffic_worker *self)
 {
     const struct bench_settings *settings = self->worker.settings;
@@ -38,7 +48,9 @@ static bool prepare_driver(struct traffic_worker *self)
     }
     if (!procs_reserve_descriptors(connections + DESCRIPTORS_SPARE, "the connections"))
         return false;
-    self->sockets = sockets_new(settings, is_mqtt ? driver_mqtt_receive : driver_nats_receive);
+    const struct sockets_handler handler = {is_mqtt ? driver_mqtt_receive : driver_nats_receive,
+                                            on_ended, on_writable};
+    self->sockets = sockets_new(settings, handler);
     self->load.driver = is_mqtt ? &driver_mqtt : &driver_nats;
     self->load.transport = self->sockets;
     self->worker.poll = poll_sockets;

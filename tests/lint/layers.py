@@ -40,6 +40,7 @@ PATTERNS = "mesh/filter/regex.c"  # the one file that knows PCRE2
 PURE_COMMON = ("common/list.h", "common/loglinear.h")  # ISO C only, so the core may use them
 KEY_FILES = ("common/keyfile.h", "common/keystore.h", "common/text_file.h")  # linked into libweft
 FRAMES = "client/lib/net/websocket_frames.h"  # for what measures servers of others
+TLS = "client/lib/net/tls.h"  # likewise
 SODIUM = ("client/ctl/cmd_key.c", "client/ctl/values.c")  # weftctl: password hashes, base64
 STANDSTILL = "daemon/base/stall.h"  # for weftsim too: its processes stop as the daemon does
 FILTER = "mesh/filter/filter.h"  # for weftctl too: it judges filters without a node
@@ -141,7 +142,7 @@ def ours_refused(root, path, target):
     elif room == "client/hooks":
         allowed = top in ("proto", "common") or room_of(target) == room or target in PUBLIC_HEADERS
     elif room == "bench":
-        allowed = (top in ("bench", "common") or target in PUBLIC_HEADERS or
+        allowed = (top in ("bench", "common") or target in PUBLIC_HEADERS or target == TLS or
                    (path.startswith("bench/peers/") and target == FRAMES))
     elif room == "examples":
         allowed = False

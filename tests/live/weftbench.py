@@ -196,7 +196,7 @@ def what_can_not_be_is_said(_):
             (("fly",), "or cmd, not 'fly'"),
             (("req", "-s", ":7310", "--route", "remote"), "needs two nodes"),
             (("req", "--compare", "/nowhere.json"), "contains no result"),
-            (("req", "--hold=1s"), "--hold is an option of conn, not of req"),
+            (("req", "--hold=1s"), "--hold is an option of conn and fleet, not of req"),
             (("cmd",), "missing command:"),
             (("cmd", "close", "-c", "4000"), "8000 of them need --procs 2"),
             (("cmd", "open"), "unexpected argument 'open'")):

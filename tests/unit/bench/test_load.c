@@ -128,6 +128,11 @@ static int listen_locally(char address[32])
     return fd;
 }
 
+static void on_ended(void *endpoint, const char *why)
+{
+    load_on_closed(endpoint, why);
+}
+
 Test(load, no_input_breaks_a_driver)
 {
     static const char connack[] = "\x20\x10\0\0\x0d\x21\0\x14\x26\0\1a\0\1b\x13\0\x3c";
@@ -138,9 +143,10 @@ Test(load, no_input_breaks_a_driver)
     static char address[32];
     int listener = listen_locally(address);
     settings.servers[0] = address;
-    struct sockets *sockets = load.transport = sockets_new(&settings, driver_mqtt_receive);
+    struct sockets *sockets = load.transport =
+        sockets_new(&settings, (struct sockets_handler){driver_mqtt_receive, on_ended, NULL});
     load.endpoints[1].is_closed = true;
-    sockets_open(&load.endpoints[1]);
+    sockets_open(sockets, &load.endpoints[1].socket, 0, &load.endpoints[1]);
     cr_assert_eq(
         driver_mqtt_receive(&load.endpoints[1], (const uint8_t *)connack, sizeof connack - 1),
         sizeof connack - 1);
@@ -151,7 +157,7 @@ Test(load, no_input_breaks_a_driver)
     fuzz(driver_mqtt_receive, puback, sizeof puback - 1);
     fuzz(driver_nats_receive, message, sizeof message - 1);
     fuzz(driver_nats_receive, "PING\r\n", 6);
-    sockets_close(&load.endpoints[1], false);
+    sockets_close(&load.endpoints[1].socket, false);
     sockets_destroy(&sockets);
     close(listener);
 }

@@ -1,0 +1,74 @@
+#include "bench/login.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "client/lib/net/tls.h"
+#include "common/text_file.h"
+
+enum { LOGIN_BYTES_MAX = 65535 }; /* MQTT's limit */
+
+/* Returns the file's first line, or NULL after printing the reason. */
+static const char *read_password(const char *path)
+{
+    static char text[LOGIN_BYTES_MAX + 8]; /* enough to notice a longer line after a BOM */
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    size_t bytes = file == NULL ? 0 : fread(text, 1, sizeof text - 1, file);
+    const char *problem = NULL;
+    char *line = text + text_file_bom_bytes(text, bytes, &problem);
+    if (file == NULL || ferror(file))
+        problem = strerror(errno);
+    if (file != NULL && file != stdin)
+        fclose(file);
+    line[strcspn(line, "\r\n")] = '\0';
+    if (problem == NULL)
+        return line;
+    fprintf(stderr, "weftbench: --password-file %s: %s\n", path, problem);
+    return NULL;
+}
+
+static bool can_trust(const char *ca_file)
+{
+    char errmsg[TLS_ERRMSG_BYTES];
+    struct tls_ca *list = NULL;
+    bool is_usable = tls_ca_get(&list, ca_file, errmsg) != NULL;
+    if (!is_usable)
+        fprintf(stderr, "weftbench: --ca: %s\n", errmsg);
+    tls_ca_clear(&list);
+    return is_usable;
+}
+
+static bool is_too_long(const char *text)
+{
+    return text != NULL && strlen(text) > LOGIN_BYTES_MAX;
+}
+
+bool login_load(struct bench_settings *settings, const char *password_file)
+{
+    if (password_file != NULL && (settings->password = read_password(password_file)) == NULL)
+        return false;
+    if (password_file == NULL && settings->user != NULL)
+        settings->password = getenv("WEFT_PASSWORD");
+    if (is_too_long(settings->user) || is_too_long(settings->password)) {
+        fprintf(stderr, "weftbench: --user and the password take at most %d bytes\n",
+                LOGIN_BYTES_MAX);
+        return false;
+    }
+    return settings->ca_file == NULL || can_trust(settings->ca_file);
+}
+
+struct weft_client *login_new_client(const struct bench_settings *settings,
+                                     const struct weft_options *options)
+{
+    struct weft_options all = *options;
+    all.key_file = settings->key_file;
+    all.server_keys = settings->server_keys;
+    all.principal = settings->user;
+    all.credentials = settings->password;
+    all.credentials_bytes = settings->password == NULL ? 0 : strlen(settings->password);
+    struct weft_client *client = weft_new(&all);
+    if (client != NULL && settings->ca_file != NULL)
+        (void)weft_trust(client, settings->ca_file); /* login_load has validated the file */
+    return client;
+}

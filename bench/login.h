@@ -1,0 +1,16 @@
+/* login.h - the credentials, keys and certificate authorities that all of a run's clients use. */
+#ifndef WEFT_BENCH_LOGIN_H
+#define WEFT_BENCH_LOGIN_H
+
+#include "bench/bench.h"
+
+/* Reads the password or token, and validates --ca. Returns false and prints the reason on stderr if
+ * that fails.
+ *   password_file  NULL: with --user, the password is in WEFT_PASSWORD */
+bool login_load(struct bench_settings *settings, const char *password_file);
+
+/* Like weft_new, with the login added to the options. */
+struct weft_client *login_new_client(const struct bench_settings *settings,
+                                     const struct weft_options *options);
+
+#endif
