@@ -272,6 +272,7 @@
     X(mqtt_messages_sent, "PUBLISH packets sent to MQTT clients.")                                 \
     X(mqtt_messages_rejected, "MQTT publishes that failed. Those at QoS 0 are sampled.")           \
     X(mqtt_messages_oversized, "Messages skipped because of a client's Maximum Packet Size.")      \
+    X(longest_turn_cpu_us, "Most CPU time that one event loop iteration took, in microseconds.")   \
     X(longest_turn_us, "Longest event loop iteration since the start, in microseconds.")
 /* clang-format on */
 

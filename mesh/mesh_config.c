@@ -62,6 +62,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .session_queue_bytes = 16 * 1024 * 1024,
         .request_timeout_ms = 10000,
         .emit_window = 65536,
+        .emit_slice = 2048, /* 1 to 3 ms */
         .emit_timeout_ms = 30000,
         .emit_link_delay_ms = 2,
         .inbox_messages = 10000,

@@ -74,6 +74,7 @@ struct mesh_config {
     uint32_t copies_number;      /* replicas of each session: 0 to 3 */
     uint32_t request_timeout_ms; /* when the caller names none */
     uint32_t emit_window;        /* emitted messages that await acknowledgement */
+    uint32_t emit_slice;         /* sessions that a broadcast addresses per tick */
     uint32_t emit_timeout_ms;    /* then their publisher receives OUTCOME_UNKNOWN */
     uint32_t emit_link_delay_ms; /* how long level 0 messages may wait for others on a link */
     uint32_t inbox_messages, inbox_bytes; /* per session */

@@ -17,6 +17,13 @@ uint64_t clock_now_ns(void)
     return last_ns;
 }
 
+uint64_t clock_thread_cpu_ns(void)
+{
+    struct timespec used = {0};
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (uint64_t)used.tv_sec * CLOCK_S_NS + (uint64_t)used.tv_nsec;
+}
+
 uint64_t clock_wall_ms(void)
 {
     struct timespec now = {0};

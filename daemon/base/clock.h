@@ -12,6 +12,9 @@ enum { CLOCK_TEXT_BYTES = 32 };
 /* Returns nanoseconds since boot, including suspension. Never decreases within a thread. */
 uint64_t clock_now_ns(void);
 
+/* Returns the CPU time of the calling thread. Unlike the other clocks, it costs a system call. */
+uint64_t clock_thread_cpu_ns(void);
+
 /* Returns milliseconds since the Unix epoch. */
 uint64_t clock_wall_ms(void);
 

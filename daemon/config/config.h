@@ -142,6 +142,9 @@ enum config_type {
     X(TOPICS_FILE, "topics.file", PATH, topics_file, 0, 255,                                       \
       "File in which this node persists all topics. If empty, topics are lost when the last "      \
       "node stops.")                                                                               \
+    X(TOPICS_MAX, "topics.max", NUMBER, mesh.topics_max, 1, 4194304,                               \
+      "Maximum topics in the cluster, including retained messages. Further ones fail with "        \
+      "`LIMIT_REACHED`. Set it equally on all nodes, because the smallest value applies.")         \
     X(TOPICS_PURGE, "topics.purge", DURATION, topics_purge_ms, 0, 2592000000,                      \
       "Removed, erased and overwritten data leaves `topics.file` within this time, plus one "      \
       "rewrite of the file at 16 MiB/s. If 0, it stays until the next compaction.")                \

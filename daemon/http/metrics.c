@@ -107,7 +107,8 @@ static bool metrics_is_gauge(enum counter counter)
         [COUNTER_descriptors_max] = true, [COUNTER_cpu_ms] = true,
         [COUNTER_uptime_s] = true,        [COUNTER_longest_turn_us] = true,
     };
-    return are_of_process[counter] || metrics_gauge_names[counter] != NULL;
+    return are_of_process[counter] || counter == COUNTER_longest_turn_cpu_us ||
+           metrics_gauge_names[counter] != NULL;
 }
 
 static void metrics_start(struct bytebuf *out, const char *name, const char *type, const char *help)
@@ -254,6 +255,9 @@ static void metrics_gauges(struct bytebuf *out, const struct node_stats *stats, 
     }
     metrics_gauge(out, "loop_turn_longest_seconds", "Longest event loop iteration since the start.",
                   (double)counters[COUNTER_longest_turn_us] / 1e6);
+    metrics_gauge(out, "loop_turn_longest_cpu_seconds",
+                  "Most CPU time that one event loop iteration took.",
+                  (double)counters[COUNTER_longest_turn_cpu_us] / 1e6);
     if (stats->certificate_ends_s != 0)
         metrics_gauge(out, "web_certificate_expiry_timestamp_seconds",
                       "Expiry of the TLS certificate as Unix time; absent without one.",

@@ -1,3 +1,5 @@
+/* mqtt_filters.c - selectors are sorted segment by segment, so the array serves as a trie: after a
+ * mismatch, a binary search skips all selectors that would fail at the same segment. */
 #include "daemon/mqtt/mqtt_filters.h"
 
 #include "daemon/mqtt/mqtt_topic.h"
@@ -18,6 +20,14 @@ static struct span selector_at(const struct mqtt_filters *filters, uint32_t at)
     return span_of(filters->entries[at]->selector, filters->entries[at]->bytes);
 }
 
+static int compare_selectors(struct span a, struct span b)
+{
+    int order = 0;
+    while (order == 0 && a.bytes + b.bytes > 0)
+        order = span_compare(selector_segment(&a), selector_segment(&b));
+    return order;
+}
+
 /* Searches the literals or the others. Sets *at to where the selector is, or belongs. */
 static bool find_entry(const struct mqtt_filters *filters, struct span selector, bool is_literal,
                        uint32_t *at)
@@ -26,7 +36,7 @@ static bool find_entry(const struct mqtt_filters *filters, struct span selector,
     uint32_t high = is_literal ? filters->literals : filters->count;
     while (low < high) {
         *at = low + (high - low) / 2;
-        int comparison = span_compare(selector, selector_at(filters, *at));
+        int comparison = compare_selectors(selector, selector_at(filters, *at));
         if (comparison == 0)
             return true;
         if (comparison < 0)
@@ -101,6 +111,52 @@ void mqtt_filters_revert(struct mqtt_filters *filters, uint64_t call)
     }
 }
 
+/* Returns the lowest segment above `found` that matches `wanted`, or one above all segments. */
+static struct span find_bound(struct span found, struct span wanted)
+{
+    const struct span candidates[] = {wanted, span_text("**"), span_text("+")};
+    struct span bound = span_text("\xff");
+    for (size_t i = 0; i < sizeof candidates / sizeof *candidates; i++) {
+        if (span_compare(found, candidates[i]) < 0 && span_compare(candidates[i], bound) < 0)
+            bound = candidates[i];
+    }
+    return bound;
+}
+
+/* Returns whether the selector continues the prefix with a segment below the bound. */
+static bool is_below(struct span selector, struct span prefix, struct span bound)
+{
+    if (selector.bytes < prefix.bytes || memcmp(selector.data, prefix.data, prefix.bytes) != 0)
+        return false;
+    struct span rest = span_of(selector.data + prefix.bytes, selector.bytes - prefix.bytes);
+    return span_compare(selector_segment(&rest), bound) < 0;
+}
+
+/* Returns the next entry that may match the path, after one that does not. */
+static uint32_t skip_mismatches(const struct mqtt_filters *filters, uint32_t at, struct span path)
+{
+    struct span selector = selector_at(filters, at), rest = selector, found, wanted;
+    bool is_hidden = path.bytes > 0 && path.data[0] == '$' && selector.data[0] != '$';
+    do {
+        if (rest.bytes == 0)
+            return at + 1;
+        found = selector_segment(&rest);
+        wanted = selector_segment(&path);
+    } while (!is_hidden && wanted.bytes > 0 &&
+             (selector_is_any(found) || span_equal(found, wanted)));
+    struct span prefix = span_of(selector.data, (size_t)(found.data - selector.data));
+    struct span bound = find_bound(found, wanted);
+    uint32_t low = at + 1;
+    for (uint32_t high = filters->count; low < high;) {
+        uint32_t middle = low + (high - low) / 2;
+        if (is_below(selector_at(filters, middle), prefix, bound))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 uint64_t mqtt_filters_next(const struct mqtt_filters *filters, struct span path, uint32_t *cursor)
 {
     uint32_t at = 0;
@@ -113,6 +169,7 @@ uint64_t mqtt_filters_next(const struct mqtt_filters *filters, struct span path,
         at = (*cursor)++;
         if (mqtt_topic_matches(selector_at(filters, at), path))
             return filters->entries[at]->tag;
+        *cursor = skip_mismatches(filters, at, path);
     }
     return 0;
 }

@@ -29,7 +29,7 @@ bool mqtt_filters_set(struct mqtt_filters *filters, struct span selector, uint64
 void mqtt_filters_revert(struct mqtt_filters *filters, uint64_t call);
 
 /* Returns the tag of the next subscription that matches the path; 0 at the end. *cursor starts at
- * 0. All matches take O(log count + subscriptions with wildcards). */
+ * 0. It takes O(log count) for each selector prefix that matches the path. */
 uint64_t mqtt_filters_next(const struct mqtt_filters *filters, struct span path, uint32_t *cursor);
 
 #endif

@@ -1,87 +1,111 @@
-/* selector_trie.c - literal children are found by a hash of parent and segment.
+/* selector_trie.c - children are found by a hash of parent and segment.
  *
  * (T1) Every node except the root has children or is used. */
 #include "mesh/base/selector_trie.h"
 
 #include "proto/selector.h"
 
-static struct trie_node *node_new(struct selector_trie *trie)
+/* What the wildcards have in place of a digest. */
+static const struct hashmap_key any = {.low = 1}, rest = {.low = 2};
+
+static struct hashmap_key digest_segment(const struct selector_trie *trie, struct span segment)
 {
-    struct trie_node *node =
-        memory_new(trie->nodes.memory, trie->by_segment.kind, trie->node_bytes);
-    if (node == NULL || slots_add(&trie->nodes, node, &node->number))
-        return node;
-    memory_free(trie->nodes.memory, trie->by_segment.kind, node, trie->node_bytes);
-    return NULL;
+    if (selector_is_any(segment))
+        return any;
+    return selector_is_rest(segment) ? rest : hashmap_digest(trie->nodes.salt, segment);
 }
 
-static void node_free(struct selector_trie *trie, struct trie_node *node)
+static bool has_digest(const struct trie_node *node, struct hashmap_key digest)
 {
-    slots_remove(&trie->nodes, node->number);
-    memory_free(trie->nodes.memory, trie->by_segment.kind, node, trie->node_bytes);
+    return node->digest_high == digest.high && node->digest_low == (uint32_t)digest.low;
+}
+
+static uint32_t hash_child(const struct hashset *set, const struct trie_node *parent, uint32_t low)
+{
+    return hashmap_spread(set->salt, (struct hashmap_key){parent->number, low});
+}
+
+static uint32_t hash_node(const struct hashset *set, struct hashset_link *link)
+{
+    const struct trie_node *node = (const struct trie_node *)link;
+    return node->parent == NULL ? 0 : hash_child(set, node->parent, node->digest_low);
+}
+
+static struct trie_node *node_new(struct selector_trie *trie, struct trie_node *parent,
+                                  struct hashmap_key digest)
+{
+    struct trie_node *node = memory_new(trie->nodes.memory, trie->nodes.kind, trie->node_bytes);
+    if (node == NULL)
+        return NULL;
+    *node = (struct trie_node){.parent = parent,
+                               .number = trie->nodes_made++,
+                               .digest_high = digest.high,
+                               .digest_low = (uint32_t)digest.low};
+    if (hashset_add(&trie->nodes, &node->link))
+        return node;
+    memory_free(trie->nodes.memory, trie->nodes.kind, node, trie->node_bytes);
+    return NULL;
 }
 
 bool selector_trie_init(struct selector_trie *trie, struct memory *memory, enum memory_kind kind,
                         uint64_t salt, size_t node_bytes, trie_is_used_fn *is_used)
 {
     *trie = (struct selector_trie){.node_bytes = node_bytes, .is_used = is_used};
-    slots_init(&trie->nodes, memory);
-    hashmap_init_trusted(&trie->by_segment, memory, kind, salt);
-    trie->root = node_new(trie);
+    hashset_init(&trie->nodes, memory, kind, salt, hash_node);
+    trie->root = node_new(trie, NULL, (struct hashmap_key){0});
     return trie->root != NULL;
 }
 
 void selector_trie_clear(struct selector_trie *trie)
 {
     struct trie_node *node;
-    for (uint32_t number = 0; (node = slots_next(&trie->nodes, &number)) != NULL;)
-        node_free(trie, node);
-    slots_clear(&trie->nodes);
-    hashmap_clear(&trie->by_segment);
+    for (struct hashset_cursor at = {0}; (node = hashset_next(&trie->nodes, &at)) != NULL;)
+        memory_free(trie->nodes.memory, trie->nodes.kind, node, trie->node_bytes);
+    hashset_clear(&trie->nodes);
 }
 
-/* The digest has 128 salted bits, so different segments never share a key. */
-static struct hashmap_key child_key(const struct trie_node *parent, struct hashmap_key digest)
+static struct trie_node *find_child(const struct selector_trie *trie,
+                                    const struct trie_node *parent, struct hashmap_key digest)
 {
-    digest.high += parent->number;
-    return digest;
-}
-
-static struct trie_node *find_literal(const struct selector_trie *trie,
-                                      const struct trie_node *parent, struct hashmap_key digest)
-{
-    uint32_t number = hashmap_get(&trie->by_segment, child_key(parent, digest));
-    return number == HASHMAP_NONE ? NULL : slots_get(&trie->nodes, number);
+    struct hashset_link *link =
+        hashset_chain(&trie->nodes, hash_child(&trie->nodes, parent, (uint32_t)digest.low));
+    for (; link != NULL; link = link->next) {
+        struct trie_node *node = (struct trie_node *)link;
+        if (node->parent == parent && has_digest(node, digest))
+            return node;
+    }
+    return NULL;
 }
 
 void *selector_trie_find(const struct selector_trie *trie, struct span selector)
 {
     struct trie_node *node = trie->root;
-    while (node != NULL && selector.bytes > 0) {
-        struct span segment = selector_segment(&selector);
-        node = selector_is_any(segment) ? node->any
-               : selector_is_rest(segment)
-                   ? node->rest
-                   : find_literal(trie, node, hashmap_key_of_bytes(&trie->by_segment, segment));
-    }
+    while (node != NULL && selector.bytes > 0)
+        node = find_child(trie, node, digest_segment(trie, selector_segment(&selector)));
     return node;
+}
+
+static void count_child(const struct trie_node *child, bool is_added)
+{
+    if (has_digest(child, any))
+        child->parent->has_any = is_added;
+    else if (has_digest(child, rest))
+        child->parent->has_rest = is_added;
+    else if (is_added)
+        child->parent->literals++;
+    else
+        child->parent->literals--;
 }
 
 void selector_trie_prune(struct selector_trie *trie, void *start)
 {
     struct trie_node *node = start;
-    while (node->parent != NULL && !trie->is_used(node) && node->literals == 0 &&
-           node->any == NULL && node->rest == NULL) {
+    while (node->parent != NULL && !trie->is_used(node) && node->literals == 0 && !node->has_any &&
+           !node->has_rest) {
         struct trie_node *parent = node->parent;
-        if (parent->any == node) {
-            parent->any = NULL;
-        } else if (parent->rest == node) {
-            parent->rest = NULL;
-        } else {
-            hashmap_remove(&trie->by_segment, node->key);
-            parent->literals--;
-        }
-        node_free(trie, node);
+        count_child(node, false);
+        hashset_remove(&trie->nodes, &node->link);
+        memory_free(trie->nodes.memory, trie->nodes.kind, node, trie->node_bytes);
         node = parent;
     }
 }
@@ -89,22 +113,10 @@ void selector_trie_prune(struct selector_trie *trie, void *start)
 static struct trie_node *get_child(struct selector_trie *trie, struct trie_node *parent,
                                    struct span segment)
 {
-    struct trie_node **wildcard = selector_is_any(segment)    ? &parent->any
-                                  : selector_is_rest(segment) ? &parent->rest
-                                                              : NULL;
-    struct hashmap_key digest = hashmap_key_of_bytes(&trie->by_segment, segment);
-    struct trie_node *child = wildcard != NULL ? *wildcard : find_literal(trie, parent, digest);
-    if (child != NULL || (child = node_new(trie)) == NULL)
-        return child;
-    child->parent = parent;
-    if (wildcard != NULL)
-        return *wildcard = child;
-    child->key = child_key(parent, digest);
-    if (!hashmap_put(&trie->by_segment, child->key, child->number)) {
-        node_free(trie, child);
-        return NULL;
-    }
-    parent->literals++;
+    struct hashmap_key digest = digest_segment(trie, segment);
+    struct trie_node *child = find_child(trie, parent, digest);
+    if (child == NULL && (child = node_new(trie, parent, digest)) != NULL)
+        count_child(child, true);
     return child;
 }
 
@@ -138,18 +150,20 @@ static struct trie_node *advance_front(const struct selector_trie *trie,
 {
     struct trie_node *next = NULL;
     struct hashmap_key digest = {0};
-    bool has_digest = false;
+    bool is_digested = false;
     for (; front != NULL; front = front->next) {
         if (front->parent != NULL || segment.data[0] != '$' || !hides_dollar) {
-            push_node(found, front->rest);
-            push_node(&next, front->any);
+            if (front->has_rest)
+                push_node(found, find_child(trie, front, rest));
+            if (front->has_any)
+                push_node(&next, find_child(trie, front, any));
         }
         if (front->literals == 0)
             continue;
-        if (!has_digest)
-            digest = hashmap_key_of_bytes(&trie->by_segment, segment);
-        has_digest = true;
-        push_node(&next, find_literal(trie, front, digest));
+        if (!is_digested)
+            digest = hashmap_digest(trie->nodes.salt, segment);
+        is_digested = true;
+        push_node(&next, find_child(trie, front, digest));
     }
     return next;
 }
@@ -162,7 +176,8 @@ void *selector_trie_match(struct selector_trie *trie, struct span path, bool hid
     while (front != NULL) {
         struct trie_node *node = front;
         front = node->next;
-        push_node(&found, node->rest);
+        if (node->has_rest)
+            push_node(&found, find_child(trie, node, rest));
         if (trie->is_used(node))
             push_node(&found, node);
     }

@@ -5,24 +5,27 @@
 #define WEFT_MESH_BASE_SELECTOR_TRIE_H
 
 #include "mesh/base/hashmap.h"
-#include "mesh/base/slots.h"
+#include "mesh/base/hashset.h"
 
 /* The first member of the owner's node type. The functions take and return that type. */
 struct trie_node {
+    struct hashset_link link;
     struct trie_node *parent;
-    struct trie_node *any, *rest; /* the children `+` and two stars */
-    void *next;                   /* in the result of selector_trie_match */
-    struct hashmap_key key;       /* of a literal, in by_segment */
-    uint32_t number;
-    uint32_t literals; /* the other children */
+    void *next;      /* in the result of selector_trie_match */
+    uint64_t number; /* never reused */
+    /* 96 salted bits stand for its segment, so different segments never share them. */
+    uint64_t digest_high;
+    uint32_t digest_low;
+    uint32_t literals : 30;             /* its children, besides .. */
+    uint32_t has_any : 1, has_rest : 1; /* .. `+` and two stars */
 };
 
 /* Returns whether the owner has stored anything at the node. */
 typedef bool trie_is_used_fn(const void *node);
 
 struct selector_trie {
-    struct slots nodes;
-    struct hashmap by_segment;
+    struct hashset nodes; /* by parent and segment */
+    uint64_t nodes_made;
     struct trie_node *root;
     size_t node_bytes;
     trie_is_used_fn *is_used;

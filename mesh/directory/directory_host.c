@@ -11,7 +11,11 @@
 #include <string.h>
 
 #include "mesh/directory/directory_takeovers.h"
+#include "mesh/queue/outbox.h"
 #include "mesh/replication/replica_set.h"
+
+/* Per unit of outbox_charge: a registration of 60 bytes takes some 2 us in a large directory. */
+enum { BYTES_PER_WORK = 3 };
 
 /* A lost node that is back within this time needs no transfer. Twice as long doubles the memory
  * that dead instances take during a rolling restart. */
@@ -184,6 +188,7 @@ static void entries_apply(struct host *host, struct log *log, const struct messa
 {
     struct log_entries done = *entries;
     uint64_t applied = apply_new(host, message->body, skip);
+    outbox_charge(log->context->outbox, (uint32_t)(message->body.bytes / BYTES_PER_WORK));
     done.last = host->replica.have + applied;
     if (applied > 0)
         replica_applied(&host->replica, log, &done);
@@ -275,6 +280,7 @@ enum error directory_host_chunk_received(struct host *host, struct log *log, uin
         require(host != NULL);
         struct span cursor;
         error = stage_chunk(host, message->body, &cursor);
+        outbox_charge(log->context->outbox, (uint32_t)(message->body.bytes / BYTES_PER_WORK));
         if (error == ERROR_OK && snapshot->is_last && !directory_shard_settle(host->staged))
             error = ERROR_LIMIT_REACHED;
         if (error != ERROR_OK) {

@@ -45,6 +45,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     host->settling++;
     named_recipient(durable, named)->holds_welcome = true;
     named_recipient(durable, named)->skips_level_0 = true;
+    following_update(durable->emitter, named_recipient(durable, named));
     handover_settle(durable, named, (struct settlement){.number = host->name.number});
 }
 
@@ -195,6 +196,7 @@ bool hosting_disconnected(struct durable *durable, struct named *named)
         destroy(durable, named);
         return false;
     }
+    following_update(durable->emitter, recipient);
     recipient_restart(durable->emitter, recipient);
     named_wake(durable, named);
     return true;

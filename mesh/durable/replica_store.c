@@ -156,7 +156,7 @@ enum error replica_store_receive(struct durable *durable, struct durable_peer *p
     while (!peer->in.is_broken &&
            op_stream_read(&peer->in.ops, &ops, durable_now_ns(durable), 0, &op)) {
         apply_op(durable, peer, &op);
-        outbox_charge(durable->env.context->outbox, OUTBOX_MESSAGE_WORK);
+        outbox_charge(durable->env.context->outbox, 10 * OUTBOX_MESSAGE_WORK); /* about 1 us */
     }
     if (peer->in.is_broken)
         op_stream_reader_clear(&peer->in.ops);

@@ -34,6 +34,12 @@ static void on_unregistered(void *self, struct interest *interest)
     interest_index_remove(&emitter->index, interest);
 }
 
+static void on_activated(void *self, struct session_id session)
+{
+    struct emitter *emitter = self;
+    interest_index_set_online(&emitter->index, session);
+}
+
 static void on_topic_changed(void *self, const struct topic_change *change)
 {
     arrival_deliver_change(self, change);
@@ -97,9 +103,11 @@ struct emitter *emitter_new(const struct service_env *env)
         return NULL;
     }
     emitter->peers->instance = context->instance;
-    directory_set_observer(
-        env->directory, (struct registration_observer){
-                            .self = emitter, .added = on_registered, .removed = on_unregistered});
+    directory_set_observer(env->directory,
+                           (struct registration_observer){.self = emitter,
+                                                          .added = on_registered,
+                                                          .removed = on_unregistered,
+                                                          .activated = on_activated});
     retained_values_set_observer(
         env->topics, (struct topic_observer){emitter, on_topic_changed, on_topic_written});
     outbox_set_drop_observer(context->outbox, on_dropped, emitter);
@@ -242,20 +250,12 @@ enum error emitter_from_node(struct emitter *emitter, const struct node *node,
     return barrier_receive(emitter, peer, message);
 }
 
-static bool has_routing_work(const struct emitter *emitter)
-{
-    const struct transfer *transfer = transfers_first(emitter->peers);
-    return window_next_routable(emitter) != NULL ||
-           (transfer != NULL && transfer->ticket <= emitter->committed) ||
-           emitter->routes.touched.first != NULL;
-}
-
 /* Not inlined, so that an idle node does not pay for its stack frame. */
 __attribute__((noinline)) static void run_work(struct emitter *emitter)
 {
     const struct list *ready = &emitter->waiting[RECIPIENT_READY];
     do {
-        if (has_routing_work(emitter))
+        if (routing_has_work(emitter))
             routing_update(emitter);
         if (emitter->retained.due.first != NULL)
             retained_update(emitter);
@@ -267,12 +267,12 @@ __attribute__((noinline)) static void run_work(struct emitter *emitter)
             replay_update(emitter);
         if (ready->first != NULL)
             recipient_update(emitter);
-    } while (has_routing_work(emitter)); /* a recipient has passed a message to its group */
+    } while (routing_has_work(emitter)); /* a recipient has passed a message to its group */
 }
 
 void emitter_update(struct emitter *emitter)
 {
-    if (has_routing_work(emitter) || emitter->retained.due.first != NULL ||
+    if (routing_has_work(emitter) || emitter->retained.due.first != NULL ||
         !barrier_is_idle(emitter) || !replies_are_empty(emitter) ||
         emitter->replays.ready.first != NULL || emitter->waiting[RECIPIENT_READY].first != NULL)
         run_work(emitter);

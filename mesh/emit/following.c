@@ -43,8 +43,30 @@ void following_stop(struct emitter *emitter, struct recipient *recipient)
     selector->batches = NULL;
 }
 
+/* An offline session receives messages only by address. Leaving it in `listed` would make each
+ * level 0 message for a fleet visit all of its devices, however few are connected. */
+static void set_unlisted(struct recipient *recipient, bool is_unlisted)
+{
+    struct list_node *at = recipient->subscriptions.first;
+    if (is_unlisted == recipient->is_unlisted) /* only a new subscription can be out of place */
+        at = is_unlisted ? recipient->subscriptions.last : NULL;
+    recipient->is_unlisted = is_unlisted;
+    for (; at != NULL; at = at->next) {
+        struct emit_subscription *own = CONTAINER_OF(at, struct emit_subscription, of_recipient);
+        if (own->group_bytes > 0 || !own->is_addressed)
+            continue;
+        list_remove(&own->selector->listed, &own->of_selector);
+        if (!is_unlisted)
+            list_append(&own->selector->listed, &own->of_selector);
+    }
+}
+
 void following_update(struct emitter *emitter, struct recipient *recipient)
 {
+    bool is_offline = recipient->session->is_durable && recipient->session->is_connection_lost;
+    if (is_offline)
+        following_stop(emitter, recipient);
+    set_unlisted(recipient, is_offline);
     if (!may_follow(emitter, recipient)) {
         following_stop(emitter, recipient);
         return;

@@ -6,7 +6,8 @@
 
 #include "mesh/emit/state.h"
 
-/* Makes the recipient a follower exactly if it may be one now. */
+/* Makes the recipient a follower exactly if it may be one now, and lists its subscriptions at their
+ * selectors unless it is offline. */
 void following_update(struct emitter *emitter, struct recipient *recipient);
 
 /* Ends that, after queuing its part of the open batches. Call it before a subscription changes. */

@@ -11,9 +11,11 @@ bool groups_is_orphaned(const struct emitter *emitter, const struct interest *in
            emit_now_ns(emitter) - shard->lost_ns < ORPHANED_NS;
 }
 
-static enum member_rank rank_member(const struct emitter *emitter, const struct interest *member,
+static enum member_rank rank_member(const struct emitter *emitter,
+                                    const struct group_member *ranked,
                                     const struct member_query *query)
 {
+    const struct interest *member = &ranked->interest;
     if ((member->skip_own || query->omits_sender) &&
         session_id_equal(member->session, query->sender))
         return MEMBER_UNUSABLE;
@@ -23,52 +25,91 @@ static enum member_rank rank_member(const struct emitter *emitter, const struct 
     uint8_t state = directory_shard_session(member->shard, member->session).state;
     if (peer == NULL || state == 0)
         return MEMBER_UNUSABLE;
-    if (member->avoided_until_ns > emit_now_ns(emitter))
+    if (ranked->avoided_until_ns > emit_now_ns(emitter))
         return MEMBER_REFUSING;
     bool is_reachable = peer == emitter->peers || emit_link_of(emitter, peer) != NULL;
     return state == SESSION_ACTIVE && is_reachable ? MEMBER_CONNECTED : MEMBER_OFFLINE;
 }
 
-static void move_to_back(struct interest_group *group, struct interest *member)
+static void move_to_back(struct group_member *member)
 {
-    list_remove(&group->members, &member->link);
-    list_append(&group->members, &member->link);
+    struct list *list = member->offline != NULL ? &member->group->offline : &member->group->members;
+    list_remove(list, &member->interest.link);
+    list_append(list, &member->interest.link);
+}
+
+static bool is_disconnected(const struct interest *member)
+{
+    return member->shard->visibility != SHARD_STAGED &&
+           directory_shard_session(member->shard, member->session).state == SESSION_DISCONNECTED;
+}
+
+struct choice {
+    struct group_member *member;
+    enum member_rank rank;
+};
+
+/* Rotates a list until its first member has the highest rank that the list can offer, or once
+ * around. Sets aside the members that turn out to be offline. */
+static void search_list(struct emitter *emitter, const struct list *list, enum member_rank highest,
+                        const struct member_query *query, struct choice *best)
+{
+    for (unsigned left = list->count; left > 0; left--) {
+        struct group_member *member = group_member_of(list->first);
+        enum member_rank rank = rank_member(emitter, member, query);
+        if (rank >= highest || (rank > best->rank && rank >= query->rank_min))
+            *best = (struct choice){member, rank};
+        if (rank >= highest)
+            return;
+        move_to_back(member);
+        if (member->offline == NULL && is_disconnected(&member->interest))
+            interest_index_set_offline(&emitter->index, member);
+    }
+}
+
+static struct group_member *find_member(struct emitter *emitter, const struct interest_group *group,
+                                        const struct member_query *query)
+{
+    struct choice best = {.rank = MEMBER_UNUSABLE};
+    search_list(emitter, &group->members, MEMBER_CONNECTED, query, &best);
+    if (best.rank < MEMBER_CONNECTED && query->rank_min < MEMBER_CONNECTED)
+        search_list(emitter, &group->offline, MEMBER_OFFLINE, query, &best);
+    return best.member;
 }
 
 struct interest *groups_choose(struct emitter *emitter, struct interest_group *group,
                                const struct member_query *query)
 {
-    struct interest *best = NULL;
-    enum member_rank best_rank = MEMBER_UNUSABLE;
-    for (unsigned left = group->members.count; left > 0 && best_rank < MEMBER_CONNECTED; left--) {
-        struct interest *member = interest_of(group->members.first);
-        enum member_rank rank = rank_member(emitter, member, query);
-        move_to_back(group, member);
-        if (rank > best_rank && rank >= query->rank_min) {
-            best = member;
-            best_rank = rank;
-        }
-    }
-    if (best != NULL)
-        move_to_back(group, best);
-    return best;
+    struct group_member *member = find_member(emitter, group, query);
+    if (member == NULL)
+        return NULL;
+    move_to_back(member);
+    return &member->interest;
 }
 
 bool groups_has_member(struct emitter *emitter, uint64_t id, const struct member_query *query)
 {
     const struct interest_group *group = interest_index_group(&emitter->index, id);
-    const struct interest *member = group == NULL ? NULL : interest_of(group->members.first);
-    while (member != NULL && rank_member(emitter, member, query) < query->rank_min)
-        member = interest_of(member->link.next);
-    return member != NULL;
+    return group != NULL && find_member(emitter, group, query) != NULL;
 }
 
 void groups_avoid(struct emitter *emitter, uint64_t id, struct session_id session)
 {
     const struct interest_group *group = interest_index_group(&emitter->index, id);
-    struct interest *member = group == NULL ? NULL : interest_of(group->members.first);
-    for (; member != NULL; member = interest_of(member->link.next)) {
-        if (session_id_equal(member->session, session))
-            member->avoided_until_ns = emit_now_ns(emitter) + AVOIDED_NS;
+    if (group == NULL)
+        return;
+    /* It was chosen a round trip ago, so it is near the back of one of the lists. */
+    uint64_t host = directory_locate(emitter->env.directory, session).instance;
+    struct list_node *at[2] = {group->members.last, group->offline.last};
+    for (int i = 0; at[0] != NULL || at[1] != NULL; i = 1 - i) {
+        struct group_member *member = group_member_of(at[i]);
+        if (member == NULL)
+            continue;
+        at[i] = at[i]->previous;
+        if (!session_id_equal(member->interest.session, session))
+            continue;
+        member->avoided_until_ns = emit_now_ns(emitter) + AVOIDED_NS;
+        if (member->interest.shard->writer == host)
+            return;
     }
 }

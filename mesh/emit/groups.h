@@ -19,15 +19,15 @@ struct member_query {
     enum member_rank rank_min;
 };
 
-/* Returns the next member of the highest rank, or NULL if that is below the minimum. O(members
- * that are not connected), amortized over a round. */
+/* Returns the next member of the highest rank, or NULL below the minimum. Amortized O(1),
+ * however many members are offline. */
 struct interest *groups_choose(struct emitter *emitter, struct interest_group *group,
                                const struct member_query *query);
 
 /* Returns whether groups_choose would find a member in the group with that id. */
 bool groups_has_member(struct emitter *emitter, uint64_t id, const struct member_query *query);
 
-/* Prefers other members for a moment, because this one has refused a message. O(members). */
+/* Prefers other members for a moment, because this one has refused a message. */
 void groups_avoid(struct emitter *emitter, uint64_t id, struct session_id session);
 
 /* Returns whether a durable session's interest counts although its node is lost. */

@@ -12,17 +12,36 @@
 
 struct local_selector;
 
+/* Most selectors of a fleet belong to one device, so a single interest needs no struct audience. */
 struct selector_node {
     struct trie_node trie;
     struct local_selector *local; /* NULL: no session of this node has the selector */
-    struct list interests;        /* outside groups */
+    struct interest *sole;        /* NULL if there is an audience */
+    struct audience *audience;
+};
+
+/* How many interests of a list each shard has, so that finding the nodes needs no walk. */
+struct shard_counts {
+    struct shard_count {
+        const struct directory_shard *shard;
+        uint32_t interests;
+    } * all;
+    uint32_t count, capacity;
+};
+
+struct audience {
+    struct list interests; /* outside groups, oldest first */
+    struct shard_counts shards;
     struct list groups;
+    struct list_node of_walk; /* in index->walk .. */
+    struct interest *cursor;  /* .. while this one is still to be visited */
 };
 
 /* The subscriptions with one group name and selector. */
 struct interest_group {
     struct list_node of_node;
-    struct list members; /* the next to be chosen first */
+    struct list members, offline; /* the next to be chosen first; see interest_index_set_offline */
+    struct shard_counts shards;
     struct selector_node *node;
     uint64_t id;
     uint32_t number;
@@ -30,14 +49,21 @@ struct interest_group {
 
 /* A directory entry: the interest of a node, or of a session. */
 struct interest {
-    struct list_node link;               /* in node->interests or group->members */
+    struct list_node link;               /* in its audience or its group */
     const struct directory_shard *shard; /* of the node that registered it */
     struct selector_node *node;
-    struct interest_group *group;
     struct session_id session; /* none: it is a node's */
-    uint64_t avoided_until_ns; /* of a member that refused a message */
     uint8_t level;
     bool is_durable, skip_own;
+    bool is_member; /* it is part of a struct group_member */
+};
+
+struct group_member {
+    struct interest interest;
+    struct interest_group *group;
+    struct offline_session *offline; /* NULL: it is in group->members */
+    struct list_node of_session;
+    uint64_t avoided_until_ns; /* after it has refused a message */
 };
 
 struct interest_index {
@@ -45,7 +71,9 @@ struct interest_index {
     struct selector_trie trie;
     struct slots groups;
     struct hashmap by_group;
-    uint32_t count; /* of interests */
+    struct hashset offline; /* sessions with memberships in a group's `offline` */
+    struct list walk;       /* audiences */
+    uint32_t count;         /* of interests */
 };
 
 /* Initializes the index, which the directory must have no interest for yet. False: no memory. */
@@ -70,6 +98,24 @@ struct selector_node *interest_index_match(struct interest_index *index, struct 
 bool interest_index_is_hidden(struct span selector, struct span path);
 
 struct interest_group *interest_index_group(const struct interest_index *index, uint64_t id);
+
+/* Moves a member whose session is not connected to its group's `offline`, where searches for a
+ * connected one skip it, until interest_index_set_online. Without memory it stays. */
+void interest_index_set_offline(struct interest_index *index, struct group_member *member);
+void interest_index_set_online(struct interest_index *index, struct session_id session);
+
+/* Adds the interests of an audience to a walk that may be spread over many iterations. Those that
+ * are added before it reaches the audience's end are included, so a session that moves to another
+ * node meanwhile is visited at least once. */
+void interest_index_walk_add(struct interest_index *index, struct audience *audience);
+
+/* Returns the next interest of that walk, or NULL at its end. */
+const struct interest *interest_index_walk_next(struct interest_index *index);
+
+static inline struct group_member *group_member_of(struct list_node *link)
+{
+    return LIST_ITEM(link, struct group_member, interest.link);
+}
 
 static inline struct interest *interest_of(struct list_node *link)
 {

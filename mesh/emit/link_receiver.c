@@ -5,6 +5,9 @@
 #include "mesh/emit/link_receiver.h"
 
 #include "mesh/emit/arrival.h"
+#include "mesh/queue/outbox.h"
+
+enum { TARGET_WORK = 10 }; /* in units of outbox_charge, with its replication */
 
 #define GAP_INTERVAL_NS (100 * MS_NS) /* all that was in transit behind a gap reports it once */
 
@@ -110,6 +113,7 @@ static void deliver(struct emitter *emitter, struct emit_peer *peer,
     arrival->matches = interest_index_match(&emitter->index, arrival->fields->path);
     while (targets.bytes > 0 && schema_group_next(&emit_target_schema, &targets, &target, &error)) {
         enum error code = arrival_deliver_target(arrival, &target);
+        outbox_charge(emitter->env.context->outbox, TARGET_WORK);
         if (code != ERROR_OK)
             add_exception(emitter, peer,
                           (struct emit_exception){.link_seq = forward->link_seq,

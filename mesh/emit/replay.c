@@ -1,4 +1,7 @@
-/* replay.c - round-robin over the sessions, one subscription of each at a time. */
+/* replay.c - round-robin over the sessions, one subscription of each at a time.
+ *
+ * A selector such as `+/17/state` visits every top-level path to find its few values. If a session
+ * has many of them, one joint scan instead matches each topic against all its subscriptions. */
 #include "mesh/emit/replay.h"
 
 #include "mesh/emit/following.h"
@@ -9,6 +12,7 @@
 enum {
     ROUND_BUDGET = 2048, /* topics visited in a millisecond, which takes about as long */
     SLICE_BUDGET = 256,
+    JOINT_MIN = 32, /* fewer subscriptions are always replayed in the order of subscribing */
     BLOCKED_MS = 5,
     LATE_MS =
         15000, /* a write whose sequencer was lost succeeds at its successor within this time */
@@ -18,10 +22,13 @@ struct replay {
     struct recipient *recipient;
     struct list *list; /* of emitter->replays that `link` is in; NULL: none */
     struct list_node link;
-    struct list due;       /* subscriptions; the first is being sent */
-    uint32_t expected;     /* subscriptions that await their reply */
-    uint64_t barrier;      /* none of them waits for an earlier one */
-    struct hashmap passed; /* from a path to recipient->subscribes at its last live value */
+    struct list due;         /* subscriptions; the first is being sent, unless .. */
+    struct list joint;       /* .. these are */
+    uint32_t joint_serial;   /* from this replay_serial on, they lack the cursor's topic; 0: none */
+    uint64_t scans, skipped; /* single scans, and the topics that they visited in vain */
+    uint32_t expected;       /* subscriptions that await their reply */
+    uint64_t barrier;        /* none of them waits for an earlier one */
+    struct hashmap passed;   /* from a path to recipient->subscribes at its last live value */
     bool wants_end;
     uint64_t late_until_ns; /* its barrier was incomplete: see replay_late_value */
     /* What was queued at level 0 since all earlier ones had left, and queued_total after it. */
@@ -48,8 +55,7 @@ bool replay_reserve(struct emitter *emitter, struct recipient *recipient)
     if (replay == NULL)
         return false;
     replay->recipient = recipient;
-    hashmap_init_trusted(&replay->passed, memory, MEMORY_TABLES,
-                         emitter->index.trie.by_segment.salt);
+    hashmap_init_trusted(&replay->passed, memory, MEMORY_TABLES, emitter->index.trie.nodes.salt);
     recipient->replay = replay;
     move_replay(replay, &emitter->replays.ready); /* which frees it if it stays unused */
     return true;
@@ -73,14 +79,22 @@ void replay_wake(struct emitter *emitter, struct recipient *recipient)
         move_replay(replay, &emitter->replays.ready);
 }
 
+/* Returns whether the cursor belongs to the subscription. */
+static bool is_being_sent(const struct replay *replay, const struct emit_subscription *subscription)
+{
+    return replay->joint.count > 0 ? subscription->replay_state == REPLAY_JOINT
+                                   : replay->due.first == &subscription->of_replay;
+}
+
 void replay_cancel(struct emitter *emitter, struct emit_subscription *subscription)
 {
     struct replay *replay = subscription->recipient->replay;
     if (subscription->replay_state == REPLAY_NONE)
         return;
-    if (replay->due.first == &subscription->of_replay)
+    if (is_being_sent(replay, subscription) && replay->joint.count <= 1)
         replay->cursor.bytes = 0;
-    list_remove(&replay->due, &subscription->of_replay);
+    list_remove(subscription->replay_state == REPLAY_JOINT ? &replay->joint : &replay->due,
+                &subscription->of_replay);
     replay->expected -= subscription->replay_state == REPLAY_AWAITS_REPLY;
     subscription->replay_state = REPLAY_NONE;
     emit_note_change(emitter, subscription->recipient,
@@ -217,30 +231,116 @@ static bool send_value(struct emitter *emitter, struct replay *replay,
     return true;
 }
 
+/* Sends a value unless the subscription must not get it. Returns false if it has to wait. */
+static bool offer_value(struct emitter *emitter, struct replay *replay,
+                        const struct emit_subscription *subscription,
+                        const struct retained_value *value, uint32_t *budget)
+{
+    if (!interest_index_is_hidden(emit_selector_text(subscription->selector), value->path) &&
+        recipient_may_read(emitter, replay->recipient, value->path) &&
+        !is_superseded(replay, subscription, value->path) &&
+        !send_value(emitter, replay, subscription, value))
+        return false;
+    uint32_t cost = (uint32_t)(value->value.bytes / 1024);
+    *budget -= cost < *budget ? cost : *budget;
+    return true;
+}
+
+static struct emit_subscription *first_of(const struct list *list)
+{
+    return CONTAINER_OF(list->first, struct emit_subscription, of_replay);
+}
+
+/* Starts a joint scan if the scans so far predict that it visits fewer topics. */
+static void consider_joint_scan(const struct emitter *emitter, struct replay *replay)
+{
+    uint64_t predicted = replay->skipped / ++replay->scans * replay->due.count;
+    if (replay->due.count < JOINT_MIN || predicted <= retained_values_count(emitter->env.topics))
+        return;
+    replay->joint = replay->due;
+    replay->due = (struct list){0};
+    replay->joint_serial = 0;
+    for (struct list_node *at = replay->joint.first; at != NULL; at = at->next)
+        CONTAINER_OF(at, struct emit_subscription, of_replay)->replay_state = REPLAY_JOINT;
+}
+
+static bool step_single(struct emitter *emitter, struct replay *replay, uint32_t *budget)
+{
+    struct emit_subscription *subscription = first_of(&replay->due);
+    struct retained_value value;
+    uint32_t before = *budget;
+    enum retained_scan scan =
+        retained_values_next(emitter->env.topics, emit_selector_text(subscription->selector),
+                             &replay->cursor, budget, &value);
+    replay->skipped += before - *budget > 2 ? before - *budget : 0; /* any scan takes two steps */
+    if (scan == RETAINED_END) {
+        replay_cancel(emitter, subscription);
+        consider_joint_scan(emitter, replay);
+    } else if (scan == RETAINED_FOUND) {
+        if (!offer_value(emitter, replay, subscription, &value, budget))
+            return false;
+        retained_values_pass(&replay->cursor, value.path);
+    }
+    return true;
+}
+
+/* Returns the next subscription of the joint scan that matches the path; NULL: none. */
+static const struct emit_subscription *find_joint(struct emitter *emitter,
+                                                  const struct replay *replay, struct span path)
+{
+    const struct emit_subscription *next = NULL;
+    const struct selector_node *node = interest_index_match(&emitter->index, path);
+    for (; node != NULL; node = node->trie.next) {
+        const struct emit_subscription *own =
+            node->local == NULL ? NULL
+                                : emit_subscription_of(emitter, replay->recipient, node->local->id);
+        if (own != NULL && own->replay_state == REPLAY_JOINT &&
+            own->replay_serial >= replay->joint_serial &&
+            (next == NULL || own->replay_serial < next->replay_serial))
+            next = own;
+    }
+    return next;
+}
+
+static bool step_joint(struct emitter *emitter, struct replay *replay, uint32_t *budget)
+{
+    struct retained_value value;
+    if (replay->joint_serial == 0) {
+        enum retained_scan scan = retained_values_next(emitter->env.topics, span_text("**"),
+                                                       &replay->cursor, budget, &value);
+        while (scan == RETAINED_END && replay->joint.first != NULL)
+            replay_cancel(emitter, first_of(&replay->joint));
+        if (scan != RETAINED_FOUND)
+            return true;
+        retained_values_pass(&replay->cursor, value.path);
+        replay->joint_serial = 1;
+    }
+    struct span path = span_of(replay->cursor.path, replay->cursor.bytes);
+    const struct emit_subscription *subscription = find_joint(emitter, replay, path);
+    if (subscription == NULL || !retained_values_find(emitter->env.topics, path, &value)) {
+        replay->joint_serial = 0;
+        return true;
+    }
+    if (!offer_value(emitter, replay, subscription, &value, budget))
+        return false;
+    replay->joint_serial = subscription->replay_serial + 1;
+    *budget -= *budget > 0;
+    return true;
+}
+
+static bool has_due(const struct replay *replay)
+{
+    return replay->due.count + replay->joint.count > 0;
+}
+
 /* Sends values within the budget. Returns false if the session has no space for the next one. */
 static bool send_slice(struct emitter *emitter, struct replay *replay, uint32_t *budget)
 {
-    struct emit_subscription *subscription;
-    while (*budget > 0 &&
-           (subscription = EMIT_ITEM(replay->due.first, emit_subscription, of_replay)) != NULL) {
-        struct span selector = emit_selector_text(subscription->selector);
-        struct retained_value value;
-        enum retained_scan scan =
-            retained_values_next(emitter->env.topics, selector, &replay->cursor, budget, &value);
-        if (scan == RETAINED_END)
-            replay_cancel(emitter, subscription);
-        if (scan != RETAINED_FOUND)
-            continue;
-        if (!interest_index_is_hidden(selector, value.path) &&
-            recipient_may_read(emitter, replay->recipient, value.path) &&
-            !is_superseded(replay, subscription, value.path) &&
-            !send_value(emitter, replay, subscription, &value))
-            return false;
-        retained_values_pass(&replay->cursor, value.path);
-        uint32_t cost = (uint32_t)(value.value.bytes / 1024);
-        *budget -= cost < *budget ? cost : *budget;
-    }
-    return true;
+    bool has_space = true;
+    while (has_space && *budget > 0 && has_due(replay))
+        has_space = replay->joint.count > 0 ? step_joint(emitter, replay, budget)
+                                            : step_single(emitter, replay, budget);
+    return has_space;
 }
 
 void replay_late_value(struct emitter *emitter, struct emit_subscription *subscription,
@@ -254,8 +354,8 @@ void replay_late_value(struct emitter *emitter, struct emit_subscription *subscr
         is_superseded(replay, subscription, value->path))
         return;
     /* If the replay has yet to reach the path, it sends this value. */
-    if (subscription->replay_state == REPLAY_DUE &&
-        (replay->due.first != &subscription->of_replay ||
+    if (subscription->replay_state != REPLAY_NONE &&
+        (!is_being_sent(replay, subscription) ||
          !retained_values_has_passed(&replay->cursor, value->path)))
         return;
     replay_withdraw(emitter, recipient, value->path);
@@ -289,7 +389,7 @@ static void serve_replay(struct emitter *emitter, struct replay *replay)
     *round += budget;
     recipient_update(emitter);
 
-    if (has_space && replay->due.count > 0) {
+    if (has_space && has_due(replay)) {
         move_replay(replay, &emitter->replays.ready);
     } else if (!has_space || recipient->inbox.replays_waiting > 0) {
         move_replay(replay, &emitter->replays.blocked);

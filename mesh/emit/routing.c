@@ -1,11 +1,17 @@
-/* routing.c - the work per message depends on its matches, never on the number of members. */
+/* routing.c - the work per message depends on its matches, never on the number of members.
+ *
+ * A message for many durable sessions, a broadcast, is routed in slices. Later entries of the
+ * window wait behind it, so that each route stays in order. It passes three phases:
+ *
+ *   1. All targets are collected before any is sent. A session accepts a seq only once, so its
+ *      overlapping subscriptions and its groups must be known by then.
+ *   2. The targets are sent.
+ *   3. The nodes receive it for their ordinary subscriptions, which must come last (arrival.c). */
 #include "mesh/emit/routing.h"
 
 #include "mesh/emit/groups.h"
 #include "mesh/emit/retained.h"
 #include "mesh/emit/session_routes.h"
-#include "mesh/emit/transfers.h"
-#include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
 
 enum {
@@ -13,6 +19,7 @@ enum {
     INSPECT_MS = 100,
     LOG_INTERVAL_MS = 60000,
     TARGET_BYTES_MAX = 64,
+    TARGET_WORK = 3, /* per step of a slice, in units of outbox_charge */
 };
 
 static bool is_self(const struct emitter *emitter, const struct emit_peer *peer)
@@ -20,11 +27,15 @@ static bool is_self(const struct emitter *emitter, const struct emit_peer *peer)
     return peer == emitter->peers;
 }
 
-static struct emit_peer *live_peer(const struct emitter *emitter, const struct interest *interest)
+static struct emit_peer *live_peer(const struct emitter *emitter,
+                                   const struct directory_shard *shard)
 {
-    return interest->shard->visibility == SHARD_LIVE
-               ? emit_peer_of(emitter, interest->shard->writer)
-               : NULL;
+    return shard->visibility == SHARD_LIVE ? emit_peer_of(emitter, shard->writer) : NULL;
+}
+
+static bool is_large(const struct emitter *emitter, const struct audience *audience)
+{
+    return audience->interests.count > emitter->env.context->config->emit_slice / 2;
 }
 
 static bool skips(const struct interest *interest, struct session_id sender)
@@ -87,7 +98,7 @@ static void send_to_member(struct emitter *emitter, struct arrival *arrival,
 {
     const struct member_query query = {.sender = arrival->sender, .rank_min = MEMBER_REFUSING};
     const struct interest *member = groups_choose(emitter, group, &query);
-    struct emit_peer *peer = member == NULL ? NULL : live_peer(emitter, member);
+    struct emit_peer *peer = member == NULL ? NULL : live_peer(emitter, member->shard);
     if (peer == NULL)
         return;
     const struct emit_target target = {
@@ -108,22 +119,31 @@ static void send_to_member(struct emitter *emitter, struct arrival *arrival,
     forward_once(emitter, peer, arrival, &forward);
 }
 
+static void send_to_shard(struct emitter *emitter, struct arrival *arrival,
+                          const struct directory_shard *shard, uint64_t stamp)
+{
+    struct emit_peer *peer = live_peer(emitter, shard);
+    if (peer == NULL || peer->stamp == stamp)
+        return;
+    peer->stamp = stamp;
+    forward_once(emitter, peer, arrival, NULL);
+}
+
 void routing_send_once(struct emitter *emitter, struct arrival *arrival)
 {
     uint64_t stamp = emitter->peers->stamp = ++emitter->stamp;
     bool is_local = false;
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
+        const struct audience *audience = node->audience;
         is_local = is_local || has_local(node);
-        for (const struct interest *interest = interest_of(node->interests.first); interest != NULL;
-             interest = interest_of(interest->link.next)) {
-            struct emit_peer *peer = live_peer(emitter, interest);
-            if (peer == NULL || peer->stamp == stamp)
-                continue;
-            peer->stamp = stamp;
-            forward_once(emitter, peer, arrival, NULL);
-        }
-        for (struct list_node *at = node->groups.first; at != NULL; at = at->next)
+        if (node->sole != NULL)
+            send_to_shard(emitter, arrival, node->sole->shard, stamp);
+        if (audience == NULL)
+            continue;
+        for (uint32_t i = 0; i < audience->shards.count; i++)
+            send_to_shard(emitter, arrival, audience->shards.all[i].shard, stamp);
+        for (struct list_node *at = audience->groups.first; at != NULL; at = at->next)
             send_to_member(emitter, arrival, interest_group_of(at));
     }
     if (is_local)
@@ -181,30 +201,45 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
     }
 }
 
-/* Addresses the sessions of a selector, and selects its nodes with the current stamp. */
+static void address_node(struct emitter *emitter, struct emit_peer *peer)
+{
+    peer->wants_entry = true;
+    select_peer(emitter, peer);
+}
+
+static void collect_interest(struct emitter *emitter, struct window_entry *entry,
+                             const struct interest *interest)
+{
+    struct emit_peer *peer = live_peer(emitter, interest->shard);
+    uint8_t level = emit_lower_level(entry->level, interest->level);
+    if (skips(interest, entry->sender))
+        return;
+    if (level > 0 && (peer != NULL || groups_is_orphaned(emitter, interest)))
+        session_routes_add(emitter, entry, interest->session, 0, level);
+    else if (peer != NULL)
+        address_node(emitter, peer);
+}
+
+/* Addresses the sessions and nodes of a selector, but leaves a large audience to the walk. */
 static void collect_node(struct emitter *emitter, struct window_entry *entry,
                          const struct selector_node *node)
 {
-    if (has_local(node) && (node->local->node_references > 0 || entry->level == 0)) {
-        emitter->peers->stamp = emitter->stamp;
-        select_peer(emitter, emitter->peers);
-    }
-    for (const struct interest *interest = interest_of(node->interests.first); interest != NULL;
-         interest = interest_of(interest->link.next)) {
-        struct emit_peer *peer = live_peer(emitter, interest);
-        uint8_t level = emit_lower_level(entry->level, interest->level);
-        if (skips(interest, entry->sender))
-            continue;
-        if (level > 0 && (peer != NULL || groups_is_orphaned(emitter, interest))) {
-            session_routes_add(emitter, entry, interest->session, 0, level);
-        } else if (peer != NULL) {
-            peer->stamp = emitter->stamp;
-            select_peer(emitter, peer);
-        }
+    struct audience *audience = node->audience;
+    if (has_local(node) && (node->local->node_references > 0 || entry->level == 0))
+        address_node(emitter, emitter->peers);
+    if (node->sole != NULL)
+        collect_interest(emitter, entry, node->sole);
+    if (audience == NULL)
+        return;
+    if (is_large(emitter, audience)) {
+        interest_index_walk_add(&emitter->index, audience);
+    } else {
+        for (struct list_node *at = audience->interests.first; at != NULL; at = at->next)
+            collect_interest(emitter, entry, interest_of(at));
     }
     if (entry->skips_groups)
         return;
-    for (struct list_node *at = node->groups.first; at != NULL; at = at->next)
+    for (struct list_node *at = audience->groups.first; at != NULL; at = at->next)
         address_member(emitter, entry, interest_group_of(at));
 }
 
@@ -239,16 +274,16 @@ static void deliver_locally(struct emitter *emitter, struct transfer *transfer)
     arrival_clear(&arrival);
 }
 
-/* Sends the transfers of the selected peers. Those with the current stamp get the entry, if there
+/* Sends the transfers of the selected peers. Those that want it get the entry, if there
  * is one, for their ordinary subscriptions. */
 static void send_selected(struct emitter *emitter, struct window_entry *entry)
 {
     struct emit_peer *peer, *self = emitter->peers;
-    session_routes_dispatch(emitter, select_peer);
     while ((peer = emitter->selected) != NULL) {
         emitter->selected = peer->next;
         peer->is_selected = false;
-        if (entry != NULL && peer->stamp == emitter->stamp) {
+        if (entry != NULL && peer->wants_entry) {
+            peer->wants_entry = false;
             transfers_open(emitter, peer, entry)->entry = entry;
             entry->pending++;
         }
@@ -260,9 +295,10 @@ static void send_selected(struct emitter *emitter, struct window_entry *entry)
         deliver_locally(emitter, self->out.unsent);
 }
 
-static void route_entry(struct emitter *emitter, struct window_entry *entry)
+static void begin_entry(struct emitter *emitter, struct window_entry *entry)
 {
-    emitter->stamp++;
+    list_remove(&emitter->window.unrouted, &entry->queued);
+    emitter->window.routing = entry;
     if (entry->group != 0) {
         address_member(emitter, entry, interest_index_group(&emitter->index, entry->group));
     } else {
@@ -271,9 +307,24 @@ static void route_entry(struct emitter *emitter, struct window_entry *entry)
         for (; node != NULL; node = node->trie.next)
             collect_node(emitter, entry, node);
     }
-    send_selected(emitter, entry);
+    /* A subscription that comes too late for the message must wait for its value. */
     if (entry->group == 0 && entry->message->is_retained)
         retained_add(emitter, entry);
+}
+
+/* Continues the entry that is being routed, if any, and sends the routes that are touched. */
+static void route_slice(struct emitter *emitter, uint32_t *budget)
+{
+    struct window_entry *entry = emitter->window.routing;
+    for (; *budget > 0 && entry != NULL && emitter->index.walk.first != NULL; --*budget)
+        collect_interest(emitter, entry, interest_index_walk_next(&emitter->index));
+    session_routes_dispatch(emitter, select_peer, budget);
+    if (emitter->index.walk.first != NULL || emitter->routes.touched.first != NULL) {
+        send_selected(emitter, NULL);
+        return;
+    }
+    emitter->window.routing = NULL;
+    send_selected(emitter, entry);
     window_release(emitter, entry);
 }
 
@@ -288,20 +339,37 @@ static void finish_transfer(struct emitter *emitter, struct emit_peer *peer)
     window_release(emitter, entry);
 }
 
+static void resume_routing(struct deadline *due)
+{
+    struct emitter *emitter = due->owner;
+    for (uint32_t slot = 0; slot < emitter->env.peers->used; slot++) {
+        if (emitter->peers[slot].instance != 0 && emitter->peers[slot].wants_entry)
+            select_peer(emitter, &emitter->peers[slot]);
+    }
+    routing_update(emitter);
+}
+
 void routing_update(struct emitter *emitter)
 {
     struct emit_peer *self = emitter->peers;
-    if (emitter->routes.touched.first != NULL)
-        send_selected(emitter, NULL);
+    uint32_t slice = emitter->env.context->config->emit_slice, budget = slice;
+    if (emitter->window.routing != NULL || emitter->routes.touched.first != NULL)
+        route_slice(emitter, &budget);
     for (;;) {
         while (transfers_first(self) != NULL && transfers_first(self)->ticket <= emitter->committed)
             finish_transfer(emitter, self);
-        struct window_entry *entry = window_next_routable(emitter);
+        struct window_entry *entry = budget == 0 ? NULL : window_next_routable(emitter);
         if (entry == NULL)
-            return;
-        list_remove(&emitter->window.unrouted, &entry->queued);
-        route_entry(emitter, entry);
+            break;
+        begin_entry(emitter, entry);
+        route_slice(emitter, &budget);
+        budget -= budget > 0;
     }
+    outbox_charge(emitter->env.context->outbox, (slice - budget) * TARGET_WORK);
+    if (budget > 0)
+        return;
+    emitter->is_congested = emitter->is_congested || emitter->window.routing != NULL;
+    emit_wake_in(emitter, EMIT_TIMER_ROUTING, resume_routing, 0);
 }
 
 /* Finishes the transfers below a link_seq that were sent. */
@@ -392,18 +460,18 @@ bool routing_has_obstacles(struct emitter *emitter)
                                     obstacle_at(emitter, peer, 1) != OBSTACLE_NONE))
             return true;
     }
-    return emitter->is_congested = false;
+    return emitter->is_congested = emitter->window.routing != NULL;
 }
 
-/* Returns the obstacle of the first interest in the list that has one. With is_group, returns none
- * unless every live one has. */
-static enum routing_obstacle search_list(const struct emitter *emitter, const struct list *list,
-                                         bool is_group, uint8_t level, uint64_t *instance)
+/* Returns the obstacle of the first shard that has one. With is_group, returns none unless every
+ * live one has. */
+static enum routing_obstacle search_shards(const struct emitter *emitter,
+                                           const struct shard_counts *shards, bool is_group,
+                                           uint8_t level, uint64_t *instance)
 {
     enum routing_obstacle obstacle = OBSTACLE_NONE;
-    for (const struct interest *interest = interest_of(list->first); interest != NULL;
-         interest = interest_of(interest->link.next)) {
-        const struct emit_peer *peer = live_peer(emitter, interest);
+    for (uint32_t i = 0; i < shards->count; i++) {
+        const struct emit_peer *peer = live_peer(emitter, shards->all[i].shard);
         if (peer == NULL)
             continue;
         *instance = peer->instance;
@@ -414,16 +482,33 @@ static enum routing_obstacle search_list(const struct emitter *emitter, const st
     return obstacle;
 }
 
+static enum routing_obstacle search_audience(const struct emitter *emitter,
+                                             const struct audience *audience, uint8_t level,
+                                             uint64_t *instance)
+{
+    /* Level 0 bypasses the window, and would overtake a broadcast to the same sessions. */
+    if (level == 0 && emitter->window.routing != NULL && is_large(emitter, audience))
+        return OBSTACLE_CONGESTED;
+    enum routing_obstacle found = search_shards(emitter, &audience->shards, false, level, instance);
+    for (struct list_node *at = audience->groups.first; at != NULL && found == OBSTACLE_NONE;
+         at = at->next)
+        found = search_shards(emitter, &interest_group_of(at)->shards, true, level, instance);
+    return found;
+}
+
 enum routing_obstacle routing_find_obstacle(struct emitter *emitter,
                                             const struct selector_node *matches, uint8_t level,
                                             uint64_t *instance)
 {
     enum routing_obstacle found = OBSTACLE_NONE;
     for (; matches != NULL && found == OBSTACLE_NONE; matches = matches->trie.next) {
-        found = search_list(emitter, &matches->interests, false, level, instance);
-        for (struct list_node *at = matches->groups.first; at != NULL && found == OBSTACLE_NONE;
-             at = at->next)
-            found = search_list(emitter, &interest_group_of(at)->members, true, level, instance);
+        if (matches->audience != NULL) {
+            found = search_audience(emitter, matches->audience, level, instance);
+        } else if (matches->sole != NULL) {
+            struct shard_count sole = {.shard = matches->sole->shard};
+            const struct shard_counts shards = {.all = &sole, .count = 1};
+            found = search_shards(emitter, &shards, false, level, instance);
+        }
     }
     return found;
 }

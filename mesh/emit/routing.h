@@ -4,6 +4,8 @@
 #define WEFT_MESH_EMIT_ROUTING_H
 
 #include "mesh/emit/arrival.h"
+#include "mesh/emit/transfers.h"
+#include "mesh/emit/window.h"
 
 /* Routes a level 0 message without the window: one encoding, and one append per destination. */
 void routing_send_once(struct emitter *emitter, struct arrival *arrival);
@@ -12,8 +14,18 @@ void routing_send_once(struct emitter *emitter, struct arrival *arrival);
 void routing_send_to_returned(struct emitter *emitter, const struct emit_message *message,
                               uint64_t since_ns);
 
-/* Routes the window's new entries, and delivers and acknowledges those for this node. */
+/* Routes the window's new entries, and delivers and acknowledges those for this node. After one
+ * slice of work, it pauses until the next tick. */
 void routing_update(struct emitter *emitter);
+
+static inline bool routing_has_work(const struct emitter *emitter)
+{
+    const struct transfer *transfer = transfers_first(emitter->peers);
+    return (window_next_routable(emitter) != NULL ||
+            (transfer != NULL && transfer->ticket <= emitter->committed) ||
+            emitter->routes.touched.first != NULL) &&
+           !timer_wheel_is_set(&emitter->timers[EMIT_TIMER_ROUTING]);
+}
 
 /* Handles EMIT_ACK. An error is a protocol violation. */
 enum error routing_acknowledged(struct emitter *emitter, struct emit_peer *peer,
@@ -25,7 +37,7 @@ void routing_peer_lost(struct emitter *emitter, struct emit_peer *peer);
 /* Why a message should wait before it is accepted. */
 enum routing_obstacle {
     OBSTACLE_NONE,
-    OBSTACLE_CONGESTED, /* level 0: a link has just become congested */
+    OBSTACLE_CONGESTED, /* level 0: a link has just become congested, or a broadcast is ahead */
     OBSTACLE_FULL,      /* other levels: an interested node holds half of the window */
     OBSTACLE_NO_LINK,   /* other levels: the link to an interested node is down */
 };

@@ -139,7 +139,8 @@ void session_routes_add(struct emitter *emitter, struct window_entry *entry,
     }
     struct target *target = EMIT_ITEM(route->targets.last, target, of_route);
     bool is_continued = target != NULL && target->entry == entry;
-    for (; target != NULL && target->entry == entry;
+    /* An entry chooses one member of each group, so only other subscriptions can overlap. */
+    for (; group == 0 && target != NULL && target->entry == entry;
          target = EMIT_ITEM(target->of_route.previous, target, of_route)) {
         if (target->group == group) { /* overlapping subscriptions */
             target->level = level > target->level ? level : target->level;
@@ -302,10 +303,12 @@ static struct emit_peer *dispatch_route(struct emitter *emitter, struct route *r
     return NULL;
 }
 
-void session_routes_dispatch(struct emitter *emitter, session_routes_peer_fn *opened)
+void session_routes_dispatch(struct emitter *emitter, session_routes_peer_fn *opened,
+                             uint32_t *budget)
 {
     struct route *route;
-    while ((route = EMIT_ITEM(emitter->routes.touched.first, route, link)) != NULL) {
+    while (*budget > 0 && (route = EMIT_ITEM(emitter->routes.touched.first, route, link)) != NULL) {
+        --*budget;
         struct emit_peer *peer = dispatch_route(emitter, route);
         if (peer != NULL)
             opened(emitter, peer);

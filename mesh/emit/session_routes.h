@@ -17,9 +17,11 @@ void session_routes_clear(struct emitter *emitter);
 void session_routes_add(struct emitter *emitter, struct window_entry *entry,
                         struct session_id session, uint64_t group, uint8_t level);
 
-/* Puts the targets added since the last call into transfers. Calls `opened` for their peers. */
+/* Puts the targets added since the last call into transfers. Calls `opened` for their peers.
+ * Each route takes one from the budget; those beyond it stay touched. */
 typedef void session_routes_peer_fn(struct emitter *emitter, struct emit_peer *peer);
-void session_routes_dispatch(struct emitter *emitter, session_routes_peer_fn *opened);
+void session_routes_dispatch(struct emitter *emitter, session_routes_peer_fn *opened,
+                             uint32_t *budget);
 
 /* Records that a target of the transfer was refused. Ignores one that has moved on since. */
 void session_routes_refuse(struct emitter *emitter, const struct transfer *transfer,

@@ -21,6 +21,7 @@ enum emit_timer {
     EMIT_TIMER_LINGER,    /* withdraws unused node interest */
     EMIT_TIMER_TRANSFERS, /* sends what waited for a link, and retransmits */
     EMIT_TIMER_ROUTES,    /* looks for the new hosts of sessions */
+    EMIT_TIMER_ROUTING,   /* ends the pause between two slices */
     EMIT_TIMER_WINDOW,    /* emit.timeout */
     EMIT_TIMER_RETAINED,  /* retries writes */
     EMIT_TIMER_CONGESTED, /* retries recipients whose queue was full */
@@ -51,7 +52,7 @@ struct local_selector {
     uint8_t text[];
 };
 
-enum replay_state { REPLAY_NONE, REPLAY_AWAITS_REPLY, REPLAY_DUE };
+enum replay_state { REPLAY_NONE, REPLAY_AWAITS_REPLY, REPLAY_DUE, REPLAY_JOINT };
 
 struct emit_subscription {
     struct list_node of_selector, of_recipient, of_replay;
@@ -127,6 +128,7 @@ struct recipient {
     /* Used by recipient.c: */
     enum recipient_wait wait;
     struct list_node waiting, shrinking;
+    bool is_unlisted;         /* it is offline, and its subscriptions are in no `listed` */
     struct follower follower; /* of its only subscription, in batches */
     struct list losses;       /* level 0 messages that were dropped and not reported yet */
 
@@ -222,7 +224,8 @@ struct continued_sessions {
 /* What this node knows of a member, or of itself. */
 struct emit_peer {
     uint64_t instance;      /* 0: the slot is free */
-    uint64_t stamp;         /* the last message for its ordinary subscriptions */
+    uint64_t stamp;         /* the last level 0 message for its ordinary subscriptions */
+    bool wants_entry;       /* they match the entry being routed */
     bool is_selected;       /* it has transfers of the entry being routed .. */
     struct emit_peer *next; /* .. as have these: see emitter->selected */
     uint64_t congested_ns;  /* since when its link is congested; 0: it is not */
@@ -308,7 +311,8 @@ struct emitter {
 
     struct {
         struct list entries, unrouted;
-        struct window_entry *timed; /* the oldest whose deadline has not passed */
+        struct window_entry *routing; /* a broadcast between two slices; NULL: none */
+        struct window_entry *timed;   /* the oldest whose deadline has not passed */
         uint64_t bytes;
         uint32_t left_behind; /* entries */
         struct slots keys;

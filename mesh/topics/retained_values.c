@@ -135,6 +135,21 @@ enum retained_scan retained_values_next(const struct topics *topics, struct span
     return RETAINED_PAUSED;
 }
 
+bool retained_values_find(const struct topics *topics, struct span path,
+                          struct retained_value *value)
+{
+    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path);
+    if (!is_current(topics, topic))
+        return false;
+    *value = delivery_retained_value(topics, topic);
+    return true;
+}
+
+uint32_t retained_values_count(const struct topics *topics)
+{
+    return topics->tree.count;
+}
+
 struct span retained_values_heads(const struct topics *topics, uint8_t *buffer, size_t bytes)
 {
     struct log_head head = {.writer = topics->own.instance, .have = log_head(&topics->log)};

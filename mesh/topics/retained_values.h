@@ -58,4 +58,11 @@ struct span retained_values_heads(const struct topics *topics, uint8_t *buffer, 
 /* Returns whether this node has a writer's log up to that version, or does not follow it. */
 bool retained_values_has_log(const struct topics *topics, uint64_t writer, uint64_t version);
 
+/* Finds the current value at a path. Returns false if there is none. */
+bool retained_values_find(const struct topics *topics, struct span path,
+                          struct retained_value *value);
+
+/* Returns an upper bound of the topics that a scan visits. */
+uint32_t retained_values_count(const struct topics *topics);
+
 #endif

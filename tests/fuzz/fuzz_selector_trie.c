@@ -24,7 +24,7 @@ static void compare_matches(struct selector_trie *trie, struct span path, bool h
 {
     const struct node *node;
     uint32_t expected = 0;
-    for (uint32_t number = 0; (node = slots_next(&trie->nodes, &number)) != NULL;)
+    for (struct hashset_cursor at = {0}; (node = hashset_next(&trie->nodes, &at)) != NULL;)
         expected += should_match(node, path, hides_dollar);
     for (node = selector_trie_match(trie, path, hides_dollar); node != NULL;
          node = node->trie.next) {

@@ -253,6 +253,8 @@ static void configure(struct world *world, struct world_node *n)
         n->config.session_queue_bytes = world->queue_bytes;
     if (world->copies > 0)
         n->config.copies_number = world->copies;
+    if (world->seed % 4 == 3) /* three subscribers then make a broadcast */
+        n->config.emit_slice = 4;
     if (world->inbox_messages > 0)
         n->config.inbox_messages = world->inbox_messages;
     if (world->topic_memory > 0)

@@ -165,16 +165,16 @@ void subscription_index_clear(struct subscription_index *index)
 void subscription_index_check(const struct subscription_index *index)
 {
     const struct subscription_node *node;
-    uint32_t number = 0;
+    struct hashset_cursor cursor = {0};
     uint32_t listed = 0;
-    while ((node = slots_next(&index->trie.nodes, &number)) != NULL) {
+    while ((node = hashset_next(&index->trie.nodes, &cursor)) != NULL) {
         require(node->trie.parent == NULL || has_subscriptions(node) || node->trie.literals > 0 ||
-                node->trie.any != NULL || node->trie.rest != NULL);
+                node->trie.has_any || node->trie.has_rest);
         for (const struct subscription_entry *at = node->listed; at != NULL; at = at->next_here)
             listed += at->node == node;
     }
     const struct subscription_entry *subscription;
-    for (number = 0; (subscription = slots_next(&index->records, &number)) != NULL;)
+    for (uint32_t number = 0; (subscription = slots_next(&index->records, &number)) != NULL;)
         listed += subscription_index_follows(subscription);
     require(listed == index->count && index->records.count == index->count);
 }

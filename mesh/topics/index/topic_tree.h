@@ -9,10 +9,11 @@
 #include "proto/topic_entry.h"
 
 enum {
-    TREE_LEVELS = 10, /* each holds a quarter of the one below: enough for a million topics */
+    TREE_LEVELS = 12, /* each holds a quarter of the one below: enough for TREE_ENTRIES_MAX */
     TREE_SLOT_BITS = 24,
-    /* Sixteen times the topic limit: enough for 15 sides of a partition that each filled up, and
-     * for tombstones. More slot bits would leave a key fewer bits for its generation. */
+    /* Four times the highest topics.max: topics and tombstones take half, and the rest is for
+     * messages, grants, and the sides of a partition that each filled up. More slot bits would
+     * leave a key fewer bits for its generation. */
     TREE_ENTRIES_MAX = 1 << TREE_SLOT_BITS,
 };
 

@@ -1,0 +1,103 @@
+/* test_broadcast.c - messages for more sessions than one slice addresses, and for offline ones. */
+#include <stdio.h>
+
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { DEVICES = 60 };
+
+static uint32_t publisher, clients[DEVICES];
+
+static struct device device_of(uint32_t i)
+{
+    static char names[DEVICES][16];
+    (void)snprintf(names[i], sizeof names[i], "d%u", i);
+    return DURABLE(.name = names[i]);
+}
+
+static void set_up(void)
+{
+    devices_begin();
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        cluster_nodes[i].config.emit_slice = 2;
+        cluster_nodes[i].config.sessions_max = 2 * DEVICES;
+    }
+    devices_start(3);
+    publisher = emitters_open(0);
+    for (uint32_t i = 0; i < DEVICES; i++) {
+        clients[i] = devices_open(i % 3, device_of(i));
+        SUBSCRIBE(clients[i], "all", .delivery = 1);
+    }
+}
+
+TestSuite(broadcast, .init = set_up, .fini = cluster_end);
+
+Test(broadcast, takes_slices_and_later_messages_wait)
+{
+    uint32_t last = clients[DEVICES - 1], ordinary = emitters_open(1);
+    SUBSCRIBE(last, "own", .delivery = 1);
+    SUBSCRIBE(ordinary, "all", .delivery = 1);
+    EMIT(publisher, "all", "1", .delivery = 1);
+    EMIT(publisher, "own", "2", .delivery = 1);
+    EMIT(publisher, "all", "3", .delivery = 0);
+    cluster_wait_ms(5);
+    EXPECT(publisher, "");
+    EXPECT(last, "");
+    cluster_wait_ms(1000);
+    EXPECT(publisher, "ok ok");
+    EXPECT(ordinary, "all=1/1@1 all=3");
+    EXPECT(clients[0], "all=1/1@1 all=3");
+    cr_assert_not_null(strstr(emitters_received(last), "own=2/1@2"));
+}
+
+Test(broadcast, merges_overlapping_subscriptions_and_keeps_groups)
+{
+    uint32_t last = clients[DEVICES - 1];
+    SUBSCRIBE(last, "all", .delivery = 2);
+    SUBSCRIBE(last, "+", .delivery = 1);
+    SUBSCRIBE(last, "all", .delivery = 1, .group = span_text("g"));
+    EMIT(publisher, "all", "1", .delivery = 2);
+    devices_await(publisher, KIND_EMITTED);
+    cr_assert_eq(cluster_letters(last, KIND_DELIVER), 2);
+    const char *received = emitters_received(last);
+    cr_assert(strstr(received, "all=1/2") != NULL && strstr(received, "+group") != NULL);
+}
+
+Test(broadcast, reaches_sessions_that_move_or_lose_their_node_meanwhile)
+{
+    for (uint32_t i = 0; i < DEVICES; i++)
+        cluster_disconnect(clients[i]);
+    EMIT(publisher, "all", "1", .delivery = 1);
+    for (uint32_t i = 0; i < DEVICES; i += 7)
+        cluster_disconnect(devices_resume((i + 1) % 3, device_of(i)));
+    EMIT(publisher, "all", "2", .delivery = 1);
+    cluster_crash(1);
+    cluster_wait_ms(15000);
+    EXPECT(publisher, "ok ok");
+    for (uint32_t i = 0; i < DEVICES; i++)
+        EXPECT_VALUES(devices_resume(2, device_of(i)), "1 2");
+}
+
+Test(broadcast, level_0_reaches_a_session_that_was_offline)
+{
+    cluster_disconnect(clients[1]);
+    EMIT(publisher, "all", "1", .delivery = 0);
+    cluster_wait_ms(10);
+    uint32_t returned = devices_resume(1, device_of(1));
+    EMIT(publisher, "all", "2", .delivery = 0);
+    EXPECT(returned, "all=2");
+}
+
+Test(broadcast, a_group_finds_the_member_that_returns)
+{
+    for (uint32_t i = 0; i < DEVICES; i++) {
+        SUBSCRIBE(clients[i], "jobs/a", .delivery = 1, .group = span_text("g"));
+        cluster_disconnect(clients[i]);
+    }
+    cluster_wait_ms(10);
+    devices_emit(publisher, 1, "1");
+    cluster_wait_ms(2000);
+    uint32_t returned = devices_resume(1, device_of(31));
+    cluster_wait_ms(2000);
+    EMIT(publisher, "jobs/a", "2", .delivery = 0);
+    EXPECT_VALUES(returned, "1 2");
+}
