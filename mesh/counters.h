@@ -143,6 +143,7 @@
     X(topic_updates_forwarded, "Topic updates forwarded to their sequencer.")                      \
     X(topic_updates_parked, "Topic updates held in a queue until they could be sequenced.")        \
     X(writes_unreplicated, "Writes acknowledged while this node had no peer.")                     \
+    X(topics_file_syncs, "Batches of changes synced to topics.file or its sessions file.")         \
     X(writes_deduplicated, "Repeated writes that received their original result.")                 \
     X(receipts_evicted, "Deduplication records dropped early at their limit.")                     \
     X(topic_values_unreadable,                                                                     \

@@ -223,7 +223,8 @@ void lifecycle_stop_begin(struct mesh *mesh)
 void lifecycle_stop_due(struct mesh *mesh)
 {
     struct context *context = &mesh->context;
-    if (context->now_ns < mesh->drain.ends_ns && !durable_is_flushed(mesh->services->durable)) {
+    if (context->now_ns < mesh->drain.ends_ns &&
+        (context->disk.held.count > 0 || !durable_is_flushed(mesh->services->durable))) {
         timer_wheel_set(context->deadlines, &mesh->drain.deadline, context->now_ns + FLUSH_POLL_NS);
         return;
     }

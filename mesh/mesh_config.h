@@ -53,6 +53,8 @@ struct mesh_setting {
     const char *from; /* where it was set */
 };
 
+enum mesh_file { MESH_FILE_TOPICS, MESH_FILE_SESSIONS, MESH_FILES };
+
 struct log_lines;
 
 struct mesh_config {
@@ -85,6 +87,7 @@ struct mesh_config {
     uint32_t drain_limit_ms; /* then clients have this long to move; 0: no draining */
     uint32_t work_budget;    /* work budget of one loop iteration: mesh/backlog.h */
     bool persists_topics;    /* the daemon has a topics file: mesh_persist_changes */
+    bool syncs_always;       /* acknowledgements wait for that file: mesh/node/disk_sync.h */
     bool has_crashed;        /* the previous run did not write all its changes to that file */
     uint32_t topics_wait_ms; /* then it serves clients with fewer members than `expect` */
     bool is_shared; /* takes part in the shared configuration; else acts as if it lacked support */

@@ -327,6 +327,7 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
     *stats = (struct mesh_stats){
         .stage = mesh->stage,
         .lacks_members = !topics_has_min_members(mesh->topics),
+        .is_disk_failing = disk_sync_is_failing(&mesh->context),
         .expect = context->config->expect,
         .sessions = sessions_open(mesh->sessions),
         .directory_sessions = directory_session_count(mesh->directory),

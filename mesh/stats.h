@@ -32,6 +32,7 @@ struct mesh_memory_stats {
 struct mesh_stats {
     enum mesh_stage stage;
     bool lacks_members;                /* writes are refused: see mesh_lacks_members */
+    bool is_disk_failing;              /* writes are refused: see disk_sync_is_failing */
     uint32_t expect;                   /* members that must be alive before the node is ready */
     uint32_t members[MEMBER_LEFT + 1]; /* by enum member_state */
     uint32_t sessions;                 /* on this node, also disconnected ones */

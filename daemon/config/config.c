@@ -186,6 +186,7 @@ void config_defaults(struct config *config)
     snprintf(config->jwt_algorithms, sizeof(config->jwt_algorithms), "RS256,ES256,EdDSA,HS256");
     snprintf(config->on_timeout, sizeof(config->on_timeout), "deny");
     snprintf(config->on_missing, sizeof(config->on_missing), "abstain");
+    snprintf(config->topics_fsync, sizeof(config->topics_fsync), "interval");
     char errmsg[CONFIG_ERRMSG_BYTES];
     (void)config_permissions_read(&config->permissions, CONFIG_OPEN_PERMISSIONS, errmsg);
     (void)role_limits_read(&config->limits, "{}", errmsg);

@@ -145,6 +145,9 @@ enum config_type {
     X(TOPICS_MAX, "topics.max", NUMBER, mesh.topics_max, 1, 4194304,                               \
       "Maximum topics in the cluster, including retained messages. Further ones fail with "        \
       "`LIMIT_REACHED`. Set it equally on all nodes, because the smallest value applies.")         \
+    X(TOPICS_FSYNC, "topics.fsync", TEXT, topics_fsync, 0, 16,                                     \
+      "`interval` syncs `topics.file` once per second. With `always`, acknowledgements wait for "  \
+      "the disk.")                                                                                 \
     X(TOPICS_PURGE, "topics.purge", DURATION, topics_purge_ms, 0, 2592000000,                      \
       "Removed, erased and overwritten data leaves `topics.file` within this time, plus one "      \
       "rewrite of the file at 16 MiB/s. If 0, it stays until the next compaction.")                \
@@ -448,6 +451,7 @@ struct config {
     char users_file[CONFIG_TEXT_BYTES], on_timeout[CONFIG_TEXT_BYTES];
     char on_missing[CONFIG_TEXT_BYTES];
     char shared_file[CONFIG_TEXT_BYTES], topics_file[CONFIG_TEXT_BYTES];
+    char topics_fsync[CONFIG_TEXT_BYTES];
     uint32_t topics_purge_ms;
     char rooms_everyone[CONFIG_TEXT_BYTES];
     char jwt_keys[CONFIG_TEXT_BYTES], jwt_jwks_url[CONFIG_TEXT_BYTES];

@@ -503,6 +503,19 @@ static void warn_readable_secrets(struct config *config)
     }
 }
 
+static bool check_fsync(struct config *config, struct config_error *error)
+{
+    config->mesh.syncs_always = strcmp(config->topics_fsync, "always") == 0;
+    if (!config->mesh.syncs_always && strcmp(config->topics_fsync, "interval") != 0)
+        return config_fail_key(config, CONFIG_TOPICS_FSYNC, error,
+                               "topics.fsync is '%.16s'; it must be interval or always",
+                               config->topics_fsync);
+    if (config->mesh.syncs_always && config->topics_file[0] == '\0')
+        return config_fail_key(config, CONFIG_TOPICS_FSYNC, error,
+                               "topics.fsync is always, which needs a file; set topics.file");
+    return true;
+}
+
 bool config_check_all(struct config *config, struct config_error *error)
 {
     const struct gossip_config *gossip = &config->mesh.gossip;
@@ -512,7 +525,8 @@ bool config_check_all(struct config *config, struct config_error *error)
     if (!check_names(config, error) || !parse_host(config, error) || !check_host(config, error) ||
         !check_advertise(config, error) || !check_curve(config, error) ||
         !check_shared(config, error) || !check_access(config, error) || !check_jwt(config, error) ||
-        !check_web(config, error) || !check_mqtt(config, error) || !parse_seeds(config, error))
+        !check_web(config, error) || !check_mqtt(config, error) || !parse_seeds(config, error) ||
+        !check_fsync(config, error))
         return false;
     if (gossip->gap_min_ms > gossip->gap_max_ms)
         return config_fail_key(config, CONFIG_G_GAP_MIN, error,

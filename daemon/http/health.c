@@ -30,7 +30,10 @@ bool health_is_ready(const struct node_stats *stats, uint64_t now_ns, char text[
         state = "syncing";
     else if (mesh->lacks_members)
         state = "below writes.min_members";
-    bool is_ready = mesh->stage == MESH_READY && !stats->is_stopping && !mesh->lacks_members;
+    else if (mesh->is_disk_failing)
+        state = "cannot write topics.file";
+    bool is_ready = mesh->stage == MESH_READY && !stats->is_stopping && !mesh->lacks_members &&
+                    !mesh->is_disk_failing;
     if (mesh->stage == MESH_EXPECTING && alive < mesh->expect && !stats->is_stopping)
         snprintf(text, HEALTH_TEXT_BYTES, "expecting %" PRIu32 " of %" PRIu32, alive, mesh->expect);
     else

@@ -38,6 +38,7 @@ struct topics_content {
     enum block_file_kind kind;
     const char *noun, *suffix, *secrets, *read_event;
     enum poller_source source;
+    enum mesh_file file;
     size_t (*persist_changes)(struct mesh *mesh, uint8_t *block);
     size_t (*persist_all)(struct mesh *mesh, uint8_t *block, uint32_t *cursor);
     bool (*restore)(struct mesh *mesh, const struct mesh_input *clocks, struct span block);
@@ -55,6 +56,7 @@ static const struct topics_content topics_content = {
     .secrets = "all topic values",
     .read_event = "topics-read",
     .source = POLLER_TOPICS_FILE,
+    .file = MESH_FILE_TOPICS,
     .persist_changes = mesh_persist_changes,
     .persist_all = persist_all_topics,
     .restore = mesh_restore,
@@ -67,6 +69,7 @@ static const struct topics_content sessions_content = {
     .secrets = "queued messages",
     .read_event = "sessions-read",
     .source = POLLER_SESSIONS_FILE,
+    .file = MESH_FILE_SESSIONS,
     .persist_changes = mesh_persist_session_changes,
     .persist_all = mesh_persist_all_sessions,
     .restore = mesh_restore_sessions,
@@ -85,12 +88,13 @@ struct topics_job {
     struct block_reader reader; /* from opening until the topics are restored */
     uint64_t mark;
     struct topics_copy now, fresh; /* FILE and FILE.new */
-    bool needs_folder_sync;        /* FILE is new, and its name may not be on disk */
+    bool needs_folder_sync;        /* FILE's name may not be on disk */
     /* The task: */
     bool is_part;  /* compaction, for FILE.new only; otherwise changes, for both */
     bool is_first; /* the first part: FILE.new starts over */
     bool is_last;  /* then FILE.new replaces FILE */
     bool syncs;
+    bool is_awaited; /* by the core, which must not rely on a file whose name may be lost */
     enum quarantine_reason quarantine; /* with is_last: why the old file is kept */
     uint32_t bytes;                    /* in the block, as the core wrote them; 0: none */
     /* The result: */
@@ -197,6 +201,7 @@ static bool open_content(struct topics_file *file, const struct topics_content *
     file->path = job->name;
     job->now.fd = job->fresh.fd = -1;
     file->purge_ms = config->topics_purge_ms;
+    file->syncs_always = config->mesh.syncs_always;
     errno = 0;
     bool has_folder =
         disk_follow_links(file->path, job->path)
@@ -302,10 +307,10 @@ void topics_file_restore(struct topics_file *file, struct core_input *core, stru
     uint64_t began_ns = clock_now_ns();
     if (file->path == NULL)
         return;
-    if (job->now.bytes < BLOCK_FILE_HEADER_BYTES) { /* new, or torn within the header */
+    if (job->now.bytes < BLOCK_FILE_HEADER_BYTES) /* new, or torn within the header */
         randombytes_buf(&job->mark, sizeof(job->mark));
-        job->needs_folder_sync = true;
-    }
+    /* A run that was killed may have left blocks, or the file's name, only in the page cache. */
+    file->is_unsynced = job->needs_folder_sync = true;
     core_input_read_both_clocks(core);
     block_file_scan(&job->reader, restore_block, &(struct restoration){job->content, core});
     handle_damage(file, logger);
@@ -412,8 +417,10 @@ static bool topics_job_part(struct topics_job *job, size_t bytes)
         return false;
     if (bytes > 0 && !topics_copy_append(job, &job->fresh, bytes))
         return false;
-    if (!job->is_last)
+    if (!job->is_last) { /* starts the writeback, since changes must wait for the last fsync */
+        (void)sync_file_range(job->fresh.fd, 0, 0, SYNC_FILE_RANGE_WRITE);
         return true;
+    }
     if (job->fresh.bytes == 0 && !topics_copy_begin(job, &job->fresh))
         return false;
     if (fsync(job->fresh.fd) != 0 || !replace_file(job))
@@ -422,7 +429,8 @@ static bool topics_job_part(struct topics_job *job, size_t bytes)
     job->now = job->fresh;
     job->fresh.fd = -1;
     job->lost = 0;
-    return disk_sync_folder(job->path);
+    job->needs_folder_sync = !disk_sync_folder(job->path);
+    return !job->needs_folder_sync;
 }
 
 static bool topics_job_changes(struct topics_job *job, size_t bytes)
@@ -438,6 +446,8 @@ static bool topics_job_changes(struct topics_job *job, size_t bytes)
         job->lost = topics_file_find_loss(job);
     if (job->needs_folder_sync)
         job->needs_folder_sync = !disk_sync_folder(job->path);
+    if (job->needs_folder_sync && job->is_awaited)
+        return false;
     if (job->copies > 0)
         job->copies = quarantine_count(job->path); /* the operator may have removed some */
     return true;
@@ -489,7 +499,9 @@ static void topics_file_log_failure(struct topics_file *file, struct logger *log
         return;
     file->next_log_ns = now_ns + TOPICS_FILE_LOG_NS;
     log_unsaved(file, logger, file->job->reason != 0 ? file->job->reason : file->job->lost,
-                "the node keeps serving, and writes everything as soon as it can");
+                file->syncs_always && file->is_failing
+                    ? "the node is not ready, and acknowledges no writes until the file is complete"
+                    : "the node keeps serving, and writes everything as soon as it can");
 }
 
 static void topics_file_log_success(struct topics_file *file, struct logger *logger,
@@ -535,11 +547,14 @@ static bool topics_file_fill_changes(struct topics_file *file, struct mesh *mesh
         schedule_purge(file, mesh, bytes > 0, now_ns);
     if (bytes == 0 && !file->is_unsynced && !file->is_failing)
         file->saved_ns = now_ns;
-    if (is_over)
+    if (is_over) {
         file->round_ns = now_ns + TOPICS_FILE_ROUND_NS;
+        file->sealed = mesh_persist_seal(mesh, job->content->file);
+    }
     if (bytes == 0 && !file->is_unsynced && now_ns < file->synced_ns + TOPICS_FILE_IDLE_CHECK_NS)
         return false;
     job->is_part = job->is_last = false;
+    job->is_awaited = file->syncs_always || file->sealed > file->reported;
     job->syncs = is_over || now_ns >= file->synced_ns + TOPICS_FILE_ROUND_NS;
     if (job->syncs)
         file->synced_ns = now_ns;
@@ -548,16 +563,21 @@ static bool topics_file_fill_changes(struct topics_file *file, struct mesh *mesh
     return true;
 }
 
-/* Fills in the next part of a compaction. */
+/* Fills in the next part of a compaction. A round of changes precedes the last part, because the
+ * dump alone can lack what FILE has: a session whose dump spanned blocks must be written again. */
 static void topics_file_fill_part(struct topics_file *file, struct mesh *mesh, uint64_t now_ns)
 {
     struct topics_job *job = file->job;
-    job->is_first = file->cursor == 0;
+    uint8_t *content = job->block + BLOCK_FILE_CONTENT_AT;
+    job->is_last = file->is_dumped;
+    job->is_first = file->cursor == 0 && !job->is_last;
     job->quarantine = file->quarantine;
-    job->bytes = (uint32_t)job->content->persist_all(mesh, job->block + BLOCK_FILE_CONTENT_AT,
-                                                     &file->cursor);
+    job->bytes =
+        job->is_last ? 0 : (uint32_t)job->content->persist_all(mesh, content, &file->cursor);
     job->is_part = true;
-    job->is_last = job->bytes == 0;
+    file->is_dumped = job->bytes == 0;
+    if (file->is_dumped)
+        file->round_ns = 0;
     job->syncs = false;
     file->part_ns = now_ns + TOPICS_FILE_PART_NS;
 }
@@ -570,7 +590,7 @@ static void start_compaction_if_due(struct topics_file *file, uint64_t now_ns)
         return;
     file->purge_ns = UINT64_MAX;
     file->is_rewriting = true;
-    file->must_rewrite = false;
+    file->must_rewrite = file->is_dumped = false;
     file->cursor = 0;
 }
 
@@ -580,9 +600,12 @@ static bool topics_file_fill(struct topics_file *file, struct mesh *mesh, uint64
         return true; /* retry the same block */
     /* First, because every round may have changes. */
     start_compaction_if_due(file, now_ns);
-    if (now_ns >= file->round_ns && topics_file_fill_changes(file, mesh, now_ns))
+    /* Rounds and parts take turns, or continuous writes would keep a compaction from ending. */
+    bool is_part_due = file->is_rewriting && now_ns >= file->part_ns;
+    bool is_part_first = is_part_due && !file->job->is_part && !file->is_batch_open;
+    if (!is_part_first && now_ns >= file->round_ns && topics_file_fill_changes(file, mesh, now_ns))
         return true;
-    if (!file->is_rewriting || now_ns < file->part_ns)
+    if (!is_part_due)
         return false;
     topics_file_fill_part(file, mesh, now_ns);
     return true;
@@ -592,6 +615,27 @@ static void schedule_next_job(struct topics_file *file)
 {
     bool is_part_next = file->is_rewriting && file->part_ns < file->round_ns;
     file->wake_ns = is_part_next ? file->part_ns : file->round_ns;
+}
+
+static void report_synced(struct topics_file *file, struct core_input *core)
+{
+    if (file->reported == file->sealed || file->is_unsynced || file->is_failing)
+        return;
+    file->reported = file->sealed;
+    mesh_receive(core->mesh, &(struct mesh_input){.type = MESH_FILE_SYNCED,
+                                                  .now_ns = core->now_ns,
+                                                  .wall_ms = core->wall_ms,
+                                                  .amount = file->job->content->file,
+                                                  .number = file->sealed});
+}
+
+void topics_file_after_pull(struct topics_file *file, const struct mesh *mesh)
+{
+    if (file->path == NULL || !mesh_persist_is_awaited(mesh, file->job->content->file))
+        return;
+    file->round_ns = 0;
+    if (!file->is_in_progress && !file->is_failing)
+        file->wake_ns = 0;
 }
 
 void topics_file_persist(struct topics_file *file, struct core_input *core, struct logger *logger)
@@ -604,6 +648,7 @@ void topics_file_persist(struct topics_file *file, struct core_input *core, stru
         topics_file_on_complete(file, core, logger); /* the send may have consumed a wakeup */
     } else {
         schedule_next_job(file);
+        report_synced(file, core);
     }
 }
 
@@ -619,6 +664,7 @@ static void record_result(struct topics_file *file)
     if (is_replaced && file->quarantine == job->quarantine)
         file->quarantine = QUARANTINE_NONE;
     file->copies = job->copies;
+    file->syncs += job->syncs;
     file->has_sync_failed = file->has_sync_failed || job->has_sync_failed;
     file->is_failing =
         file->has_sync_failed || job->lost != 0 || (job->reason != 0 && !job->is_part);
@@ -652,8 +698,10 @@ void topics_file_on_complete(struct topics_file *file, struct core_input *core,
                              struct logger *logger)
 {
     bool is_done;
-    while (file->is_in_progress && worker_next_done(&file->worker, &is_done) != NULL)
+    while (file->is_in_progress && worker_next_done(&file->worker, &is_done) != NULL) {
         finish_job(file, logger, core->now_ns);
+        report_synced(file, core);
+    }
 }
 
 void topics_file_on_notice(struct topics_file *file, const struct mesh_notice *notice)
@@ -713,6 +761,7 @@ static bool save_all(struct topics_file *file, struct mesh *mesh)
 {
     uint64_t end_ns = clock_now_ns() + TOPICS_FILE_SHUTDOWN_MS * CLOCK_MS_NS;
     file->cursor = 0;
+    file->is_dumped = false;
     do {
         topics_file_fill_part(file, mesh, 0);
         if (!run_job(file))

@@ -3,9 +3,10 @@
  * Each block holds what mesh_persist_changes wrote; block_file.h has the framing. The sessions file
  * beside it works in the same way, with mesh_persist_session_changes and a thread of its own.
  *
- * Once a second a thread appends what has changed, and syncs. When more than half is outdated, or
- * topics.purge demands it, it also writes everything into FILE.new, which then replaces the file.
- * Until then changes go into both, so FILE alone is always complete.
+ * A thread appends what has changed, and syncs: once a second, or as soon as it is free if the core
+ * waits for the disk. When more than half is outdated, or topics.purge demands it, it also writes
+ * everything into FILE.new, which then replaces the file. Until then changes go into both, so FILE
+ * alone is always complete.
  *
  * Bytes that the node could not use are never truncated or replaced before quarantine.h has kept
  * them. If that fails, FILE stays and only grows.
@@ -38,7 +39,11 @@ struct topics_file {
     bool has_sync_failed;              /* written changes may be lost until the next compaction */
     bool is_failing;                   /* the file lacks changes because of an error */
     bool is_rewriting;                 /* FILE.new is being written */
+    bool is_dumped;                    /* it has every part of mesh_persist_all */
     bool must_rewrite;                 /* the file is incomplete or damaged */
+    bool syncs_always;                 /* topics.fsync */
+    uint64_t sealed, reported;         /* the last batch of the core; the last one known to it */
+    uint64_t syncs;                    /* of changes, since the start */
     uint32_t cursor;                   /* of mesh_persist_all */
     enum quarantine_reason quarantine; /* why the next compaction keeps the old file */
     uint32_t copies;                   /* as quarantine_count last returned */
@@ -77,6 +82,9 @@ void topics_file_restore(struct topics_file *file, struct core_input *core, stru
 
 /* Submits the next block to the thread if it is free and a write is due. Call it each iteration. */
 void topics_file_persist(struct topics_file *file, struct core_input *core, struct logger *logger);
+
+/* Makes the next round due at once if the core waits for it. */
+void topics_file_after_pull(struct topics_file *file, const struct mesh *mesh);
 
 /* Handles the core's notice that the file was outdated: keeps a backup and writes a new file. */
 void topics_file_on_notice(struct topics_file *file, const struct mesh_notice *notice);

@@ -537,6 +537,27 @@ void durable_update(struct durable *durable)
     }
 }
 
+static void track_saved_tickets(struct durable *durable)
+{
+    (void)disk_sync_track(durable->env.context, MESH_FILE_SESSIONS, &durable->file.tickets,
+                          durable->ticket - 1);
+}
+
+void durable_file_synced(struct durable *durable)
+{
+    struct durable_peer *peer;
+    track_saved_tickets(durable);
+    durable->has_work = true;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        uint64_t before = peer->in.saved.synced;
+        if (disk_sync_track(durable->env.context, MESH_FILE_SESSIONS, &peer->in.saved,
+                            peer->in.index) > before) {
+            peer->in.must_acknowledge = true;
+            peer_stream_activate(durable, peer);
+        }
+    }
+}
+
 void durable_flush(struct durable *durable)
 {
     if (!durable->has_output)
@@ -544,6 +565,7 @@ void durable_flush(struct durable *durable)
     bool has_waiters =
         durable->urgent.count + durable->placing.count > 0 || durable->awaited == durable->ticket;
     replicator_flush(durable);
+    track_saved_tickets(durable);
     peer_stream_flush(durable);
     durable->has_output = false;
     /* No acknowledgment will come for a ticket that needed no holder. */

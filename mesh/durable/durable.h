@@ -54,6 +54,9 @@ void durable_link_up(struct durable *durable, uint64_t instance);
 /* A host has refused a connection, which shows that the network works. */
 void durable_link_refused(struct durable *durable);
 
+/* Commits and acknowledges the changes that have waited for the disk. */
+void durable_file_synced(struct durable *durable);
+
 /* Records that other members may have declared this node dead. */
 void durable_held_dead(struct durable *durable);
 

@@ -162,6 +162,7 @@ struct durable_peer {
     struct {
         struct op_reader ops;
         uint64_t stream, index, probe;
+        struct disk_progress saved; /* of `index` */
         bool has_stale;
         uint64_t buckets, placement; /* of its last DURABLE_SWEEP */
         uint32_t replicas;
@@ -298,6 +299,7 @@ struct durable {
 
     struct {
         struct list unsaved;
+        struct disk_progress tickets;
         struct op_writer writers[DURABLE_CHANNELS];
         struct op_reader readers[DURABLE_CHANNELS];
         bool is_restoring;

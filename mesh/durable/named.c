@@ -228,7 +228,8 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
     if (!host->is_stored)
         return;
     named_mark_unsaved(durable, named);
-    if (host->holder_count == 0 && !host->must_place && !named_commit_is_blocked(durable))
+    if (host->holder_count == 0 && !host->must_place && !named_commit_is_blocked(durable) &&
+        !durable->env.context->config->syncs_always)
         return;
     if ((change & RECIPIENT_CHANGED_LAZILY) == 0) {
         if (host->dirty != &durable->urgent)

@@ -128,6 +128,9 @@ bool peer_stream_acknowledged(struct durable *durable, struct durable_peer *peer
         peer->out.sent = peer->out.acknowledged;
     if (ack->is_broken)
         return false;
+    /* A receiver that lacks no chunk is waiting for its disk, which is no failure of the peer. */
+    if (durable->env.context->config->syncs_always && !ack->has_gap && peer->out.sent > ack->index)
+        peer->out.progress_ns = now_ns;
     if (ack->has_gap && now_ns >= peer->out.rewind_ns) {
         peer->out.rewind_ns = now_ns + PING_MS * MS_NS;
         peer_stream_rewind(durable, peer);
@@ -235,7 +238,8 @@ static void send_acknowledgment(struct durable *durable, struct durable_peer *pe
     bool answers = peer->in.probe != 0 && chain_is_empty(&peer->out.ousts);
     const struct durable_ack ack = {
         .stream = peer->in.stream,
-        .index = peer->in.index,
+        .index = disk_sync_track(durable->env.context, MESH_FILE_SESSIONS, &peer->in.saved,
+                                 peer->in.index),
         .probe = answers ? peer->in.probe : 0,
         .head = answers ? directory_log_version(durable->env.directory) : 0,
         .has_gap = peer->in.has_gap,
@@ -298,7 +302,7 @@ void peer_stream_flush(struct durable *durable)
 
 uint64_t peer_stream_committed(const struct durable *durable)
 {
-    uint64_t open = durable->ticket;
+    uint64_t open = durable->file.tickets.synced + 1;
     for (struct list_node *at = durable->active.first; at != NULL; at = at->next) {
         const struct op_chunk *chunk =
             CONTAINER_OF(at, struct durable_peer, in_active)->out.ops.first;

@@ -128,6 +128,7 @@ static void begin_stream(struct durable *durable, struct durable_peer *peer, uin
 {
     peer->in.stream = stream;
     peer->in.index = 0;
+    peer->in.saved = (struct disk_progress){0};
     peer->in.is_broken = peer->in.is_full = false;
     op_stream_reader_clear(&peer->in.ops);
     visit_stale(durable, peer, false);
@@ -147,6 +148,8 @@ enum error replica_store_receive(struct durable *durable, struct durable_peer *p
         return ERROR_OK;
     if (chunk.stream > peer->in.stream)
         begin_stream(durable, peer, chunk.stream);
+    if (disk_sync_is_failing(durable->env.context) && peer->in.saved.synced < peer->in.index)
+        peer->in.is_broken = peer->in.is_full = true; /* so that the host chooses another holder */
     peer->in.probe = chunk.probe;
     peer->in.must_acknowledge = true;
     peer->in.has_gap = peer->in.has_gap || chunk.index > peer->in.index;

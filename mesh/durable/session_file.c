@@ -67,7 +67,9 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
     struct op_writer *ops = &durable->file.writers[DURABLE_CHANGES];
     struct list *unsaved = &durable->file.unsaved;
     session_file_restored(durable);
-    if (!durable->file.is_continuing || (durable->file.round_left == 0 && ops->first == NULL))
+    /* An awaited batch also covers the changes between its blocks. */
+    if (!durable->file.is_continuing || (durable->file.round_left == 0 && ops->first == NULL) ||
+        durable->env.context->disk.files[MESH_FILE_SESSIONS].is_awaited)
         durable->file.round_left = unsaved->count;
     for (; durable->file.round_left > 0 && ops->bytes < MESH_PERSIST_PART_BYTES;
          durable->file.round_left--) {

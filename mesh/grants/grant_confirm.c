@@ -30,7 +30,8 @@ struct pending_grants {
     struct deadline retry;
     uint32_t retry_ms;
     uint64_t started_ns, ends_ns;
-    uint64_t head; /* of this node's log after the write */
+    uint64_t head;  /* of this node's log after the write */
+    uint64_t batch; /* of disk_sync.h, which includes the write */
     uint32_t applied;
     uint8_t *block; /* the body of GRANTS_CHECK, then the stale rows */
     size_t check_bytes, block_bytes;
@@ -167,11 +168,20 @@ static const struct tracked_node *next_awaited(const struct pending_grants *pend
     return at;
 }
 
+static bool is_synced(const struct grants *grants, const struct pending_grants *pending)
+{
+    return disk_sync_is_done(grants->env.context, MESH_FILE_TOPICS, pending->batch);
+}
+
 static void time_out(struct grants *grants, struct pending_grants *pending)
 {
     struct strbuf reason;
     const struct tracked_node *first = next_awaited(pending, NULL);
     const struct node *node = first == NULL ? NULL : peers_find(grants->env.peers, first->instance);
+    if (!is_synced(grants, pending)) {
+        grant_confirm_fail(grants, pending, span_text("topics.file was not synced in time"));
+        return;
+    }
     if (node == NULL) {
         grant_confirm_fail(grants, pending, span_text("the cluster's members are changing"));
         return;
@@ -257,7 +267,7 @@ static void advance(struct grants *grants, struct pending_grants *pending)
         grant_confirm_fail(grants, pending, span_text("memory.queues is full"));
         return;
     }
-    if (is_confirmed(grants, pending)) {
+    if (is_confirmed(grants, pending) && is_synced(grants, pending)) {
         grant_log_confirmed(grants->env.topics);
         succeed(grants, pending);
     } else if (context->now_ns >= pending->ends_ns) {
@@ -277,6 +287,7 @@ void grant_confirm_begin(struct grants *grants, struct pending_grants *pending, 
     uint64_t wait_ms = timeout_ms < GRANT_CONFIRM_MS ? timeout_ms : GRANT_CONFIRM_MS;
     pending->ends_ns = pending->started_ns + wait_ms * MS_NS;
     pending->head = grant_log_push(grants->env.topics);
+    pending->batch = disk_sync_request(grants->env.context, MESH_FILE_TOPICS);
     advance(grants, pending);
 }
 
@@ -308,7 +319,7 @@ static enum error check_received(struct grants *grants, const struct node *node,
     if (error != ERROR_OK)
         return error;
     grant_log_confirmed(grants->env.topics);
-    (void)peers_send(grants->env.peers, node, &reply);
+    disk_sync_send(grants->env.context, node->instance, &reply);
     return ERROR_OK;
 }
 

@@ -55,6 +55,7 @@ bool context_init(struct context *context, const struct mesh_config *config)
 
 void context_clear(struct context *context)
 {
+    disk_sync_clear(context);
     features_clear(&context->features);
     arena_clear(&context->scratch);
     if (context->links != NULL)

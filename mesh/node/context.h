@@ -10,6 +10,7 @@
 #include "mesh/base/timer_wheel.h"
 #include "mesh/counters.h"
 #include "mesh/mesh_config.h"
+#include "mesh/node/disk_sync.h"
 #include "mesh/node/features.h"
 #include "mesh/node/links.h"
 #include "mesh/queue/outbox.h"
@@ -28,6 +29,7 @@ struct context {
     struct outbox *outbox;
     struct links *links;
     struct features features;
+    struct disk_sync disk;
     uint64_t counters[COUNTERS];
     struct histogram requests; /* latency of local sessions' requests, from arrival to outcome */
 };

@@ -282,7 +282,7 @@ void log_respond_head(struct log *log, uint64_t peer, uint64_t correlation, uint
                                   .head = head};
     struct outgoing message = entries_message(&entries, correlation, (struct span){0});
     if (writer == peer) /* a confirmation, which must not wait for a congested link to drain */
-        (void)links_send(log->context->links, peer, &message);
+        disk_sync_send(log->context, peer, &message);
     else
         log_send(log, peer, &message);
 }

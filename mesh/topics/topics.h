@@ -101,6 +101,9 @@ void topics_update_owner(struct topics *topics, struct session_id session,
 /* Resumes work that the last input unblocked. Called between inputs. */
 void topics_advance(struct topics *topics);
 
+/* Sends the results that have waited for the disk. */
+void topics_file_synced(struct topics *topics);
+
 /* Bracket a pull of the outbox. topics_flush pushes the changes since the previous one. */
 void topics_flush(struct topics *topics);
 void topics_pull_ended(struct topics *topics);

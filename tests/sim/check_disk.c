@@ -268,13 +268,37 @@ static void newest_comes_last(struct probe *probe, struct world *world)
     agree(probe, world, at_ns, "when the newest disk comes last");
 }
 
+/* All lose their power at the same moment, in the middle of writes. Each acknowledged write is on
+ * two disks, so one of them may be lost as well. */
+static void lose_all_at_once(struct probe *probe, struct world *world)
+{
+    uint32_t members = world->nodes_count - (world->spare != UINT32_MAX);
+    disk_topics_slow_down(world);
+    change(probe, world, 200 + draw(world, 1500));
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        if (world->nodes[node].core != NULL)
+            disk_topics_cut(world, node);
+    if (members > 1 && draw(world, 4) > 0)
+        disk_topics_wipe(world, draw(world, members));
+    world->expect = members;
+    start_all(world);
+    await_service(probe, world, "after a sudden power cut");
+    uint64_t at_ns = world->now_ns;
+    judge(probe, world, at_ns, "when clients are served after a sudden power cut");
+    agree(probe, world, at_ns, "after a sudden power cut");
+    world->expect = 0;
+}
+
 void check_disk_probe(struct check_sets *sets, struct world *world)
 {
     static void (*const steps[])(struct probe *, struct world *) = {lose_one, lose_all,
                                                                     newest_comes_last};
     struct probe probe = {.sets = sets, .first = sets->count};
     for (int i = 0; i < STEPS && !world_has_failed(world); i++) {
-        steps[draw(world, sizeof steps / sizeof steps[0])](&probe, world);
+        if (world->syncs_always && draw(world, 4) > 0)
+            lose_all_at_once(&probe, world);
+        else
+            steps[draw(world, sizeof steps / sizeof steps[0])](&probe, world);
         probe.first = sets->count;
     }
 }

@@ -3,6 +3,7 @@
  * Whatever was confirmed 2 s before is there when clients are served again, or something newer.
  * Removed topics do not come back, also from a node that was away. What clients set after a restart
  * stays, also if a node comes later whose disk has newer topics than those that were there.
+ * With --fsync, everything that was confirmed survives, even if one disk does not (I109).
  * Memory: none. */
 #ifndef WEFT_TESTS_SIM_CHECK_DISK_H
 #define WEFT_TESTS_SIM_CHECK_DISK_H

@@ -235,6 +235,7 @@ static void fact_take(struct alone *alone, const struct mesh_input *input)
     case MESH_RECONFIGURED:
     case MESH_SHARED_VALIDATED:
     case MESH_SHARED_PERSISTED:
+    case MESH_FILE_SYNCED:
         break;
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/loop.h"
 #include "tests/sim/world.h"
 
 static const uint64_t MS = 1000000;
@@ -11,21 +12,24 @@ static const uint64_t MS = 1000000;
 enum {
     ROUND_MS = 1000,
     SYNC_MOST_MS = 300,
-    REWRITE_ONE_IN = 6, /* rounds */
+    FAST_SYNC_MOST_MS = 4, /* of a batch that the core waits for */
+    REWRITE_ONE_IN = 6,    /* rounds */
 };
 
 struct block {
     uint8_t *bytes;
     size_t count;
     bool is_synced;
+    bool is_syncing;   /* it was written before an awaited fsync began */
     bool has_sessions; /* it belongs to the sessions file */
 };
 
 struct disk {
     struct block *blocks;
     uint32_t count, capacity;
-    bool is_full;
-    bool is_outdated; /* the node has discarded entries, so the file must be rewritten */
+    bool is_full, is_slow;
+    bool is_busy[MESH_FILES]; /* with a batch that the core waits for */
+    bool is_outdated;         /* the node has discarded entries, so the file must be rewritten */
 };
 
 struct disk_topics {
@@ -84,8 +88,9 @@ static void plan(struct world *world, uint32_t node, uint64_t wait_ms, uint64_t 
 
 void disk_topics_read(struct world *world, uint32_t node, const struct mesh_input *clocks)
 {
-    const struct disk *disk = &world->disk_topics->all[node];
+    struct disk *disk = &world->disk_topics->all[node];
     struct mesh *mesh = core_mesh(world->nodes[node].core);
+    disk->is_slow = disk->is_busy[MESH_FILE_TOPICS] = disk->is_busy[MESH_FILE_SESSIONS] = false;
     for (uint32_t i = 0; i < disk->count; i++) {
         const struct block *block = &disk->blocks[i];
         struct span bytes = span_of(block->bytes, block->count);
@@ -123,7 +128,72 @@ void disk_topics_flush(struct world *world, uint32_t node)
         append(disk, disks->room, bytes, true);
 }
 
-void disk_topics_due(struct world *world, const struct event_queue_event *event)
+/* Plans the fsync of an awaited batch, or its next block if `sealed` is 0. */
+static void plan_batch(struct world *world, uint32_t node, enum mesh_file file, uint64_t wait_ns,
+                       uint64_t sealed)
+{
+    world->disk_topics->all[node].is_busy[file] = true;
+    event_queue_plan(&world->events, (struct event_queue_event){.at_ns = world->now_ns + wait_ns,
+                                                                .kind = EVENT_SAVE,
+                                                                .node = node,
+                                                                .life = world->nodes[node].life,
+                                                                .link = 1 + file,
+                                                                .number = sealed});
+}
+
+void disk_topics_after_pull(struct world *world, uint32_t node)
+{
+    for (enum mesh_file file = 0; file < MESH_FILES; file++)
+        if (!world->disk_topics->all[node].is_busy[file] &&
+            mesh_persist_is_awaited(core_mesh(world->nodes[node].core), file))
+            plan_batch(world, node, file, 0, 0);
+}
+
+static void write_batch(struct world *world, uint32_t node, enum mesh_file file)
+{
+    struct disk_topics *disks = world->disk_topics;
+    struct disk *disk = &disks->all[node];
+    struct mesh *mesh = core_mesh(world->nodes[node].core);
+    bool has_sessions = file == MESH_FILE_SESSIONS, is_dirty = false;
+    if (disk->is_full) {
+        plan_batch(world, node, file, ROUND_MS * MS, 0);
+        return;
+    }
+    size_t bytes =
+        (has_sessions ? mesh_persist_session_changes : mesh_persist_changes)(mesh, disks->room);
+    if (bytes > 0)
+        append(disk, disks->room, bytes, has_sessions);
+    if (bytes >= MESH_PERSIST_PART_BYTES) {
+        plan_batch(world, node, file, MS, 0);
+        return;
+    }
+    for (uint32_t i = 0; i < disk->count; i++)
+        if (disk->blocks[i].has_sessions == has_sessions && !disk->blocks[i].is_synced)
+            disk->blocks[i].is_syncing = is_dirty = true;
+    uint64_t most_ns = (disk->is_slow ? SYNC_MOST_MS : FAST_SYNC_MOST_MS) * MS;
+    plan_batch(world, node, file,
+               is_dirty ? random_below(&world->random[STREAM_DISKS], most_ns) : 0,
+               mesh_persist_seal(mesh, file));
+}
+
+static void finish_batch(struct world *world, uint32_t node, enum mesh_file file, uint64_t sealed)
+{
+    struct disk *disk = &world->disk_topics->all[node];
+    for (uint32_t i = 0; i < disk->count; i++)
+        if (disk->blocks[i].has_sessions == (file == MESH_FILE_SESSIONS))
+            disk->blocks[i].is_synced |= disk->blocks[i].is_syncing;
+    disk->is_busy[file] = false;
+    loop_tell(world, node,
+              &(struct mesh_input){.type = MESH_FILE_SYNCED, .amount = file, .number = sealed});
+}
+
+void disk_topics_slow_down(struct world *world)
+{
+    for (uint32_t node = 0; node < world->disk_topics->count; node++)
+        world->disk_topics->all[node].is_slow = random_below(&world->random[STREAM_DISKS], 2) == 0;
+}
+
+static void advance_round(struct world *world, const struct event_queue_event *event)
 {
     struct disk_topics *disks = world->disk_topics;
     struct disk *disk = &disks->all[event->node];
@@ -139,6 +209,16 @@ void disk_topics_due(struct world *world, const struct event_queue_event *event)
     if (disk->count > 0)
         plan(world, event->node, 1 + random_below(random, SYNC_MOST_MS), disk->count);
     plan(world, event->node, ROUND_MS, 0);
+}
+
+void disk_topics_due(struct world *world, const struct event_queue_event *event)
+{
+    if (event->link == 0)
+        advance_round(world, event);
+    else if (event->number == 0)
+        write_batch(world, event->node, (enum mesh_file)(event->link - 1));
+    else
+        finish_batch(world, event->node, (enum mesh_file)(event->link - 1), event->number);
 }
 
 void disk_topics_cut(struct world *world, uint32_t node)

@@ -20,6 +20,13 @@ void disk_topics_read(struct world *world, uint32_t node, const struct mesh_inpu
 /* Handles EVENT_SAVE: the node writes, or its disk has what was written. */
 void disk_topics_due(struct world *world, const struct event_queue_event *event);
 
+/* Starts to write the files for which the core waits. */
+void disk_topics_after_pull(struct world *world, uint32_t node);
+
+/* Makes about half of the disks slow until their nodes restart. A power cut is then likely to fall
+ * between a premature acknowledgement and its fsync. */
+void disk_topics_slow_down(struct world *world);
+
 /* Writes what has changed of topics and named sessions, as a node does before it exits. */
 void disk_topics_flush(struct world *world, uint32_t node);
 

@@ -298,6 +298,8 @@ static void pull(struct world *world, uint32_t node)
         world_end(world, node, true);
         return;
     }
+    if (world->disk_topics != NULL)
+        disk_topics_after_pull(world, node);
     stall_sleep(&n->standstill, core_deadline_ns(n->core));
     plan_tick(world, node);
 }

@@ -205,6 +205,7 @@ static struct world *world_of(const struct run_options *options)
     world->asks_in_a_row = options->asks;
     world->older = options->older;
     world->flaps = options->flaps;
+    world->syncs_always = options->syncs_always;
     world->topic_memory = (uint64_t)options->topic_kib * 1024;
     return world;
 }

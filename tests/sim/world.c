@@ -282,6 +282,7 @@ static void configure(struct world *world, struct world_node *n)
     if ((n - world->nodes) % 3 == 2) /* its turns end behind each message of a frame */
         n->config.work_budget = 3 * 32;
     n->config.persists_topics = world->disk_topics != NULL;
+    n->config.syncs_always = n->config.persists_topics && world->syncs_always;
     if (world->expect > 0)
         n->config.expect = world->expect;
     if (world->disks != NULL)

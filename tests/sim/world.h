@@ -185,6 +185,7 @@ struct world {
     uint32_t queue_messages; /* of each session at most; 0: the default */
     uint32_t queue_bytes;    /* likewise */
     bool flaps;              /* --flap, for workload_grants.c */
+    bool syncs_always;       /* --fsync: nodes that have files wait for them */
     const char *older;       /* the release of the nodes with odd numbers; NULL: this one */
     uint64_t topic_memory;   /* of each node, in bytes; 0: the default, which is never full */
     enum world_subject subject;

@@ -69,7 +69,10 @@ size_t persist_changes(struct topics *topics, uint8_t *block)
     struct writer writer;
     struct log_writer *log_writer;
     uint32_t number = 0;
-    if (!topics->persist.is_in_progress)
+    /* An entry that is replaced between two blocks moves behind the end, so the batch would have
+     * neither version. An awaited batch therefore continues until nothing is left. That happens
+     * even under load, because writers run out of window while they wait for it. */
+    if (!topics->persist.is_in_progress || topics->context->disk.files[MESH_FILE_TOPICS].is_awaited)
         mark_batch_end(topics);
     head_write(topics, &writer, block);
     encode_changes(topics, &topics->own, &writer);

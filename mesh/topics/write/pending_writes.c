@@ -26,7 +26,7 @@ struct operations {
     uint32_t used; /* slots from here on were never touched */
     uint32_t count;
     uint32_t first_free;
-    struct operations_queue parked_ones;
+    struct operations_queue parked_ones, unsynced;
     uint32_t parked;
     size_t parked_bytes;
     uint32_t walking;
@@ -42,7 +42,7 @@ bool pending_writes_init(struct topics *topics)
     if (all == NULL)
         return false;
     all->first_free = OPERATION_NONE;
-    all->parked_ones = OPERATIONS_QUEUE_EMPTY;
+    all->parked_ones = all->unsynced = OPERATIONS_QUEUE_EMPTY;
     all->slots = memory_new(memory, MEMORY_TABLES, OPERATIONS_MAX * sizeof all->slots[0]);
     return all->slots != NULL;
 }
@@ -210,6 +210,8 @@ void pending_writes_activate(struct topics *topics, struct pending_write *operat
     set_misrouted(topics, operation, false);
     if (operation->state == OPERATION_PARKED)
         unpark(topics, operation);
+    if (operation->state == OPERATION_AWAITS_DISK)
+        queue_remove(topics, operation, &topics->operations->unsynced);
     if (operation->state == OPERATION_AWAITS_PEER)
         log_writer = &topics->own;
     if (log_writer != NULL)
@@ -260,7 +262,7 @@ void pending_writes_reply(struct topics *topics, struct session *session, uint64
     sessions_send(topics->sessions, session, &message);
 }
 
-void pending_writes_finish(struct topics *topics, struct pending_write *operation)
+static void send_result(struct topics *topics, struct pending_write *operation)
 {
     struct session *session = pending_writes_session(topics, operation);
     const struct topic_result *result = &operation->result;
@@ -312,6 +314,35 @@ static void set_timeout(struct topics *topics, struct pending_write *operation, 
     timer_wheel_set(context->deadlines, &operation->deadline, context->now_ns + ns);
 }
 
+void pending_writes_finish(struct topics *topics, struct pending_write *operation)
+{
+    struct context *context = topics->context;
+    struct operations_queue *unsynced = &topics->operations->unsynced;
+    if (operation->result.code == ERROR_OK && operation->batch == 0)
+        operation->batch = disk_sync_request(context, MESH_FILE_TOPICS);
+    bool is_synced = disk_sync_is_done(context, MESH_FILE_TOPICS, operation->batch);
+    /* A success does not overtake earlier ones, which may be for the same path. */
+    if (operation->result.code != ERROR_OK || (is_synced && unsynced->first == OPERATION_NONE)) {
+        send_result(topics, operation);
+        return;
+    }
+    pending_writes_activate(topics, operation);
+    operation->state = OPERATION_AWAITS_DISK;
+    queue_append(topics, operation, unsynced);
+    set_timeout(topics, operation, SET_REPLY_MS * MS_NS);
+}
+
+void pending_writes_finish_synced(struct topics *topics)
+{
+    const struct operations_queue *unsynced = &topics->operations->unsynced;
+    while (unsynced->first != OPERATION_NONE) {
+        struct pending_write *operation = pending_writes_at(topics, unsynced->first);
+        if (!disk_sync_is_done(topics->context, MESH_FILE_TOPICS, operation->batch))
+            return;
+        send_result(topics, operation);
+    }
+}
+
 static bool store_forwarded(struct topics *topics, struct pending_write *operation,
                             struct span forwarded)
 {
@@ -355,6 +386,7 @@ void pending_writes_await_log(struct topics *topics, struct pending_write *opera
 
 void pending_writes_await_peer(struct topics *topics, struct pending_write *operation)
 {
+    operation->batch = disk_sync_request(topics->context, MESH_FILE_TOPICS); /* in parallel */
     operation->state = OPERATION_AWAITS_PEER;
     queue_append(topics, operation, &topics->own.waiting);
     set_timeout(topics, operation, SET_REPLY_MS * MS_NS);

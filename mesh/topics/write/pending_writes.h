@@ -32,6 +32,7 @@ enum operation_state {
     OPERATION_AWAITS_LOG,
     OPERATION_AWAITS_OTHERS,
     OPERATION_AWAITS_PEER,
+    OPERATION_AWAITS_DISK,
 };
 
 struct pending_write {
@@ -44,6 +45,7 @@ struct pending_write {
     uint64_t correlation; /* of the message that it answers */
     uint64_t target;      /* the node that it was forwarded to */
     uint64_t position;    /* position in the target's log that includes the write */
+    uint64_t batch;       /* of disk_sync.h, which includes the write; 0: none is requested */
     uint64_t term;        /* REMOVE: a topic with a higher term was created since */
     uint64_t ends_ns;     /* AWAITS_OTHERS: ends then with OUTCOME_UNKNOWN */
     uint64_t reach_by_ns; /* PARKED: the target must be reached by then; 0: it is reached */
@@ -92,7 +94,11 @@ uint64_t pending_writes_until_ms(const struct topics *topics, uint64_t until_ms)
 /* Assigns a correlation above all earlier ones, since peers drop lower ones as duplicates. */
 uint64_t pending_writes_renumber(struct topics *topics, struct pending_write *operation);
 
-/* Free the operation. pending_writes_finish first sends its result to the session. */
+/* Finishes the operations whose batch is on disk. */
+void pending_writes_finish_synced(struct topics *topics);
+
+/* Free the operation. pending_writes_finish first sends its result to the session. With
+ * `topics.fsync: always`, it defers both until a successful write is on this node's disk. */
 void pending_writes_release(struct topics *topics, struct pending_write *operation);
 void pending_writes_finish(struct topics *topics, struct pending_write *operation);
 

@@ -36,6 +36,11 @@ static const char *const too_many_wait =
 static const char *const stalled =
     "the update waited for 5 s: this node was stalled, or subscribers or other nodes were too "
     "slow; nothing was done; try again";
+static const char *const disk_fails =
+    "topics.fsync is always, and this node or the topic's sequencer cannot write topics.file; "
+    "nothing was done";
+static const char *const is_unsynced =
+    "the write was executed, but this node could not sync topics.file in time; it may be lost";
 static const char *const is_unknown =
     "the topic's sequencer did not respond or was lost; the update may have been applied";
 
@@ -134,7 +139,10 @@ static void route_set(struct topics *topics, struct session *session, const stru
                     too_few_members);
     } else if (target == 0) {
         reply_error(topics, session, message->correlation, ERROR_CLUSTER_REPARTITION, no_sequencer);
-    } else if (can_execute && !write_acks_is_needed(topics)) {
+    } else if (disk_sync_is_failing(topics->context)) {
+        reply_error(topics, session, message->correlation, ERROR_CLUSTER_REPARTITION, disk_fails);
+    } else if (can_execute && !write_acks_is_needed(topics) &&
+               !topics->context->config->syncs_always) {
         sequencer_set(topics, set, message->body, &result);
         if (result.code == ERROR_OK)
             count(topics->context, COUNTER_writes_unreplicated);
@@ -333,7 +341,10 @@ static void reply_to_node(struct topics *topics, uint64_t instance, uint64_t cor
     result->position = log_head(&topics->log);
     log_push_to(&topics->log, instance); /* the sender replies only once it has that position */
     /* If it can't be sent, the sender's own deadline ends the operation. */
-    (void)links_send(topics->context->links, instance, &outgoing);
+    if (result->code == ERROR_OK)
+        disk_sync_send(topics->context, instance, &outgoing);
+    else
+        (void)links_send(topics->context->links, instance, &outgoing);
 }
 
 static void refuse_node(struct topics *topics, uint64_t instance, uint64_t correlation,
@@ -352,6 +363,8 @@ static const char *refusal_reason(struct topics *topics, uint64_t sender, struct
         return pending_waited_too_long;
     if (!sequencer_map_has_min_members(topics))
         return too_few_members;
+    if (disk_sync_is_failing(topics->context))
+        return disk_fails;
     return eras_is_superseded(topics, sender, path, era) ? pending_was_superseded : NULL;
 }
 
@@ -724,6 +737,8 @@ void writes_on_timer(struct deadline *due)
         expire_parked(topics, operation);
     else if (operation->state == OPERATION_AWAITS_PEER)
         pending_writes_finish_unconfirmed(topics, operation);
+    else if (operation->state == OPERATION_AWAITS_DISK)
+        finish_code(topics, operation, ERROR_OUTCOME_UNKNOWN, is_unsynced);
     else
         fail_unknown(topics, operation);
 }

@@ -216,12 +216,16 @@ static void isolate(struct fleet *fleet, uint32_t node)
 static void black_out(struct fleet *fleet, uint32_t node)
 {
     struct world *world = fleet->world;
-    bool is_clean = fleet_chance(fleet, 50);
+    bool is_clean = fleet_chance(fleet, 50) && !world->syncs_always;
     if (world->disk_topics == NULL) {
         crash(fleet, node);
         return;
     }
-    if (!is_clean) {
+    if (world->syncs_always) {
+        disk_topics_slow_down(world);
+        rush(fleet);
+        run(fleet, fleet_draw(fleet, 300));
+    } else if (!is_clean) {
         settle_period(fleet, false);
         run(fleet, SAVED_MS);
     }
@@ -266,6 +270,9 @@ static void play_round(struct fleet *fleet)
     uint32_t choice = fleet_draw(fleet, sizeof failures / sizeof failures[0]);
     if (count_running(world) < 2)
         choice = 0;
+    if (world->syncs_always && world->disk_topics != NULL && fleet_chance(fleet, 60))
+        for (choice = 0; failures[choice].inject != black_out;)
+            choice++;
     for (uint32_t i = 0; i < fleet->count; i++)
         fleet->devices[i].is_asleep &= fleet_chance(fleet, 50);
     fleet->is_busy = true;

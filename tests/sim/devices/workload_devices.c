@@ -60,7 +60,8 @@ static void *create(struct world *world, const struct faults *faults, struct sim
     habits_draw(fleet);
     check_control_init(fleet);
     world->front_ends = front_ends_new(world->nodes_count);
-    if (world->subject == SUBJECT_MQTT && fleet_chance(fleet, FILES_PERCENT))
+    if (world->subject == SUBJECT_MQTT &&
+        (fleet_chance(fleet, FILES_PERCENT) || world->syncs_always))
         world->disk_topics = disk_topics_new(world->nodes_count);
     sim_clients_watch(clients, (struct sim_clients_watcher){.state = fleet, .on_heard = on_heard});
     world_watch(world, (struct world_watcher){.state = fleet,

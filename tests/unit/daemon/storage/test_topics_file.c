@@ -60,6 +60,18 @@ static size_t encode_topics(uint8_t *block, unsigned topics)
     return MESH_PERSIST_BYTES_MAX - writer.left;
 }
 
+bool mesh_persist_is_awaited(const struct mesh *mesh, enum mesh_file which)
+{
+    (void)mesh, (void)which;
+    return false;
+}
+
+uint64_t mesh_persist_seal(struct mesh *mesh, enum mesh_file which)
+{
+    (void)mesh, (void)which;
+    return 0;
+}
+
 size_t mesh_persist_session_changes(struct mesh *mesh, uint8_t *block)
 {
     return mesh_persist_changes(mesh, block);
