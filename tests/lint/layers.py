@@ -31,7 +31,7 @@ MESH_ROOMS = {
     "shared_config": {"base", "queue", "node", "filter", "sessions", "membership"},
 }
 for service, used in {"requests": set(), "commands": {"requests", "failover", "durable", "emit"},
-                      "events": set(), "presence": set(), "auth": {"requests"},
+                      "events": set(), "presence": set(), "auth": {"requests", "durable"},
                       "failover": {"emit"}, "grants": set(), "emit": set(),
                       "durable": {"emit"}}.items():
     MESH_ROOMS[service] = MESH_ROOMS["service_base"] | {"service_base"} | used
