@@ -58,6 +58,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_LOGIN_REFUSED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_CLAIMS_DROPPED                                                                     \
     .texts = {"principal", "claim"}, .values = {"count"}, .is_rate_limited = true
+#define NOTICES_SESSIONS_FULL                                                                      \
+    .texts = {"principal", "address"}, .values = {"limit", "offline"}, .is_rate_limited = true
 #define NOTICES_PASSWORD_UNCHECKED .texts = {"why"}
 #define NOTICES_BAD_VALUE .texts = {"path", "why"}
 #define NOTICES_BAD_FRAME .texts = {"address"}

@@ -240,7 +240,7 @@ static int open_all(struct loop *loop, struct ports *ports, const struct access_
     dealers_init(&loop->dealers, context, &loop->poller, &loop->logger, ports->listen.host);
     port_probe_init(&loop->port_probe, &loop->poller, ports->listen.host);
     if (!resolver_open(&loop->resolver, &loop->poller, &loop->logger, loop->config->seed) ||
-        !password_hasher_open(&loop->hasher, &loop->poller) ||
+        !password_hasher_open(&loop->hasher, &loop->poller, loop->config->mesh.auth_threads) ||
         !jwt_verifier_open(&loop->jwt, &loop->poller, &loop->logger) ||
         !shared_reload_open(&loop->shared, loop->config, &loop->poller) ||
         !topics_file_start(&loop->topics_file, &loop->poller) ||

@@ -48,6 +48,8 @@
     X(renewals_asked, "Requests sent to clients to refresh their login.")                          \
     X(sessions_unrecovered,                                                                        \
       "Resumed sessions whose unacknowledged messages could not be recovered.")                    \
+    X(sessions_max, "The limit sessions.max.")                                                     \
+    X(sessions_refused_full, "New sessions refused by sessions.max.")                              \
     X(sessions_refused_address, "Clients refused by sessions.per_address.")                        \
     X(sessions_refused_rate, "Clients refused by sessions.connects_per_address.")                  \
     X(sessions_over_limit, "Sessions that exceeded their rate limit.")                             \
@@ -68,6 +70,7 @@
     X(sessions_unreplicated,                                                                       \
       "Durable sessions, and sessions with a will, that have no replica or await adoption.")       \
     X(wills_emitted, "Wills that this node emitted.")                                              \
+    X(wills_postponed, "Wills that were postponed because their client awaited authentication.")   \
     X(wills_denied, "Wills that were due but not permitted or not valid.")                         \
     X(addresses_announced, "Address lists sent to connected clients because a member joined.")     \
     X(drain_cut, "Requests aborted because drain.limit expired.")                                  \
@@ -90,7 +93,9 @@
     X(authenticators_lost, "Logins whose authentication handler was lost before it answered.")     \
     X(authentication_answers_late,                                                                 \
       "Authentication results that arrived when no login was waiting.")                            \
+    X(logins_pending, "Logins that await a password check, a token check or a handler.")           \
     X(passwords_checked, "Passwords submitted for verification.")                                  \
+    X(passwords_hashed, "Passwords that were hashed because the cache did not have them.")         \
     X(tokens_checked, "JWTs submitted for verification.")                                          \
     X(tokens_deferred, "JWT logins answered with NOT_READY because their key was unavailable.")    \
     X(jwks_fetches, "Attempts to fetch `jwt.jwks_url`.")                                           \

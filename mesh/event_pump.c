@@ -3,6 +3,7 @@
 
 #include "mesh/report.h"
 #include "mesh/requests/missing_topics.h"
+#include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
@@ -98,6 +99,8 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
 
 static void open_session(struct mesh *mesh, struct session *session)
 {
+    if (!session_capacity_admit(mesh->sessions, session))
+        return;
     enum error error = directory_session_opened(mesh->directory, session->id);
     if (error == ERROR_OK) {
         session_lifecycle_welcome(mesh->sessions, session);

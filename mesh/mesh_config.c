@@ -70,6 +70,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .inbox_memory_max = UINT64_C(1024) * 1024 * 1024,
         .requests_in_flight_max = 65536,
         .sync_grace_ms = 250,
+        .auth_threads = 1,
         .work_budget = 60000,   /* 6 ms: a probe waits for no more, and a pull costs a hundredth */
         .auth_grace_ms = 25000, /* a slow login service does not end all sessions */
         .trusts_anonymous = true,

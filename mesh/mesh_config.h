@@ -98,6 +98,8 @@ struct mesh_config {
      * accepts it, and must then input MESH_RECONFIGURED. */
     const char *auth_chain;        /* steps of mesh/sessions/auth_chain.h: a,b */
     uint32_t auth_step_timeout_ms; /* timeout of an authentication handler */
+    uint32_t auth_threads;         /* that hash passwords */
+    bool caches_passwords;         /* the daemon supports mesh_output.is_lookup */
     bool auth_timeout_abstains;    /* a timeout abstains; else it denies */
     bool auth_missing_denies;      /* a step without a registered handler denies; else abstains */
     bool trusts_anonymous;         /* properties offered by anonymous clients are accepted */

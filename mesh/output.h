@@ -22,8 +22,8 @@ enum mesh_output_type {
     MESH_DISCONNECT, /* channel, connection: flush and close it; it is hostile, stale or finished */
     MESH_RESOLVE_SEED,   /* seed: resolve its name; answered by MESH_SEED_RESOLVED */
     MESH_CHECK_PASSWORD, /* number, principal, credentials: verify them; answered once by
-                            MESH_PASSWORD_CHECKED. At most MESH_PASSWORDS_AT_ONCE are pending. The
-                            spans must be copied at once */
+                            MESH_PASSWORD_CHECKED. At most MESH_PASSWORDS_AT_ONCE per thread are
+                            pending, besides lookups. The spans must be copied at once */
     MESH_CHECK_TOKEN,    /* the same for a token; answered by MESH_TOKEN_CHECKED. At most
                             MESH_TOKENS_AT_ONCE are pending */
     MESH_LOGIN_FAILED,   /* connection: its client failed to log in */
@@ -59,6 +59,8 @@ enum mesh_password {
     MESH_PASSWORD_UNCHECKED, /* not checked, for lack of memory */
     MESH_PASSWORD_EXPIRED,   /* an expired, otherwise valid token */
     MESH_PASSWORD_NOT_READY, /* a token whose signing keys are not available now */
+    MESH_PASSWORD_CACHED,    /* answers a lookup: as MESH_PASSWORD_VALID */
+    MESH_PASSWORD_UNCACHED,  /* answers a lookup: it needs a full check */
 };
 
 /* Why a login was denied, for the log: X(NAME, text). */
@@ -206,6 +208,11 @@ enum mesh_denial {
     /* texts: principal, address, why */                                                           \
     X(LOGIN_REFUSED, info, "login-refused", "principal address why",                               \
       "A login was refused at the limit that `why` names. At most 20 lines per minute.", "")       \
+    /* texts: principal, address; values: limit, offline */                                        \
+    X(SESSIONS_FULL, warn, "sessions-full", "principal address limit offline",                     \
+      "A new session was refused at `sessions.max`. `offline` sessions have no connection. At "    \
+      "most 20 lines per minute.",                                                                 \
+      "close unused sessions with weftctl session close, add nodes, or raise sessions.max")        \
     /* texts: principal, claim; values: count */                                                   \
     X(CLAIMS_DROPPED, warn, "claims-dropped", "principal claim count",                             \
       "A login had claim values that cannot match a path segment. `claim` names the first. At "    \
@@ -334,6 +341,7 @@ struct mesh_output {
     /* `principal` has just pushed one of the documents. The daemon drops a pushed set that it
      * cannot apply, but persists any other set regardless. */
     bool is_push;
+    bool is_lookup; /* MESH_CHECK_PASSWORD consults only the cache, and is answered at once */
     struct mesh_notice notice;
 };
 

@@ -85,6 +85,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     failover->emitter = services->emitter;
     if (services->emitter != NULL)
         commands->durable = services->durable = durable_new(&services->env, services->emitter);
+    returning_clients_init(&auth->returning, &services->env, services->durable);
     if (services->durable == NULL || requests->local_handlers == NULL ||
         requests->route_cache == NULL || services->env.filters == NULL || commands->dedup == NULL ||
         requests->table == NULL || auth->logins == NULL || auth->pending == NULL ||
@@ -110,6 +111,7 @@ void services_destroy(struct services **services)
     pending_logins_destroy(&self->auth.logins);
     auth_requests_destroy(&self->auth.pending);
     lost_handlers_clear(&self->auth.lost);
+    returning_clients_clear(&self->auth.returning);
     missing_topics_destroy(&self->requests.missing);
     handler_health_clear(&self->requests.health);
     room_members_destroy(&self->presence.members);

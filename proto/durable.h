@@ -56,6 +56,8 @@ enum durable_op_type {
     DURABLE_FENCE = 12, /* does nothing; its acknowledgment covers earlier messages on the link */
     DURABLE_OVERRIDDEN = 13, /* the sender's copy has ended with this `record`, which has
                                 overrides that another copy may lack; `version` counts its relays */
+    /* A client that claims to be that of the session `id` tried to log in `age_ms` ago. */
+    DURABLE_POSTPONE = 30,
 };
 
 /* Why a STATE transfers the session to its receiver. */

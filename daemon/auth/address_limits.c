@@ -6,8 +6,7 @@
 #include "daemon/base/clock.h"
 #include "proto/hash.h"
 
-/* Hashes an address with FNV-1a; never 0. IPv6 counts by /64, which one customer usually owns. */
-static uint64_t hash_address(const union socket_address *address)
+uint64_t address_limits_key(const union socket_address *address)
 {
     uint8_t host[8] = {0};
     size_t bytes = sizeof(host);
@@ -32,7 +31,7 @@ struct address_usage *address_limits_find(struct address_limits *address_limits,
 {
     if (is_loopback(address))
         return NULL;
-    uint64_t key = hash_address(address);
+    uint64_t key = address_limits_key(address);
     struct address_usage *source =
         &address_limits->table[(key >> 1 ^ key >> 40) % ADDRESS_LIMITS_SLOTS];
     bool is_over = now_ns >= source->window_end_ns;

@@ -37,6 +37,9 @@ struct address_limits {
     uint32_t clients_max, connects_per_s, failures_per_min; /* of one address; 0: not limited */
 };
 
+/* Hashes an address with FNV-1a; never 0. IPv6 counts by /64, which one customer usually owns. */
+uint64_t address_limits_key(const union socket_address *address);
+
 /* Returns the entry of that address; NULL for loopback, which is not limited. The entry stays valid
  * while its `silent` or `clients` is more than 0. */
 struct address_usage *address_limits_find(struct address_limits *address_limits,

@@ -13,7 +13,7 @@ struct password_job {
     uint64_t number; /* the core's */
     char hash[USERS_HASH_BYTES_MAX];
     char roles[HASHER_ROLES_BYTES];
-    uint64_t fingerprint;
+    struct password_digest digest;
     bool has_user; /* if not, the hash is the decoy, and the result does not count */
     bool is_correct;
     bool is_unchecked; /* there was no memory */
@@ -47,50 +47,95 @@ static void verify_password(void *job_in)
     sodium_memzero(job->credentials, sizeof(job->credentials));
 }
 
-bool password_hasher_open(struct password_hasher *hasher, struct poller *poller)
+bool password_hasher_open(struct password_hasher *hasher, struct poller *poller, uint32_t threads)
 {
-    hasher->worker = (struct worker){
-        .work = verify_password,
-        .bytes = sizeof(struct password_job),
-        .count = MESH_PASSWORDS_AT_ONCE,
-        .is_nice = true,
-    };
-    return worker_open(&hasher->worker, poller, POLLER_HASHER);
+    *hasher = (struct password_hasher){.workers = calloc(threads, sizeof(struct worker)),
+                                       .cache = password_cache_new()};
+    if (hasher->workers == NULL || hasher->cache == NULL)
+        return false;
+    while (hasher->threads < threads) {
+        struct worker *worker = &hasher->workers[hasher->threads++];
+        *worker = (struct worker){
+            .work = verify_password,
+            .bytes = sizeof(struct password_job),
+            .count = MESH_PASSWORDS_AT_ONCE,
+            .is_nice = true,
+        };
+        if (!worker_open(worker, poller, POLLER_HASHER))
+            return false;
+    }
+    return true;
 }
 
 void password_hasher_clear(struct password_hasher *hasher)
 {
-    worker_clear(&hasher->worker);
-    sodium_free(hasher->worker.jobs);
-    hasher->worker.jobs = NULL;
+    for (uint32_t i = 0; i < hasher->threads; i++) {
+        worker_clear(&hasher->workers[i]);
+        sodium_free(hasher->workers[i].jobs);
+    }
+    free(hasher->workers);
+    password_cache_destroy(&hasher->cache);
+    *hasher = (struct password_hasher){0};
 }
 
-static void fill_job(struct password_job *job, const struct users *users,
-                     const struct shared_acl *shared, const struct mesh_output *output)
+static unsigned count_jobs(const struct worker *worker)
 {
-    struct users_login login;
+    unsigned jobs = 0;
+    for (uint32_t i = 0; i < worker->count; i++)
+        jobs += worker->is_in_progress[i];
+    return jobs;
+}
+
+static struct worker *choose_worker(struct password_hasher *hasher)
+{
+    struct worker *best = &hasher->workers[0];
+    for (uint32_t i = 1; i < hasher->threads; i++) {
+        if (count_jobs(&hasher->workers[i]) < count_jobs(best))
+            best = &hasher->workers[i];
+    }
+    return best;
+}
+
+/* Returns false if the job could not be submitted. */
+static bool submit_job(struct worker *worker, const struct users_login *login, bool has_user,
+                       const struct password_digest *digest, const struct mesh_output *output)
+{
+    struct password_job *job = worker_idle_job(worker);
+    if (job == NULL)
+        return false;
     job->number = output->number;
-    job->has_user = users_login(users, shared, output->principal, &login);
+    job->has_user = has_user;
     job->is_correct = false;
-    job->fingerprint = users_fingerprint(output->principal, span_text(login.hash));
-    snprintf(job->hash, sizeof(job->hash), "%s", login.hash);
-    snprintf(job->roles, sizeof(job->roles), "%s", login.roles);
+    job->digest = *digest;
+    snprintf(job->hash, sizeof(job->hash), "%s", login->hash);
+    snprintf(job->roles, sizeof(job->roles), "%s", login->roles);
     job->credentials_bytes = output->credentials.bytes;
     if (output->credentials.bytes > 0)
         memcpy(job->credentials, output->credentials.data, output->credentials.bytes);
+    return worker_submit(worker, job);
 }
 
 void password_hasher_submit(struct password_hasher *hasher, struct core_input *core,
                             struct input_batch *batch, const struct users *users,
                             const struct shared_acl *shared, const struct mesh_output *output)
 {
-    struct password_job *job = worker_idle_job(&hasher->worker);
-    if (job != NULL)
-        fill_job(job, users, shared, output);
-    if (job != NULL && worker_submit(&hasher->worker, job))
+    struct users_login login;
+    bool has_user = users_login(users, shared, output->principal, &login);
+    const struct password_digest digest =
+        password_cache_digest(hasher->cache, output->principal, login.hash, output->credentials);
+    enum mesh_password result = MESH_PASSWORD_UNCHECKED;
+    if (output->is_lookup) {
+        bool is_cached = has_user && password_cache_lookup(hasher->cache, &digest);
+        result = is_cached ? MESH_PASSWORD_CACHED : MESH_PASSWORD_UNCACHED;
+    } else if (has_user && password_cache_verify(hasher->cache, &digest)) {
+        result = MESH_PASSWORD_VALID;
+    } else if (submit_job(choose_worker(hasher), &login, has_user, &digest, output)) {
+        core_input_count(core, COUNTER_passwords_hashed, 1);
         password_hasher_on_complete(hasher, core, batch);
-    else
-        core_input_password(core, output->number, MESH_PASSWORD_UNCHECKED, (struct span){0}, 0);
+        return;
+    }
+    /* The core copies the roles during this call. */
+    core_input_password(core, output->number, result, span_text(login.roles), digest.user);
 }
 
 static void report_result(const struct password_job *job, bool is_done, struct core_input *core,
@@ -103,7 +148,7 @@ static void report_result(const struct password_job *job, bool is_done, struct c
     if (!is_done || job->is_unchecked ||
         roles.bytes != strlen(job->roles)) /* out of space: never log in with fewer roles */
         password = MESH_PASSWORD_UNCHECKED;
-    core_input_password(core, job->number, password, roles, job->fingerprint);
+    core_input_password(core, job->number, password, roles, job->digest.user);
 }
 
 void password_hasher_on_complete(struct password_hasher *hasher, struct core_input *core,
@@ -111,6 +156,11 @@ void password_hasher_on_complete(struct password_hasher *hasher, struct core_inp
 {
     bool is_done = false;
     const struct password_job *job;
-    while ((job = worker_next_done(&hasher->worker, &is_done)) != NULL)
-        report_result(job, is_done, core, batch);
+    for (uint32_t i = 0; i < hasher->threads; i++) {
+        while ((job = worker_next_done(&hasher->workers[i], &is_done)) != NULL) {
+            if (is_done && job->is_correct)
+                password_cache_add(hasher->cache, &job->digest);
+            report_result(job, is_done, core, batch);
+        }
+    }
 }

@@ -1,6 +1,6 @@
-/* password_hasher.h - verifies Argon2id passwords on a low-priority worker thread.
- * The core queues logins and submits at most MESH_PASSWORDS_AT_ONCE, so a client that leaves the
- * queue costs nothing.
+/* password_hasher.h - verifies Argon2id passwords on low-priority worker threads.
+ * The core queues logins and submits at most MESH_PASSWORDS_AT_ONCE per thread, so a client that
+ * leaves the queue costs nothing. If it leaves during its check, the cache serves its next attempt.
  * Memory: that many jobs, locked and excluded from core dumps. Passwords are wiped after the
  * check. */
 #ifndef WEFT_DAEMON_AUTH_PASSWORD_HASHER_H
@@ -8,19 +8,22 @@
 
 #include <stdbool.h>
 
+#include "daemon/auth/password_cache.h"
 #include "daemon/auth/users.h"
 #include "daemon/base/core_input.h"
 #include "daemon/base/worker.h"
 #include "mesh/shared_config/shared_acl.h"
 
 struct password_hasher {
-    struct worker worker;
+    struct worker *workers;
+    uint32_t threads;
+    struct password_cache *cache;
 };
 
-/* Starts the thread: see worker_open. */
-bool password_hasher_open(struct password_hasher *hasher, struct poller *poller);
+/* Starts the threads: see worker_open. */
+bool password_hasher_open(struct password_hasher *hasher, struct poller *poller, uint32_t threads);
 
-/* Ends the thread after its current check. */
+/* Ends the threads after their current checks. */
 void password_hasher_clear(struct password_hasher *hasher);
 
 /* Executes MESH_CHECK_PASSWORD. MESH_PASSWORD_CHECKED follows, immediately or later; its result is

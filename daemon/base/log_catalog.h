@@ -142,6 +142,9 @@
       "The sessions file beside `topics.file` was read at startup.", "")                           \
     X(info, "topics-read", "file bytes took_ms",                                                   \
       "`topics.file` was read at startup.", "")                                                    \
+    X(warn, "connections-evicted", "connections address why",                                      \
+      "The web or MQTT port closed connections at a limit that all clients share. `address` and "  \
+      "`why` are those of the last one. At most once per minute.", "")                             \
     X(warn, "turned-away", "connections descriptors",                                              \
       "New connections were closed on arrival. `descriptors` is the process's limit. At most "     \
       "once per minute.",                                                                          \

@@ -215,6 +215,8 @@ enum config_type config_key_type(enum config_key key)
 /* Returns whether the key is one of those for access. */
 static bool config_is_access(enum config_key key)
 {
+    if (key == CONFIG_AUTH_THREADS)
+        return false;
     return key == CONFIG_PERMISSIONS || strncmp(rows[key].name, "auth.", 5) == 0 ||
            strncmp(rows[key].name, "jwt.", 4) == 0;
 }
@@ -584,6 +586,7 @@ void config_apply_reloadable(struct config *config)
     if (config->origins[CONFIG_TRUST_ANONYMOUS] == CONFIG_DEFAULT)
         mesh->trusts_anonymous = !config_has_auth(config);
     mesh->auth_chain = config->auth_chain;
+    mesh->caches_passwords = true;
     mesh->auth_timeout_abstains = strcmp(config->on_timeout, "abstain") == 0;
     mesh->auth_missing_denies = strcmp(config->on_missing, "deny") == 0;
     mesh->anonymous_roles = config->anonymous_roles;

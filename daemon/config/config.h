@@ -156,8 +156,11 @@ enum config_type {
       "`expect` members are alive.")                                                               \
     X(MIN_MEMBERS, "writes.min_members", NUMBER, mesh.min_members, 1, 10000,                       \
       "A node that sees fewer members, including itself, refuses topic writes and is not ready.")  \
+    X(AUTH_THREADS, "auth.threads", NUMBER, mesh.auth_threads, 1, 32,                              \
+      "Threads that verify passwords. Each uses the memory cost of a hash, by default 64 MiB.")    \
     X(SESSIONS_MAX, "sessions.max", NUMBER, mesh.sessions_max, 1, 1000000,                         \
-      "Maximum sessions on this node. Further ones are refused with `LIMIT_REACHED`.")             \
+      "Maximum sessions on this node, including offline ones. New ones are then refused with "     \
+      "`LIMIT_REACHED`; clients can still resume, and operators can log in.")                      \
     X(PER_ADDRESS, "sessions.per_address", NUMBER, sessions_per_address, 0, 1000000,               \
       "Maximum clients per address (IPv6: per /64), except loopback. Further ones receive "        \
       "`LIMIT_REACHED`. 0 disables the limit.")                                                    \

@@ -321,6 +321,7 @@ void gateway_log(struct gateway *gateway, const struct config *config, struct lo
         return;
     gateway_log_open(gateway, config, logger, wall_ms);
     gateway_log_refused(gateway, logger, now_ns, wall_ms);
+    overload_log_write(&gateway->counters.overload, logger, now_ns, wall_ms);
     mqtt_shared_log(&gateway->mqtt, logger, now_ns, wall_ms);
     for (unsigned i = 0; i < CERTIFICATE_USES; i++)
         gateway_watch_certificate(gateway, &gateway->certificates[i], config, logger, now_ns,

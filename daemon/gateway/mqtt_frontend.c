@@ -22,6 +22,9 @@ enum {
 
 #define TICK_NS (250 * CLOCK_MS_NS)
 #define CONNECT_NS (15 * CLOCK_S_NS) /* microcontrollers need seconds for a TLS handshake */
+/* A login that takes longer is abandoned when its client closes. A quicker one completes, because
+ * scripts shut down their sending side and then read CONNACK. */
+#define SLOW_LOGIN_NS (250 * CLOCK_MS_NS)
 
 struct mqtt_client {
     struct core_link link; /* must be first; it opens with the first frame */
@@ -29,7 +32,7 @@ struct mqtt_client {
     struct mqtt_thread *thread;
     uint64_t input_ns; /* when the client last sent something, or reading resumed */
     uint32_t unread_bytes;
-    bool is_websocket, is_paused, is_counted, is_congested, is_watching;
+    bool is_websocket, is_paused, is_counted, is_congested, is_watching, is_login_slow;
     struct list *slot; /* NULL: it has no keepalive */
     struct list_node in_slot, in_congested, in_watchers;
 };
@@ -134,7 +137,7 @@ static bool send_to_core(struct mqtt_client *client, struct bytebuf *output)
     if (client->link.io == NULL) { /* this is its HELLO */
         sodium_memzero(output->data, output->bytes);
         connection_settle(connection_of(client));
-        stream_set_timeout(client->link.stream, 0);
+        stream_set_timeout(client->link.stream, SLOW_LOGIN_NS);
         core_link_open(&client->link, client->thread->io, on_core_output);
     }
     output->bytes = 0;
@@ -168,8 +171,10 @@ static bool send_to_client(struct mqtt_client *client, struct bytebuf *output)
 
 static void update_reading(struct mqtt_client *client)
 {
-    bool must_pause = !mqtt_session_wants_input(client->session) || client->is_congested ||
-                      client->unread_bytes > UNREAD_BYTES_MAX;
+    bool wants_input = mqtt_session_wants_input(client->session) ||
+                       (client->is_login_slow && mqtt_session_is_only_waiting(client->session));
+    bool must_pause =
+        !wants_input || client->is_congested || client->unread_bytes > UNREAD_BYTES_MAX;
     if (must_pause == client->is_paused)
         return;
     client->is_paused = must_pause;
@@ -197,6 +202,8 @@ static bool finish_call(struct mqtt_client *client)
     update_reading(client);
     if (!client->is_counted && session->state == MQTT_OPEN) {
         client->is_counted = true;
+        client->input_ns = clock_now_ns(); /* the keepalive starts with CONNACK */
+        stream_set_timeout(client->link.stream, 0);
         atomic_fetch_add(&thread->shared->clients, 1);
         if (session->keepalive_s > 0)
             schedule_client(client);
@@ -281,6 +288,17 @@ static void on_writable(struct client_connection *connection)
     client->unread_bytes = 0;
     update_reading(client);
     on_core_output(&client->link);
+}
+
+static void on_timeout(struct client_connection *connection)
+{
+    struct mqtt_client *client = connection->application_state;
+    if (client == NULL || client->link.io == NULL) { /* CONNECT has not arrived */
+        connection_evict(connection);
+        return;
+    }
+    client->is_login_slow = true;
+    update_reading(client);
 }
 
 /* ---- opening and closing ---- */
@@ -390,7 +408,7 @@ const struct frontend mqtt_frontend = {
     .open = on_accepted,
     .receive = on_stream_input,
     .writable = on_writable,
-    .timeout = connection_evict,
+    .timeout = on_timeout,
     .moved = on_moved,
     .close = on_close,
 };
@@ -399,7 +417,7 @@ const struct frontend mqtt_frontend_websocket = {
     .open = on_handshake,
     .receive = on_input,
     .writable = on_writable,
-    .timeout = connection_evict,
+    .timeout = on_timeout,
     .moved = on_moved,
     .close = on_close,
 };

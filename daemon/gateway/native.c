@@ -85,7 +85,8 @@ static size_t on_message_part(struct client_connection *connection, uint8_t *dat
     }
     while ((victim = reassembly_find_victim(&native->messages)) != NULL) {
         free(reassembly_take(&native->messages, victim));
-        connection_evict(connection_of(&CONTAINER_OF(victim, struct native_client, message)->link));
+        connection_shed(connection_of(&CONTAINER_OF(victim, struct native_client, message)->link),
+                        "incomplete WebSocket messages exceed 256 MiB, and this was the largest");
     }
     return bytes;
 }
@@ -177,13 +178,13 @@ static void on_handshake(struct client_connection *connection, struct http_reque
     struct io_context *io = connection_io(connection);
     if (!native_admit_websocket(connection, request))
         return;
-    const union socket_address address = http_access_client_address(connection, request);
+    connection->peer = http_access_client_address(connection, request);
     struct span cookie = http_access_cookie(connection, request);
     struct native_client *client = calloc(1, sizeof(*client));
     if (cookie.bytes > PASSWORD_BYTES_MAX) /* browsers do not store longer ones */
         cookie = (struct span){0};
     if (client == NULL ||
-        !core_link_init(&client->link, MESH_TRANSPORT_WEBSOCKET, &address, cookie)) {
+        !core_link_init(&client->link, MESH_TRANSPORT_WEBSOCKET, &connection->peer, cookie)) {
         free(client);
         connection_evict(connection);
         return;

@@ -73,6 +73,8 @@ enum { METRICS_FAMILIES = sizeof(metrics_families) / sizeof(metrics_families[0])
 
 /* The counters that are gauges, with their names as metrics. */
 static const char *const metrics_gauge_names[COUNTERS] = {
+    [COUNTER_sessions_max] = "sessions_limit",
+    [COUNTER_logins_pending] = "logins_pending",
     [COUNTER_mqtt_clients] = "mqtt_clients",
     [COUNTER_topic_bytes] = "topic_bytes",
     [COUNTER_topic_bytes_max] = "topic_limit_bytes",

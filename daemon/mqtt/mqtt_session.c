@@ -18,7 +18,8 @@ enum {
     BARRIER_BYTES = 64 * 1024,
     WINDOW_BYTES = 4 * BARRIER_BYTES,
     PENDING_FILTERS_MAX = 1024,
-    GRANT_MESSAGES = 2048, /* of 1 MiB each, they use half of the byte credit */
+    WAITING_BYTES_MAX = 256, /* of the pings and the DISCONNECT of a client that awaits CONNACK */
+    GRANT_MESSAGES = 2048,   /* of 1 MiB each, they use half of the byte credit */
 };
 
 struct mqtt_session *mqtt_session_new(struct mqtt_context *context, struct session_id random)
@@ -71,6 +72,21 @@ bool mqtt_session_wants_input(const struct mqtt_session *session)
     return session->replies.end - session->replies.first <= session->settings.receive_max &&
            session->pending_filters <= PENDING_FILTERS_MAX &&
            session->sent_bytes - session->processed_bytes <= WINDOW_BYTES;
+}
+
+bool mqtt_session_is_only_waiting(const struct mqtt_session *session)
+{
+    struct span rest = span_of(session->input.data, session->input.bytes);
+    if (session->state != MQTT_CONNECTING || rest.bytes > WAITING_BYTES_MAX)
+        return false;
+    while (rest.bytes > 0) {
+        struct mqtt_packet packet;
+        if (mqtt_packet_next(rest, &packet) != MQTT_FRAMING_COMPLETE ||
+            (packet.type != MQTT_PINGREQ && packet.type != MQTT_DISCONNECT))
+            return false;
+        rest = span_of(rest.data + packet.bytes, rest.bytes - packet.bytes);
+    }
+    return true;
 }
 
 /* Completes the outputs of a call. If either has a gap for lack of memory, both are dropped, which

@@ -32,6 +32,10 @@ void mqtt_session_from_core(struct mqtt_session *session, struct span frame, uin
  * the core, and the keepalive timer must not expire. */
 bool mqtt_session_wants_input(const struct mqtt_session *session);
 
+/* Returns whether the session awaits CONNACK, and its client has sent nothing since CONNECT that
+ * would have to take effect if the connection ended now. */
+bool mqtt_session_is_only_waiting(const struct mqtt_session *session);
+
 /* Ends the session from the server's side, for example with MQTT_KEEP_ALIVE_TIMEOUT after 1.5 times
  * session->keepalive_s without input. */
 void mqtt_session_close(struct mqtt_session *session, enum mqtt_reason reason, const char *why);

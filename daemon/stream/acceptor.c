@@ -17,7 +17,7 @@ enum {
 
 static struct client_connection *queued(struct list_node *node)
 {
-    return CONTAINER_OF(node, struct client_connection, in_queue);
+    return CONTAINER_OF(node, struct client_connection, in_queue.in_all);
 }
 
 /* Hands the connection to the protocol of its listener. */
@@ -38,12 +38,13 @@ static void enforce_limit(struct acceptor *acceptor)
 {
     unsigned share = (unsigned)acceptor->io->fds_max / 2;
     unsigned limit = (share < QUEUED_MAX ? share : QUEUED_MAX) / acceptor->io->pool.count;
-    if (acceptor->reading.count + acceptor->ready.count <= limit)
+    if (acceptor->reading.all.count + acceptor->ready.all.count <= limit)
         return;
-    const struct list *larger =
-        acceptor->reading.count > acceptor->ready.count ? &acceptor->reading : &acceptor->ready;
+    const struct fair_queue *larger = acceptor->reading.all.count > acceptor->ready.all.count
+                                          ? &acceptor->reading
+                                          : &acceptor->ready;
     acceptor->evicts_newest = !acceptor->evicts_newest;
-    connection_evict(queued(acceptor->evicts_newest ? larger->last : larger->first));
+    connection_shed_from(larger, acceptor->evicts_newest);
 }
 
 static bool awaits_proxy_header(const struct client_connection *connection)
@@ -90,6 +91,7 @@ static size_t read_proxy_header(struct client_connection *connection, struct spa
         return 0;
     if (header.has_source)
         connection->peer = header.source;
+    connection_enqueue(connection, connection->in_queue.queue); /* under its client's address */
     connection->has_proxy_header = true;
     connection->is_local = false;
     connection->is_proxy =
@@ -146,19 +148,19 @@ const struct frontend acceptor_frontend = {
 
 uint64_t acceptor_wake_ns(const struct acceptor *acceptor)
 {
-    return acceptor->ready.first == NULL ? UINT64_MAX : connection_capacity_ns(acceptor->io);
+    return acceptor->ready.all.first == NULL ? UINT64_MAX : connection_capacity_ns(acceptor->io);
 }
 
 void acceptor_run(struct acceptor *acceptor)
 {
-    if (acceptor->ready.first == NULL)
+    if (acceptor->ready.all.first == NULL)
         return;
     uint64_t now_ns = clock_now_ns(), until_ns = now_ns + SLICE_NS;
     for (; acceptor_wake_ns(acceptor) <= now_ns && now_ns < until_ns; now_ns = clock_now_ns()) {
         /* Every other one is the newest, so that a health check over https gets through although
          * thousands came before it. */
         struct client_connection *next =
-            queued(acceptor->starts_newest ? acceptor->ready.last : acceptor->ready.first);
+            queued(acceptor->starts_newest ? acceptor->ready.all.last : acceptor->ready.all.first);
         acceptor->starts_newest = !acceptor->starts_newest;
         /* Serving clients that have given up would delay the others until they give up too. */
         if (next->stream.has_hangup || !stream_is_open(&next->stream)) {

@@ -13,8 +13,8 @@
 struct acceptor {
     struct io_context *io;
     struct ssl_ctx_st *tls[CERTIFICATE_USES]; /* for new connections; NULL: no certificate */
-    struct list reading; /* their PROXY header or first TLS record is incomplete */
-    struct list ready;   /* they wait for their handshake */
+    struct fair_queue reading; /* their PROXY header or first TLS record is incomplete */
+    struct fair_queue ready;   /* they wait for their handshake */
     bool starts_newest, evicts_newest;
 };
 

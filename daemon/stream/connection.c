@@ -17,12 +17,14 @@ static struct client_connection *connection_of(struct stream *stream)
 static unsigned waiting_max(const struct io_context *io)
 {
     bool is_inline = io->pool.own == io->pool.count; /* it has the WebSockets of all threads */
-    return CONNECTION_WAITING_MAX / (is_inline ? 1 : io->pool.count);
+    unsigned share = (unsigned)io->fds_max / 2;
+    unsigned limit = share < CONNECTION_WAITING_MAX ? share : CONNECTION_WAITING_MAX;
+    return limit / (is_inline ? 1 : io->pool.count);
 }
 
 static struct client_connection *oldest_waiting(const struct io_context *io)
 {
-    return CONTAINER_OF(io->waiting.first, struct client_connection, in_queue);
+    return CONTAINER_OF(io->waiting.all.first, struct client_connection, in_queue.in_all);
 }
 
 static int load_of(const struct client_connection *connection)
@@ -38,14 +40,12 @@ static void set_settled(struct client_connection *connection, bool is_settled)
         io_pool_add_load(&connection_io(connection)->pool, load_of(connection) - before);
 }
 
-void connection_enqueue(struct client_connection *connection, struct list *queue)
+void connection_enqueue(struct client_connection *connection, struct fair_queue *queue)
 {
-    if (connection->queue != NULL)
-        list_remove(connection->queue, &connection->in_queue);
-    connection->queue = queue;
+    fair_queue_remove(&connection->in_queue);
     if (queue == NULL)
         return;
-    list_append(queue, &connection->in_queue);
+    fair_queue_append(queue, &connection->in_queue, &connection->peer);
     connection->queued_ns = clock_now_ns();
 }
 
@@ -56,13 +56,27 @@ void connection_evict(struct client_connection *connection)
     stream_abort(&connection->stream);
 }
 
+void connection_shed(struct client_connection *connection, const char *why)
+{
+    overload_log_add(&connection_io(connection)->counters->overload, &connection->peer, why);
+    connection_evict(connection);
+}
+
+void connection_shed_from(const struct fair_queue *queue, bool takes_newest)
+{
+    const struct list *group = fair_queue_largest(queue);
+    struct list_node *victim = takes_newest ? group->last : group->first;
+    connection_shed(CONTAINER_OF(victim, struct client_connection, in_queue.in_group),
+                    "too many connections have not logged in, and this address has the most");
+}
+
 void connection_wait(struct client_connection *connection)
 {
     struct io_context *io = connection_io(connection);
     set_settled(connection, false);
     connection_enqueue(connection, &io->waiting);
-    if (io->waiting.count > waiting_max(io))
-        connection_evict(oldest_waiting(io));
+    if (io->waiting.all.count > waiting_max(io))
+        connection_shed_from(&io->waiting, false);
 }
 
 void connection_settle(struct client_connection *connection)
@@ -76,16 +90,16 @@ uint64_t connection_capacity_ns(const struct io_context *io)
     /* Upgraded connections wait in the inline loop, and still count for the thread that they came
      * from. Nothing wakes this thread when they leave, so it polls. */
     unsigned moved = atomic_load(&io->pool.all[io->pool.count].waiting) / io->pool.count;
-    if (io->waiting.count + moved < waiting_max(io))
+    if (io->waiting.all.count + moved < waiting_max(io))
         return 0;
-    if (io->waiting.count < waiting_max(io))
+    if (io->waiting.all.count < waiting_max(io))
         return clock_now_ns() + CLOCK_MS_NS;
     return oldest_waiting(io)->queued_ns + DISTANT_CLIENT_NS;
 }
 
 void connection_publish_waiting(struct io_context *io)
 {
-    unsigned count = io->waiting.count;
+    unsigned count = io->waiting.all.count;
     if (count > 0 && clock_now_ns() >= oldest_waiting(io)->queued_ns + SILENT_CLIENT_NS)
         count = 0; /* silent clients are evicted; they must not hold up handshakes */
     atomic_store_explicit(&io->pool.all[io->pool.own].waiting, count, memory_order_relaxed);
@@ -93,7 +107,11 @@ void connection_publish_waiting(struct io_context *io)
 
 bool connection_admits_session(const struct client_connection *connection)
 {
-    return guard_admits(connection->stream.fd, connection_io(connection)->fds_max);
+    const struct io_context *io = connection_io(connection);
+    if (guard_admits(connection->stream.fd, io->fds_max))
+        return true;
+    overload_log_add(&io->counters->overload, &connection->peer, OVERLOAD_DESCRIPTORS);
+    return false;
 }
 
 /* ---- threads ---- */

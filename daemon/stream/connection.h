@@ -14,8 +14,9 @@
 #include "daemon/stream/ws_parser.h"
 
 /* This many connections of all threads may wait for a request, or for a WebSocket's first message.
- * One more evicts the oldest, so that a health check always gets through. Distant clients that
- * reconnect at once need several round trips each: with 512, most of them would be evicted. */
+ * One more evicts the oldest of the address that has the most, so that a health check always gets
+ * through. Distant clients that reconnect at once need several round trips each: with 512, most of
+ * them would be evicted. They may use at most half of the descriptors. */
 enum { CONNECTION_WAITING_MAX = 2048 };
 
 struct client_connection;
@@ -71,8 +72,7 @@ struct client_connection {
     bool is_proxy;             /* `peer` is a trusted proxy, so its X-Forwarded headers count */
     bool has_proxy_header;
     bool is_settled;
-    struct list *queue; /* in which it waits; NULL: none */
-    struct list_node in_queue;
+    struct fair_queue_node in_queue;
     uint64_t queued_ns;
     struct thread_message move;
 };
@@ -98,9 +98,9 @@ void connection_adopt(struct io_context *io, struct thread_message *message);
 void connection_move(struct client_connection *connection, unsigned thread);
 
 /* Moves the connection to the end of a queue; NULL: removes it from its queue. */
-void connection_enqueue(struct client_connection *connection, struct list *queue);
+void connection_enqueue(struct client_connection *connection, struct fair_queue *queue);
 
-/* Puts the connection at the end of the thread's waiting queue, whose oldest may be evicted. */
+/* Puts the connection at the end of the thread's waiting queue, which may evict another. */
 void connection_wait(struct client_connection *connection);
 
 /* Exempts the connection from eviction: a request or a session is in progress. */
@@ -115,8 +115,14 @@ void connection_publish_waiting(struct io_context *io);
 /* Aborts the connection because of a limit, and counts that. */
 void connection_evict(struct client_connection *connection);
 
-/* Returns whether a session may stay on this descriptor. The rest are kept for health checks and
- * for links to other nodes. */
+/* Evicts the connection at a limit that all clients share, and logs it. `why` is a constant. */
+void connection_shed(struct client_connection *connection, const char *why);
+
+/* Sheds the oldest or newest connection of the address that has the most in a full queue. */
+void connection_shed_from(const struct fair_queue *queue, bool takes_newest);
+
+/* Returns whether a session may stay on this descriptor, and logs it if not. The rest are kept for
+ * health checks and for links to other nodes. */
 bool connection_admits_session(const struct client_connection *connection);
 
 #endif

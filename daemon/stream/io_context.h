@@ -3,7 +3,9 @@
 #ifndef WEFT_DAEMON_STREAM_IO_CONTEXT_H
 #define WEFT_DAEMON_STREAM_IO_CONTEXT_H
 
+#include "daemon/stream/fair_queue.h"
 #include "daemon/stream/io_pool.h"
+#include "daemon/stream/overload_log.h"
 #include "daemon/stream/stream.h"
 
 /* What all threads have counted since the core last collected it. */
@@ -12,6 +14,7 @@ struct io_counters {
     atomic_uint refused; /* malformed, over a limit, or not permitted */
     atomic_uint evicted; /* connections: too slow, too many, or out of descriptors or memory */
     atomic_uint proxied; /* WebSockets that came through a proxy on this machine */
+    struct overload_log overload;
 };
 
 /* Messages on their way to the core; see core_link.h. */
@@ -29,8 +32,8 @@ struct io_context {
     struct core_outbox to_core;
     struct io_counters *counters;
     int fds_max;
-    unsigned session_thread; /* where its WebSockets and MQTT connections go after a handshake */
-    struct list waiting;     /* see connection_wait */
+    unsigned session_thread;   /* where its WebSockets and MQTT connections go after a handshake */
+    struct fair_queue waiting; /* see connection_wait */
     const struct frontend_route *frontends;
     /* Per-thread state of the layers above: */
     struct acceptor *acceptor;

@@ -22,6 +22,8 @@ static void dispatch_socket(struct listener *listener, int fd, const union socke
                                   : NULL;
     if (connection == NULL) {
         atomic_fetch_add(&listener->options->counters->evicted, 1);
+        overload_log_add(&io->counters->overload, peer,
+                         admits_descriptor(io, fd) ? "out of memory" : OVERLOAD_DESCRIPTORS);
         close(fd);
         return;
     }

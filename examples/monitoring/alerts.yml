@@ -271,6 +271,14 @@ groups:
           summary: "{{ $value | humanize }} room calls per second are refused at a limit"
           todo: "The clients' LIMIT_REACHED errors name the limit. Enter fewer rooms, move fast-changing data to topics, or add nodes."
 
+      - alert: WeftSessionsFull
+        expr: weft_sessions >= weft_sessions_limit or increase(weft_sessions_refused_full_total[5m]) > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} refuses new sessions at sessions.max"
+          todo: "`sessions-full` in the logs counts the offline sessions. Close unused ones with `weftctl session close`, add nodes, or raise sessions.max."
+
       - alert: WeftCallsThrottled
         expr: sum by (job) (rate(weft_calls_over_limit_total[5m])) > 1
         for: 10m

@@ -18,6 +18,7 @@
 #include "mesh/sessions/login_result.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/session_terms.h"
 #include "proto/authentication.h"
 #include "proto/kind.h"
 
@@ -29,13 +30,15 @@ static void submit_checks(struct auth *auth, enum login_check check)
         struct span credentials = span_of(login->credentials, login->credentials_bytes);
         struct mesh_output output = {
             .type = check == LOGIN_TOKEN ? MESH_CHECK_TOKEN : MESH_CHECK_PASSWORD,
+            .is_lookup = check == LOGIN_CACHE,
             .number = records_number(login),
             .principal = span_of(login->principal, login->principal_bytes),
             .credentials = check == LOGIN_TOKEN ? auth_chain_token(credentials) : credentials,
         };
         outbox_action(auth->env.context->outbox, &output);
-        count(auth->env.context,
-              check == LOGIN_TOKEN ? COUNTER_tokens_checked : COUNTER_passwords_checked);
+        if (check != LOGIN_CACHE)
+            count(auth->env.context,
+                  check == LOGIN_TOKEN ? COUNTER_tokens_checked : COUNTER_passwords_checked);
     }
 }
 
@@ -74,10 +77,15 @@ static void allow_password(struct auth *auth, struct login *login, struct span r
 void auth_password_checked(struct auth *auth, uint64_t number, enum mesh_password password,
                            struct span roles, uint64_t credential)
 {
-    struct login *login = finish_check(auth, LOGIN_PASSWORD, number);
-    if (login != NULL && password == MESH_PASSWORD_VALID &&
-        login->credentials_bytes <= PASSWORD_BYTES_MAX) {
+    bool is_lookup = password == MESH_PASSWORD_CACHED || password == MESH_PASSWORD_UNCACHED;
+    bool is_valid = password == MESH_PASSWORD_CACHED || password == MESH_PASSWORD_VALID;
+    struct login *login = finish_check(auth, is_lookup ? LOGIN_CACHE : LOGIN_PASSWORD, number);
+    if (password == MESH_PASSWORD_CACHED)
+        count(auth->env.context, COUNTER_passwords_checked);
+    if (login != NULL && is_valid && login->credentials_bytes <= PASSWORD_BYTES_MAX) {
         allow_password(auth, login, roles, credential);
+    } else if (login != NULL && is_lookup) {
+        pending_logins_enqueue(auth->logins, login, LOGIN_PASSWORD);
     } else if (login != NULL && password == MESH_PASSWORD_UNKNOWN) {
         auth_abstained(auth, login);
     } else if (login != NULL && password == MESH_PASSWORD_UNCHECKED) {
@@ -201,6 +209,7 @@ static const char *denial_message(const struct auth_chain *chain, const struct c
 /* Denies a login that was reported. */
 static void deny_claim(struct auth *auth, const struct claim *claim)
 {
+    returning_clients_record(&auth->returning, claim->session, RETURNING_DENIED);
     count(auth->env.context, COUNTER_authentications_denied);
     send_rejection(auth, claim, ERROR_ACCESS_DENIED,
                    span_text(denial_message(sessions_chain(auth->env.sessions), claim)));
@@ -243,6 +252,10 @@ static void admit_claim(struct auth *auth, const struct claim *claim, struct log
         deny_claim(auth, claim);
         return;
     }
+    /* A login as another principal says nothing about the client whose name it has claimed. */
+    bool is_as_claimed = span_equal(claim->principal, login_result_principal(result));
+    returning_clients_record(&auth->returning, claim->session,
+                             is_as_claimed ? RETURNING_ALLOWED : RETURNING_DENIED);
     log_dropped_claims(auth, result);
     login_result_add_offered(result, claim->offered,
                              span_text(auth->env.context->config->client_properties));
@@ -434,6 +447,9 @@ static void login_admit(struct auth *auth, struct login *login, struct login_res
         login_deny_undecided(auth, login, DENIAL_HANDLER_LOST);
         return;
     }
+    if (claim.is_opening && claim.session->terms != NULL)
+        claim.session->terms->was_login_slow =
+            auth->env.context->now_ns - login->began_ns >= LOGIN_SLOW_MS * MS_NS;
     admit_claim(auth, &claim, result);
     login_end(auth, login);
 }
@@ -467,6 +483,7 @@ static void login_deny_token(struct auth *auth, struct login *login, struct span
         deny_claim(auth, &claim);
         return;
     }
+    returning_clients_record(&auth->returning, claim.session, RETURNING_DENIED);
     count(auth->env.context, COUNTER_authentications_denied);
     send_rejection(auth, &claim, ERROR_ACCESS_DENIED, span_text("the token has expired"));
 }
@@ -486,7 +503,11 @@ static enum authenticator_outcome start_step(struct auth *auth, struct login *lo
     timer_wheel_set(auth->env.context->deadlines, &login->deadline, login->ends_ns);
     if (rule->step == AUTH_STEP_HANDLER)
         return auth_handlers_request(auth, login, auth_chain_name(rule));
-    enqueue_check(auth, login, rule->step == AUTH_STEP_JWT ? LOGIN_TOKEN : LOGIN_PASSWORD);
+    if (rule->step == AUTH_STEP_JWT)
+        enqueue_check(auth, login, LOGIN_TOKEN);
+    else
+        enqueue_check(auth, login,
+                      auth->env.context->config->caches_passwords ? LOGIN_CACHE : LOGIN_PASSWORD);
     return AUTHENTICATOR_PENDING;
 }
 
@@ -573,11 +594,22 @@ static void continue_chain(struct auth *auth, struct login *login)
     }
 }
 
+/* Refuses another login if the table is full, and this claim has the better right to its place. */
+static void make_room(struct auth *auth, const struct claim *claim)
+{
+    struct login *victim = pending_logins_victim(auth->logins, claim);
+    if (victim == NULL)
+        return;
+    login_withdraw(auth, victim);
+    login_refuse(auth, victim, ERROR_LIMIT_REACHED, span_text(LOGINS_OF_ADDRESS_TEXT));
+}
+
 static void begin_login(struct auth *auth, const struct claim *claim, bool is_limited)
 {
     uint32_t at = 0;
     const char *reason = NULL;
     count(auth->env.context, COUNTER_authentications_begun);
+    returning_clients_record(&auth->returning, claim->session, RETURNING_BEGAN);
     const struct auth_chain *chain = sessions_chain(auth->env.sessions);
     const struct auth_chain_input proof = proof_of(claim);
     enum auth_chain_verdict verdict = auth_chain_evaluate(chain, &proof, &at);
@@ -591,12 +623,14 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
         report_rule_denial(auth, claim, at, denial_by_chain(chain, &proof));
         deny_claim(auth, claim);
     } else if (is_limited && !claim->renewal.is_uncounted) {
+        returning_clients_record(&auth->returning, claim->session, RETURNING_DENIED);
         count(auth->env.context, COUNTER_authentications_refused_address);
         refuse_claim(auth, claim, ERROR_LIMIT_REACHED,
                      span_text("too many failed logins from your address "
                                "(auth.failures_per_address); try again later"));
     } else {
         uint64_t ends_ns = auth->env.context->now_ns + AUTHENTICATION_NS;
+        make_room(auth, claim);
         struct login *login = pending_logins_add(auth->logins, claim, ends_ns, &reason);
         if (login != NULL)
             continue_chain(auth, login);

@@ -15,6 +15,7 @@
 
 #include "mesh/auth/lost_handlers.h"
 #include "mesh/auth/pending_logins.h"
+#include "mesh/auth/returning_clients.h"
 #include "mesh/service_base/service_env.h"
 #include "mesh/sessions/login_result.h"
 #include "mesh/sessions/session_open.h"
@@ -26,6 +27,7 @@ struct auth {
     struct pending_logins *logins;
     struct auth_requests *pending;
     struct lost_handlers lost;
+    struct returning_clients returning;
     uint64_t password_logged_ns; /* when PASSWORD_UNCHECKED was last logged; 0: never */
 };
 

@@ -5,7 +5,22 @@
 #include "mesh/auth/pending_logins.h"
 
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/session_capacity.h"
 #include "proto/hash.h"
+
+_Static_assert((int)LOGINS_MAX < (int)SPARE_LOGIN_SLOTS, "pending logins must leave slots free");
+
+enum {
+    FLOWS = 2039, /* a prime */
+    TRANSPORTS = UINT8_MAX + 1,
+};
+
+/* The logins of one address and transport, by their hash. The transport separates an operator from
+ * the devices behind the same proxy or NAT. */
+struct flow {
+    uint32_t pending;
+    uint32_t turn; /* of its last password check */
+};
 
 struct login_queue {
     struct list waiting;
@@ -17,6 +32,10 @@ struct pending_logins {
     struct sessions *sessions;
     struct records *records; /* of struct login */
     struct login_queue queues[LOGIN_CHECKS];
+    uint32_t threads;
+    uint32_t turn; /* counts password checks, modulo 2^32 */
+    uint32_t transport_turns[TRANSPORTS];
+    struct flow flows[FLOWS];
 };
 
 struct pending_logins *pending_logins_new(struct context *context, struct sessions *sessions)
@@ -28,6 +47,7 @@ struct pending_logins *pending_logins_new(struct context *context, struct sessio
     *logins = (struct pending_logins){
         .context = context,
         .sessions = sessions,
+        .threads = context->config->auth_threads,
         .records = records_new(memory, sizeof(struct login), LOGINS_MAX),
     };
     if (logins->records == NULL)
@@ -107,6 +127,49 @@ static bool has_share(const struct pending_logins *logins, uint64_t address)
     return waiting < LOGINS_OF_ADDRESS_MAX;
 }
 
+static uint64_t address_of_claim(const struct claim *claim)
+{
+    struct span client = {0};
+    (void)properties_find(&claim->session->properties, subject_key_text(KEY_CLIENT_IP), &client);
+    return pending_logins_address_key(client);
+}
+
+static uint32_t flow_of_claim(const struct claim *claim)
+{
+    return (uint32_t)((address_of_claim(claim) + claim->session->transport) % FLOWS);
+}
+
+static bool is_overdue(const struct pending_logins *logins, const struct login *login)
+{
+    return login->state == LOGIN_QUEUED &&
+           logins->context->now_ns - login->began_ns >= LOGIN_SLOW_MS * MS_NS;
+}
+
+struct login *pending_logins_victim(struct pending_logins *logins, const struct claim *claim)
+{
+    if (records_count(logins->records) < LOGINS_OF_ADDRESS_MAX)
+        return NULL;
+    uint64_t address = address_of_claim(claim);
+    bool is_within_share = has_share(logins, address);
+    if (is_within_share && records_count(logins->records) < LOGINS_MAX)
+        return NULL;
+    struct login *victim = NULL, *login = NULL;
+    uint32_t most = 0;
+    while ((login = records_next(logins->records, login)) != NULL) {
+        uint32_t pending = logins->flows[login->flow].pending;
+        if (login->state == LOGIN_AT_CHECK || (!is_within_share && login->address != address))
+            continue;
+        if (victim == NULL || pending > most ||
+            (pending == most && login->began_ns < victim->began_ns)) {
+            victim = login;
+            most = pending;
+        }
+    }
+    /* Among equals, only an overdue login gives way, because the new one may be in the cache. */
+    bool has_fewer = logins->flows[flow_of_claim(claim)].pending + 1 < most;
+    return victim != NULL && (has_fewer || is_overdue(logins, victim)) ? victim : NULL;
+}
+
 static uint16_t copy_span(uint8_t *to, struct span from)
 {
     if (from.bytes > 0)
@@ -117,9 +180,7 @@ static uint16_t copy_span(uint8_t *to, struct span from)
 struct login *pending_logins_add(struct pending_logins *logins, const struct claim *claim,
                                  uint64_t ends_ns, const char **reason)
 {
-    struct span client = {0};
-    (void)properties_find(&claim->session->properties, subject_key_text(KEY_CLIENT_IP), &client);
-    uint64_t address = pending_logins_address_key(client);
+    uint64_t address = address_of_claim(claim);
     *reason = NULL;
     if (claim->offered.bytes > LOGIN_OFFERED_BYTES_MAX)
         *reason = "the client offers more than 4 KiB of properties, the limit when auth.chain "
@@ -127,7 +188,7 @@ struct login *pending_logins_add(struct pending_logins *logins, const struct cla
     else if (records_count(logins->records) == LOGINS_MAX)
         *reason = "too many pending logins on this node; try again, or try another node";
     else if (!has_share(logins, address))
-        *reason = "too many pending logins from your address on this node; try again";
+        *reason = LOGINS_OF_ADDRESS_TEXT;
     if (*reason != NULL)
         return NULL;
     struct login *login = records_take(logins->records);
@@ -146,6 +207,11 @@ struct login *pending_logins_add(struct pending_logins *logins, const struct cla
     login->ends_ns = ends_ns;
     login->deadline = (struct deadline){0};
     login->address = address;
+    login->began_ns = logins->context->now_ns;
+    login->flow = flow_of_claim(claim);
+    login->transport = claim->session->transport;
+    logins->flows[login->flow].pending++;
+    logins->context->counters[COUNTER_logins_pending]++;
     login->principal_bytes = copy_span(login->principal, claim->principal);
     login->credentials_bytes = copy_span(login->credentials, claim->credentials);
     login->offered_bytes = copy_span(login->offered, claim->offered);
@@ -160,6 +226,8 @@ void pending_logins_release(struct pending_logins *logins, struct login *login)
     outbox_wipe_bytes(login->credentials, login->credentials_bytes);
     login->credentials_bytes = login->principal_bytes = login->offered_bytes = 0;
     sessions_at(logins->sessions, login->session)->login = 0;
+    logins->flows[login->flow].pending--;
+    logins->context->counters[COUNTER_logins_pending]--;
     records_release(logins->records, login);
 }
 
@@ -216,14 +284,43 @@ void pending_logins_dequeue(struct pending_logins *logins, struct login *login)
     list_remove(&queue->waiting, &login->link);
 }
 
+/* Ranks a login by how many checks ago its transport had a turn, and then its flow. */
+static uint64_t rank_login(const struct pending_logins *logins, const struct login *login)
+{
+    uint32_t of_transport = logins->turn - logins->transport_turns[login->transport];
+    uint32_t of_flow = logins->turn - logins->flows[login->flow].turn;
+    return (uint64_t)of_transport << 32 | of_flow;
+}
+
+/* Chooses the next password. Transports take turns, and within each the addresses. Ties follow
+ * adaptive LIFO: under overload the oldest login is the one whose client is about to give up. */
+static struct login *schedule_password(struct pending_logins *logins, struct login *first)
+{
+    struct login *best = first;
+    bool takes_newest = is_overdue(logins, first);
+    for (struct list_node *at = first->link.next; at != NULL; at = at->next) {
+        struct login *login = CONTAINER_OF(at, struct login, link);
+        uint64_t rank = rank_login(logins, login), highest = rank_login(logins, best);
+        if (rank > highest || (rank == highest && takes_newest))
+            best = login;
+    }
+    logins->flows[best->flow].turn = logins->transport_turns[best->transport] = ++logins->turn;
+    return best;
+}
+
 struct login *pending_logins_next_to_check(struct pending_logins *logins, enum login_check check)
 {
-    static const uint32_t at_once[LOGIN_CHECKS] = {
-        [LOGIN_PASSWORD] = MESH_PASSWORDS_AT_ONCE, [LOGIN_TOKEN] = MESH_TOKENS_AT_ONCE};
+    const uint32_t at_once[LOGIN_CHECKS] = {
+        [LOGIN_CACHE] = UINT32_MAX,
+        [LOGIN_PASSWORD] = MESH_PASSWORDS_AT_ONCE * logins->threads,
+        [LOGIN_TOKEN] = MESH_TOKENS_AT_ONCE,
+    };
     struct login_queue *queue = &logins->queues[check];
     if (queue->waiting.count == 0 || queue->running == at_once[check])
         return NULL;
     struct login *login = CONTAINER_OF(queue->waiting.first, struct login, link);
+    if (check == LOGIN_PASSWORD)
+        login = schedule_password(logins, login);
     pending_logins_dequeue(logins, login);
     login->state = LOGIN_AT_CHECK;
     queue->running++;

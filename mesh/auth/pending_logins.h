@@ -11,7 +11,10 @@ enum {
     LOGINS_MAX = 1024, /* 21 MiB at most; 100 s of work for one thread that checks passwords */
     LOGINS_OF_ADDRESS_MAX = 256, /* a quarter: one address cannot keep the others out */
     LOGIN_OFFERED_BYTES_MAX = 4096,
+    LOGIN_SLOW_MS = 1000, /* clients usually give up after a few seconds */
 };
+
+#define LOGINS_OF_ADDRESS_TEXT "too many pending logins from your address on this node; try again"
 
 /* A client's claimed identity. The spans point into its frame or its login. */
 struct claim {
@@ -30,7 +33,7 @@ struct claim {
 };
 
 /* What the daemon verifies. Each has a queue of logins. */
-enum login_check { LOGIN_PASSWORD, LOGIN_TOKEN, LOGIN_CHECKS };
+enum login_check { LOGIN_CACHE, LOGIN_PASSWORD, LOGIN_TOKEN, LOGIN_CHECKS };
 
 enum login_state {
     LOGIN_BETWEEN_RULES, /* only while a call lasts */
@@ -59,7 +62,10 @@ struct login {
     uint64_t ends_ns;    /* the end of all rules together */
     struct deadline deadline; /* that, or the end of the present rule */
     uint64_t address;         /* a hash of the client's */
-    struct list_node link;    /* QUEUED: in its queue */
+    uint64_t began_ns;
+    uint32_t flow;         /* see pending_logins.c */
+    uint8_t transport;     /* of its session */
+    struct list_node link; /* QUEUED: in its queue */
     uint16_t principal_bytes, credentials_bytes, offered_bytes;
     uint8_t principal[PRINCIPAL_BYTES_MAX];
     uint8_t offered[LOGIN_OFFERED_BYTES_MAX];
@@ -82,6 +88,10 @@ uint64_t pending_logins_address_key(struct span address);
 struct login *pending_logins_add(struct pending_logins *logins, const struct claim *claim,
                                  uint64_t ends_ns, const char **reason);
 
+/* Returns the login that must end before the claim is added: the oldest of the address with the
+ * most. Returns NULL if there is room, or if the claim itself is to be refused. O(logins). */
+struct login *pending_logins_victim(struct pending_logins *logins, const struct claim *claim);
+
 /* Wipes and releases a login, which must be BETWEEN_RULES. */
 void pending_logins_release(struct pending_logins *logins, struct login *login);
 
@@ -103,7 +113,7 @@ void pending_logins_enqueue(struct pending_logins *logins, struct login *login,
                             enum login_check check);
 void pending_logins_dequeue(struct pending_logins *logins, struct login *login);
 
-/* Dequeues the first login, which is then AT_CHECK. Returns NULL if the queue is empty or the
+/* Dequeues the next login, which is then AT_CHECK. Returns NULL if the queue is empty or the
  * daemon is at its limit. Call pending_logins_checked for each later. */
 struct login *pending_logins_next_to_check(struct pending_logins *logins, enum login_check check);
 void pending_logins_checked(struct pending_logins *logins, enum login_check check);

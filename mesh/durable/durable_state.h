@@ -188,6 +188,7 @@ struct named_login {
     uint64_t gone_number;                       /* names up to this number have ended */
     bool gone_is_fresh;                         /* .. even if they reappear */
     uint64_t barrier; /* after which the directory has every earlier login; 0: none */
+    bool has_slot;    /* this node hosted the name, so a new session only replaces another */
     struct deadline timer;
     struct list_node in_awake;
 };

@@ -5,7 +5,7 @@
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
-enum { LETTER_NAME = 'n', LETTER_WILL = 'w', VALUE_BYTES_MAX = 64 };
+enum { LETTER_NAME = 'n', LETTER_WILL = 'w', LETTER_GRACE = 'g', VALUE_BYTES_MAX = 64 };
 
 /* A principal is text, so the zero byte ends it. A will begins with its length. */
 static struct name_key digest(uint8_t letter, const struct session *session, struct span first,
@@ -133,6 +133,21 @@ void name_index_update_will(struct durable *durable, struct named *named)
     if (!host->is_connected || !named->session->terms->has_will)
         return;
     host->will_key = will_key(named->session);
+    host->has_will_key = directory_put(durable->env.directory, &entry) == ERROR_OK;
+}
+
+struct name_key name_index_grace_key(const struct session *session)
+{
+    return digest(LETTER_GRACE, session, session->terms->will, session->terms->will_value);
+}
+
+void name_index_register_grace(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    if (host->has_will_key)
+        return;
+    host->will_key = name_index_grace_key(named->session);
+    const struct directory_entry entry = entry_of(named, &host->will_key);
     host->has_will_key = directory_put(durable->env.directory, &entry) == ERROR_OK;
 }
 

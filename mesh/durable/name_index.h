@@ -46,6 +46,11 @@ void name_index_unregister(struct durable *durable, const struct named *named);
 /* Registers the will while the session is connected, and otherwise withdraws it. */
 void name_index_update_will(struct durable *durable, struct named *named);
 
+/* Return and register the key of a will in its grace period. By that key, a client that returns
+ * under another name finds the will. name_index_update_will withdraws it. */
+struct name_key name_index_grace_key(const struct session *session);
+void name_index_register_grace(struct durable *durable, struct named *named);
+
 /* Returns whether a connected session of the same principal has an identical will. */
 bool name_index_has_will(const struct durable *durable, const struct named *named);
 

@@ -15,6 +15,7 @@
 #include "mesh/emit/session_routes.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/service_base/tombstones.h"
+#include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
 
@@ -295,10 +296,27 @@ static bool is_in_doubt(struct durable *durable, struct named_login *login)
     return true;
 }
 
+/* Returns whether the login may continue, and otherwise ends it. A full node decides this before it
+ * requests the name, which would end the client's session on another node. */
+static bool check_capacity(struct durable *durable, struct named_login *login,
+                           const struct name_holders *holders)
+{
+    struct sessions *sessions = durable->env.sessions;
+    bool resumes = is_held(login, holders)
+                       ? holders->live.name.is_durable && !login->session->terms->is_fresh
+                       : awaits_adoption(durable, login, &holders->lost);
+    if (login->has_slot || (resumes && session_capacity_has_transit(sessions)) ||
+        session_capacity_admit(sessions, login->session))
+        return true;
+    named_login_destroy(durable, login);
+    return false;
+}
+
 /* Returns whether the login has ended. */
 static bool try_login(struct durable *durable, struct named_login *login)
 {
     struct named *named = named_find_key(durable, &login->key);
+    login->has_slot = login->has_slot || named != NULL;
     if (named != NULL && may_resume(durable, login, named)) {
         resume(durable, login, named);
         return true;
@@ -309,6 +327,8 @@ static bool try_login(struct durable *durable, struct named_login *login)
         return false;
     }
     const struct name_holders holders = name_index_find(durable, &login->key, login->id);
+    if (!check_capacity(durable, login, &holders))
+        return true;
     if (is_held(login, &holders)
             ? request_from(durable, login, &holders.live)
             : awaits_adoption(durable, login, &holders.lost) || is_in_doubt(durable, login))

@@ -11,6 +11,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
+#include "mesh/durable/will.h"
 #include "mesh/sessions/session_named.h"
 
 /* Marks all replicas of the peer as stale, or drops those that still are. O(sessions). */
@@ -103,6 +104,9 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
         break;
     case DURABLE_SURVIVED:
         survivors_add(durable, (struct survived_host){op->handle, op->number, op->version});
+        break;
+    case DURABLE_POSTPONE:
+        will_postpone(durable, op->id, op->age_ms);
         break;
     case DURABLE_TAKE:
         named_login_take(durable, peer->instance, op);

@@ -9,7 +9,10 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/sessions/session_terms.h"
 
-enum { POSTPONED_MS = 250 };
+enum {
+    POSTPONED_MS = 250,
+    CROSSING_MS = 2000, /* covers the commit before WELCOME, and a round trip to the client */
+};
 
 static bool decode(const struct session *session, struct emit *emit)
 {
@@ -32,6 +35,8 @@ const char *will_validate(const struct session *session, enum error *code)
 static void clear_will(struct durable *durable, struct named *named)
 {
     named->session->terms->has_will = false;
+    if (!named->host.is_connected)
+        name_index_update_will(durable, named);
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
 }
 
@@ -91,15 +96,73 @@ static bool may_be_isolated(const struct durable *durable, const struct named *n
            named_recipient(durable, named)->ticket > durable->emitter->committed;
 }
 
+bool will_awaits_logins(const struct durable *durable)
+{
+    const struct auth_chain *chain = sessions_chain(durable->env.sessions);
+    return auth_chain_has(chain, AUTH_STEP_USERS) || auth_chain_has(chain, AUTH_STEP_HANDLER);
+}
+
+void will_request_postponement(struct durable *durable, const struct name_key *key, uint64_t age_ms)
+{
+    for (const struct handler *host =
+             directory_first_name(durable->env.directory, name_key_span(key));
+         host != NULL; host = handler_index_next_name(host)) {
+        const struct durable_op op = {
+            .type = DURABLE_POSTPONE, .id = host->session, .age_ms = age_ms};
+        const struct durable_peer *peer = durable_peer_of(durable, host->shard->writer);
+        if (host->shard->writer == durable->env.context->instance)
+            will_postpone(durable, host->session, age_ms);
+        else if (peer != NULL && !peer->out.has_failed)
+            peer_stream_send(durable, peer->instance, &op);
+    }
+}
+
+void will_postpone(struct durable *durable, struct session_id id, uint64_t age_ms)
+{
+    struct session *session = sessions_find(durable->env.sessions, id);
+    if (session == NULL || session->terms == NULL || !session->terms->has_will)
+        return;
+    struct hosted_part *host = &durable->by_slot[session->slot]->host;
+    uint64_t now_ns = durable_now_ns(durable), until_ns = now_ns + WILL_POSTPONE_MS * MS_NS;
+    /* The end of a session cuts its will's delay short, so only the grace period remains. */
+    uint64_t *due_ns =
+        host->is_ending || host->grace_ns >= host->will_ns ? &host->grace_ns : &host->will_ns;
+    bool has_returned_since =
+        host->connected_ns != 0 && (now_ns - host->connected_ns) / MS_NS < age_ms;
+    if (has_returned_since || *due_ns <= now_ns || *due_ns >= until_ns)
+        return;
+    if (session->terms->will_limit_ns == 0) {
+        session->terms->will_limit_ns = *due_ns + WILL_POSTPONE_TOTAL_MS * MS_NS;
+        count(durable->env.context, COUNTER_wills_postponed);
+    }
+    if (until_ns <= session->terms->will_limit_ns)
+        *due_ns = until_ns;
+}
+
+/* After a slow login, the client's connect timeout can cross WELCOME. That client has never seen
+ * its connection succeed and will retry, so its will gets the grace period. */
+static void allow_for_connect_timeout(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    uint64_t now_ns = durable_now_ns(durable);
+    if (named->session->terms->was_login_slow && host->grace_ns == 0 &&
+        named->session->reason == CLOSE_REASON_CONNECTION_LOST &&
+        now_ns - host->connected_ns < CROSSING_MS * MS_NS)
+        host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
+}
+
 void will_update(struct durable *durable, struct named *named)
 {
     const struct hosted_part *host = &named->host;
     uint64_t now_ns = durable_now_ns(durable);
     if (!named->session->terms->has_will || host->is_will_out)
         return;
+    allow_for_connect_timeout(durable, named);
     uint64_t due_ns =
         host->is_ending && host->expires_ns < host->will_ns ? host->expires_ns : host->will_ns;
     due_ns = due_ns > host->grace_ns ? due_ns : host->grace_ns;
+    if (now_ns < host->grace_ns && durable->stage == DURABLE_SERVING && will_awaits_logins(durable))
+        name_index_register_grace(durable, named);
     if (now_ns < host->grace_ns && host->is_ending && host->taker.instance != 0)
         clear_will(durable, named); /* the client is back in time, with a new session */
     else if (now_ns < due_ns)

@@ -12,6 +12,22 @@ const char *will_validate(const struct session *session, enum error *code);
 /* Emits or drops the will if it is due, and otherwise sets the session's timer. */
 void will_update(struct durable *durable, struct named *named);
 
+enum {
+    WILL_POSTPONE_MS = 4000,         /* by one request */
+    WILL_POSTPONE_TOTAL_MS = 120000, /* anybody can claim a name, and must not suppress its will */
+};
+
+/* Returns whether auth.chain has a step that can be slow enough to need postponements. */
+bool will_awaits_logins(const struct durable *durable);
+
+/* Calls will_postpone on the hosts of the sessions with this name or grace key. */
+void will_request_postponement(struct durable *durable, const struct name_key *key,
+                               uint64_t age_ms);
+
+/* Extends the grace period or delay of a will that is not due yet, because of a login that began
+ * age_ms ago and has not been decided. */
+void will_postpone(struct durable *durable, struct session_id id, uint64_t age_ms);
+
 /* Discards a will that was not emitted yet. */
 void will_drop(struct durable *durable, struct named *named);
 

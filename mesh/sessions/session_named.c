@@ -2,6 +2,7 @@
 #include "mesh/sessions/session_named.h"
 
 #include "mesh/sessions/reauth.h"
+#include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_overrides.h"
@@ -123,7 +124,8 @@ struct session *session_named_restore(struct sessions *sessions,
 {
     const struct session_id id = record->session;
     const struct hashmap_key key = {.high = id.instance, .low = id.serial};
-    if (session_id_is_none(id) || hashmap_get(&sessions->by_id, key) != HASHMAP_NONE)
+    if (session_id_is_none(id) || hashmap_get(&sessions->by_id, key) != HASHMAP_NONE ||
+        !session_capacity_has_transit(sessions))
         return NULL;
     struct session *session = session_table_allocate_offline(sessions);
     if (session == NULL)

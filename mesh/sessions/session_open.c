@@ -7,6 +7,7 @@
 #include "mesh/base/strbuf.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/reauth.h"
+#include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_resume.h"
 #include "mesh/sessions/session_table.h"
@@ -170,6 +171,13 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
                                 struct opening *opening, struct refusal *refusal)
 {
     const struct client_hello *hello = &opening->hello;
+    /* A failover has no login after which it could be refused. It may replace an older copy. */
+    bool has_room =
+        !arrives || session_capacity_has_room(sessions) ||
+        (sessions_find(sessions, hello->session) != NULL && session_capacity_has_transit(sessions));
+    if (!has_room)
+        return set_refusal(refusal, ERROR_LIMIT_REACHED,
+                           session_capacity_report(sessions, span_text("?"), address));
     struct session *session = allocate_session(sessions, connection, arrives, refusal);
     if (session == NULL)
         return refusal->code;

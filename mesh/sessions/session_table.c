@@ -51,6 +51,7 @@ static struct session *take_slot(struct sessions *sessions, uint32_t slot, uint3
     };
     session_table_init_queue(sessions, session);
     sessions->opening++;
+    sessions->taken++;
     return session;
 }
 
@@ -139,6 +140,8 @@ void session_table_release(struct sessions *sessions, struct session *session, b
         session_table_mark_closing(sessions, connection);
     sessions->opening -= session->phase == SESSION_PHASE_OPENING;
     sessions->arriving -= session->phase == SESSION_PHASE_ARRIVING;
+    sessions->operators -= session->has_operator_slot;
+    sessions->taken--;
     session->phase = SESSION_PHASE_FREE;
     session->next_free = sessions->first_free;
     sessions->first_free = session->slot;

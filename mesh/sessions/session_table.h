@@ -43,9 +43,11 @@ struct sessions {
     deadline_fn *on_timer;               /* of each session */
     struct principals_chain *principals; /* private to session_table.c */
     uint32_t principals_mask;            /* number of chains - 1 */
-    uint32_t capacity;
-    uint32_t used;       /* slots from here on were never touched */
-    uint32_t first_free; /* linked by next_free */
+    uint32_t capacity, limit;            /* with and without the spare slots */
+    uint32_t taken;                      /* slots that are not FREE */
+    uint32_t operators;                  /* of these, those with has_operator_slot */
+    uint32_t used;                       /* slots from here on were never touched */
+    uint32_t first_free;                 /* linked by next_free */
     struct list open;
     uint32_t connections_closing;
     uint32_t disconnected; /* number of open sessions without a connection */

@@ -10,7 +10,9 @@ struct session_terms {
     struct session_id previous;
     uint32_t expiry_s; /* as granted */
     uint32_t will_delay_s;
+    uint64_t will_limit_ns; /* pending logins postpone the will no further; 0: none has yet */
     bool is_fresh;
+    bool was_login_slow;          /* so its client may have given up before it received WELCOME */
     bool has_will;                /* until it is emitted or discarded */
     bool detaches;                /* GOODBYE ends only the connection */
     struct span will, will_value; /* in `bytes` */

@@ -10,7 +10,7 @@
  * A session is OPENING during authentication (mesh/auth) and until the directory has it. No lookup
  * finds it, its messages are ignored, and a lost connection ends it. A session from another node is
  * ARRIVING instead; see session_import.h.
- * Memory: a fixed table of sessions_max slots, touched only as used. */
+ * Memory: a fixed table of sessions_max and some spare slots, touched only as used. */
 #ifndef WEFT_MESH_SESSIONS_SESSIONS_H
 #define WEFT_MESH_SESSIONS_SESSIONS_H
 
@@ -105,6 +105,7 @@ struct session {
     bool has_cookie;          /* it logged in with a cookie, which each connection resends */
     bool has_served;          /* it has registered a handler of any kind */
     bool has_missed;          /* a request to it ended while it was disconnected */
+    bool has_operator_slot;   /* it opened beyond sessions.max; see session_capacity.h */
     bool is_over_rate;        /* exceeding its rate limit has been logged */
     bool is_durable; /* it has a name and an expiry, so its inbox outlives its connection */
     bool is_retired; /* a named session that a controller has closed, or another node has taken */

@@ -97,6 +97,7 @@ ILL = {
     "WeftSessionsUnreplicated": at_a(sessions_unreplicated="3x80"),
     "WeftInboxesNearLimit": at_a(inbox_bytes="81x80"),
     "WeftInboxFull": at_a(emit_dropped_inbox_total="0x70 1x10"),
+    "WeftSessionsFull": at_a(sessions="100x80", sessions_limit="100x80"),
     "WeftHistoryNearLimit": at_a(history_bytes="81x80"),
     "WeftHistoryEvicted": at_a(history_evicted_total="0x70 1x10"),
     "WeftJwksStale": at_a(jwks_age_seconds="3000+15x80"),

@@ -96,6 +96,8 @@ static const struct argp_option options[] = {
      "nodes are replaced, with late seeds, simultaneous starts, old volumes and reused addresses, "
      "instead of --faults and --minutes",
      0},
+    {"logins", KEY_SUBJECT + SUBJECT_LOGINS, NULL, 0,
+     "devices with passwords lose a node and fill another, instead of --faults and --minutes", 0},
     {"bursts", KEY_SUBJECT + SUBJECT_BURSTS, NULL, 0,
      "slow clients receive more than their queues hold, and handlers hang", 0},
     {"limits", KEY_SUBJECT + SUBJECT_LIMITS, NULL, 0,
@@ -212,6 +214,8 @@ static void check_combination(struct argp_state *state, const struct arguments *
 {
     if (arguments->is_alone && arguments->measure == NULL)
         argp_error(state, "--alone goes with --measure");
+    if (arguments->run.subject == SUBJECT_LOGINS && arguments->run.nodes < 2)
+        argp_error(state, "--logins takes at least 2 nodes");
     if (arguments->run.subject >= SUBJECT_EMIT && arguments->run.nodes >= INCIDENTS_NODES_MAX)
         argp_error(state, "--emit and --mqtt take at most %d nodes", INCIDENTS_NODES_MAX - 1);
 }

@@ -18,6 +18,7 @@
 #include "tests/sim/churn/autoscaler.h"
 #include "tests/sim/disk_topics.h"
 #include "tests/sim/disks.h"
+#include "tests/sim/login_storm.h"
 #include "tests/sim/workload.h"
 #include "tests/sim/world.h"
 
@@ -249,6 +250,8 @@ void run_world(const struct run_options *options, struct run_result *result)
     *result = (struct run_result){0};
     if (is_churn)
         autoscaler_run(world);
+    else if (options->subject == SUBJECT_LOGINS)
+        login_storm_run(world);
     else
         run_storms(world, options, result);
     take_stock(world, result);

@@ -20,6 +20,7 @@ done
 simulate --seed 3001 --runs 10 --minutes 0.5 --emit
 simulate --seed 3001 --runs 10 --minutes 0.5 --mqtt --nodes 3
 simulate --seed 3001 --runs 5 --minutes 0.5 --control --nodes 3
+simulate --seed 3001 --runs 2 --logins --nodes 3
 simulate --seed 3001 --runs 3 --churn --nodes 3
 for workload in messages disks; do
     simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload" --faults none

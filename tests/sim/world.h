@@ -102,6 +102,7 @@ enum world_subject {
     SUBJECT_ROOMS,
     SUBJECT_DISKS,
     SUBJECT_LIMITS,
+    SUBJECT_LOGINS,
     SUBJECT_BURSTS,
     SUBJECT_RETRIES,
     SUBJECT_GRANTS,
@@ -184,6 +185,8 @@ struct world {
     uint32_t asks_in_a_row;  /* of a client that asks a path; 0: one */
     uint32_t queue_messages; /* of each session at most; 0: the default */
     uint32_t queue_bytes;    /* likewise */
+    uint32_t sessions_max;   /* of each node; 0: more than a run needs */
+    uint32_t will_grace_ms;  /* 0: the default */
     bool flaps;              /* --flap, for workload_grants.c */
     bool syncs_always;       /* --fsync: nodes that have files wait for them */
     const char *older;       /* the release of the nodes with odd numbers; NULL: this one */

@@ -116,7 +116,7 @@ static void open_with(struct keyring *keyring)
     dealers_init(&world.dealers, world.context, &world.poller, &world.logger, "127.0.0.1");
     port_probe_init(&world.port_probe, &world.poller, "127.0.0.1");
     cr_assert(resolver_open(&world.resolver, &world.poller, &world.logger, config.seed));
-    cr_assert(password_hasher_open(&world.hasher, &world.poller));
+    cr_assert(password_hasher_open(&world.hasher, &world.poller, 1));
     world.dealers.keyring = keyring;
     core_input_read_both_clocks(&world.core);
 }

@@ -258,6 +258,19 @@ Test(auth, waiting_strangers_are_limited_by_address_and_their_properties)
     cr_assert_eq(cluster_count(0, COUNTER_authentications_refused), 2);
 }
 
+Test(auth, under_overload_the_newest_login_displaces_the_oldest_and_is_checked_first)
+{
+    uint32_t clients[LOGINS_OF_ADDRESS_MAX];
+    visitors_city(1, "users");
+    for (uint32_t i = 0; i < LOGINS_OF_ADDRESS_MAX; i++)
+        clients[i] = visitors_hello(0, "ada", "x");
+    cluster_wait_ms(1000);
+    cr_assert_eq(visitors_answer(visitors_hello(0, "bob", "x")), ERROR_NOT_READY, "it waits");
+    cr_assert_eq(visitors_answer(clients[MESH_PASSWORDS_AT_ONCE]), ERROR_LIMIT_REACHED);
+    cluster_check(0, MESH_PASSWORD_VALID, "");
+    cr_assert_str_eq(cluster_checks[cluster_checks_count - 1].principal, "bob");
+}
+
 Test(auth, a_new_chain_applies_to_logins_that_wait)
 {
     visitors_city(1, "users");
