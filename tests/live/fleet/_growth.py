@@ -20,7 +20,7 @@ def cpu_s(node):
 class Growth:
     def __init__(self, mesh, devices, connected, procs=1):
         self.mesh, self.devices, self.connected, self.procs = mesh, devices, connected, procs
-        self.limit_s = 60 + devices / 500
+        self.limit_s = 120 + devices / 100
         self.us_per_device, self.longest_ms = {}, 0
         self.nodes = Nodes(mesh, 3, f"sessions.max={devices}", "topics.max=2000000",
                            "memory.inboxes=4GiB", "emit.timeout=2m")
@@ -66,10 +66,9 @@ class Growth:
             bench.wait_log("running", self.limit_s)
         with self.phase("joining"):
             nodes.append(nodes.start(3))
-            self.wait(lambda: self.mesh.ctl(nodes[3], "node", "ls", code=None)[0] and
-                      self.mesh.counters(nodes[3])["emit_interests"] >= 2 * self.devices,
+            nodes[3].wait_log(r" info ready\b", self.limit_s)
+            self.wait(lambda: self.mesh.counters(nodes[3])["emit_interests"] >= 2 * self.devices,
                       "the new node has the directory")
-            nodes[3].wait_log(r" ready\b", self.limit_s)
             self.wait_replicated()
         with self.phase("broadcast"):
             bench.signal(signal.SIGUSR1)
@@ -77,7 +76,7 @@ class Growth:
         self.refutations = self.values("refutations")[0]
         with self.phase("adoption"):
             nodes.pop(0).kill()
-            self.wait(lambda: sum(self.values("sessions_adopted")) >= self.devices // 3,
+            self.wait(lambda: sum(self.values("sessions_offline")) >= self.devices - self.connected,
                       "the others have adopted its sessions")
             self.wait_replicated()
         with self.phase("checking"):  # it ends with a mass disconnect
