@@ -1,4 +1,4 @@
-/* test_broadcast.c - messages for more sessions than one slice addresses, and for offline ones. */
+/* test_durable_broadcast.c - messages for more sessions than a slice has, and for offline ones. */
 #include <stdio.h>
 
 #include "tests/unit/mesh/durable/devices.h"
