@@ -48,6 +48,7 @@ nav:
   - Operations:
       - operations/deployment.md
       - operations/scaling.md
+      - operations/elasticity.md
       - operations/load-balancing.md
       - operations/tls.md
       - operations/curve.md

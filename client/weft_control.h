@@ -101,6 +101,21 @@ struct weft_matching {
     uint32_t expect_max;
 };
 
+/* End the connection of one session, or of all others that match, so that their clients reconnect.
+ * A session continues if it would outlive a lost connection. Unless fires_will, its will is
+ * withheld for at least two minutes, and discarded if the client returns. Nodes before 0.5.0
+ * refuse. */
+WEFT_EXPORT enum weft_error weft_disconnect_session(struct weft_client *client,
+                                                    struct weft_session_id session,
+                                                    const char *reason, bool fires_will,
+                                                    uint32_t timeout_ms, weft_result_fn *callback,
+                                                    void *user);
+WEFT_EXPORT enum weft_error weft_disconnect_matching(struct weft_client *client,
+                                                     const struct weft_matching *matching,
+                                                     const char *reason, bool fires_will,
+                                                     uint32_t timeout_ms, weft_result_fn *callback,
+                                                     void *user);
+
 /* Close, change or subscribe all sessions that match. The other arguments are those of the function
  * for one session. */
 WEFT_EXPORT enum weft_error weft_close_matching(struct weft_client *client,
@@ -160,6 +175,12 @@ WEFT_EXPORT const struct weft_result *weft_unsubscribe_session_wait(struct weft_
                                                                     struct weft_session_id session,
                                                                     const char *selector,
                                                                     uint32_t timeout_ms);
+WEFT_EXPORT const struct weft_result *
+weft_disconnect_session_wait(struct weft_client *client, struct weft_session_id session,
+                             const char *reason, bool fires_will, uint32_t timeout_ms);
+WEFT_EXPORT const struct weft_result *
+weft_disconnect_matching_wait(struct weft_client *client, const struct weft_matching *matching,
+                              const char *reason, bool fires_will, uint32_t timeout_ms);
 WEFT_EXPORT const struct weft_result *weft_close_matching_wait(struct weft_client *client,
                                                                const struct weft_matching *matching,
                                                                const char *reason,

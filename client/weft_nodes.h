@@ -33,6 +33,22 @@ WEFT_EXPORT const struct weft_result *weft_settings_wait(struct weft_client *cli
                                                          const char *node, uint32_t timeout_ms);
 WEFT_EXPORT bool weft_next_setting(struct weft_rows *rows, struct weft_setting_row *row);
 
+/* ---- rebalancing ---- */
+
+enum weft_rebalance_action { WEFT_REBALANCE_QUERY, WEFT_REBALANCE_START, WEFT_REBALANCE_STOP };
+
+/* Starts, stops or queries a rebalancing round, without waiting for its end. Each node returns rows
+ * for weft_next_counter: `state` (0 idle, 1 running, 2 balanced, 3 stalled, 4 stopped), `serving`,
+ * `clients`, `offline`, `evicted` and `migrated`. The session needs the permission modify_session.
+ *   rate  clients per second in the cluster; 0: the setting rebalance.rate */
+WEFT_EXPORT enum weft_error weft_rebalance(struct weft_client *client,
+                                           enum weft_rebalance_action action, uint32_t rate,
+                                           uint32_t timeout_ms, weft_result_fn *callback,
+                                           void *user);
+WEFT_EXPORT const struct weft_result *weft_rebalance_wait(struct weft_client *client,
+                                                          enum weft_rebalance_action action,
+                                                          uint32_t rate, uint32_t timeout_ms);
+
 /* ---- log lines ---- */
 
 struct weft_log_line_row {

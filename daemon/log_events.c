@@ -8,7 +8,7 @@
 #include "mesh/shared_config/shared_text.h"
 #include "mesh/shared_config/shared_versions.h"
 
-enum { NOTICES_FIELDS = 4, NOTICES_LINES_BYTES = 2048 };
+enum { NOTICES_FIELDS = 5, NOTICES_LINES_BYTES = 2048 };
 
 struct notice_form {
     enum logger_level level;
@@ -77,7 +77,14 @@ static const struct notice_form forms[] = {
 #define NOTICES_SHARED_FORCED .texts = {"what"}
 #define NOTICES_SHARED_REFUSED .texts = {"why"}
 #define NOTICES_SHARED_NOT_KEPT .texts = {"why"}
-#define NOTICES_DRAINED .values = {"moved", "finished", "cut", "took_ms"}
+#define NOTICES_DISCONNECTED NOTICES_CLOSED
+#define NOTICES_DISCONNECTED_MATCHING NOTICES_CLOSED_MATCHING
+#define NOTICES_SESSIONS_UNHOSTED .values = {NULL, NULL, "sessions"}
+#define NOTICES_REBALANCE_STARTED .values = {"clients", "offline", "rate"}
+#define NOTICES_REBALANCE_FINISHED                                                                 \
+    .texts = {"outcome"}, .values = {"clients", "offline", "evicted", "migrated"}
+#define NOTICES_DRAINED .values = {"moved", "finished", "cut", "took_ms", "migrated"}
+#define NOTICES_DRAIN_INCOMPLETE .values = {"sessions"}
 #define NOTICES_LEFT .values = {NULL}
 #define NOTICES_NAME_LOST .texts = {"name"}
 #define NOTICES_MESH_REFUSED .texts = {"by", "why"}
@@ -136,11 +143,13 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
         logger_hex(line, "instance", notice->values[0]);
         break;
     case NOTICE_CLOSED:
+    case NOTICE_DISCONNECTED:
     case NOTICE_ROLES_CHANGED:
         add_session_id(line, "asker", notice->values);
         add_session_id(line, "session", notice->values + 2);
         break;
     case NOTICE_CLOSED_MATCHING:
+    case NOTICE_DISCONNECTED_MATCHING:
     case NOTICE_ROLES_CHANGED_MATCHING:
         add_session_id(line, "asker", notice->values);
         break;
@@ -154,6 +163,7 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
     case NOTICE_OVER_LIMIT:
     case NOTICE_SESSION_OPENED:
     case NOTICE_SESSION_CLOSED:
+    case NOTICE_SESSIONS_UNHOSTED:
     case NOTICE_BAD_VALUE:
         add_session_id(line, "session", notice->values);
         break;
@@ -242,5 +252,7 @@ void log_events_write(struct log_events *log_events, struct logger *logger,
 
 int log_events_exit_code(enum mesh_notice_code code)
 {
+    if (code == NOTICE_DRAIN_INCOMPLETE)
+        return EXIT_INTERNAL;
     return code == NOTICE_NAME_LOST || code == NOTICE_MESH_REFUSED ? EXIT_REFUSED : EXIT_STOPPED;
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # quickstart.sh - a running mesh in two minutes: installs what is missing, builds weft, starts three
 # nodes on free ports of this machine (fixed ones could be in use), and shows a request, a topic, a
-# command and a load crossing the mesh.
+# command and a load crossing the mesh. Under load, it then adds a node and removes it again.
 #
 #   examples/quickstart.sh           everything, then cleans up
 #   examples/quickstart.sh --keep    leaves the three nodes running
@@ -198,6 +198,43 @@ echo "The client on c was told: $(grep closed_by "$state/open.out")"
 
 say "A short load: callers on one node, handlers on another, every answer checked."
 run weftbench req -s "$a,$b,$c" -c 10 -d 3s --route remote --check
+
+# ---- scaling under load ------------------------------------------------------------------------
+
+say "120 clients connect, and a caller keeps sending requests."
+for server in "$a" "$b" "$c"; do
+    printf '$ weftctl -s %s session open --number 40 --prop demo=yes &\n' "$server"
+    weftctl -s "$server" session open --number 40 --prop demo=yes >/dev/null \
+        2>"$state/$server.err" &
+    started+=($!) helpers+=($!)
+    wait_for "$state/$server.err" "weftctl: ready"
+done
+(
+    until [ -e "$state/scaled" ]; do
+        weftctl -s "$a" req hello again || exit 1
+        sleep 0.05
+    done
+) >"$state/load.out" 2>&1 &
+caller=$!
+started+=("$caller")
+
+say "Add a fourth node. Rebalancing gives it its share of the sessions."
+start_node d --seed "$seed" --set drain.limit=25s
+fourth=$!
+wait_for "$state/d.log" " ready"
+run weftctl -s "$a" check cluster --nodes 4
+run weftctl -s "$a" node rebalance
+
+say "Remove it again. It drains, so its sessions continue on the other nodes."
+run kill -TERM "$fourth"
+wait "$fourth" || fail "node d could not drain" "$state/d.log"
+grep -o "drained .*" "$state/d.log"
+run weftctl -s "$a" check cluster --nodes 3
+run weftctl -s "$a" node rebalance --dry-run
+touch "$state/scaled"
+wait "$caller" || fail "a request failed" "$state/load.out"
+echo "$(weftctl -s "$a" session ls -f 'has demo' -o jsonl | grep -c .) of 120 sessions are open," \
+    "and all $(grep -c "hi from" "$state/load.out") requests were answered."
 
 if [ "$keep" = yes ]; then
     say "That was weft, and the nodes go on. Some commands to try:"

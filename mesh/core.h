@@ -3,6 +3,7 @@
 #define WEFT_MESH_CORE_H
 
 #include "mesh/backlog.h"
+#include "mesh/client_moves.h"
 #include "mesh/directory/directory.h"
 #include "mesh/lifecycle.h"
 #include "mesh/membership/membership.h"
@@ -44,6 +45,7 @@ struct mesh {
     enum mesh_address_limit address_limit; /* address limit of the client frame being read */
     uint32_t lag_us;                       /* event loop lag, as last reported by the daemon */
     bool has_new_addresses; /* membership changed since sessions got the address list */
+    struct client_moves moves;
 };
 
 #endif

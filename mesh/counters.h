@@ -69,6 +69,11 @@
     X(sessions_offline, "Named sessions on this node that have no connection.")                    \
     X(sessions_unreplicated,                                                                       \
       "Durable sessions, and sessions with a will, that have no replica or await adoption.")       \
+    X(sessions_unhosted, "Sessions of lost nodes that this node keeps but has no room to host.")   \
+    X(sessions_migrated, "Offline sessions that this node has pushed to another one.")             \
+    X(capacity_permille, "Use of sessions.max or of memory.inboxes, whichever is higher.")         \
+    X(rebalance_active, "1 while a rebalancing round is running, otherwise 0.")                    \
+    X(rebalance_evictions, "Clients that this node has asked to move in rebalancing rounds.")      \
     X(wills_emitted, "Wills that this node emitted.")                                              \
     X(wills_postponed, "Wills that were postponed because their client awaited authentication.")   \
     X(wills_denied, "Wills that were due but not permitted or not valid.")                         \

@@ -4,12 +4,14 @@
 
 #include "mesh/auth/auth.h"
 #include "mesh/core.h"
+#include "mesh/durable/departure.h"
 #include "mesh/event_pump.h"
 #include "mesh/failover/failover.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/report.h"
 #include "mesh/services.h"
 #include "mesh/sessions/session_import.h"
+#include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_resume.h"
 #include "mesh/sessions/sessions.h"
 #include "mesh/shared_config/shared_config.h"
@@ -220,14 +222,20 @@ void lifecycle_stop_begin(struct mesh *mesh)
         lifecycle_stop_due(mesh);
 }
 
+static bool is_confirmed(struct mesh *mesh)
+{
+    return departure_confirm_log(mesh->services->durable) && mesh->context.disk.held.count == 0 &&
+           durable_is_flushed(mesh->services->durable);
+}
+
 void lifecycle_stop_due(struct mesh *mesh)
 {
     struct context *context = &mesh->context;
-    if (context->now_ns < mesh->drain.ends_ns &&
-        (context->disk.held.count > 0 || !durable_is_flushed(mesh->services->durable))) {
+    if (context->now_ns < mesh->drain.ends_ns && !is_confirmed(mesh)) {
         timer_wheel_set(context->deadlines, &mesh->drain.deadline, context->now_ns + FLUSH_POLL_NS);
         return;
     }
+    mesh->drain.at_risk = departure_finish(mesh->services->durable);
     durable_leave(mesh->services->durable);
     membership_stop(mesh->membership);
 }
@@ -236,7 +244,7 @@ static void emit_stopped(struct mesh *mesh, enum mesh_notice_code code, const st
 {
     struct mesh_output output = {
         .type = MESH_STOPPED,
-        .notice = {.code = code, .texts = {texts[0], texts[1]}},
+        .notice = {.code = code, .values = {mesh->drain.at_risk}, .texts = {texts[0], texts[1]}},
     };
     outbox_action(mesh->context.outbox, &output);
     mesh->stage = MESH_TERMINATED;
@@ -252,7 +260,7 @@ void lifecycle_stop_update(struct mesh *mesh)
         close_sessions(mesh, false);
         emit_stopped(mesh, code, texts);
     } else if (mesh->stage == MESH_STOPPING && membership_has_left(mesh->membership)) {
-        emit_stopped(mesh, NOTICE_LEFT, texts);
+        emit_stopped(mesh, mesh->drain.at_risk > 0 ? NOTICE_DRAIN_INCOMPLETE : NOTICE_LEFT, texts);
     }
 }
 
@@ -311,7 +319,10 @@ static void start_moving_sessions(struct mesh *mesh)
         return;
     }
     refuse_clients(mesh);
+    departure_begin(mesh->services->durable);
     drain->stage = DRAIN_ON;
+    drain->moved = 0;
+    drain->migrated = mesh->context.counters[COUNTER_sessions_migrated];
     drain->began_ns = mesh->context.now_ns;
     drain->ends_ns = drain->began_ns + config->drain_limit_ms * MS_NS;
     drain->sessions = sessions_drain_connected(mesh->sessions);
@@ -328,6 +339,7 @@ void lifecycle_drain_begin(struct mesh *mesh)
         return;
     }
     mesh->stage = MESH_LEAVING;
+    departure_announce(mesh->services->durable);
     if (mesh->context.config->stop_delay_ms == 0) {
         start_moving_sessions(mesh);
         return;
@@ -389,8 +401,17 @@ static void await_backlog(struct mesh *mesh, struct session *session)
     session->leaving.sent = sent;
 }
 
-/* Advances a session whose move has begun. */
-static void advance_session(struct mesh *mesh, struct session *session)
+static bool has_finished_calls(const struct mesh *mesh, const struct session *session)
+{
+    uint32_t in_flight = services_in_flight(mesh->services, session);
+    /* Only a durable session repeats its messages without loss, so a round waits for others. */
+    bool may_repeat = mesh->drain.stage == DRAIN_ON ? session->terms != NULL : session->is_durable;
+    return in_flight == 0 ||
+           (may_repeat && mesh->context.now_ns - session->leaving.since_ns >= NAMED_NS &&
+            in_flight == emitter_in_flight(mesh->services->emitter, session));
+}
+
+void lifecycle_advance_move(struct mesh *mesh, struct session *session)
 {
     static const uint64_t min_ns[] = {
         [SESSION_MOVE_SENT] = MOVE_TIMEOUT_NS,
@@ -405,21 +426,24 @@ static void advance_session(struct mesh *mesh, struct session *session)
         failover_follow(&mesh->services->failover, session);
     if (mesh->context.now_ns - session->leaving.since_ns < min_ns[state])
         return;
-    if (state == SESSION_MOVE_SENT || state == SESSION_MOVED)
+    if (mesh->drain.stage != DRAIN_ON && !sessions_drain_has_moved(session)) {
+        /* A client that has found no other node searches until its connection ends. */
+        if (state == SESSION_MOVE_SENT || has_finished_calls(mesh, session))
+            session_lifecycle_disconnect(mesh->sessions, session, GOODBYE_CAUSE_REBALANCE, true,
+                                         span_text("the cluster is rebalancing; connect again"));
+    } else if (state == SESSION_MOVE_SENT || state == SESSION_MOVED) {
         unlist_handlers(mesh, session);
-    else if (services_in_flight(mesh->services, session) == 0 ||
-             (session->terms != NULL &&
-              mesh->context.now_ns - session->leaving.since_ns >= NAMED_NS &&
-              services_in_flight(mesh->services, session) ==
-                  emitter_in_flight(mesh->services->emitter, session)))
+    } else if (has_finished_calls(mesh, session)) {
         close_drained_session(mesh, session);
+    }
 }
 
 bool lifecycle_drain_retain(struct mesh *mesh, struct session *session)
 {
     if (sessions_drain_has_moved(session))
         return true;
-    if (mesh->drain.stage != DRAIN_ON || session->is_connection_lost)
+    if ((mesh->drain.stage != DRAIN_ON && session->leaving.state == SESSION_STAYS) ||
+        session->is_connection_lost)
         return false;
     set_drain_state(mesh, session, SESSION_MOVED);
     mesh->drain.moved++;
@@ -457,10 +481,11 @@ static void request_due_moves(struct mesh *mesh)
     }
 }
 
-static bool is_drained(const struct mesh *mesh)
+static bool is_drained(struct mesh *mesh)
 {
-    return sessions_drain_connected(mesh->sessions) == 0 &&
-           session_import_count(mesh->sessions) == 0 &&
+    bool has_clients =
+        sessions_drain_connected(mesh->sessions) > 0 || session_import_count(mesh->sessions) > 0;
+    return departure_advance(mesh->services->durable, has_clients) &&
            durable_is_flushed(mesh->services->durable) &&
            session_replicator_waiting(&mesh->services->failover) == 0;
 }
@@ -474,11 +499,12 @@ void lifecycle_drain_due(struct mesh *mesh)
     }
     request_due_moves(mesh);
     struct session *next, *session = sessions_next(mesh->sessions, NULL);
-    for (; session != NULL; session = next) {
+    for (; session != NULL && sessions_drain_connected(mesh->sessions) > 0; session = next) {
         next = sessions_next(mesh->sessions, session);
-        if (session->leaving.state != SESSION_STAYS && !session->is_connection_lost)
-            advance_session(mesh, session);
+        if (!session->is_connection_lost && session->leaving.state != SESSION_STAYS)
+            lifecycle_advance_move(mesh, session);
     }
+    event_pump_dispatch(mesh);
     if (is_drained(mesh) || mesh->context.now_ns >= drain->ends_ns)
         lifecycle_stop_begin(mesh);
     else
@@ -500,9 +526,13 @@ void lifecycle_drain_end(struct mesh *mesh)
             aborted += services_in_flight(mesh->services, session);
     }
     mesh->context.counters[COUNTER_drain_cut] += aborted;
-    const uint64_t values[4] = {drain->moved, drain->finished, aborted,
-                                (mesh->context.now_ns - drain->began_ns) / MS_NS};
-    outbox_notice(mesh->context.outbox, NOTICE_DRAINED, values, NULL);
+    const struct mesh_notice notice = {
+        .code = NOTICE_DRAINED,
+        .values = {drain->moved, drain->finished, aborted,
+                   (mesh->context.now_ns - drain->began_ns) / MS_NS,
+                   mesh->context.counters[COUNTER_sessions_migrated] - drain->migrated}};
+    outbox_action(mesh->context.outbox,
+                  &(struct mesh_output){.type = MESH_NOTICE, .notice = notice});
 }
 
 void lifecycle_due(struct deadline *due)

@@ -43,7 +43,8 @@ void lifecycle_stop_update(struct mesh *mesh);
  *
  *     MESH_DRAIN -> [stop.delay] -> HELLO is refused; sessions receive MOVE in batches
  *                -> sessions resume elsewhere; what they began here completes here
- *                -> [no client is connected and no replica is due, or drain.limit] -> MESH_STOP
+ *                -> offline sessions and replicas go to staying members (durable/departure.h)
+ *                -> [nothing is left, or drain.limit] -> MESH_STOP
  *
  * A moved session stays here for its old connection, hidden from commands, filters and listeners.
  * Its new node reports changes to this one (failover_follow). */
@@ -64,6 +65,8 @@ struct drain {
     uint32_t notified; /* of them, those whose move has begun */
     uint32_t next;     /* slot of the next one */
     uint32_t moved, finished;
+    uint32_t at_risk;         /* sessions that no staying member can continue */
+    uint64_t migrated;        /* the counter when the drain began */
     struct deadline deadline; /* also used for the shutdown that follows */
 };
 
@@ -72,6 +75,9 @@ void lifecycle_drain_begin(struct mesh *mesh);
 
 /* Handles the timer during a drain. */
 void lifecycle_drain_due(struct mesh *mesh);
+
+/* Advances a connected session whose move has begun, in a drain or a rebalancing round. */
+void lifecycle_advance_move(struct mesh *mesh, struct session *session);
 
 /* Retains a session that another node has claimed while its client still uses this node. Returns
  * false if it must be closed. */

@@ -3,6 +3,7 @@
  * both. */
 #include "mesh/mesh_config.h"
 
+#include "mesh/filter/filter.h"
 #include "mesh/sessions/auth_chain.h"
 #include "mesh/sessions/permissions.h"
 #include "mesh/sessions/properties.h"
@@ -84,6 +85,8 @@ void mesh_config_defaults(struct mesh_config *config)
         .rooms_node_grace_ms = 120000, /* clients notice it after up to 90 s */
         .rooms_users_max = 1000,
         .rooms_everyone = "",
+        .rebalance_rate = 100,
+        .rebalance_exclude = "",
         .queue_memory_max = UINT64_C(1024) * 1024 * 1024,
         .property_memory_max = UINT64_C(512) * 1024 * 1024,
         .topic_memory_max = UINT64_C(1024) * 1024 * 1024,
@@ -150,6 +153,23 @@ bool mesh_config_validate_keys(const char *keys)
     return validate_keys(keys, &culprit);
 }
 
+static bool validate_filter(struct span text, struct strbuf *message)
+{
+    if (text.bytes == 0)
+        return true;
+    struct memory memory = {.limit = {[MEMORY_TABLES] = UINT32_MAX}};
+    struct filter_engine *engine = filter_engine_new(&memory);
+    struct filter *filter = NULL;
+    struct diagnostics diagnostics = {.count = 0};
+    bool is_valid = engine != NULL && filter_parse(engine, text, &filter, &diagnostics) == ERROR_OK;
+    strbuf_start(message, "no memory for the filter");
+    if (diagnostics.count > 0)
+        *message = diagnostics.items[0].message;
+    filter_destroy(&filter);
+    filter_engine_destroy(&engine);
+    return is_valid;
+}
+
 bool mesh_config_validate(const struct mesh_config *config, char errmsg[MESH_CONFIG_ERRMSG_BYTES])
 {
     struct span culprit;
@@ -166,6 +186,8 @@ bool mesh_config_validate(const struct mesh_config *config, char errmsg[MESH_CON
         strbuf_add_span(&message, culprit);
         return format_error(errmsg, "auth.client_properties", &message);
     }
+    if (!validate_filter(span_text(config->rebalance_exclude), &message))
+        return format_error(errmsg, "rebalance.exclude", &message);
     struct span room = span_text(config->rooms_everyone), parsed;
     if (room.bytes > 0 && (path_parse(room, &parsed) != ERROR_OK || !span_equal(room, parsed) ||
                            !selector_is_path(room))) {

@@ -118,11 +118,14 @@ struct mesh_config {
     struct mesh_rate rate; /* of sessions without a role that has its own */
     const struct mesh_role_rate *role_rates;
     uint32_t role_rates_count;
-    bool only_counts_rates;       /* calls over these limits are counted, but executed */
-    uint32_t rooms_grace_ms;      /* users stay in a room this long after a connection loss .. */
-    uint32_t rooms_node_grace_ms; /* .. or after their node has failed silently */
-    uint32_t rooms_users_max;     /* watchers of larger rooms receive only the user count */
-    const char *rooms_everyone;   /* each session with a principal is in that room; empty: none */
+    bool only_counts_rates;        /* calls over these limits are counted, but executed */
+    bool rebalances;               /* a change of the members starts a round */
+    uint32_t rebalance_rate;       /* clients per second, in the cluster */
+    const char *rebalance_exclude; /* a filter; empty: none */
+    uint32_t rooms_grace_ms;       /* users stay in a room this long after a connection loss .. */
+    uint32_t rooms_node_grace_ms;  /* .. or after their node has failed silently */
+    uint32_t rooms_users_max;      /* watchers of larger rooms receive only the user count */
+    const char *rooms_everyone;    /* each session with a principal is in that room; empty: none */
     uint64_t queue_memory_max, property_memory_max, topic_memory_max; /* bytes, node-wide */
     uint64_t grant_memory_max;           /* grant records, in addition to topic_memory_max */
     uint64_t history_memory_max;         /* retained messages, in addition to topic_memory_max */

@@ -155,6 +155,12 @@ enum mesh_denial {
     X(CLOSED_MATCHING, info, "closed", "by filter reason sessions asker",                          \
       "A client closed this node's sessions that match a filter. At most 20 lines per minute.",    \
       "")                                                                                          \
+    /* as CLOSED and CLOSED_MATCHING */                                                            \
+    X(DISCONNECTED, info, "disconnected", "by principal reason asker session",                     \
+      "A client ended a session's connection. At most 20 lines per minute.", "")                   \
+    X(DISCONNECTED_MATCHING, info, "disconnected", "by filter reason sessions asker",              \
+      "A client disconnected this node's sessions that match a filter. At most 20 lines per "      \
+      "minute.", "")                                                                               \
     /* as CLOSED; the last text is +ROLE,-ROLE */                                                  \
     X(ROLES_CHANGED, info, "roles-changed", "by principal roles asker session",                    \
       "A client changed a session's roles, shown as `+admin,-guest`. At most 20 lines per "        \
@@ -295,10 +301,24 @@ enum mesh_denial {
     X(SHARED_NOT_KEPT, error, "shared-not-kept", "why version",                                    \
       "This version is active but cannot be written to `shared.file`.",                            \
       "cannot write shared.file, retrying every minute; check disk space and permissions")         \
-    /* values: moved, finished, cut, took_ms */                                                    \
-    X(DRAINED, info, "drained", "moved finished cut took_ms",                                      \
+    /* values: id, sessions; once a minute */                                                      \
+    X(SESSIONS_UNHOSTED, warn, "sessions-unhosted", "sessions session",                            \
+      "This node keeps sessions of a lost node, such as `session`, but has no room to host "       \
+      "them. At most once per minute.",                                                            \
+      "their clients cannot resume them; add a node, or raise sessions.max")                       \
+    X(REBALANCE_STARTED, info, "rebalance-started", "clients offline rate",                        \
+      "A rebalancing round has begun. The counts are this node's.", "")                            \
+    X(REBALANCE_FINISHED, info, "rebalance-finished", "outcome clients offline evicted migrated",  \
+      "The round has ended as `balanced`, `stalled` or `stopped`.", "")                            \
+    /* values: moved, finished, cut, took_ms, migrated */                                          \
+    X(DRAINED, info, "drained", "moved finished cut took_ms migrated",                             \
       "Draining ended: sessions that moved, sessions that could not move and had nothing in "      \
-      "flight, and requests aborted at `drain.limit`.", "")                                        \
+      "flight, requests aborted at `drain.limit`, and offline sessions handed over.", "")          \
+    /* stopped: values: sessions */                                                                \
+    X(DRAIN_INCOMPLETE, error, "drain-incomplete", "sessions",                                     \
+      "The node stops, although no staying member with room has these sessions. It exits with "    \
+      "code 1.",                                                                                   \
+      "start this node again with its files; then add capacity or raise drain.limit")              \
     X(LEFT, info, "left", "",                                                                      \
       "The node left the cluster as requested. This appears as `stopped` in the log.", "")         \
     /* stopped: a member of this name lives; texts: name */                                        \
@@ -319,7 +339,7 @@ enum mesh_notice_code {
 
 struct mesh_notice {
     enum mesh_notice_code code;
-    uint64_t values[4];
+    uint64_t values[5]; /* outbox_notice sets the first four */
     struct span texts[3];
 };
 

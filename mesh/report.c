@@ -324,6 +324,7 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
 {
     struct context *context = &mesh->context;
     context->counters[COUNTER_copies_due] = session_replicator_waiting(&mesh->services->failover);
+    durable_report(mesh->services->durable);
     *stats = (struct mesh_stats){
         .stage = mesh->stage,
         .lacks_members = !topics_has_min_members(mesh->topics),

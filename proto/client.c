@@ -79,6 +79,7 @@ FIELDS(client_goodbye) = {
     FIELD(client_goodbye, 4, detach, BOOL, OPTIONAL, 0),
     FIELD(client_goodbye, 5, fire_will, BOOL, OPTIONAL, 0),
     FIELD(client_goodbye, 6, expiry_s, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(client_goodbye, 7, cause, UINT, OPTIONAL, UINT8_MAX),
 };
 SCHEMA(client_goodbye);
 

@@ -101,11 +101,15 @@ struct client_grant {
     uint32_t bytes_limit;
 };
 
+/* Why a node that keeps running sends NODE_STOPPING, after which every client reconnects. */
+enum goodbye_cause { GOODBYE_CAUSE_NONE, GOODBYE_CAUSE_REBALANCE, GOODBYE_CAUSE_CONTROLLER };
+
 /* KIND_GOODBYE: the session is over. No message follows. */
 struct client_goodbye {
     uint8_t reason; /* enum close_reason */
     struct span text;
     uint64_t received_seq; /* NODE_STOPPING: as in GRANT, but exact; 0: not reported */
+    uint8_t cause;         /* NODE_STOPPING: enum goodbye_cause */
     /* from a client: */
     bool detach;    /* a durable session stays, without a connection */
     bool fire_will; /* the will is performed as if the connection were lost; otherwise discarded */

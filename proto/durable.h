@@ -36,6 +36,7 @@ struct durable_ack {
     bool is_full;        /* with is_broken: for lack of memory */
     bool is_busy;        /* it may be about to adopt sessions */
     bool is_established; /* its cluster has been serving for a while */
+    uint64_t refusals;   /* `index` is valid only after this many DURABLE_REFUSED of the stream */
 };
 
 enum durable_op_type {
@@ -48,11 +49,16 @@ enum durable_op_type {
     DURABLE_PIECE = 6,   /* `bytes` are the part at `offset` of an operation of `total` bytes */
     DURABLE_TAKE = 7, /* a client wants the name `bytes`, which has this `number`, at the sender */
     DURABLE_GONE = 8, /* answers TAKE: the session with that name and number has ended */
-    DURABLE_RELEASE = 9,   /* answers a transfer: the session `handle` is safe at the sender */
-    DURABLE_OUSTED = 10,   /* the sender adopted that name, number and version while the receiver
+    DURABLE_RELEASE = 9,    /* answers a transfer: the session `handle` is safe at the sender */
+    DURABLE_OUSTED = 10,    /* the sender adopted that name, number and version while the receiver
                             was considered dead, and has emitted the will or served the client */
-    DURABLE_SURVIVED = 11, /* these buckets of the lost host `handle`, as in its SWEEP, have been
+    DURABLE_SURVIVED = 11,  /* these buckets of the lost host `handle`, as in its SWEEP, have been
                               continued and replicated again */
+    DURABLE_REFUSED = 20,   /* the sender has not kept the STATE with this `handle`, `version` and
+                              `transfer` of the stream `number` */
+    DURABLE_CONFIRM = 21,   /* the sender leaves, and its topic log has the head `number`; with
+                              `is_whole`, the receiver also syncs its sessions file */
+    DURABLE_CONFIRMED = 22, /* answers the CONFIRM `handle`; `is_whole`: the sender has a file */
     DURABLE_FENCE = 12, /* does nothing; its acknowledgment covers earlier messages on the link */
     DURABLE_OVERRIDDEN = 13, /* the sender's copy has ended with this `record`, which has
                                 overrides that another copy may lack; `version` counts its relays */

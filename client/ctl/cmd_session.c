@@ -455,6 +455,24 @@ int cmd_session_close(struct ctl *ctl)
     return run_change(ctl, &change, do_close, true);
 }
 
+static const struct weft_result *do_disconnect(struct ctl *ctl, const struct change *change)
+{
+    bool fires_will = ctl_flag(ctl, FLAG_WILL) != NULL;
+    if (change->has_filter)
+        return weft_disconnect_matching_wait(ctl->client, &change->matching, change->reason,
+                                             fires_will, ctl->timeout_ms);
+    return weft_disconnect_session_wait(ctl->client, change->id, change->reason, fires_will,
+                                        ctl->timeout_ms);
+}
+
+int cmd_session_disconnect(struct ctl *ctl)
+{
+    struct change change = {.command = "disconnect", .reason = ctl_flag(ctl, FLAG_REASON)};
+    if (!read_target(ctl, &change) || !has_no_more(&change))
+        return EXIT_USAGE;
+    return run_change(ctl, &change, do_disconnect, true);
+}
+
 static const struct weft_result *do_set(struct ctl *ctl, const struct change *change)
 {
     if (change->has_filter)

@@ -17,6 +17,7 @@ const char *cmd_session_state_name(enum weft_session_state state);
 
 /* These change one session by its ID, or all sessions that match a filter. */
 int cmd_session_close(struct ctl *ctl);
+int cmd_session_disconnect(struct ctl *ctl);
 int cmd_session_set(struct ctl *ctl);
 int cmd_session_roles(struct ctl *ctl);
 int cmd_session_conflate(struct ctl *ctl);

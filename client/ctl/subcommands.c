@@ -13,6 +13,7 @@
 #include "client/ctl/cmd_hold.h"
 #include "client/ctl/cmd_key.h"
 #include "client/ctl/cmd_node.h"
+#include "client/ctl/cmd_rebalance.h"
 #include "client/ctl/cmd_req.h"
 #include "client/ctl/cmd_room.h"
 #include "client/ctl/cmd_session.h"
@@ -86,6 +87,21 @@ static const struct argp_option close_options[] = {
     FILTER_OPTIONS,
     {"yes", FLAG_YES, NULL, 0, "with --filter: do not ask for confirmation", 0},
     {"reason", FLAG_REASON, "TEXT", 0, "reason sent to the session's client", 0},
+    {0},
+};
+
+static const struct argp_option disconnect_options[] = {
+    FILTER_OPTIONS,
+    {"yes", FLAG_YES, NULL, 0, "with --filter: do not ask for confirmation", 0},
+    {"reason", FLAG_REASON, "TEXT", 0, "reason for the log, and for a named session's client", 0},
+    {"will", FLAG_WILL, NULL, 0, "emit the will as if the connection were lost", 0},
+    {0},
+};
+
+static const struct argp_option rebalance_options[] = {
+    {"dry-run", FLAG_DRY_RUN, NULL, 0, "only show each node's excess, move nothing", 0},
+    {"rate", FLAG_RATE, "N", 0, "clients per second in the cluster (default rebalance.rate)", 0},
+    {"stop", FLAG_STOP, NULL, 0, "stop the running round", 0},
     {0},
 };
 
@@ -406,6 +422,13 @@ static const struct subcommand subcommands[] = {
      "Shows the last 64 observations known to the connected node, oldest first: which node made "
      "them, and which nodes helped. Exit 3: no such member.\n",
      NULL, cmd_node_why},
+    {"node", "rebalance", NULL, 0, 0, SUBCOMMAND_ACTION,
+     "spread clients and offline sessions evenly",
+     "  weftctl node rebalance --dry-run\n"
+     "  weftctl node rebalance --rate 500\n\n"
+     "Starts a round and waits for its end; the round continues if weftctl is interrupted. Exit 1: "
+     "the cluster stays unbalanced.\n",
+     rebalance_options, cmd_rebalance_run},
     {"session", "ls", NULL, 0, 0, SUBCOMMAND_LISTING, "list the sessions of all nodes",
      "  weftctl session ls\n"
      "  weftctl session ls -f \"tier is 'trial' and not has desk\" --keys '*U'\n"
@@ -429,6 +452,13 @@ static const struct subcommand subcommands[] = {
      "On a terminal, --filter shows how many would be closed, and asks for confirmation. Exit 3: "
      "nothing matched.\n",
      close_options, cmd_session_close},
+    {"session", "disconnect", "ID | -f F", 0, 1, SUBCOMMAND_ACTION,
+     "end a connection, but keep the session",
+     "  weftctl session disconnect 6731a0c19e02b7d4-99c2f3a1b2c3d4e5\n"
+     "  weftctl session disconnect -f '$ServerName is \"eu-a\"' --yes\n\n"
+     "A session that would not outlive a lost connection ends. Its will is withheld for at least "
+     "two minutes, and discarded if the client returns. Exit 3: nothing matched.\n",
+     disconnect_options, cmd_session_disconnect},
     {"session", "set", "[ID | -f F] KEY=VALUE..", 0, CTL_WORDS_MAX - 1, SUBCOMMAND_ACTION,
      "set and remove session properties",
      "  weftctl session set 6731a0c19e02b7d4-99c2f3a1b2c3d4e5 tier=gold --unset desk\n"

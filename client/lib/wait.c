@@ -288,6 +288,38 @@ const struct weft_result *weft_set_conflated_wait(struct weft_client *client,
         client, weft_set_conflated(client, session, is_conflated, timeout_ms, on_result, NULL));
 }
 
+const struct weft_result *weft_disconnect_session_wait(struct weft_client *client,
+                                                       struct weft_session_id session,
+                                                       const char *reason, bool fires_will,
+                                                       uint32_t timeout_ms)
+{
+    if (!may_wait(client))
+        return &result_in_callback;
+    return wait_for_result(client, weft_disconnect_session(client, session, reason, fires_will,
+                                                           timeout_ms, on_result, NULL));
+}
+
+const struct weft_result *weft_disconnect_matching_wait(struct weft_client *client,
+                                                        const struct weft_matching *matching,
+                                                        const char *reason, bool fires_will,
+                                                        uint32_t timeout_ms)
+{
+    if (!may_wait(client))
+        return &result_in_callback;
+    return wait_for_result(client, weft_disconnect_matching(client, matching, reason, fires_will,
+                                                            timeout_ms, on_result, NULL));
+}
+
+const struct weft_result *weft_rebalance_wait(struct weft_client *client,
+                                              enum weft_rebalance_action action, uint32_t rate,
+                                              uint32_t timeout_ms)
+{
+    if (!may_wait(client))
+        return &result_in_callback;
+    return wait_for_result(client,
+                           weft_rebalance(client, action, rate, timeout_ms, on_result, NULL));
+}
+
 const struct weft_result *weft_close_matching_wait(struct weft_client *client,
                                                    const struct weft_matching *matching,
                                                    const char *reason, uint32_t timeout_ms)

@@ -228,6 +228,7 @@ bool config_is_reloadable(enum config_key key)
            key == CONFIG_LIMITS || key == CONFIG_CALLS_PER_S || key == CONFIG_BYTES_PER_S ||
            key == CONFIG_ONLY_COUNTS ||
            (key >= CONFIG_MQTT_WEBSOCKET && key <= CONFIG_MQTT_PAYLOADS) ||
+           (key >= CONFIG_REBALANCE_AUTO && key <= CONFIG_REBALANCE_EXCLUDE) ||
            strncmp(rows[key].name, "rooms.", 6) == 0;
 }
 
@@ -592,6 +593,7 @@ void config_apply_reloadable(struct config *config)
     mesh->anonymous_roles = config->anonymous_roles;
     mesh->client_properties = config->client_properties;
     mesh->rooms_everyone = config->rooms_everyone;
+    mesh->rebalance_exclude = config->rebalance_exclude;
     mesh->permissions = config->permissions.entries;
     mesh->permissions_count = config->permissions.count;
     role_limits_complete(&config->limits, mesh->rate);

@@ -251,8 +251,15 @@ enum config_type {
       "How long the node keeps serving after SIGTERM while reporting that it is not ready. "       \
       "Set it above the load balancer's detection time.")                                          \
     X(DRAIN_LIMIT, "drain.limit", DURATION, mesh.drain_limit_ms, 0, 3600000,                       \
-      "Time that clients have to move to other nodes after `stop.delay`. 0 stops the node "        \
-      "immediately.")                                                                              \
+      "Time for clients and offline sessions to move to other nodes after `stop.delay`. 0 stops "  \
+      "the node immediately.")                                                                     \
+    X(REBALANCE_AUTO, "rebalance.auto", SWITCH, mesh.rebalances, 0, 1,                             \
+      "Starts a rebalancing round in the cluster once membership has been stable for 30 s after "  \
+      "a change.")                                                                                 \
+    X(REBALANCE_RATE, "rebalance.rate", NUMBER, mesh.rebalance_rate, 1, 100000,                    \
+      "Clients that a round moves per second, in the whole cluster.")                              \
+    X(REBALANCE_EXCLUDE, "rebalance.exclude", TEXT, rebalance_exclude, 0, 4095,                    \
+      "Session filter for the clients that a round never moves.")                                  \
     CONFIG_JWT_LIST(X)                                                                             \
     CONFIG_WEB_LIST(X)                                                                             \
     CONFIG_MQTT_LIST(X)                                                                            \
@@ -457,6 +464,7 @@ struct config {
     char topics_fsync[CONFIG_TEXT_BYTES];
     uint32_t topics_purge_ms;
     char rooms_everyone[CONFIG_TEXT_BYTES];
+    char rebalance_exclude[4096];
     char jwt_keys[CONFIG_TEXT_BYTES], jwt_jwks_url[CONFIG_TEXT_BYTES];
     char jwt_ca_file[CONFIG_TEXT_BYTES], jwt_algorithms[CONFIG_LIST_BYTES];
     char jwt_require[CONFIG_LIST_BYTES], jwt_claims[CONFIG_LIST_BYTES];

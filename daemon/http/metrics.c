@@ -97,6 +97,9 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_copies_due] = "copies_due",
     [COUNTER_sessions_offline] = "sessions_offline",
     [COUNTER_sessions_unreplicated] = "sessions_unreplicated",
+    [COUNTER_sessions_unhosted] = "sessions_unhosted",
+    [COUNTER_capacity_permille] = "capacity_ratio",
+    [COUNTER_rebalance_active] = "rebalance_active",
     [COUNTER_shared_versions] = "shared_versions",
     [COUNTER_jwks_age_s] = "jwks_age_seconds",
 };
@@ -253,7 +256,7 @@ static void metrics_gauges(struct bytebuf *out, const struct node_stats *stats, 
     for (int i = 0; i < COUNTERS; i++) {
         if (metrics_gauge_names[i] != NULL)
             metrics_gauge(out, metrics_gauge_names[i], counters_help((enum counter)i),
-                          (double)counters[i]);
+                          (double)counters[i] / (i == COUNTER_capacity_permille ? 1000 : 1));
     }
     metrics_gauge(out, "loop_turn_longest_seconds", "Longest event loop iteration since the start.",
                   (double)counters[COUNTER_longest_turn_us] / 1e6);

@@ -244,9 +244,12 @@ void mqtt_login_on_disconnect(struct mqtt_session *session, const struct mqtt_pa
     session->state = MQTT_ENDED;
 }
 
-static enum mqtt_reason reason_of_close(unsigned reason)
+static enum mqtt_reason reason_of_close(const struct client_goodbye *goodbye)
 {
-    switch (reason) {
+    if (goodbye->cause != GOODBYE_CAUSE_NONE)
+        return goodbye->cause == GOODBYE_CAUSE_REBALANCE ? MQTT_USE_ANOTHER_SERVER
+                                                         : MQTT_ADMINISTRATIVE_ACTION;
+    switch (goodbye->reason) {
     case CLOSE_REASON_CLOSED_BY_CONTROLLER:
         return MQTT_ADMINISTRATIVE_ACTION;
     case CLOSE_REASON_QUEUE_LIMIT_REACHED:
@@ -272,8 +275,7 @@ void mqtt_login_on_goodbye(struct mqtt_session *session, const struct message *m
     if (schema_decode(&client_goodbye_schema, message->fields, &goodbye) != ERROR_OK)
         goodbye = (struct client_goodbye){.reason = CLOSE_REASON_INTERNAL_ERROR};
     /* CONNACK has no codes for most close reasons. */
-    mqtt_output_end(session,
-                    session->state == MQTT_OPEN ? reason_of_close(goodbye.reason)
-                                                : MQTT_SERVER_UNAVAILABLE,
-                    goodbye.text);
+    mqtt_output_end(
+        session, session->state == MQTT_OPEN ? reason_of_close(&goodbye) : MQTT_SERVER_UNAVAILABLE,
+        goodbye.text);
 }

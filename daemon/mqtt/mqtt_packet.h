@@ -61,6 +61,7 @@ enum mqtt_reason {
     MQTT_QUOTA_EXCEEDED = 0x97,
     MQTT_ADMINISTRATIVE_ACTION = 0x98,
     MQTT_PAYLOAD_FORMAT_INVALID = 0x99,
+    MQTT_USE_ANOTHER_SERVER = 0x9c,
 };
 
 enum mqtt_property_id {

@@ -4,6 +4,7 @@
 #include "mesh/durable/named_control.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/service_base/tombstones.h"
+#include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/topics/topics.h"
 #include "proto/path.h"
@@ -18,7 +19,7 @@ bool command_apply_is_change(uint8_t verb)
 {
     return verb == COMMAND_CLOSE || verb == COMMAND_SET_PROPERTIES ||
            verb == COMMAND_CHANGE_ROLES || verb == COMMAND_SET_CONFLATED ||
-           is_subscription_verb(verb);
+           verb == COMMAND_DISCONNECT || is_subscription_verb(verb);
 }
 
 static enum error reject_role(struct strbuf *errmsg, struct span name, const char *suffix)
@@ -79,6 +80,7 @@ enum error command_apply_read(struct command_effect *effect, const struct comman
     require(command_apply_is_change(command->verb));
     effect->verb = command->verb;
     effect->text = command->text;
+    effect->fire_will = command->fire_will;
     effect->is_conflated = command->is_conflated;
     if (effect->verb == COMMAND_SET_PROPERTIES)
         return properties_changes_read(&effect->properties, body, errmsg);
@@ -147,6 +149,9 @@ enum error command_apply(struct commands *commands, const struct command_effect 
         command_apply_close(commands, session, effect->text);
     else if (effect->verb == COMMAND_SET_PROPERTIES)
         error = session_overrides_change_properties(sessions, session, &effect->properties.set);
+    else if (effect->verb == COMMAND_DISCONNECT)
+        session_lifecycle_disconnect(sessions, session, GOODBYE_CAUSE_CONTROLLER,
+                                     !effect->fire_will, effect->text);
     else if (effect->verb == COMMAND_CHANGE_ROLES)
         error = session_overrides_change_roles(sessions, session, &effect->remove, &effect->add);
     else if (effect->verb == COMMAND_SUBSCRIBE)
@@ -216,7 +221,7 @@ static void format_roles(struct strbuf *text, const char *sign, const struct rol
 /* Returns what is done, for the log: the reason of a close, or +ROLE,-ROLE. */
 static struct span format_detail(const struct command_effect *effect, struct strbuf *text)
 {
-    if (effect->verb == COMMAND_CLOSE)
+    if (effect->verb != COMMAND_CHANGE_ROLES)
         return effect->text;
     strbuf_start(text, "");
     format_roles(text, "+", &effect->add);
@@ -224,16 +229,30 @@ static struct span format_detail(const struct command_effect *effect, struct str
     return strbuf_span(text);
 }
 
+/* Finds the log event of a verb. Returns false if it has none. */
+static bool find_notice(uint8_t verb, bool has_filter, enum mesh_notice_code *code)
+{
+    if (verb == COMMAND_CLOSE)
+        *code = has_filter ? NOTICE_CLOSED_MATCHING : NOTICE_CLOSED;
+    else if (verb == COMMAND_DISCONNECT)
+        *code = has_filter ? NOTICE_DISCONNECTED_MATCHING : NOTICE_DISCONNECTED;
+    else if (verb == COMMAND_CHANGE_ROLES)
+        *code = has_filter ? NOTICE_ROLES_CHANGED_MATCHING : NOTICE_ROLES_CHANGED;
+    else
+        return false;
+    return true;
+}
+
 void command_apply_audit_one(struct commands *commands, const struct command_author *author,
                              const struct command_effect *effect, const struct session *session)
 {
     struct strbuf text;
     struct session_id by = author->session, of = session->id;
-    bool is_close = effect->verb == COMMAND_CLOSE;
-    if (!is_close && effect->verb != COMMAND_CHANGE_ROLES)
+    enum mesh_notice_code code;
+    if (!find_notice(effect->verb, false, &code))
         return;
     outbox_notice(
-        commands->env.context->outbox, is_close ? NOTICE_CLOSED : NOTICE_ROLES_CHANGED,
+        commands->env.context->outbox, code,
         (uint64_t[4]){by.instance, by.serial, of.instance, of.serial},
         (struct span[3]){author->principal, principal_of(session), format_detail(effect, &text)});
 }
@@ -244,11 +263,10 @@ void command_apply_audit_matching(struct commands *commands, const struct comman
 {
     struct strbuf text;
     struct session_id by = author->session;
-    bool is_close = effect->verb == COMMAND_CLOSE;
-    if (applied == 0 || (!is_close && effect->verb != COMMAND_CHANGE_ROLES))
+    enum mesh_notice_code code;
+    if (applied == 0 || !find_notice(effect->verb, true, &code))
         return;
-    outbox_notice(commands->env.context->outbox,
-                  is_close ? NOTICE_CLOSED_MATCHING : NOTICE_ROLES_CHANGED_MATCHING,
+    outbox_notice(commands->env.context->outbox, code,
                   (uint64_t[4]){by.instance, by.serial, applied},
                   (struct span[3]){author->principal, filter, format_detail(effect, &text)});
 }

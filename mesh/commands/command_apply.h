@@ -14,7 +14,8 @@
 
 struct command_effect {
     uint8_t verb;
-    struct span text; /* CLOSE */
+    struct span text; /* CLOSE, DISCONNECT */
+    bool fire_will;
     bool is_conflated;
     struct property_changes properties;
     struct roles add, remove;
@@ -60,7 +61,8 @@ struct command_author {
 struct command_author command_apply_author(const struct session *session);
 struct command_author command_apply_remote_author(const struct command *command);
 
-/* Log a close or a role change of one local session, or of all that matched. Ignore other verbs. */
+/* Log a close, a disconnect or a role change of one local session, or of all that matched. Ignore
+ * other verbs. */
 void command_apply_audit_one(struct commands *commands, const struct command_author *author,
                              const struct command_effect *effect, const struct session *session);
 void command_apply_audit_matching(struct commands *commands, const struct command_author *author,

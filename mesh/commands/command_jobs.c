@@ -147,6 +147,18 @@ static void skip_session(struct commands *commands, struct command_job *job, str
     }
 }
 
+/* Removes the matches that DISCONNECT does not apply to: its requester, and the sessions that have
+ * arrived since its first round, whose connections are newer than the command. */
+static void spare_connections(const struct command *command, struct matching *matching)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < matching->count && command->arrived_after == 0; i++) {
+        if (!session_id_equal(matching->ids[i], command->asker))
+            matching->ids[kept++] = matching->ids[i];
+    }
+    matching->count = kept;
+}
+
 /* Changes the next slice of sessions. */
 static void run_slice(struct commands *commands, struct command_job *job)
 {
@@ -302,6 +314,8 @@ static bool run_command(struct commands *commands, struct job_start *start,
     struct filter *filter = NULL;
     bool is_found = session_match_parse(&commands->env, command->filter, &filter, reply) &&
                     find_matching(commands, start, filter, &matching, reply);
+    if (is_found && command->verb == COMMAND_DISCONNECT)
+        spare_connections(command, &matching);
     bool only_counts = command->dry_run || command->phase == COMMAND_PIN;
     /* A lost node's sessions are not counted, so a close with expect_max must not be final for
      * them. */

@@ -3,6 +3,7 @@
 
 #include "mesh/base/heapsort.h"
 #include "mesh/durable/durable.h"
+#include "mesh/durable/rebalance.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/filter/filter.h"
@@ -248,6 +249,30 @@ static void query_status(struct commands *commands, struct command_result *reply
     rows_add(&rows, &row);
     if (rows_start_writing(commands, &rows, reply))
         rows_add(&rows, &row);
+}
+
+static void run_rebalance(struct commands *commands, const struct command *command,
+                          struct command_result *reply)
+{
+    if (command->action > REBALANCE_STOP) {
+        command_result_refuse(reply, ERROR_INVALID_ARGUMENT, "the action must be 0, 1 or 2");
+        return;
+    }
+    const struct member_status status =
+        rebalance_command(commands->durable, command->action, command->limit);
+    const struct counter_row values[] = {
+        {span_text("state"), status.round_state},
+        {span_text("serving"), status.state == STATUS_SERVING},
+        {span_text("clients"), status.counts[LOAD_CLIENTS]},
+        {span_text("offline"), status.counts[LOAD_OFFLINE]},
+        {span_text("evicted"), status.moved[LOAD_CLIENTS]},
+        {span_text("migrated"), status.moved[LOAD_OFFLINE]},
+    };
+    struct rows rows = {.schema = &counter_row_schema};
+    do {
+        for (size_t i = 0; i < sizeof values / sizeof values[0]; i++)
+            rows_add(&rows, &values[i]);
+    } while (!rows.is_writing && rows_start_writing(commands, &rows, reply));
 }
 
 static void add_counter_rows(const struct commands *commands, struct rows *rows)
@@ -532,7 +557,11 @@ void command_query(struct commands *commands, const struct command *command,
     case COMMAND_STATUS:
         query_status(commands, reply);
         break;
+    case COMMAND_REBALANCE:
+        run_rebalance(commands, command, reply);
+        break;
     case COMMAND_COUNTERS:
+        durable_report(commands->durable);
         query_counters(commands, reply);
         break;
     case COMMAND_HANDLERS:

@@ -137,6 +137,8 @@ static bool is_in_time(const struct commands *commands, struct command *command)
         peer_clock_left_ms(commands->env.context, command->timeout_ms, command->until_ms);
     if (left_ms > 0)
         command->timeout_ms = left_ms;
+    else if (command->verb == COMMAND_REBALANCE)
+        return false;
     return left_ms > 0 || !command_apply_is_change(command->verb);
 }
 
@@ -180,22 +182,18 @@ enum error commands_from_session(struct commands *commands, struct session *sess
         return ERROR_OK;
     }
     uint32_t timeout_ms = command.timeout_ms;
+    if (command_apply_is_change(command.verb))
+        return command.filter.bytes > 0
+                   ? command_gather_by_filter(commands, session, &command, message, timeout_ms)
+                   : commands_by_id_from_session(commands, session, &command, message, timeout_ms);
     switch (command.verb) {
-    case COMMAND_CLOSE:
-    case COMMAND_SET_PROPERTIES:
-    case COMMAND_CHANGE_ROLES:
-    case COMMAND_SET_CONFLATED:
-    case COMMAND_SUBSCRIBE:
-    case COMMAND_UNSUBSCRIBE:
-        if (command.filter.bytes > 0)
-            return command_gather_by_filter(commands, session, &command, message, timeout_ms);
-        return commands_by_id_from_session(commands, session, &command, message, timeout_ms);
     case COMMAND_GET_PROPERTIES:
         return commands_by_id_from_session(commands, session, &command, message, timeout_ms);
     case COMMAND_EXPLAIN:
         return explain_from_session(commands, session, &command, message);
     case COMMAND_LIST_SESSIONS:
         return command_gather_by_filter(commands, session, &command, message, timeout_ms);
+    case COMMAND_REBALANCE:
     case COMMAND_STATUS:
     case COMMAND_COUNTERS:
     case COMMAND_HANDLER_STATS:
@@ -708,6 +706,8 @@ enum error commands_by_id_from_session(struct commands *commands, struct session
     struct command_effect effect;
     struct strbuf errmsg;
     const char *invalid = validate_by_id(command);
+    if (command->verb == COMMAND_DISCONNECT && session_id_equal(command->session, requester->id))
+        invalid = "a session cannot disconnect itself, because it would not receive the result";
     if (invalid != NULL) {
         commands_refuse(commands, requester, message->correlation, ERROR_INVALID_ARGUMENT, invalid);
         return ERROR_OK;

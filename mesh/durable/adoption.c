@@ -14,6 +14,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
+#include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_named.h"
 
 enum {
@@ -25,7 +26,10 @@ enum {
     MEMBER_MS = 1500,
     LOGIN_MS = 100, /* a session that was handed over waits at least this long for its login */
     REVIEW_MS = 100,
-    ADOPTED_AT_ONCE = 256, /* about two milliseconds of work */
+    REVIEWED_AT_ONCE = 2048,
+    REVIEWED_PER_PAUSE_MS = 100, /* orphans that only wait take a tenth of the time at most */
+    OVERFLOW_LOG_MS = 60000,
+    ADOPTED_AT_ONCE = 256, /* about five milliseconds of work */
 };
 
 /* ---- hosting a replica ---- */
@@ -38,6 +42,25 @@ static struct client_hello terms_of(const struct durable_record *record)
                                  .will_delay_s = record->will_delay_s};
 }
 
+/* Returns false if a subscription does not fit. A malformed one never will, and is skipped. */
+static bool restore_subscriptions(struct durable *durable, struct session *session,
+                                  struct span groups)
+{
+    struct subscription subscription;
+    enum error error;
+    while (session->is_durable &&
+           schema_group_next(&subscription_schema, &groups, &subscription, &error)) {
+        error = emit_subscriptions_restore(durable->emitter, session, &subscription);
+        if (error != ERROR_OK)
+            count(durable->env.context, COUNTER_emit_subscriptions_refused);
+        if (error == ERROR_LIMIT_REACHED)
+            return false;
+    }
+    return true;
+}
+
+/* The claim comes last, and no event is queued before it. After a failure, other modules and nodes
+ * have therefore not seen the session here, and do not take it for ended. */
 static struct session *restore_session(struct durable *durable, const struct durable_record *record)
 {
     struct sessions *sessions = durable->env.sessions;
@@ -46,10 +69,18 @@ static struct session *restore_session(struct durable *durable, const struct dur
     if (session == NULL)
         return NULL;
     struct recipient *recipient = recipient_get(durable->emitter, session);
-    if (recipient != NULL && handover_claim(durable, session, record->epoch))
-        return session;
-    if (recipient != NULL)
+    session->is_announced = true;
+    bool is_restored = recipient != NULL &&
+                       restore_subscriptions(durable, session, record->subscriptions) &&
+                       handover_claim(durable, session, record->epoch);
+    if (!is_restored && recipient != NULL) {
+        emit_subscriptions_remove_all(durable->emitter, recipient, false);
         recipient_free(durable->emitter, recipient);
+    }
+    session->is_announced = false;
+    session->changes = 0;
+    if (is_restored)
+        return session;
     session_named_discard(sessions, session);
     return NULL;
 }
@@ -73,7 +104,10 @@ static struct session *reuse_session(struct durable *durable, struct named *froz
                              session->is_durable ? record->subscriptions : (struct span){0});
     recipient_free(emitter, recipient);
     require_memory(recipient_get(emitter, session));
-    return session;
+    if (restore_subscriptions(durable, session, record->subscriptions))
+        return session;
+    sessions_close(durable->env.sessions, session, CLOSE_REASON_MOVED, (struct span){0});
+    return NULL;
 }
 
 /* Returns whether the replica continues a session that this node has handed over. */
@@ -89,20 +123,28 @@ static bool continues(const struct durable *durable, const struct named *named,
            state_codec_record(durable, named).epoch > hosted->session->epoch;
 }
 
-/* Returns whether the session was a member of a group. */
-static bool restore_subscriptions(struct durable *durable, struct session *session,
-                                  struct span groups)
+static bool has_group(struct span subscriptions)
 {
     struct subscription subscription;
     enum error error;
-    bool is_member = false;
-    while (schema_group_next(&subscription_schema, &groups, &subscription, &error)) {
-        is_member = is_member || subscription.group.bytes > 0;
-        if (session->is_durable &&
-            emit_subscriptions_restore(durable->emitter, session, &subscription) != ERROR_OK)
-            count(durable->env.context, COUNTER_emit_subscriptions_refused);
+    while (schema_group_next(&subscription_schema, &subscriptions, &subscription, &error)) {
+        if (subscription.group.bytes > 0)
+            return true;
     }
-    return is_member;
+    return false;
+}
+
+/* Returns the number with which a session that is handed over outranks its sender. An adopted one
+ * does so by its epoch already. If it is only pushed on, it keeps its number, and thus stays below
+ * its original host, which may be serving the client behind a partition. */
+static uint64_t number_after_handover(const struct durable *durable, const struct named *named,
+                                      const struct durable_record *record)
+{
+    const struct name_entry sender = name_index_find(durable, &named->key, named->id).live;
+    bool is_pushed_on = named_find_login(durable, &named->key) == NULL &&
+                        sender.instance == named->replica.source->instance &&
+                        sender.name.number == record->number && !sender.name.is_served;
+    return record->number + !is_pushed_on;
 }
 
 /* Marks what the client may have received. The replica of a connected session lags, but an entry
@@ -135,8 +177,9 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         expires_ms = LOGIN_MS;
     host->expires_ns = now_ns + expires_ms * MS_NS;
     host->will_ns = now_ns + will_ms * MS_NS;
+    bool keeps_grace = is_handover || record->grace_ms > config->will_grace_ms;
     if (!is_handover || record->grace_ms > 0)
-        host->grace_ns = now_ns + (is_handover ? record->grace_ms : config->will_grace_ms) * MS_NS;
+        host->grace_ns = now_ns + (keeps_grace ? record->grace_ms : config->will_grace_ms) * MS_NS;
 }
 
 /* Hosts a replica as an offline session, in place of one that it continues. Returns false, and
@@ -149,19 +192,21 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
                                              : reuse_session(durable, frozen, &record);
     if (session == NULL)
         return false;
+    outbox_charge(durable->env.context->outbox, MOVE_WORK);
     session->window = record.window;
     session->is_retired = false;
     sessions_note_arrival(durable->env.sessions, session);
     struct recipient *recipient = recipient_find(durable->emitter, session);
     const struct durable_peer *source = named->replica.source;
     state_codec_restore_intents(durable, recipient, named->replica.intents);
-    bool is_member = restore_subscriptions(durable, session, record.subscriptions);
+    bool is_member = has_group(record.subscriptions);
+    uint64_t number = is_handover ? number_after_handover(durable, named, &record) : record.number;
     if (!named_promote(durable, named, session)) { /* the record's spans are invalid after it */
         sessions_close(durable->env.sessions, session, CLOSE_REASON_MOVED, (struct span){0});
         return false;
     }
     struct hosted_part *host = &named->host;
-    host->name = (struct durable_name){.number = record.number + is_handover,
+    host->name = (struct durable_name){.number = number,
                                        .base_epoch = record.epoch,
                                        .base_version = named->version,
                                        .is_durable = session->is_durable,
@@ -185,7 +230,11 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
         host->expires_ns += is_member ? MEMBER_MS * MS_NS : 0;
     } else if (!is_handover) {
         recipient_reassign(durable->emitter, recipient, 0, REASSIGN_IF_CONNECTED);
+    } else if (is_member && named_find_login(durable, &named->key) == NULL) {
+        recipient->has_stranded = true;
     }
+    if (!session_capacity_has_room(durable->env.sessions))
+        durable_review_in(durable, 0); /* the excess is pushed on */
     named_wake(durable, named);
     named_wake_login(durable, &named->key);
     return true;
@@ -277,6 +326,29 @@ static void discard(struct durable *durable, struct named *named)
     named_destroy(durable, named);
 }
 
+void adoption_fail_login(struct durable *durable, const struct named *named)
+{
+    struct named_login *login = named_find_login(durable, &named->key);
+    if (login != NULL)
+        login->is_over_limit = true;
+    named_wake_login(durable, &named->key);
+}
+
+/* Hosts a session that was handed over. A node that is leaving or full takes only those that a
+ * client waits for, and those of older members, which would not understand the refusal. */
+static bool accept_handover(struct durable *durable, struct named *named)
+{
+    bool takes_pushes = durable->status.own.state != STATUS_LEAVING &&
+                        session_capacity_has_room(durable->env.sessions);
+    if (!takes_pushes && named_find_login(durable, &named->key) == NULL &&
+        member_status_is_supported(durable, named->replica.source))
+        return false;
+    if (adopt(durable, named, true))
+        return true;
+    adoption_fail_login(durable, named);
+    return false;
+}
+
 void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind)
 {
     struct named *hosted = named_find_key(durable, &named->key);
@@ -299,11 +371,16 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
             discard(durable, named);
         else
             merge(durable, hosted, named);
-    } else if (is_able && kind == DURABLE_HANDOVER && is_vacant && adopt(durable, named, true)) {
+    } else if (is_able && kind == DURABLE_HANDOVER && is_vacant &&
+               accept_handover(durable, named)) {
         hosted = named;
         count(durable->env.context, COUNTER_sessions_taken);
     } else {
-        named_destroy(durable, named); /* its source continues it after a while */
+        (void)handover_refuse(durable, named->replica.source,
+                              &(struct durable_op){.handle = settlement.release.handle,
+                                                   .version = settlement.release.version,
+                                                   .transfer = (uint8_t)kind});
+        named_destroy(durable, named); /* its source continues it */
         return;
     }
     named_store(durable, hosted);
@@ -328,14 +405,29 @@ void adoption_accept_returning(struct durable *durable)
 
 /* ---- orphans ---- */
 
-void adoption_mark_orphans(struct durable *durable, const struct durable_peer *peer)
+static void review_source(struct durable *durable, struct named *named)
 {
-    struct named *named;
-    for (uint32_t slot = 0;
-         peer->in.replicas > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session == NULL && named->replica.source == peer)
-            named_set_orphan(durable, named, !peer->is_member, 0);
-    }
+    const struct durable_peer *source = named->session == NULL ? named->replica.source : NULL;
+    if (source == NULL)
+        return;
+    if (named->replica.is_stale && !source->in.has_stale)
+        named_destroy(durable, named);
+    else if (source->is_member == list_has(&durable->orphans, &named->replica.in_orphans))
+        named_set_orphan(durable, named, !source->is_member, 0);
+}
+
+void adoption_continue_scan(struct durable *durable)
+{
+    if (durable->replica_scan.is_running)
+        durable->orphans_ns = 0;
+    named_continue_scan(durable, &durable->replica_scan, review_source);
+}
+
+void adoption_scan_replicas(struct durable *durable, const struct durable_peer *peer)
+{
+    if (peer->in.replicas > 0)
+        durable->replica_scan = (struct named_scan){.is_running = true};
+    adoption_continue_scan(durable);
     durable->orphans_ns = 0;
     durable->has_work = true;
 }
@@ -384,7 +476,10 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
     uint64_t since_ns = replica->source == NULL ? durable->restored_ns : replica->source->lost_ns;
     uint64_t waited_ms = (durable_now_ns(durable) - since_ns) / MS_NS;
-    if ((replica->source == NULL && survivors_exist(durable, named, &record)) ||
+    if (replica->source != NULL && replica->source->is_member)
+        return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
+    if ((replica->source == NULL && !replica->is_overflow &&
+         survivors_exist(durable, named, &record)) ||
         is_superseded_here(durable, named, &record))
         return ORPHAN_IS_USELESS;
     if (supersedes(&holders.live, named, &record)) {
@@ -394,7 +489,7 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     }
     if (replica->seen_at != 0 && is_member(durable, replica->seen_at))
         return ORPHAN_IS_USELESS; /* it has ended there */
-    if (replica->is_stale && holders.number == 0)
+    if (replica->is_stale && !replica->is_overflow && holders.number == 0)
         return ORPHAN_IS_USELESS; /* its source had ended it */
     /* An older replica has adopted it. That copy must merge before it expires with its inbox. */
     if (replica->source != NULL && !replica->is_stale &&
@@ -441,6 +536,18 @@ static void end_replaced(struct durable *durable, struct named *hosted)
     named_wake(durable, hosted);
 }
 
+static void log_overflow(struct durable *durable)
+{
+    const struct named *named = EMIT_ITEM(durable->orphans.first, named, replica.in_orphans);
+    if (durable->overflow == 0 || durable_now_ns(durable) < durable->overflow_log_ns)
+        return;
+    while (!named->replica.is_overflow)
+        named = EMIT_ITEM(named->replica.in_orphans.next, named, replica.in_orphans);
+    durable->overflow_log_ns = durable_now_ns(durable) + OVERFLOW_LOG_MS * MS_NS;
+    outbox_notice(durable->env.context->outbox, NOTICE_SESSIONS_UNHOSTED,
+                  (uint64_t[4]){named->id.instance, named->id.serial, durable->overflow}, NULL);
+}
+
 /* Returns whether the orphan was adopted, merged or dropped. */
 static bool adopt_orphan(struct durable *durable, struct named *named)
 {
@@ -448,8 +555,10 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     struct durable_peer *source = named->replica.source;
     /* The receiver of a handover may have served the client before it could answer. */
     if (hosted == NULL || continues(durable, named, hosted)) {
-        if (!adopt(durable, named, false))
+        if (!adopt(durable, named, false)) {
+            named_set_overflow(durable, named, true);
             return false;
+        }
         count(durable->env.context, COUNTER_sessions_adopted);
     } else if (hosted->host.transfer.instance != 0 || hosted->host.is_over) {
         return false;
@@ -467,29 +576,44 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     return true;
 }
 
+/* Reviews the next orphans. Each goes to the end of the list, which therefore needs no cursor. */
+static void review_some(struct durable *durable)
+{
+    uint32_t adopted = 0;
+    for (uint32_t i = 0;
+         i < REVIEWED_AT_ONCE && adopted < ADOPTED_AT_ONCE && durable->orphans_left > 0; i++) {
+        struct named *named =
+            CONTAINER_OF(durable->orphans.first, struct named, replica.in_orphans);
+        durable->orphans_left--;
+        outbox_charge(durable->env.context->outbox, 2 * VISIT_WORK);
+        list_remove(&durable->orphans, &named->replica.in_orphans);
+        list_append(&durable->orphans, &named->replica.in_orphans);
+        enum orphan_verdict verdict = review(durable, named);
+        if (verdict == ORPHAN_IS_DUE)
+            adopted += adopt_orphan(durable, named);
+        if (verdict != ORPHAN_IS_USELESS)
+            continue;
+        if (named->replica.source != NULL)
+            named->replica.source->in.is_broken = true;
+        named_destroy(durable, named);
+    }
+}
+
 void adoption_update(struct durable *durable)
 {
-    struct list_node *next;
-    uint32_t left = ADOPTED_AT_ONCE;
     uint64_t now_ns = durable_now_ns(durable);
     bool is_able = durable->restored_ns != 0 && durable->sync.phase != SYNC_PROBING &&
                    !durable->sync.lacks_members && durable->stage < DURABLE_STOPPING;
-    if (is_able && now_ns >= durable->orphans_ns) {
-        durable->orphans_ns = now_ns + REVIEW_MS * MS_NS;
-        for (struct list_node *at = durable->orphans.first; at != NULL && left > 0; at = next) {
-            struct named *named = CONTAINER_OF(at, struct named, replica.in_orphans);
-            enum orphan_verdict verdict = review(durable, named);
-            next = at->next;
-            if (verdict == ORPHAN_IS_DUE)
-                left -= adopt_orphan(durable, named);
-            if (verdict != ORPHAN_IS_USELESS)
-                continue;
-            if (named->replica.source != NULL)
-                named->replica.source->in.is_broken = true;
-            named_destroy(durable, named);
-        }
-        if (left == 0)
-            durable->orphans_ns = now_ns + 1;
+    if (is_able && now_ns >= durable->orphans_ns &&
+        durable_admit_slice(durable, &durable->orphans_slice_ns)) {
+        if (durable->orphans_ns == 0 || durable->orphans_left == 0 ||
+            durable->orphans_left > durable->orphans.count)
+            durable->orphans_left = durable->orphans.count;
+        review_some(durable);
+        uint64_t pause_ms = REVIEW_MS + durable->orphans.count / REVIEWED_PER_PAUSE_MS;
+        durable->orphans_ns = now_ns + (durable->orphans_left > 0 ? 1 : pause_ms * MS_NS);
+        if (durable->orphans_left == 0)
+            log_overflow(durable);
     }
     if (durable->orphans.count > 0)
         durable_arm(durable, &durable->tick,

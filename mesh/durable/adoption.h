@@ -9,8 +9,13 @@
 /* Hosts or merges a replica that its source has transferred, or drops it. */
 void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind);
 
-/* Makes a peer's replicas orphans, or ordinary replicas again. O(sessions). */
-void adoption_mark_orphans(struct durable *durable, const struct durable_peer *peer);
+/* Ends a local login, if one waits for this replica, which does not fit. */
+void adoption_fail_login(struct durable *durable, const struct named *named);
+
+/* Makes a peer's replicas orphans, or ordinary replicas again, and drops those that it has swept.
+ * They are scanned in slices, which adoption_continue_scan runs. */
+void adoption_scan_replicas(struct durable *durable, const struct durable_peer *peer);
+void adoption_continue_scan(struct durable *durable);
 
 /* Notes any node's new directory entry of a name, which may be gone before the next review. */
 void adoption_name_seen(struct durable *durable, const struct name_key *key,

@@ -36,6 +36,10 @@ enum {
 
 enum { LATER_LOSSES_MAX = 32 };
 
+/* The least time for which the will of an evicted client waits. MQTT libraries back off that
+ * far. */
+enum { WITHHELD_MS = 120000 };
+
 #define NUMBER_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
 
 /* ---- callbacks of mesh/emit ---- */
@@ -85,6 +89,8 @@ static void note_number(struct durable *durable, uint64_t number)
         (durable->seen.number != 0 &&
          number <= durable->seen.number + (now_ns - durable->seen.ns) / MS_NS))
         return;
+    if (durable->seen.number == 0)
+        durable_review_in(durable, 0); /* the cluster has named sessions, and needs the status */
     durable->seen.number = number;
     durable->seen.ns = now_ns;
 }
@@ -105,6 +111,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     struct name_entry entry = {.instance = handler->shard->writer, .session = handler->session};
     struct name_key key;
     struct session_id closed;
+    member_status_read(durable, handler);
     if (entry.instance != durable->env.context->instance &&
         tombstones_parse(handler_index_path(handler), &closed))
         on_tombstone(durable, closed);
@@ -138,6 +145,17 @@ static void request_tick(struct deadline *due)
         durable_tick_in(durable, DURABLE_TICK_MS);
 }
 
+static void review_load(struct deadline *due)
+{
+    struct durable *durable = due->owner;
+    if (durable->stage == DURABLE_LEFT)
+        return;
+    rebalance_update(durable);
+    migration_update(durable);
+    departure_answer(durable);
+    member_status_publish(durable);
+}
+
 struct durable *durable_new(const struct service_env *env, struct emitter *emitter)
 {
     struct memory *memory = &env->context->memory;
@@ -152,6 +170,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->handles = random_u64(&random) >> 2;
     durable->ticket = 1;
     durable->tick = deadline_make(request_tick, durable);
+    durable->status.timer = deadline_make(review_load, durable);
     slots_init(&durable->named, memory);
     slots_init(&durable->logins, memory);
     slots_init(&durable->peers, memory);
@@ -197,6 +216,8 @@ void durable_destroy(struct durable **durable)
     chain_clear(&self->emitter->chains, &self->committing);
     chain_clear(&self->emitter->chains, &self->passing);
     chain_clear(&self->emitter->chains, &self->repeating);
+    chain_clear(&self->emitter->chains, &self->departure.undropped);
+    timer_wheel_cancel(context->deadlines, &self->status.timer);
     mark_expiry_clear(self);
     slots_clear(&self->named);
     slots_clear(&self->logins);
@@ -229,6 +250,11 @@ bool durable_session_ended(struct durable *durable, struct session *session)
 {
     struct named *named = durable->by_slot[session->slot];
     durable->has_work = true;
+    if (named != NULL && session->leaving.withholds_will) {
+        uint32_t grace_ms = durable->env.context->config->will_grace_ms;
+        named->host.grace_ns =
+            durable_now_ns(durable) + (grace_ms > WITHHELD_MS ? grace_ms : WITHHELD_MS) * MS_NS;
+    }
     return named != NULL && hosting_disconnected(durable, named);
 }
 
@@ -274,7 +300,19 @@ uint32_t durable_sessions_due(const struct durable *durable)
     for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers, &slot)) != NULL;)
         has_peer = peer->is_member && peer->has_streams;
     bool can_replicate = has_peer && durable->env.context->config->copies_number > 0;
-    return durable->unhosted + (can_replicate ? durable->unreplicated : 0);
+    bool is_counting = durable->hosted_scan.is_running || durable->replica_scan.is_running;
+    return durable->unhosted + (can_replicate ? durable->unreplicated : 0) + is_counting;
+}
+
+void durable_report(struct durable *durable)
+{
+    durable->env.context->counters[COUNTER_capacity_permille] =
+        member_status_capacity_ppm(durable) / 1000;
+}
+
+void durable_pause_migration(struct durable *durable, uint64_t until_ns)
+{
+    durable->migration.paused_ns = until_ns;
 }
 
 /* ---- members ---- */
@@ -325,6 +363,9 @@ static void review_peers(struct durable *durable)
                    peer_stream_has_timed_out(durable, peer)) {
             replicator_drop_peer(durable, peer, 0);
             doubt_network(durable);
+        } else if (peer->out.full_until_ns != 0 &&
+                   durable_now_ns(durable) >= peer->out.full_until_ns) {
+            replicator_retry_peer(durable, peer);
         }
     }
 }
@@ -365,6 +406,8 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer == NULL || peer->is_member)
         return;
     peer->is_member = true;
+    member_status_load(durable, peer);
+    rebalance_members_changed(durable);
     peer->was_linked = peer->was_linked || durable_is_reachable(durable, peer);
     if (!peer->has_streams &&
         features_of_peer(&durable->env.context->features, instance, FEATURE_EMIT)) {
@@ -375,7 +418,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer->lost_ns == 0)
         return;
     peer_sync_probe(durable, peer);
-    adoption_mark_orphans(durable, peer);
+    adoption_scan_replicas(durable, peer);
     named_wake_all(durable); /* its names count again */
 }
 
@@ -391,6 +434,7 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     if (!peer->is_member)
         return;
     peer->is_member = false;
+    rebalance_members_changed(durable);
     peer->lost_ns = durable_now_ns(durable);
     survivors_register(durable, peer);
     peer->had_replicas = peer->had_replicas || peer->in.replicas > 0;
@@ -400,7 +444,7 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     replicator_drop_peer(durable, peer, 0);
     if (!is_permanent)
         doubt_network(durable);
-    adoption_mark_orphans(durable, peer);
+    adoption_scan_replicas(durable, peer);
 }
 
 void durable_link_up(struct durable *durable, uint64_t instance)
@@ -496,8 +540,13 @@ static void update_node(struct durable *durable)
         durable->repeat_ns = durable_now_ns(durable) + REPEAT_MS * MS_NS;
         handover_repeat_barriers(durable);
     }
-    if (durable->is_tick_due)
+    if (durable->is_tick_due) {
         limit_lost_peers(durable);
+        replicator_continue_scan(durable);
+        adoption_continue_scan(durable);
+        if (durable->status.next_ns == 0)
+            member_status_publish(durable);
+    }
     durable->is_tick_due = false;
     adoption_accept_returning(durable);
     if (durable->sync.lacks_answers)
@@ -605,7 +654,12 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
     for (int step = SYNC_PROBING;
          step <= SYNC_SETTLING && durable->sync.phase == (enum sync_phase)step; step++)
         peer_sync_update(durable);
-    return durable->sync.phase == SYNC_DONE;
+    if (durable->sync.phase != SYNC_DONE)
+        return false;
+    durable->status.own.state = STATUS_SERVING;
+    member_status_publish(durable);
+    rebalance_members_changed(durable);
+    return true;
 }
 
 static void enter_stage(struct durable *durable, enum durable_stage stage)
@@ -638,7 +692,7 @@ void durable_leave(struct durable *durable)
 bool durable_is_flushed(const struct durable *durable)
 {
     const struct named *named;
-    if (durable->placing.count > 0 || !chain_is_empty(&durable->committing) ||
+    if (durable_is_placing(durable) || !chain_is_empty(&durable->committing) ||
         durable->emitter->window.left_behind > 0 ||
         (durable->by_key.count > 0 && peer_stream_committed(durable) < durable->stop_ticket))
         return false;
@@ -667,7 +721,7 @@ void durable_check(const struct durable *durable)
         require(durable->by_slot[named->session->slot] == named);
         require(host->is_connected == !named->session->is_connection_lost);
         require(named_recipient(durable, named)->is_frozen == (host->transfer.instance != 0));
-        for (uint32_t i = 0; i < host->holder_count; i++)
+        for (uint32_t i = 0; i < host->holder_count && !durable->hosted_scan.is_running; i++)
             require(host->holders[i].peer->is_member && !host->holders[i].peer->out.has_failed);
         hosted++;
         offline += !host->is_connected;

@@ -43,6 +43,12 @@ void durable_describe(const struct durable *durable, const struct session *sessi
  * copies.number is 0 or no member supports their replicas. */
 uint32_t durable_sessions_due(const struct durable *durable);
 
+/* Updates the gauge of the capacity ratio. */
+void durable_report(struct durable *durable);
+
+/* Pauses shedding on this node and rebalancing in the cluster until then; 0 resumes them. */
+void durable_pause_migration(struct durable *durable, uint64_t until_ns);
+
 /* Handles REPLICATE or REPLICATED from a member. An error is a protocol violation. */
 enum error durable_from_node(struct durable *durable, uint64_t instance,
                              const struct message *message);

@@ -13,9 +13,12 @@
 #ifndef WEFT_MESH_DURABLE_DURABLE_STATE_H
 #define WEFT_MESH_DURABLE_DURABLE_STATE_H
 
+#include "mesh/durable/departure.h"
 #include "mesh/durable/durable.h"
 #include "mesh/durable/mark_expiry.h"
+#include "mesh/durable/migration.h"
 #include "mesh/durable/op_stream.h"
+#include "mesh/durable/rebalance.h"
 #include "mesh/emit/state.h"
 #include "proto/session_record.h"
 
@@ -25,6 +28,24 @@ enum {
     SURVIVED_MAX = 256,    /* lost hosts; far more than restart while one of them is down */
     DURABLE_TICK_MS = 500, /* at most between two ticks, while there are sessions */
     STRANDED_MS = 1000,    /* an offline member looks for a connected one to take its messages */
+};
+
+/* For outbox_charge: looking at a session, and opening, sending or closing one. */
+enum { VISIT_WORK = 8, MOVE_WORK = 200 };
+
+#define PPM UINT64_C(1000000)
+
+/* A pass over all sessions and replicas, in slices. */
+struct named_scan {
+    bool is_running;
+    uint32_t slot;
+    uint64_t slice_ns; /* see durable_admit_slice */
+};
+
+/* The members that should hold replicas, best first. */
+struct replica_targets {
+    uint32_t count;
+    struct durable_peer *peers[TARGETS_OF_BUCKET_MAX];
 };
 
 struct name_key {
@@ -96,7 +117,8 @@ struct replica_part {
     uint64_t seen_at;            /* a live node that has hosted it since its source was lost */
     uint64_t successor;          /* the last such node, even if it is lost too */
     uint8_t rank;
-    bool is_stale; /* its source has restarted the stream, and may have changed it since */
+    bool is_stale;    /* its source has restarted the stream, and may have changed it since */
+    bool is_overflow; /* it is an orphan that was due, but did not fit */
     struct list_node in_orphans;
     struct named *next_orphan; /* with the same name */
     struct list_node in_returning;
@@ -143,6 +165,9 @@ struct durable_peer {
     bool is_gone;      /* it never returns */
     uint64_t lost_ns;  /* when it ceased to be a member */
     struct list_node in_active;
+    struct member_status status; /* zeroed until it has published one */
+    struct migration_target push;
+    struct departure_peer departure;
 
     struct {
         struct op_writer ops;    /* until they are acknowledged */
@@ -152,8 +177,11 @@ struct durable_peer {
         uint64_t progress_ns;        /* of the last acknowledgment, or the first chunk after it */
         uint64_t ping_ns, rewind_ns; /* when these may happen again */
         uint64_t pause_ns;
-        uint64_t placement; /* of the last DURABLE_SWEEP */
-        bool has_failed;    /* it gets no replicas until it answers after pause_ns */
+        uint64_t first_ticket;  /* of this stream; a holder with an earlier one has no replica */
+        uint64_t refusals;      /* DURABLE_REFUSED received for this stream */
+        uint64_t full_until_ns; /* it gets no further replicas; 0: it does */
+        uint64_t placement;     /* of the last DURABLE_SWEEP */
+        bool has_failed;        /* it gets no replicas until it answers after pause_ns */
         bool needs_sweep;
         struct chain ousts; /* until they are acknowledged */
         bool has_new_ousts;
@@ -166,6 +194,8 @@ struct durable_peer {
         bool has_stale;
         uint64_t buckets, placement; /* of its last DURABLE_SWEEP */
         uint32_t replicas;
+        uint64_t refusals;        /* DURABLE_REFUSED sent for this stream */
+        uint64_t refused_buckets; /* of which it may therefore lack replicas */
         bool must_acknowledge, has_gap, is_broken, is_full;
     } in;
 
@@ -182,6 +212,7 @@ struct named_login {
     struct session *session; /* it has ended if the slot's id or phase has changed */
     struct session_id id;
     struct name_key key;
+    bool is_over_limit; /* its session has come, but did not fit */
     uint64_t began_ns;
     uint64_t doubt_ns;                          /* of its first barrier */
     uint64_t taken_from, taken_number, take_ns; /* the last TAKE */
@@ -256,10 +287,9 @@ struct durable {
     struct hashmap peers_by_instance;
     struct list active; /* peers with something to send, or to wait for */
     bool has_new_peers, needs_sweep;
-    struct {
-        uint32_t count;
-        struct durable_peer *peers[TARGETS_OF_BUCKET_MAX];
-    } targets[RECORD_BUCKETS];
+    struct named_scan hosted_scan;  /* compares holders with targets */
+    struct named_scan replica_scan; /* finds orphans, and replicas that are no longer needed */
+    struct replica_targets targets[RECORD_BUCKETS];
     uint64_t placement;   /* counts their changes */
     bool reports_buckets; /* it has a file, and has had a session */
 
@@ -280,8 +310,12 @@ struct durable {
     struct list orphans;           /* replicas whose source is lost */
     struct hashmap orphans_by_key; /* the first of each name */
     uint32_t unhosted;             /* of these, those that no live node is known to host */
-    uint64_t orphans_ns;           /* when they are reviewed next */
-    uint64_t restored_ns;          /* since when those from the file may be adopted; 0: not yet */
+    uint32_t overflow;             /* of these, those that did not fit */
+    uint64_t overflow_log_ns;      /* when they may be logged again */
+    uint64_t orphans_slice_ns;
+    uint32_t orphans_left; /* in the running review */
+    uint64_t orphans_ns;   /* when they are reviewed next */
+    uint64_t restored_ns;  /* since when those from the file may be adopted; 0: not yet */
 
     struct {
         enum sync_phase phase;
@@ -295,6 +329,15 @@ struct durable {
         bool lacks_answers;          /* from that many, since a replica fell silent */
     } sync;
 
+    struct {
+        struct member_status own, published;
+        uint64_t next_ns;      /* when `own` is published again; 0: it never was */
+        struct deadline timer; /* also advances pushes, rounds and confirmations */
+    } status;
+    struct migration migration;
+    struct departure departure;
+    struct rebalance rebalance;
+
     struct isolation isolation;
     struct mark_expiry mark_expiry;
 
@@ -304,6 +347,7 @@ struct durable {
         struct op_writer writers[DURABLE_CHANNELS];
         struct op_reader readers[DURABLE_CHANNELS];
         bool is_restoring;
+        bool is_emptied;     /* by a drain */
         bool is_continuing;  /* the last block of changes was full */
         uint32_t round_left; /* sessions */
         uint64_t written_ns; /* of the last block */
@@ -340,6 +384,37 @@ static inline void durable_arm(struct durable *durable, struct deadline *timer, 
 static inline void durable_tick_in(struct durable *durable, uint64_t ms)
 {
     durable_arm(durable, &durable->tick, durable_now_ns(durable) + ms * MS_NS);
+}
+
+static inline void durable_review_in(struct durable *durable, uint64_t ms)
+{
+    durable_arm(durable, &durable->status.timer, durable_now_ns(durable) + ms * MS_NS);
+}
+
+/* Returns whether a background task may run its next slice. Timers expire before each input, so
+ * only the work budget keeps many slices out of one loop iteration. A busy node still runs one
+ * every 20 ms.
+ *   last_ns  when the task ran its last slice */
+static inline bool durable_admit_slice(const struct durable *durable, uint64_t *last_ns)
+{
+    const struct context *context = durable->env.context;
+    if (outbox_work(context->outbox) > context->config->work_budget / 2 &&
+        context->now_ns - *last_ns < 20 * MS_NS)
+        return false;
+    *last_ns = context->now_ns;
+    return true;
+}
+
+/* Returns whether this node is about to adopt sessions. */
+static inline bool durable_is_adopting(const struct durable *durable)
+{
+    return durable->unhosted > durable->overflow || durable->replica_scan.is_running;
+}
+
+/* Returns whether the holders of some sessions may differ from their targets. */
+static inline bool durable_is_placing(const struct durable *durable)
+{
+    return durable->placing.count > 0 || durable->hosted_scan.is_running;
 }
 
 /* Returns when to look again at something that has been awaited since then: soon at first. */

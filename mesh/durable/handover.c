@@ -23,6 +23,7 @@ enum {
     ADOPTION_MS = 2000,  /* a lost receiver's replica may have a newer state, and goes first */
     RELEASED_MS = 60000, /* the limit of (H2); routes wait a little longer */
     BROKEN_MS = 15000,   /* the limit if the last RELEASE may have been lost with its stream */
+    REFUSED_MS = 1000,   /* no push goes to a member that has refused one, until its next status */
     MERGE_MS = 1000,     /* for RELEASE, after the winner's name has disappeared */
 };
 
@@ -136,6 +137,33 @@ static void thaw(struct durable *durable, struct named *named)
     recipient->is_frozen = false;
     recipient->is_refusing = recipient->has_refused = true;
     replicator_place_later(durable, named);
+}
+
+void handover_refused(struct durable *durable, struct durable_peer *peer,
+                      const struct durable_op *op)
+{
+    struct named *named = named_find_handle(durable, op->handle);
+    if (named == NULL || named->host.transfer.instance != peer->instance ||
+        named->host.transfer.version != op->version || named->host.transfer.is_released)
+        return;
+    peer->push.refused_until_ns = durable_now_ns(durable) + REFUSED_MS * MS_NS;
+    thaw(durable, named);
+    named_wake(durable, named);
+}
+
+bool handover_refuse(struct durable *durable, struct durable_peer *peer,
+                     const struct durable_op *state)
+{
+    if (!member_status_is_supported(durable, peer))
+        return false;
+    peer->in.refusals += state->transfer == DURABLE_STAYS;
+    peer_stream_send(durable, peer->instance,
+                     &(struct durable_op){.type = DURABLE_REFUSED,
+                                          .handle = state->handle,
+                                          .version = state->version,
+                                          .transfer = state->transfer,
+                                          .number = peer->in.stream});
+    return true;
 }
 
 /* ---- conflicts ---- */

@@ -29,6 +29,14 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
 /* Handles DURABLE_RELEASE. */
 void handover_released(struct durable *durable, uint64_t instance, const struct durable_op *op);
 
+/* Handles DURABLE_REFUSED of a handover: the session continues here at once. */
+void handover_refused(struct durable *durable, struct durable_peer *peer,
+                      const struct durable_op *op);
+
+/* Answers a STATE that this node does not keep. Returns false if the peer would not understand. */
+bool handover_refuse(struct durable *durable, struct durable_peer *peer,
+                     const struct durable_op *state);
+
 /* Claims the session in a new epoch above that one, which makes publishers' nodes send their
  * pending messages again. Returns false without memory. */
 bool handover_claim(struct durable *durable, struct session *session, uint32_t above);

@@ -150,11 +150,20 @@ static void clear_hosted(struct durable *durable, struct named *named)
     named_recipient(durable, named)->is_tracked = false;
 }
 
-static void drop_from_file(struct durable *durable, struct named *named)
+void named_drop_from_file(struct durable *durable, struct named *named)
 {
-    if (named->is_in_file)
+    struct departure *departure = &durable->departure;
+    bool has_moved = named->session != NULL && named->host.reason == CLOSE_REASON_MOVED;
+    if (named->is_in_file && departure->is_draining && has_moved) {
+        uint64_t *handle =
+            chain_push(&durable->emitter->chains, &departure->undropped, sizeof *handle);
+        require_memory(handle);
+        *handle = named->handle;
+        departure->undropped_count++;
+    } else if (named->is_in_file) {
         op_stream_write(&durable->file.writers[DURABLE_CHANGES],
                         &(struct durable_op){.type = DURABLE_DROP, .handle = named->handle});
+    }
     list_remove(&durable->file.unsaved, &named->in_unsaved);
     named->is_in_file = false;
     named->saved = (struct state_cursor){0};
@@ -169,7 +178,7 @@ void named_destroy(struct durable *durable, struct named *named)
         inbox_clear(&durable->emitter->store, &named->replica.inbox);
         clear_replica(durable, named);
     }
-    drop_from_file(durable, named);
+    named_drop_from_file(durable, named);
     timer_wheel_cancel(context->deadlines, &named->timer);
     slots_remove(&durable->named, named->slot);
     memory_free(&context->memory, MEMORY_TABLES, named, sizeof *named);
@@ -209,12 +218,28 @@ struct named_login *named_find_login(const struct durable *durable, const struct
     return slot == HASHMAP_NONE ? NULL : slots_get(&durable->logins, slot);
 }
 
+void named_continue_scan(struct durable *durable, struct named_scan *scan,
+                         void (*visit)(struct durable *durable, struct named *named))
+{
+    enum { VISITED_AT_ONCE = 2048 }; /* up to two milliseconds of work */
+    bool is_admitted = scan->is_running && durable_admit_slice(durable, &scan->slice_ns);
+    for (uint32_t left = VISITED_AT_ONCE; is_admitted && scan->is_running && left > 0; left--) {
+        outbox_charge(durable->env.context->outbox, VISIT_WORK);
+        struct named *named = slots_next(&durable->named, &scan->slot);
+        scan->is_running = named != NULL;
+        if (named != NULL)
+            visit(durable, named);
+    }
+    if (scan->is_running)
+        durable_tick_in(durable, 0);
+}
+
 /* ---- changes ---- */
 
 void named_mark_unsaved(struct durable *durable, struct named *named)
 {
     if (durable->env.context->config->persists_topics && !durable->file.is_restoring &&
-        !list_has(&durable->file.unsaved, &named->in_unsaved))
+        !durable->file.is_emptied && !list_has(&durable->file.unsaved, &named->in_unsaved))
         list_append(&durable->file.unsaved, &named->in_unsaved);
 }
 
@@ -287,12 +312,21 @@ static void unlink_orphan(struct durable *durable, struct named *named)
         at->replica.next_orphan = next;
 }
 
+void named_set_overflow(struct durable *durable, struct named *named, bool is_overflow)
+{
+    durable->overflow = durable->overflow - named->replica.is_overflow + is_overflow;
+    durable->env.context->counters[COUNTER_sessions_unhosted] = durable->overflow;
+    named->replica.is_overflow = is_overflow;
+}
+
 void named_set_orphan(struct durable *durable, struct named *named, bool is_orphan,
                       uint64_t seen_at)
 {
     struct replica_part *replica = &named->replica;
     bool was_orphan = list_has(&durable->orphans, &replica->in_orphans);
     durable->unhosted -= was_orphan && replica->seen_at == 0;
+    if (!is_orphan || seen_at != 0)
+        named_set_overflow(durable, named, false);
     if (is_orphan && !was_orphan) {
         list_append(&durable->orphans, &replica->in_orphans);
         link_orphan(durable, named);
@@ -302,7 +336,7 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
     }
     /* After a restart, nothing would tell that its successor has ended it. */
     if (seen_at != 0)
-        drop_from_file(durable, named);
+        named_drop_from_file(durable, named);
     else if (replica->seen_at != 0)
         named_mark_unsaved(durable, named);
     replica->seen_at = seen_at;
@@ -316,7 +350,7 @@ void named_update_gauge(struct durable *durable, struct named *named)
     durable->unreplicated -= host->is_unreplicated;
     host->is_unreplicated = host->is_stored;
     for (uint32_t i = 0; i < host->holder_count; i++) {
-        if (host->holders[i].ticket != 0 && host->holders[i].ticket <= durable->emitter->committed)
+        if (named_has_copy(durable, &host->holders[i]))
             host->is_unreplicated = false;
     }
     durable->unreplicated += host->is_unreplicated;

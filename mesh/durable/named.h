@@ -52,6 +52,18 @@ static inline bool named_commit_is_blocked(const struct durable *durable)
            durable->sync.lacks_answers || durable->stage == DURABLE_LEFT;
 }
 
+/* Returns whether the holder has acknowledged the whole session in its present stream. */
+static inline bool named_has_copy(const struct durable *durable, const struct holder *holder)
+{
+    return holder->ticket != 0 && holder->ticket >= holder->peer->out.first_ticket &&
+           holder->ticket <= durable->emitter->committed;
+}
+
+/* Visits the next slice of a running scan, and requests a tick if more remains. The visitor may
+ * destroy the session. */
+void named_continue_scan(struct durable *durable, struct named_scan *scan,
+                         void (*visit)(struct durable *durable, struct named *named));
+
 /* Records a change of a hosted session. Unless it is lazy, the recipient's ticket covers it. */
 void named_changed(struct durable *durable, struct named *named, unsigned change);
 
@@ -59,6 +71,10 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
 void named_store(struct durable *durable, struct named *named);
 
 void named_mark_unsaved(struct durable *durable, struct named *named);
+void named_drop_from_file(struct durable *durable, struct named *named);
+
+/* Records whether an unhosted orphan waits only because it does not fit. */
+void named_set_overflow(struct durable *durable, struct named *named, bool is_overflow);
 
 /* Adds a replica to the orphans or removes it, and records the node that was seen to host it. */
 void named_set_orphan(struct durable *durable, struct named *named, bool is_orphan,

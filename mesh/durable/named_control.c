@@ -25,8 +25,8 @@ uint8_t named_control_gaps(const struct durable *durable)
 {
     if (durable->stage >= DURABLE_STOPPING)
         return RESULT_GAP_MOVING;
-    if (durable->unhosted == 0)
-        return 0;
+    if (!durable_is_adopting(durable))
+        return durable->overflow > 0 ? RESULT_GAP_STRANDED : 0;
     return durable->sync.lacks_members ? RESULT_GAP_STRANDED : RESULT_GAP_SETTLING;
 }
 

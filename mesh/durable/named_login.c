@@ -279,6 +279,27 @@ static bool awaits_adoption(const struct durable *durable, const struct named_lo
            may_be_adopted(durable, login, lost);
 }
 
+/* Returns whether the client's session may be an orphan for which its holder has no room. A new
+ * session would hide it from the client. */
+static bool may_be_overflow(const struct durable *durable, const struct named_login *login,
+                            const struct name_entry *lost)
+{
+    const struct named *orphan = named_find_orphan(durable, &login->key);
+    const struct durable_peer *peer;
+    if (login->session->terms->is_fresh)
+        return false;
+    if (orphan != NULL && orphan->replica.is_overflow)
+        return true;
+    if (!lost->name.is_durable || lost->name.number <= login->gone_number ||
+        session_routes_has_ended(durable->emitter, lost->session))
+        return false;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->is_member && peer->status.has_overflow)
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether the directory might still lack a session that the client wants to resume. */
 static bool is_in_doubt(struct durable *durable, struct named_login *login)
 {
@@ -333,6 +354,11 @@ static bool try_login(struct durable *durable, struct named_login *login)
             ? request_from(durable, login, &holders.live)
             : awaits_adoption(durable, login, &holders.lost) || is_in_doubt(durable, login))
         return false;
+    if (!is_held(login, &holders) && may_be_overflow(durable, login, &holders.lost)) {
+        refuse(durable, login, ERROR_LIMIT_REACHED,
+               "no node has room to host the session (sessions.max); it is kept, so try again");
+        return true;
+    }
     if (named != NULL)
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else
@@ -352,6 +378,11 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else if (durable->stage >= DURABLE_LEAVING) {
         refuse(durable, login, ERROR_NOT_READY,
                "this node is leaving the cluster; try another one");
+    } else if (login->is_over_limit) {
+        count(durable->env.context, COUNTER_takeovers_refused);
+        refuse(durable, login, ERROR_LIMIT_REACHED,
+               "the session does not fit on this node (sessions.max or memory.inboxes); try "
+               "another node");
     } else if (login->began_ns < durable->sync.stale_ns) {
         /* It would replace the session that its client has since opened elsewhere. */
         refuse(durable, login, ERROR_NOT_READY, "this node was stalled; connect again");

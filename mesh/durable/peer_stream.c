@@ -117,6 +117,9 @@ bool peer_stream_acknowledged(struct durable *durable, struct durable_peer *peer
     uint64_t now_ns = durable_now_ns(durable);
     if (ack->stream != peer->out.stream)
         return true;
+    /* A refused replica must not count as stored. If the refusal is lost, the stream times out. */
+    if (ack->refusals > peer->out.refusals)
+        return !ack->is_broken;
     for (; peer->out.acknowledged < ack->index; peer->out.acknowledged++) {
         if (peer->out.ops.first == NULL)
             return false;
@@ -152,6 +155,8 @@ void peer_stream_abandon(struct durable *durable, struct durable_peer *peer, uin
 {
     drop_chunks(durable, peer);
     peer->out.stream = ++durable->handles;
+    peer->out.first_ticket = durable->ticket;
+    peer->out.refusals = 0;
     peer->out.has_failed = peer->out.needs_sweep = true;
     peer->out.has_new_ousts = !chain_is_empty(&peer->out.ousts);
     peer->out.pause_ns = durable_now_ns(durable) + pause_ms * MS_NS;
@@ -221,7 +226,7 @@ bool peer_stream_is_busy(const struct durable *durable)
             (node->is_suspected || !durable_is_reachable(durable, peer)))
             return true;
     }
-    return durable->unhosted > 0;
+    return durable_is_adopting(durable);
 }
 
 static bool is_established(const struct durable *durable)
@@ -245,6 +250,7 @@ static void send_acknowledgment(struct durable *durable, struct durable_peer *pe
         .has_gap = peer->in.has_gap,
         .is_broken = peer->in.is_broken,
         .is_full = peer->in.is_full,
+        .refusals = peer->in.refusals,
         .is_busy = answers && peer_stream_is_busy(durable),
         .is_established = answers && is_established(durable),
     };
@@ -267,7 +273,7 @@ static void flush_peer(struct durable *durable, struct durable_peer *peer)
     seal_chunks(durable, peer);
     if (link == NULL || !link->forward_up)
         return;
-    if (peer->in.must_acknowledge)
+    if (peer->in.must_acknowledge && peer->in.refusals == 0)
         send_acknowledgment(durable, peer, link);
     const struct op_chunk *chunk;
     while ((chunk = peer->out.unsent) != NULL &&
@@ -275,6 +281,8 @@ static void flush_peer(struct durable *durable, struct durable_peer *peer)
         peer->out.unsent = chunk->next;
         peer->out.sent++;
     }
+    if (peer->in.must_acknowledge) /* it counts only behind the refusals */
+        send_acknowledgment(durable, peer, link);
     if (awaits_answer(peer) && now_ns >= peer->out.ping_ns) {
         peer->out.ping_ns = now_ns + PING_MS * MS_NS;
         if (!link->forward.is_blocked)

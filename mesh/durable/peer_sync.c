@@ -133,7 +133,7 @@ void peer_sync_update(struct durable *durable)
             named_wake_all(durable);
         }
     } else if (durable->sync.lacks_members || waited_ms >= SETTLING_MS ||
-               (!waits_for_any(durable, false) && durable->unhosted == 0)) {
+               (!waits_for_any(durable, false) && !durable_is_adopting(durable))) {
         finish(durable);
         return;
     }

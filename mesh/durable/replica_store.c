@@ -1,5 +1,5 @@
-/* replica_store.c - a stream that cannot be applied completely is broken. Its sender then starts
- * another one, with whole sessions. */
+/* replica_store.c - a session that does not fit is refused. Any other stream that cannot be applied
+ * completely is broken. Its sender then starts another one, with whole sessions. */
 #include "mesh/durable/replica_store.h"
 
 #include "mesh/durable/adoption.h"
@@ -9,30 +9,61 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/named_login.h"
 #include "mesh/durable/peer_stream.h"
+#include "mesh/durable/replicator.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
 #include "mesh/sessions/session_named.h"
 
-/* Marks all replicas of the peer as stale, or drops those that still are. O(sessions). */
-static void visit_stale(struct durable *durable, const struct durable_peer *peer, bool drops)
+/* Only sets a flag, which takes about 2 ms for 100,000 sessions. */
+static void mark_stale(struct durable *durable, const struct durable_peer *peer)
 {
     struct named *named;
     for (uint32_t slot = 0;
          peer->in.replicas > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session != NULL || named->replica.source != peer)
-            continue;
-        if (!drops)
+        if (named->session == NULL && named->replica.source == peer)
             named->replica.is_stale = true;
-        else if (named->replica.is_stale)
-            named_destroy(durable, named);
     }
+}
+
+/* Refuses a session for lack of memory. `named` is its incomplete replica, or NULL. */
+static void refuse_state(struct durable *durable, struct durable_peer *peer, struct named *named,
+                         const struct durable_op *op)
+{
+    count(durable->env.context, COUNTER_copies_refused);
+    if (!handover_refuse(durable, peer, op))
+        peer->in.is_broken = peer->in.is_full = true;
+    /* This node must not claim to have survived the session (survivors.h). */
+    peer->in.refused_buckets |= named == NULL ? UINT64_MAX : UINT64_C(1) << named_bucket(named);
+    peer->in.buckets &= ~peer->in.refused_buckets;
+    if (named == NULL)
+        return;
+    if (op->transfer == DURABLE_HANDOVER)
+        adoption_fail_login(durable, named);
+    named_destroy(durable, named);
+}
+
+static void apply_refusal(struct durable *durable, struct durable_peer *peer,
+                          const struct durable_op *op)
+{
+    if (op->number != peer->out.stream)
+        return;
+    if (op->transfer == DURABLE_STAYS)
+        replicator_refused(durable, peer, op->handle);
+    else if (op->transfer == DURABLE_HANDOVER) /* a merge is repeated after its timeout */
+        handover_refused(durable, peer, op);
 }
 
 static void apply_state(struct durable *durable, struct durable_peer *peer,
                         const struct durable_op *op)
 {
     struct named *named = named_find_replica(durable, peer, op->handle);
+    if (named == NULL && !op->is_whole && peer->in.refusals > 0) {
+        /* The host has sent these changes before it received the refusal. */
+        if (op->transfer != DURABLE_STAYS)
+            (void)handover_refuse(durable, peer, op);
+        return;
+    }
     if (!state_codec_is_valid(op) ||
         (!op->is_whole && (named == NULL || named->replica.is_stale))) {
         peer->in.is_broken = true;
@@ -41,10 +72,7 @@ static void apply_state(struct durable *durable, struct durable_peer *peer,
     if (named == NULL)
         named = named_new_replica(durable, peer, op->handle);
     if (named == NULL || state_codec_apply(durable, named, &peer->in.ops, op) > 0) {
-        count(durable->env.context, COUNTER_copies_refused);
-        peer->in.is_broken = peer->in.is_full = true;
-        if (named != NULL)
-            named_destroy(durable, named);
+        refuse_state(durable, peer, named, op);
         return;
     }
     named->replica.is_stale = false;
@@ -96,10 +124,11 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
             named_destroy(durable, named);
         break;
     case DURABLE_SWEEP:
-        if (peer->in.has_stale)
-            visit_stale(durable, peer, true);
-        peer->in.has_stale = false;
-        peer->in.buckets = op->number;
+        if (peer->in.has_stale) {
+            peer->in.has_stale = false;
+            adoption_scan_replicas(durable, peer);
+        }
+        peer->in.buckets = op->number & ~peer->in.refused_buckets;
         peer->in.placement = op->version;
         break;
     case DURABLE_SURVIVED:
@@ -116,6 +145,13 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
         break;
     case DURABLE_RELEASE:
         handover_released(durable, peer->instance, op);
+        break;
+    case DURABLE_REFUSED:
+        apply_refusal(durable, peer, op);
+        break;
+    case DURABLE_CONFIRM:
+    case DURABLE_CONFIRMED:
+        departure_receive(durable, peer, op);
         break;
     case DURABLE_OUSTED:
         apply_oust(durable, op);
@@ -135,8 +171,9 @@ static void begin_stream(struct durable *durable, struct durable_peer *peer, uin
     peer->in.saved = (struct disk_progress){0};
     peer->in.is_broken = peer->in.is_full = false;
     op_stream_reader_clear(&peer->in.ops);
-    visit_stale(durable, peer, false);
-    peer->in.has_stale = true;
+    mark_stale(durable, peer);
+    peer->in.has_stale = peer->in.replicas > 0;
+    peer->in.refusals = peer->in.refused_buckets = 0;
 }
 
 enum error replica_store_receive(struct durable *durable, struct durable_peer *peer,

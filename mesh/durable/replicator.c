@@ -8,7 +8,9 @@
 #include "mesh/service_base/placement.h"
 
 enum {
-    PLACED_AT_ONCE = 256,            /* about a millisecond of work */
+    LAZY_AT_ONCE = 2048,
+    FULL_MS = 3000,       /* before a member that has refused a replica is offered more */
+    PLACED_AT_ONCE = 256, /* about a millisecond of work */
     PLACING_BYTES_MAX = 1024 * 1024, /* unacknowledged; more would delay commits behind them */
 };
 
@@ -21,67 +23,6 @@ static bool is_usable(const struct durable_peer *peer)
     return peer->is_member && peer->has_streams && peer->was_linked && !peer->out.has_failed;
 }
 
-static bool is_eligible(const void *durable, uint64_t instance)
-{
-    const struct durable_peer *peer = durable_peer_of(durable, instance);
-    return peer != NULL && is_usable(peer);
-}
-
-/* Chooses the bucket's targets. Returns whether they have changed. */
-static bool rank_bucket(struct durable *durable, uint8_t bucket)
-{
-    struct durable_peer *ranked[TARGETS_OF_BUCKET_MAX] = {NULL};
-    uint64_t instances[TARGETS_OF_BUCKET_MAX];
-    uint32_t limit = durable->env.context->config->copies_number;
-    require(limit <= TARGETS_OF_BUCKET_MAX);
-    uint32_t count =
-        placement_rank(durable->env.peers, bucket, is_eligible, durable, instances, limit);
-    for (uint32_t i = 0; i < count; i++)
-        ranked[i] = durable_peer_of(durable, instances[i]);
-    bool has_changed = memcmp(durable->targets[bucket].peers, ranked, sizeof ranked) != 0;
-    memcpy(durable->targets[bucket].peers, ranked, sizeof ranked);
-    durable->targets[bucket].count = count;
-    return has_changed;
-}
-
-/* Returns whether the session's targets are its first holders, in order. */
-static bool is_placed(const struct durable *durable, const struct named *named)
-{
-    uint32_t bucket = named_bucket(named), count = durable->targets[bucket].count, i = 0;
-    while (i < count && i < named->host.holder_count &&
-           named->host.holders[i].peer == durable->targets[bucket].peers[i])
-        i++;
-    return i == count;
-}
-
-void replicator_place_later(struct durable *durable, struct named *named)
-{
-    if (!named->host.is_stored || is_placed(durable, named) ||
-        list_has(&durable->placing, &named->host.in_placing))
-        return;
-    list_append(&durable->placing, &named->host.in_placing);
-    durable->has_output = true;
-}
-
-void replicator_choose_targets(struct durable *durable)
-{
-    struct named *named;
-    bool has_changed = false;
-    durable->has_new_peers = false;
-    durable->needs_sweep = true;
-    for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++)
-        has_changed = rank_bucket(durable, (uint8_t)bucket) || has_changed;
-    durable->placement += has_changed;
-    durable->survived.is_due = durable->survived.count > 0;
-    for (uint32_t slot = 0; has_changed && (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session != NULL)
-            replicator_place_later(durable, named);
-    }
-    durable->has_output = true;
-}
-
-/* ---- holders ---- */
-
 static uint32_t find_holder(const struct named *named, const struct durable_peer *peer)
 {
     uint32_t at = 0;
@@ -90,12 +31,169 @@ static uint32_t find_holder(const struct named *named, const struct durable_peer
     return at;
 }
 
+struct eligibility {
+    const struct durable *durable;
+    const struct named *named; /* a full member must hold it already; NULL: none counts as full */
+    bool may_be_leaving;
+};
+
+static bool is_eligible(const void *self, uint64_t instance)
+{
+    const struct eligibility *rule = self;
+    const struct durable_peer *peer = durable_peer_of(rule->durable, instance);
+    return peer != NULL && is_usable(peer) &&
+           (rule->may_be_leaving || member_status_is_staying(peer)) &&
+           (rule->named == NULL || peer->out.full_until_ns == 0 ||
+            find_holder(rule->named, peer) < rule->named->host.holder_count);
+}
+
+/* Ranks the staying members. A leaving one is still better than none. */
+static struct replica_targets rank_members(const struct durable *durable, uint32_t bucket,
+                                           const struct named *named)
+{
+    struct replica_targets targets = {.count = 0};
+    uint64_t instances[TARGETS_OF_BUCKET_MAX];
+    uint32_t limit = durable->env.context->config->copies_number;
+    require(limit <= TARGETS_OF_BUCKET_MAX);
+    for (int pass = 0; pass < 2 && targets.count == 0; pass++) {
+        const struct eligibility rule = {durable, named, pass > 0};
+        targets.count = placement_spread(durable->env.peers, (uint8_t)bucket, is_eligible, &rule,
+                                         instances, limit);
+    }
+    for (uint32_t i = 0; i < targets.count; i++)
+        targets.peers[i] = durable_peer_of(durable, instances[i]);
+    return targets;
+}
+
+/* Chooses the bucket's targets. Returns whether they have changed. */
+static bool rank_bucket(struct durable *durable, uint32_t bucket)
+{
+    const struct replica_targets before = durable->targets[bucket];
+    durable->targets[bucket] = rank_members(durable, bucket, NULL);
+    return memcmp(durable->targets[bucket].peers, before.peers, sizeof before.peers) != 0;
+}
+
+/* Returns the targets of the session's bucket, with substitutes for those that are full. */
+static struct replica_targets targets_of(const struct durable *durable, const struct named *named)
+{
+    const struct replica_targets *targets = &durable->targets[named_bucket(named)];
+    for (uint32_t i = 0; i < targets->count; i++) {
+        if (targets->peers[i]->out.full_until_ns != 0)
+            return rank_members(durable, named_bucket(named), named);
+    }
+    return *targets;
+}
+
+/* Returns whether the targets are the session's first holders, in order. */
+static bool is_placed(const struct named *named, const struct replica_targets *targets)
+{
+    uint32_t i = 0;
+    while (i < targets->count && i < named->host.holder_count &&
+           named->host.holders[i].peer == targets->peers[i])
+        i++;
+    return i == targets->count;
+}
+
+/* Returns whether it also has no former holders. */
+static bool is_settled(const struct named *named, const struct replica_targets *targets)
+{
+    return named->host.holder_count == targets->count && is_placed(named, targets);
+}
+
+void replicator_place_later(struct durable *durable, struct named *named)
+{
+    const struct replica_targets targets = targets_of(durable, named);
+    if (!named->host.is_stored || is_settled(named, &targets) ||
+        list_has(&durable->placing, &named->host.in_placing))
+        return;
+    list_append(&durable->placing, &named->host.in_placing);
+    durable->has_output = true;
+}
+
+static void begin_scan(struct durable *durable)
+{
+    durable->hosted_scan = (struct named_scan){.is_running = true};
+    replicator_continue_scan(durable);
+}
+
+/* Returns whether any bucket's targets have changed. */
+static bool rank_buckets(struct durable *durable)
+{
+    bool has_changed = false;
+    durable->has_new_peers = false;
+    durable->needs_sweep = durable->has_output = true;
+    for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++)
+        has_changed = rank_bucket(durable, bucket) || has_changed;
+    durable->placement += has_changed;
+    durable->survived.is_due = durable->survived.count > 0;
+    return has_changed;
+}
+
+void replicator_choose_targets(struct durable *durable)
+{
+    if (rank_buckets(durable))
+        begin_scan(durable);
+}
+
+/* ---- holders ---- */
+
 static void remove_holder(struct named *named, uint32_t at)
 {
     struct hosted_part *host = &named->host;
     host->holder_count--;
     memmove(&host->holders[at], &host->holders[at + 1],
             (host->holder_count - at) * sizeof host->holders[0]);
+}
+
+static void lose_holder(struct durable *durable, struct named *named, uint32_t at)
+{
+    remove_holder(named, at);
+    named_update_gauge(durable, named);
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
+}
+
+/* Removes the holders whose stream was abandoned. Whatever writes to holders calls this first,
+ * because the scan may not have reached the session yet. */
+static void prune_holders(struct durable *durable, struct named *named)
+{
+    for (uint32_t at = named->host.holder_count; at-- > 0;) {
+        const struct holder *holder = &named->host.holders[at];
+        if (holder->ticket != 0 && holder->ticket < holder->peer->out.first_ticket)
+            lose_holder(durable, named, at);
+    }
+}
+
+static void review_holders(struct durable *durable, struct named *named)
+{
+    if (named->session == NULL)
+        return;
+    prune_holders(durable, named);
+    replicator_place_later(durable, named);
+}
+
+void replicator_continue_scan(struct durable *durable)
+{
+    named_continue_scan(durable, &durable->hosted_scan, review_holders);
+}
+
+void replicator_refused(struct durable *durable, struct durable_peer *peer, uint64_t handle)
+{
+    struct named *named = named_find_handle(durable, handle);
+    peer->out.refusals++;
+    peer->out.full_until_ns = durable_now_ns(durable) + FULL_MS * MS_NS;
+    if (named == NULL || find_holder(named, peer) == named->host.holder_count)
+        return;
+    /* The peer may have been released and chosen again since, and have stored that replica. */
+    peer_stream_send(durable, peer->instance,
+                     &(struct durable_op){.type = DURABLE_DROP, .handle = handle});
+    lose_holder(durable, named, find_holder(named, peer));
+    replicator_place_later(durable, named);
+}
+
+void replicator_retry_peer(struct durable *durable, struct durable_peer *peer)
+{
+    peer->out.full_until_ns = 0;
+    begin_scan(durable);
 }
 
 static void release_last_holder(struct durable *durable, struct named *named)
@@ -107,34 +205,29 @@ static void release_last_holder(struct durable *durable, struct named *named)
 
 void replicator_forget(struct durable *durable, struct named *named)
 {
+    prune_holders(durable, named);
     while (named->host.holder_count > 0)
         release_last_holder(durable, named);
 }
 
 void replicator_drop_peer(struct durable *durable, struct durable_peer *peer, uint64_t pause_ms)
 {
-    struct named *named;
     peer_stream_abandon(durable, peer, pause_ms);
-    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
-        uint32_t at = named->session == NULL ? 0 : find_holder(named, peer);
-        if (named->session == NULL || at == named->host.holder_count)
-            continue;
-        remove_holder(named, at);
-        named_update_gauge(durable, named);
-        named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
-    }
-    replicator_choose_targets(durable);
+    (void)rank_buckets(durable);
+    begin_scan(durable);
 }
 
 void replicator_confirm(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
-    uint32_t count = durable->targets[named_bucket(named)].count;
+    prune_holders(durable, named);
     named_update_gauge(durable, named);
-    if (host->holder_count <= count || host->transfer.instance != 0 || !is_placed(durable, named))
+    const struct replica_targets targets = targets_of(durable, named);
+    uint32_t count = targets.count;
+    if (host->holder_count <= count || host->transfer.instance != 0 || !is_placed(named, &targets))
         return;
     for (uint32_t i = 0; i < count; i++) {
-        if (host->holders[i].ticket == 0 || host->holders[i].ticket > durable->emitter->committed)
+        if (!named_has_copy(durable, &host->holders[i]))
             return;
     }
     while (host->holder_count > count)
@@ -153,13 +246,14 @@ static bool is_in_transfer(const struct durable *durable, const struct named *na
 static void place(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
-    uint32_t bucket = named_bucket(named);
+    prune_holders(durable, named);
+    const struct replica_targets targets = targets_of(durable, named);
     list_remove(&durable->placing, &host->in_placing);
     host->must_place = false;
-    if (is_in_transfer(durable, named) || is_placed(durable, named))
+    if (is_in_transfer(durable, named) || is_settled(named, &targets))
         return;
-    for (uint32_t rank = 0; rank < durable->targets[bucket].count; rank++) {
-        struct holder holder = {.peer = durable->targets[bucket].peers[rank]};
+    for (uint32_t rank = 0; rank < targets.count; rank++) {
+        struct holder holder = {.peer = targets.peers[rank]};
         uint32_t at = find_holder(named, holder.peer);
         if (at < host->holder_count) {
             holder = host->holders[at];
@@ -182,6 +276,8 @@ static void place(struct durable *durable, struct named *named)
 static void write_changes(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
+    if (durable->hosted_scan.is_running)
+        prune_holders(durable, named);
     if (host->must_place)
         place(durable, named);
     if (host->dirty != NULL)
@@ -201,6 +297,7 @@ void replicator_transfer(struct durable *durable, struct named *named, struct du
                          enum durable_transfer kind)
 {
     struct hosted_part *host = &named->host;
+    prune_holders(durable, named);
     uint32_t at = find_holder(named, peer);
     struct state_cursor since = nothing;
     /* Its last changes reach a holder only in the transfer, so they commit with that. */
@@ -219,9 +316,9 @@ void replicator_transfer(struct durable *durable, struct named *named, struct du
 
 static bool has_backlog(const struct durable *durable, const struct named *named)
 {
-    uint32_t bucket = named_bucket(named);
-    for (uint32_t i = 0; i < durable->targets[bucket].count; i++) {
-        if (durable->targets[bucket].peers[i]->out.ops.bytes >= PLACING_BYTES_MAX)
+    const struct replica_targets targets = targets_of(durable, named);
+    for (uint32_t i = 0; i < targets.count; i++) {
+        if (targets.peers[i]->out.ops.bytes >= PLACING_BYTES_MAX)
             return true;
     }
     return false;
@@ -261,7 +358,9 @@ static void sweep_peers(struct durable *durable)
     struct durable_peer *peer;
     durable->needs_sweep = false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        uint64_t buckets = durable->reports_buckets ? buckets_of(durable, peer) : 0;
+        /* A peer that has refused a replica may not have been offered all others. */
+        bool has_all = durable->reports_buckets && peer->out.full_until_ns == 0;
+        uint64_t buckets = has_all ? buckets_of(durable, peer) : 0;
         bool is_outdated = buckets != 0 && peer->out.placement != durable->placement;
         if ((!peer->out.needs_sweep && !is_outdated) || !is_usable(peer))
             continue;
@@ -285,26 +384,29 @@ static void pass_on_survived(struct durable *durable)
     }
 }
 
-static void write_all(struct durable *durable, const struct list *list)
+static void write_some(struct durable *durable, const struct list *list, uint32_t limit)
 {
-    while (list->first != NULL)
+    for (; list->first != NULL && limit > 0; limit--)
         write_changes(durable, CONTAINER_OF(list->first, struct named, host.in_dirty));
 }
 
 void replicator_flush(struct durable *durable)
 {
-    write_all(durable, &durable->urgent);
-    if (durable_now_ns(durable) >= durable->lazy_ns || durable->stage >= DURABLE_STOPPING)
-        write_all(durable, &durable->lazy);
-    else if (durable->lazy.count > 0)
+    write_some(durable, &durable->urgent, UINT32_MAX);
+    if (durable->stage >= DURABLE_STOPPING)
+        write_some(durable, &durable->lazy, UINT32_MAX);
+    else if (durable_now_ns(durable) >= durable->lazy_ns)
+        write_some(durable, &durable->lazy, LAZY_AT_ONCE);
+    if (durable->lazy.count > 0)
         durable_arm(durable, &durable->tick, durable->lazy_ns);
     place_some(durable);
     if (!durable->reports_buckets && durable->named.count > 0 &&
         durable->env.context->config->persists_topics)
         durable->reports_buckets = durable->needs_sweep = true;
-    if (durable->needs_sweep && durable->placing.count == 0)
+    if (durable->needs_sweep && !durable_is_placing(durable))
         sweep_peers(durable);
-    if (durable->survived.is_due && durable->placing.count == 0 && durable->unhosted == 0)
+    if (durable->survived.is_due && !durable_is_placing(durable) && durable->unhosted == 0 &&
+        !durable->replica_scan.is_running)
         pass_on_survived(durable);
     durable->ticket++;
 }

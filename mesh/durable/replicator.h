@@ -1,22 +1,28 @@
 /* replicator.h - keeps the replicas of the hosted sessions current. The changes of one loop
  * iteration share a ticket, which commits when every holder has acknowledged them.
  *
- * Holders are chosen by rendezvous hashing of the session's bucket. A former one stays until its
- * successors have the session. One that fails is dropped, and until it is replaced the session's
- * changes commit without a replica. */
+ * Holders are chosen by rendezvous hashing of the session's bucket, among the staying members and
+ * preferably in other zones. A former one stays until its successors have the session. One that
+ * fails is dropped, and until it is replaced the session's changes commit without a replica. */
 #ifndef WEFT_MESH_DURABLE_REPLICATOR_H
 #define WEFT_MESH_DURABLE_REPLICATOR_H
 
 #include "mesh/durable/durable_state.h"
 
-/* Chooses the targets after peers have changed, and queues the sessions for placement.
- * O(sessions). */
+/* Chooses the targets after peers have changed, and queues the sessions for placement. The
+ * sessions are scanned in slices, which replicator_continue_scan runs. */
 void replicator_choose_targets(struct durable *durable);
+void replicator_continue_scan(struct durable *durable);
+
+/* Handles DURABLE_REFUSED of a replica. Sessions that the peer does not hold yet go to the next
+ * member, until replicator_retry_peer. */
+void replicator_refused(struct durable *durable, struct durable_peer *peer, uint64_t handle);
+void replicator_retry_peer(struct durable *durable, struct durable_peer *peer);
 
 /* Queues a session for placement, which is paced. */
 void replicator_place_later(struct durable *durable, struct named *named);
 
-/* Abandons the stream to a peer, which then holds no session. O(sessions). */
+/* Abandons the stream to a peer, which then holds no session. */
 void replicator_drop_peer(struct durable *durable, struct durable_peer *peer, uint64_t pause_ms);
 
 /* Releases the former holders of a session once the present ones have it. */

@@ -123,7 +123,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
         finish_dump(durable);
     while (durable->file.dumping == 0 && ops->bytes < MESH_PERSIST_PART_BYTES &&
            (named = slots_next(&durable->named, cursor)) != NULL) {
-        if (!is_stored(named))
+        if (!is_stored(named) || durable->file.is_emptied)
             continue;
         write_session(durable, named, DURABLE_DUMP, &(struct state_cursor){0});
         last = named;

@@ -315,13 +315,17 @@ static void apply_ranges(struct inbox_store *store, struct inbox *inbox,
     reduce(store, inbox, end, op->last + 1, false);
 }
 
-/* A replica may exceed memory.inboxes further than its host, so that a full host is replicated. */
+/* A replica may exceed memory.inboxes further than its host, so that a full host is replicated.
+ * A session whose client waits here may double it, because that client will empty the inbox. */
 static bool has_space(const struct durable *durable, const struct inbox *inbox, uint64_t position)
 {
+    const struct named *named =
+        (const void *)((const char *)inbox - offsetof(struct named, replica.inbox));
     const struct context *context = durable->env.context;
     uint64_t limit = context->config->inbox_memory_max;
     uint64_t used = context->memory.used[MEMORY_INBOXES] - durable->emitter->store.pool.spare_bytes;
-    return used < limit + limit / 2 + durable->emitter->window.bytes &&
+    bool is_awaited = used > limit && named_find_login(durable, &named->key) != NULL;
+    return used < limit + (is_awaited ? limit : limit / 2) + durable->emitter->window.bytes &&
            (inbox->count == 0 || position - inbox->first < SPAN_MAX);
 }
 

@@ -18,6 +18,7 @@ enum feature {
     FEATURE_EXACT_EXPIRY = 1 << 15,     /* a value supersedes a removal of the same version */
     FEATURE_ORIGIN_PINS = 1 << 14,      /* registers the origins whose marks are still needed */
     FEATURE_SHARED_MERGE = 1 << 9,      /* merges concurrent shared documents */
+    FEATURE_MIGRATION = 1 << 20,        /* member status, DURABLE_REFUSED and DURABLE_CONFIRM */
     FEATURE_PAGES = 1 << 10,            /* lists sessions after a cursor */
     FEATURE_RETURNED_NOTICES = 1 << 11, /* repeats a missing-topic notice that is returned */
 };

@@ -62,6 +62,7 @@ void action_queue_add(struct action_queue *actions, const struct mesh_output *ac
     for (size_t i = 0; i < 3; i++)
         waiting->output.notice.texts[i] = text_copy(&writer, action->notice.texts[i]);
     require(!writer.is_bad && writer.left == 0);
+    actions->notices += action->type == MESH_NOTICE;
     if (action->type == MESH_STOPPED)
         actions->is_stopping = true;
 }
@@ -73,10 +74,9 @@ bool action_queue_add_notice(struct action_queue *actions, enum mesh_notice_code
         return false;
     struct mesh_output action = {.type = MESH_NOTICE, .notice.code = code};
     if (values != NULL)
-        memcpy(action.notice.values, values, sizeof action.notice.values);
+        memcpy(action.notice.values, values, 4 * sizeof values[0]);
     if (texts != NULL)
         memcpy(action.notice.texts, texts, sizeof action.notice.texts);
-    actions->notices++;
     action_queue_add(actions, &action);
     return true;
 }

@@ -9,6 +9,8 @@ enum permission authorize_of_command(uint8_t verb)
 {
     switch ((enum command_verb)verb) {
     case COMMAND_CLOSE:
+    case COMMAND_DISCONNECT:
+    case COMMAND_REBALANCE:
     case COMMAND_SET_PROPERTIES:
     case COMMAND_CHANGE_ROLES:
     case COMMAND_SET_CONFLATED:

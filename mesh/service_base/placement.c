@@ -29,3 +29,39 @@ uint32_t placement_rank(const struct peers *peers, uint8_t bucket, placement_fil
     }
     return count;
 }
+
+struct zone_search {
+    const struct peers *peers;
+    placement_filter_fn *is_eligible;
+    const void *self;
+    const uint64_t *chosen;
+    uint32_t count;
+    bool needs_new_zone;
+};
+
+static bool is_candidate(const void *self, uint64_t instance)
+{
+    const struct zone_search *search = self;
+    struct span zone = peers_zone(peers_find(search->peers, instance));
+    bool is_new_zone = !span_equal(zone, span_text(search->peers->context->config->zone));
+    for (uint32_t i = 0; i < search->count; i++) {
+        if (search->chosen[i] == instance)
+            return false;
+        if (span_equal(zone, peers_zone(peers_find(search->peers, search->chosen[i]))))
+            is_new_zone = false;
+    }
+    return (is_new_zone || !search->needs_new_zone) && search->is_eligible(search->self, instance);
+}
+
+uint32_t placement_spread(const struct peers *peers, uint8_t bucket,
+                          placement_filter_fn *is_eligible, const void *self, uint64_t instances[],
+                          uint32_t limit)
+{
+    struct zone_search search = {peers, is_eligible, self, instances, 0, true};
+    while (search.count < limit &&
+           placement_rank(peers, bucket, is_candidate, &search, instances + search.count, 1) > 0)
+        search.count++;
+    search.needs_new_zone = false;
+    return search.count + placement_rank(peers, bucket, is_candidate, &search,
+                                         instances + search.count, limit - search.count);
+}

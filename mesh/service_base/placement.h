@@ -14,4 +14,9 @@ typedef bool placement_filter_fn(const void *self, uint64_t instance);
 uint32_t placement_rank(const struct peers *peers, uint8_t bucket, placement_filter_fn *is_eligible,
                         const void *self, uint64_t instances[], uint32_t limit);
 
+/* Like placement_rank, but prefers zones that have no copy yet. This node's zone has one. */
+uint32_t placement_spread(const struct peers *peers, uint8_t bucket,
+                          placement_filter_fn *is_eligible, const void *self, uint64_t instances[],
+                          uint32_t limit);
+
 #endif

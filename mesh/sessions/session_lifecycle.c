@@ -71,6 +71,22 @@ void session_lifecycle_connection_lost(struct sessions *sessions, uint32_t conne
     session_lifecycle_client_lost(sessions, session);
 }
 
+void session_lifecycle_disconnect(struct sessions *sessions, struct session *session,
+                                  enum goodbye_cause cause, bool withholds_will, struct span text)
+{
+    if (sessions_state(session) != SESSION_ACTIVE)
+        return;
+    if (session->reconnect_ms > 0) {
+        session_table_detach(sessions, session);
+        session_table_close_connection(sessions, session->connection);
+        session_lifecycle_client_lost(sessions, session);
+        return;
+    }
+    session->leaving.cause = (uint8_t)cause;
+    session->leaving.withholds_will = withholds_will;
+    sessions_close(sessions, session, CLOSE_REASON_CONNECTION_LOST, text);
+}
+
 void session_lifecycle_due(struct deadline *due)
 {
     struct sessions *sessions = due->owner;
@@ -79,12 +95,8 @@ void session_lifecycle_due(struct deadline *due)
         session_resume_due(sessions, session);
     } else if (sessions->context->now_ns - session->last_seen_ns < SESSION_IDLE_TIMEOUT_NS) {
         keepalive_heartbeat(sessions, session);
-    } else if (session->reconnect_ms > 0) {
-        session_table_detach(sessions, session);
-        session_table_close_connection(sessions, session->connection);
-        session_lifecycle_client_lost(sessions, session);
     } else {
-        sessions_close(sessions, session, CLOSE_REASON_CONNECTION_LOST,
-                       span_text("nothing was received from the client for 90 s"));
+        session_lifecycle_disconnect(sessions, session, GOODBYE_CAUSE_NONE, false,
+                                     span_text("nothing was received from the client for 90 s"));
     }
 }

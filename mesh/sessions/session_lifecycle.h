@@ -2,8 +2,7 @@
 #ifndef WEFT_MESH_SESSIONS_SESSION_LIFECYCLE_H
 #define WEFT_MESH_SESSIONS_SESSION_LIFECYCLE_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "proto/client.h"
 
 struct deadline;
 struct session;
@@ -28,6 +27,11 @@ void session_lifecycle_connection_lost(struct sessions *sessions, uint32_t conne
 /* Starts the reconnect timeout of a detached session, or closes it: with `moved` if its client
  * already uses another node. */
 void session_lifecycle_client_lost(struct sessions *sessions, struct session *session);
+
+/* Ends an open session's connection, if it has one, in such a way that its client reconnects. The
+ * session continues if it would outlive a lost connection. */
+void session_lifecycle_disconnect(struct sessions *sessions, struct session *session,
+                                  enum goodbye_cause cause, bool withholds_will, struct span text);
 
 /* Handles a session's timer: its heartbeat, or its reconnect timeout. */
 void session_lifecycle_due(struct deadline *due);

@@ -31,7 +31,7 @@ void session_named_park(struct sessions *sessions, struct session *session)
     session_table_free_renewal(sessions, &session->renewal);
     session->credential = 0;
     session->goodbye = (struct span){0};
-    session->leaving.state = SESSION_STAYS;
+    memset(&session->leaving, 0, sizeof session->leaving);
     open_offline(sessions, session);
     sessions_changed(sessions, session, SESSION_CHANGED_STATE);
 }

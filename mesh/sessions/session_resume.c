@@ -135,6 +135,11 @@ enum error session_resume_hello(struct sessions *sessions, uint32_t connection,
         *errmsg = "the client resumed this session over a newer connection";
         return ERROR_NOT_READY;
     }
+    /* A load balancer has routed the client's search for another node back to this one. */
+    if (session->leaving.state != SESSION_STAYS && !session->is_connection_lost) {
+        *errmsg = "this node has asked the session to move; try another node";
+        return ERROR_LEAVING;
+    }
     if (hello->received_seq > session->outbound.credit_messages_sent) {
         *errmsg = "received_seq is beyond what this node has sent in the session";
         return ERROR_INVALID_MESSAGE;
@@ -150,6 +155,7 @@ enum error session_resume_hello(struct sessions *sessions, uint32_t connection,
     else
         sessions_changed(sessions, session, SESSION_CHANGED_STATE);
     sessions_changed(sessions, session, SESSION_CHANGED_BACK);
+    session->leaving.state = SESSION_STAYS;
     session->hello_correlation = correlation;
     session->last_seen_ns = context->now_ns;
     keepalive_heartbeat(sessions, session);

@@ -50,7 +50,7 @@ enum session_change {
     SESSION_CHANGED_GRANTS = 128, /* the grant record of its principal */
 };
 
-/* Progress of an open session's migration while this node drains. Only mesh/lifecycle.c changes it.
+/* Progress of an open session's migration in a drain or a rebalancing round (mesh/lifecycle.h).
  *
  *     STAYS -> MOVE_SENT                     the drain reaches it
  *     MOVE_SENT -> UNLISTED                  its client cannot move, or has not moved in time
@@ -151,6 +151,8 @@ struct session {
         uint64_t since_ns; /* when this state began */
         uint32_t sent;     /* MOVE_SENT: messages sent to it by the last poll .. */
         bool had_backlog;  /* .. and whether more were waiting for credit */
+        uint8_t cause;     /* ENDED: enum goodbye_cause; see session_lifecycle_disconnect */
+        bool withholds_will;
     } leaving;
     /* Used by mesh/failover: */
     uint32_t arrival; /* ARRIVING, and some seconds longer: slot of its arrival + 1; 0: none */

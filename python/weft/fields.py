@@ -74,7 +74,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (3, "received_seq", "uint", False, False, 18446744073709551615),
         (4, "detach", "bool", False, False, 0),
         (5, "fire_will", "bool", False, False, 0),
-        (6, "expiry_s", "uint", False, False, 4294967295)],
+        (6, "expiry_s", "uint", False, False, 4294967295),
+        (7, "cause", "uint", False, False, 255)],
     "client_error": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024),
@@ -322,7 +323,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (25, "permission", "text", False, False, 128),
         (26, "is_hypothetical", "bool", False, False, 0),
         (27, "is_paged", "bool", False, True, 0),
-        (28, "after", "id", False, False, 0)],
+        (28, "after", "id", False, False, 0),
+        (40, "action", "uint", False, False, 255),
+        (41, "fire_will", "bool", False, False, 0)],
     "result": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024),

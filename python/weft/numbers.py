@@ -101,6 +101,7 @@ class Verb(Number):
     SET_CONFLATED = 6
     SUBSCRIBE = 7
     UNSUBSCRIBE = 8
+    DISCONNECT = 9
     MEMBERS = 16
     HANDLERS = 17
     STATUS = 18
@@ -114,6 +115,7 @@ class Verb(Number):
     ROOM_USERS = 26
     ROOMS = 27
     EXPLAIN = 28
+    REBALANCE = 40
     SET_GRANTS = 32
     GRANTS = 33
 

@@ -130,6 +130,7 @@ export const TABLES = {
         '4 detach bool',
         '5 fire_will bool',
         '6 expiry_s uint 4294967295',
+        '7 cause uint 255',
     ],
     client_error: [
         '1 code! uint 65535',
@@ -406,6 +407,8 @@ export const TABLES = {
         '26 is_hypothetical bool',
         '27 is_paged? bool',
         '28 after id',
+        '40 action uint 255',
+        '41 fire_will bool',
     ],
     result: [
         '1 code! uint 65535',
@@ -615,6 +618,7 @@ export const VERBS = {
     SET_CONFLATED: 6,
     SUBSCRIBE: 7,
     UNSUBSCRIBE: 8,
+    DISCONNECT: 9,
     MEMBERS: 16,
     HANDLERS: 17,
     STATUS: 18,
@@ -628,6 +632,7 @@ export const VERBS = {
     ROOM_USERS: 26,
     ROOMS: 27,
     EXPLAIN: 28,
+    REBALANCE: 40,
     SET_GRANTS: 32,
     GRANTS: 33,
 };

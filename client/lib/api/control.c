@@ -64,6 +64,39 @@ enum weft_error weft_close_matching(struct weft_client *client,
                         put_matching(client, &command, matching), &args);
 }
 
+/* ---- disconnect and rebalance ---- */
+
+enum weft_error weft_disconnect_session(struct weft_client *client, struct weft_session_id session,
+                                        const char *reason, bool fires_will, uint32_t timeout_ms,
+                                        weft_result_fn *callback, void *user)
+{
+    struct command command = {
+        .verb = COMMAND_DISCONNECT, .text = span_text(reason), .fire_will = fires_will};
+    struct query_args args = {timeout_ms, callback, user};
+    return send_command(client, &command, (struct span){0}, put_id(client, &command, session),
+                        &args);
+}
+
+enum weft_error weft_disconnect_matching(struct weft_client *client,
+                                         const struct weft_matching *matching, const char *reason,
+                                         bool fires_will, uint32_t timeout_ms,
+                                         weft_result_fn *callback, void *user)
+{
+    struct command command = {
+        .verb = COMMAND_DISCONNECT, .text = span_text(reason), .fire_will = fires_will};
+    struct query_args args = {timeout_ms, callback, user};
+    return send_command(client, &command, (struct span){0},
+                        put_matching(client, &command, matching), &args);
+}
+
+enum weft_error weft_rebalance(struct weft_client *client, enum weft_rebalance_action action,
+                               uint32_t rate, uint32_t timeout_ms, weft_result_fn *callback,
+                               void *user)
+{
+    struct command command = {.verb = COMMAND_REBALANCE, .action = (uint8_t)action, .limit = rate};
+    return query_send_command(client, &command, (struct span){0}, timeout_ms, callback, user);
+}
+
 /* ---- properties ---- */
 
 static struct property wire_property(const struct weft_property *property)

@@ -1,0 +1,161 @@
+/* client_moves.c - no client moves twice in a round: one that reconnects here is behind the cursor,
+ * and one that comes from another node is newer than the round. */
+#include "mesh/client_moves.h"
+
+#include "mesh/core.h"
+#include "mesh/filter/filter.h"
+
+enum {
+    POLL_MS = 50,
+    FINISH_MS = 5000, /* a named client whose calls keep overlapping for this long stays */
+    AWAY_MS = 30000,  /* then its session counts as an ordinary offline one */
+    VISITED_AT_ONCE = 16384,
+    ADDRESSES_BYTES_MAX = 4096,
+};
+
+static void begin_round(void *self)
+{
+    struct mesh *mesh = self;
+    mesh->moves.cursor = 0;
+    mesh->moves.arrivals = sessions_moves(mesh->sessions)->arrivals;
+}
+
+static bool has_handlers(const struct mesh *mesh, const struct session *session)
+{
+    struct handler_cursor cursor = {0};
+    enum handler_kind kind;
+    struct span path;
+    while (directory_handler_of_session(mesh->directory, session->id, &cursor, &kind, &path)) {
+        if ((unsigned)kind < OWNERSHIP_KIND_LISTENER)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the client would lose nothing but level 0 messages. */
+static bool can_move(const struct mesh *mesh, const struct session *session)
+{
+    if (session->phase != SESSION_PHASE_OPEN || session->is_connection_lost ||
+        session->leaving.state != SESSION_STAYS || session->transport == MESH_TRANSPORT_HTTP ||
+        session->arrived > mesh->moves.arrivals ||
+        !rebalance_may_evict(mesh->services->durable, session))
+        return false;
+    return session->terms != NULL ? !has_handlers(mesh, session)
+                                  : session->can_move && session->reconnect_ms > 0;
+}
+
+/* Returns the addresses of the members below the mean, in scratch memory. */
+static struct span list_receivers(struct mesh *mesh)
+{
+    const struct member *member = NULL;
+    uint8_t groups[ADDRESSES_BYTES_MAX];
+    struct writer writer;
+    writer_init(&writer, groups, sizeof groups);
+    while ((member = membership_next(mesh->membership, member)) != NULL) {
+        const struct node_address address = {.node = span_text(member->name),
+                                             .address = span_text(member->client_address)};
+        if (rebalance_is_receiver(mesh->services->durable, member->instance) &&
+            address.address.bytes > 0 &&
+            4 + schema_measure(&node_address_schema, &address) <= writer.left)
+            schema_group_encode(&node_address_schema, &address, &writer);
+    }
+    return arena_copy(&mesh->context.scratch, span_of(groups, sizeof groups - writer.left));
+}
+
+static void schedule_poll(struct mesh *mesh)
+{
+    if (mesh->moves.count > 0 && !timer_wheel_is_set(&mesh->moves.deadline))
+        timer_wheel_set(mesh->context.deadlines, &mesh->moves.deadline,
+                        mesh->context.now_ns + POLL_MS * MS_NS);
+}
+
+static void begin_move(struct mesh *mesh, struct session *session, struct span receivers)
+{
+    struct client_moves *moves = &mesh->moves;
+    struct outgoing message = {.kind = KIND_MOVE};
+    moves->all[moves->count++] = (struct client_move){session->id, mesh->context.now_ns};
+    moves->moving[LOAD_CLIENTS]++;
+    session->leaving.state = session->terms != NULL ? SESSION_UNLISTED : SESSION_MOVE_SENT;
+    session->leaving.since_ns = mesh->context.now_ns;
+    if (transport_traits_of(session->transport)->receives_addresses)
+        message.body = receivers;
+    if (session->terms == NULL)
+        sessions_send(mesh->sessions, session, &message);
+}
+
+static uint32_t evict_clients(void *self, uint32_t wanted)
+{
+    struct mesh *mesh = self;
+    struct client_moves *moves = &mesh->moves;
+    struct filter_engine *engine = mesh->services->env.filters;
+    struct span exclude = span_text(mesh->context.config->rebalance_exclude);
+    struct span receivers = list_receivers(mesh);
+    struct filter *filter = NULL;
+    struct filter_budget budget;
+    struct diagnostics diagnostics;
+    uint32_t evicted = 0;
+    if (exclude.bytes > 0 && filter_parse(engine, exclude, &filter, &diagnostics) != ERROR_OK)
+        return 0; /* it is valid, so memory is short */
+    filter_budget_start(&budget, engine);
+    for (uint32_t end = moves->cursor + VISITED_AT_ONCE;
+         moves->cursor < end && moves->cursor < sessions_used(mesh->sessions) && evicted < wanted &&
+         moves->count < CLIENT_MOVES_MAX && !budget.is_spent;) {
+        struct session *session = sessions_at(mesh->sessions, moves->cursor++);
+        if (!can_move(mesh, session) ||
+            (filter != NULL && filter_matches(filter, session->properties.subject, &budget)) ||
+            budget.is_spent)
+            continue;
+        begin_move(mesh, session, receivers);
+        evicted++;
+    }
+    filter_destroy(&filter);
+    schedule_poll(mesh);
+    return evicted;
+}
+
+/* Advances a move, and counts it. Returns false if it is over. */
+static bool advance_move(struct mesh *mesh, const struct client_move *move)
+{
+    struct session *session = sessions_find(mesh->sessions, move->session);
+    uint64_t passed_ms = (mesh->context.now_ns - move->began_ns) / MS_NS;
+    if (session == NULL)
+        return false;
+    if (session->is_connection_lost) {
+        bool is_away = session->terms != NULL && passed_ms < AWAY_MS;
+        session->leaving.state = SESSION_STAYS;
+        mesh->moves.moving[LOAD_OFFLINE] += is_away;
+        return is_away;
+    }
+    if (session->leaving.state == SESSION_UNLISTED && passed_ms >= FINISH_MS)
+        session->leaving.state = SESSION_STAYS;
+    if (session->leaving.state == SESSION_STAYS)
+        return false;
+    lifecycle_advance_move(mesh, session);
+    if (sessions_state(session) == SESSION_ACTIVE)
+        mesh->moves.moving[LOAD_CLIENTS]++;
+    else if (session->is_durable)
+        mesh->moves.moving[LOAD_OFFLINE]++;
+    return true;
+}
+
+static void poll_moves(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    struct client_moves *moves = &mesh->moves;
+    moves->moving[LOAD_CLIENTS] = moves->moving[LOAD_OFFLINE] = 0;
+    if (mesh->drain.stage == DRAIN_ON) /* the drain continues them */
+        moves->count = 0;
+    for (uint32_t i = moves->count; i-- > 0;) {
+        if (!advance_move(mesh, &moves->all[i]))
+            moves->all[i] = moves->all[--moves->count];
+    }
+    schedule_poll(mesh);
+}
+
+void client_moves_init(struct mesh *mesh)
+{
+    mesh->moves.deadline = deadline_make(poll_moves, mesh);
+    rebalance_set_hooks(
+        mesh->services->durable,
+        (struct rebalance_hooks){mesh, begin_round, evict_clients, mesh->moves.moving});
+}

@@ -1,0 +1,235 @@
+/* departure.c - the caller polls, so requests are simply repeated until they are answered. */
+#include "mesh/durable/departure.h"
+
+#include "mesh/durable/named.h"
+#include "mesh/durable/peer_stream.h"
+#include "mesh/node/disk_sync.h"
+#include "mesh/sessions/session_terms.h"
+#include "mesh/topics/retained_values.h"
+#include "proto/log.h"
+
+enum { RESEND_MS = 250, POLL_MS = 5 };
+
+void departure_announce(struct durable *durable)
+{
+    durable->status.own.state = STATUS_LEAVING;
+    member_status_publish(durable);
+}
+
+void departure_begin(struct durable *durable)
+{
+    durable->departure.is_draining = true;
+    durable_review_in(durable, 0);
+}
+
+/* ---- what is left ---- */
+
+static uint32_t count_staying(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    uint32_t staying = 0;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;)
+        staying += member_status_is_staying(peer);
+    return staying;
+}
+
+/* Returns whether a staying member has a replica of the session. With needs_slot, that member must
+ * also be able to host it. */
+static bool has_staying_copy(const struct durable *durable, const struct named *named,
+                             bool needs_slot)
+{
+    for (uint32_t i = 0; i < named->host.holder_count; i++) {
+        const struct holder *holder = &named->host.holders[i];
+        if (named_has_copy(durable, holder) && member_status_is_staying(holder->peer) &&
+            !(needs_slot && holder->peer->status.is_full))
+            return true;
+    }
+    return false;
+}
+
+static bool is_resumable(const struct named *named)
+{
+    return named->session->is_durable && !named->host.is_ending;
+}
+
+/* Returns whether a hosted session or its will would be lost if this node stopped now. */
+static bool is_at_risk(const struct durable *durable, const struct named *named)
+{
+    bool has_will =
+        named->session->terms->has_will && durable->env.context->config->copies_number > 0;
+    return named->host.is_stored && (is_resumable(named) || has_will) &&
+           !has_staying_copy(durable, named, is_resumable(named));
+}
+
+static bool has_handed_over(const struct durable *durable, uint32_t staying)
+{
+    const struct durable_peer *peer;
+    const struct named *named;
+    if (durable->unhosted > 0 || durable->replica_scan.is_running)
+        return false;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        bool has_other_holder = staying > (member_status_is_staying(peer) ? 1U : 0U);
+        if (peer->in.replicas > 0 && has_other_holder && member_status_is_supported(durable, peer))
+            return false;
+    }
+    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+        if (named->session != NULL && (is_resumable(named) || is_at_risk(durable, named)))
+            return false;
+    }
+    return !peer_stream_is_busy(durable);
+}
+
+/* ---- confirmations ---- */
+
+static void begin_request(struct departure *departure, bool is_final)
+{
+    departure->request++;
+    departure->sent_ns = 0;
+    departure->is_final = is_final;
+    departure->covered_count = departure->undropped_count;
+}
+
+static uint64_t own_log_head(const struct durable *durable)
+{
+    uint8_t buffer[64];
+    struct span heads = retained_values_heads(durable->env.topics, buffer, sizeof buffer);
+    struct log_head own;
+    enum error error;
+    require(schema_group_next(&log_head_schema, &heads, &own, &error));
+    return own.have;
+}
+
+/* Returns whether all staying members that understand the request have answered it, and sends it to
+ * the others. *is_saved: every staying member has answered, and has a file. */
+static bool poll_members(struct durable *durable, bool syncs, bool *is_saved)
+{
+    struct departure *departure = &durable->departure;
+    const struct durable_op op = {.type = DURABLE_CONFIRM,
+                                  .handle = departure->request,
+                                  .number = own_log_head(durable),
+                                  .is_whole = syncs};
+    const struct durable_peer *peer;
+    bool is_due = durable_now_ns(durable) - departure->sent_ns >= RESEND_MS * MS_NS;
+    bool is_answered = true;
+    *is_saved = true;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (!member_status_is_staying(peer))
+            continue;
+        bool has_answered = peer->departure.confirmed == departure->request;
+        *is_saved = *is_saved && has_answered && peer->departure.has_file;
+        if (has_answered || !member_status_is_supported(durable, peer))
+            continue;
+        is_answered = false;
+        if (is_due)
+            peer_stream_send(durable, peer->instance, &op);
+    }
+    if (is_due)
+        departure->sent_ns = durable_now_ns(durable);
+    return is_answered;
+}
+
+/* Drops the first sessions that have left from the file. */
+static void drop_saved(struct durable *durable, uint32_t count)
+{
+    struct departure *departure = &durable->departure;
+    for (; count > 0; count--) {
+        const uint64_t *handle = chain_front(&departure->undropped);
+        op_stream_write(&durable->file.writers[DURABLE_CHANGES],
+                        &(struct durable_op){.type = DURABLE_DROP, .handle = *handle});
+        chain_pop(&durable->emitter->chains, &departure->undropped);
+        departure->undropped_count--;
+    }
+}
+
+bool departure_advance(struct durable *durable, bool has_clients)
+{
+    struct departure *departure = &durable->departure;
+    uint32_t staying = count_staying(durable);
+    bool is_empty = !has_clients && durable->migration.count == 0 &&
+                    (staying == 0 || has_handed_over(durable, staying));
+    bool is_saved = false;
+    if (staying == 0 || !durable->reports_buckets) /* its file has never had a session */
+        return is_empty;
+    departure->is_final = departure->is_final && is_empty;
+    if (departure->request > 0 && !poll_members(durable, true, &is_saved))
+        return false;
+    if (is_saved)
+        drop_saved(durable, departure->covered_count);
+    departure->covered_count = 0;
+    departure->is_saved = departure->is_final && is_saved;
+    if (departure->is_final)
+        return true;
+    if (is_empty || (departure->undropped_count > 0 &&
+                     durable_now_ns(durable) - departure->sent_ns >= RESEND_MS * MS_NS / 2))
+        begin_request(departure, is_empty);
+    return false;
+}
+
+bool departure_confirm_log(struct durable *durable)
+{
+    struct departure *departure = &durable->departure;
+    bool is_saved;
+    if (!departure->is_draining)
+        return true;
+    if (!departure->is_retired)
+        begin_request(departure, false);
+    departure->is_retired = true;
+    return poll_members(durable, false, &is_saved) && durable->migration.count == 0;
+}
+
+uint32_t departure_finish(struct durable *durable)
+{
+    struct departure *departure = &durable->departure;
+    struct named *named;
+    bool was_draining = departure->is_draining, has_staying = count_staying(durable) > 0;
+    uint32_t at_risk = durable->unhosted;
+    departure->is_draining = false;
+    for (uint32_t slot = 0; was_draining && (named = slots_next(&durable->named, &slot)) != NULL;)
+        at_risk += named->session != NULL && is_at_risk(durable, named);
+    durable->file.is_emptied = departure->is_saved && has_staying && at_risk == 0;
+    /* If all members leave, each writes what it has, including what it has just received. */
+    if (durable->file.is_emptied || !has_staying)
+        drop_saved(durable, departure->undropped_count);
+    for (uint32_t slot = 0;
+         durable->file.is_emptied && (named = slots_next(&durable->named, &slot)) != NULL;)
+        named_drop_from_file(durable, named);
+    return was_draining && has_staying ? at_risk : 0;
+}
+
+/* ---- staying members ---- */
+
+void departure_receive(struct durable *durable, struct durable_peer *peer,
+                       const struct durable_op *op)
+{
+    struct departure_peer *exchange = &peer->departure;
+    if (op->type == DURABLE_CONFIRMED) {
+        exchange->confirmed = op->handle;
+        exchange->has_file = op->is_whole;
+    } else if (op->handle != exchange->request) {
+        exchange->request = op->handle;
+        exchange->head = op->number;
+        exchange->batch =
+            op->is_whole ? disk_sync_force(durable->env.context, MESH_FILE_SESSIONS) : 0;
+        durable_review_in(durable, 0);
+    }
+}
+
+void departure_answer(struct durable *durable)
+{
+    struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        struct departure_peer *exchange = &peer->departure;
+        if (exchange->request == 0 || !peer->is_member)
+            continue;
+        if (!retained_values_has_log(durable->env.topics, peer->instance, exchange->head) ||
+            !disk_sync_is_done(durable->env.context, MESH_FILE_SESSIONS, exchange->batch)) {
+            durable_review_in(durable, POLL_MS);
+            continue;
+        }
+        peer_stream_send(durable, peer->instance,
+                         &(struct durable_op){.type = DURABLE_CONFIRMED,
+                                              .handle = exchange->request,
+                                              .is_whole = exchange->batch != 0});
+        exchange->request = 0;
+    }
+}

@@ -1,0 +1,26 @@
+"""Nodes of 0.4.0 receive the sessions of draining nodes, and refuse the new commands."""
+
+from _cluster import Cluster
+from _mesh import check
+from _releases import for_releases, run_with_releases
+
+
+@for_releases(since="0.4.0", before="0.5.0")
+def all_new_nodes_stop(mesh, release):
+    cluster = Cluster(mesh, 0, has_files=True)
+    old = [cluster.add(f"old{index}", programs=release.programs) for index in range(2)]
+    new = [cluster.add(f"new{index}") for index in range(3)]
+    cluster.agree()
+    names = cluster.create(60, new)
+    cluster.broadcast(b"before")
+    for words in (("node", "rebalance"), ("session", "disconnect", "-f", "has $Name", "--yes")):
+        for node in (old[0], new[0]):
+            out, err = mesh.ctl(node, *words, code=None)
+            check("VERSION_MISMATCH" in out + err, f"old nodes refuse {words}: {out}{err}")
+    cluster.stop(*new)
+    cluster.broadcast(b"after")
+    cluster.verify(names, [b"before", b"after"])
+    check(cluster.gauges("peer_strikes") == [0, 0], "no message was invalid")
+
+
+run_with_releases([all_new_nodes_stop])

@@ -1,0 +1,27 @@
+"""long_scaling.py - for 20 minutes (WEFT_SOAK_SECONDS), a cluster goes from 2 to 8 nodes and back.
+WEFT_SOAK_SAMPLES names a file for the sessions per node, which docs/pictures/elastic.py draws."""
+
+import os
+import pathlib
+import sys
+
+import _partitions
+from _balancers import HAPROXY, need
+from _mesh import BIN, SOURCE, run_tests
+from _scaling import Fleet, scale
+from _soak import soak
+
+sys.path.insert(0, os.path.join(SOURCE, "tests", "lint"))
+from npm import install  # noqa: E402
+
+
+def nothing_is_lost_and_load_spreads(mesh):
+    soak(mesh, float(os.environ.get("WEFT_SOAK_SECONDS", 20 * 60)), plan=scale, names=["requests"])
+
+
+need(HAPROXY)
+Fleet.mqttjs = pathlib.Path(BIN).parent / "mqttjs"
+if why := install(pathlib.Path(SOURCE, "tests", "live", "mqttjs"), Fleet.mqttjs):
+    sys.exit(f"FAILED: {why}")
+_partitions.enter_own_network()
+run_tests([nothing_is_lost_and_load_spreads])
