@@ -63,6 +63,10 @@ if(TARGET weft_client_objects)
   # weftctl links the core to validate filters and shared configurations without a node.
   weft_library(weft_ctl FROM client/ctl POSIX
     LINK weft_inside weft_mesh PkgConfig::CJSON PkgConfig::SMARTCOLS PkgConfig::SODIUM)
+  # It writes backups with the daemon's code, and loads OpenSSL only for `weftctl init`.
+  target_sources(weft_ctl_objects PRIVATE
+    daemon/storage/backup_file.c daemon/storage/block_file.c daemon/storage/disk.c)
+  target_include_directories(weft_ctl_objects SYSTEM PRIVATE "${OPENSSL_INCLUDE_DIR}")
   weft_program(weftctl FROM client/ctl LINK weft_ctl weft_inside)
 
   # weft-hooks posts to web servers. It reads its configuration as nodes do.

@@ -256,6 +256,20 @@ void keystore_clear(struct keystore *store)
     *store = (struct keystore){.count = 0};
 }
 
+bool keystore_add_unnamed(struct keystore *store, const char *public_key)
+{
+    if (keystore_find(store, public_key) != NULL)
+        return true;
+    if (!grow_store(store))
+        return false;
+    size_t at = store->count++;
+    for (; at > 0 && strcmp(store->list[at - 1].public_key, public_key) > 0; at--)
+        store->list[at] = store->list[at - 1];
+    store->list[at] = (struct keyfile){.public_key = ""};
+    memcpy(store->list[at].public_key, public_key, KEYFILE_KEY_CHARACTERS);
+    return true;
+}
+
 const struct keyfile *keystore_find(const struct keystore *store, const char *public_key)
 {
     size_t from = 0, to = store->count;
@@ -285,7 +299,12 @@ const struct keyfile *keystore_next_of(const struct keystore *store, struct span
 
 /* ---- new ones ---- */
 
-static bool write_text(const char *path, mode_t mode, const char *text, size_t bytes)
+bool keystore_generate(struct keyfile *keyfile)
+{
+    return zmq_curve_keypair(keyfile->public_key, keyfile->secret_key) == 0;
+}
+
+bool keystore_write_text(const char *path, unsigned mode, const char *text, size_t bytes)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, mode);
     if (fd < 0)
@@ -308,7 +327,8 @@ static bool write_keyfile(const struct keyfile *keyfile, const char *path, mode_
     struct writer writer;
     writer_init(&writer, text, sizeof text);
     keyfile_encode(keyfile, &writer);
-    bool is_written = !writer.is_bad && write_text(path, mode, text, sizeof text - writer.left);
+    bool is_written =
+        !writer.is_bad && keystore_write_text(path, mode, text, sizeof text - writer.left);
     keyfile_wipe(text, sizeof text);
     if (!is_written && errno == EEXIST)
         return fail(errmsg, "%s already exists, and is never overwritten", path);
@@ -327,7 +347,7 @@ bool keystore_create(struct keyfile *keyfile, const char *folder,
         return fail(errmsg, "the path %.500s is too long", folder);
     if (access(public, F_OK) == 0)
         return fail(errmsg, "%s already exists, and is never overwritten", public);
-    if (zmq_curve_keypair(keyfile->public_key, keyfile->secret_key) != 0)
+    if (!keystore_generate(keyfile))
         return fail(errmsg, "this libzmq was built without CURVE");
     struct keyfile half = *keyfile;
     memset(half.secret_key, 0, sizeof half.secret_key);

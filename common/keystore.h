@@ -51,6 +51,10 @@ bool keystore_read_directory(struct keystore *store, const char *path,
                              char errmsg[KEYSTORE_ERRMSG_BYTES]);
 void keystore_clear(struct keystore *store);
 
+/* Adds a valid public key without an owner, unless the store has it. Returns false without memory.
+ * O(keys). */
+bool keystore_add_unnamed(struct keystore *store, const char *public_key);
+
 /* Returns the entry with that public key; NULL if there is none. O(log keys). */
 const struct keyfile *keystore_find(const struct keystore *store, const char *public_key);
 
@@ -58,6 +62,12 @@ const struct keyfile *keystore_find(const struct keystore *store, const char *pu
  * are no more. O(keys). */
 const struct keyfile *keystore_next_of(const struct keystore *store, struct span name,
                                        const struct keyfile *after);
+
+/* Fills in a new key pair. Returns false if libzmq was built without CURVE. */
+bool keystore_generate(struct keyfile *keyfile);
+
+/* Creates and syncs a file. Never overwrites. Returns false with errno, and leaves no file. */
+bool keystore_write_text(const char *path, unsigned mode, const char *text, size_t bytes);
 
 /* Generates a key pair for keyfile->name and roles, and writes NAME.key_secret (0600) and NAME.key
  * into the directory. Never overwrites. On error returns false, fills `errmsg` and leaves no

@@ -391,7 +391,7 @@ static int print(const struct config *config)
 /* Reads the keyring if keys are configured, and names the node after its key. */
 static bool read_keys(struct config *config, struct keyring **keyring, struct config_error *error)
 {
-    if (!keyring_is_configured(config))
+    if (!config_has_curve(config))
         return true;
     *keyring = keyring_read(config, error);
     if (*keyring != NULL && keyring_name_node(*keyring, config, error))

@@ -196,10 +196,11 @@ static bool read_files(const struct loop *loop, struct settings_fresh *fresh,
         !jwt_verifier_read(fresh->config, shared_reload_documents(&loop->shared), &fresh->jwt,
                            error))
         return false;
-    if (loop->keyring == NULL || !keyring_is_configured(fresh->config))
+    if (loop->keyring == NULL || !config_has_curve(fresh->config))
         return true;
     fresh->keys = keyring_read(fresh->config, error);
-    return fresh->keys != NULL;
+    return fresh->keys != NULL && (keyring_accept_running_key(fresh->keys, loop->keyring) ||
+                                   config_fail(error, "no memory"));
 }
 
 static struct shared_files local_files_of(const struct loop *loop,
@@ -225,7 +226,8 @@ static bool rebuild_acl(struct loop *loop, struct settings_fresh *fresh, struct 
 /* Key directories are reloadable only if the node had keys before and still has them. */
 static bool is_reloadable(enum config_key key, const struct keyring *keys)
 {
-    bool is_of_keys = key == CONFIG_CURVE_PEERS || key == CONFIG_CURVE_CLIENTS;
+    bool is_of_keys = key == CONFIG_CURVE_PEERS || key == CONFIG_CURVE_CLIENTS ||
+                      key == CONFIG_CURVE_CLUSTER_KEYS;
     return config_is_reloadable(key) && (keys != NULL || !is_of_keys);
 }
 
@@ -236,7 +238,9 @@ static void apply_config(struct loop *loop, const struct settings_fresh *fresh,
     struct config_error error;
     if (fresh->keys != NULL &&
         strcmp(fresh->keys->own.public_key, loop->keyring->own.public_key) != 0)
-        logger_name_list_add(changes->restart, "curve.key_file");
+        logger_name_list_add(changes->restart, fresh->keys->own.name[0] == '\0'
+                                                   ? "curve.cluster_key_file"
+                                                   : "curve.key_file");
     if (fresh->keys != NULL &&
         strcmp(fresh->keys->shared.public_key, loop->keyring->shared.public_key) != 0)
         logger_name_list_add(changes->restart, "curve.client_key_file");
@@ -310,7 +314,8 @@ static void compare_files(const struct loop *loop, const struct settings_fresh *
         .key = CONFIG_CURVE_CLIENTS, .name = "clients", .name_before = "clients_before"};
     if (fresh->keys == NULL)
         return;
-    compare_keys(&loop->keyring->peers, &fresh->keys->peers, &files[1]);
+    if (fresh->config->curve_peers[0] != '\0')
+        compare_keys(&loop->keyring->peers, &fresh->keys->peers, &files[1]);
     compare_keys(&loop->keyring->clients, &fresh->keys->clients, &files[2]);
 }
 
@@ -404,6 +409,7 @@ void reload_config(struct loop *loop)
     static struct config config;
     struct config_error error;
     struct settings_fresh fresh = {.config = &config};
+    loop->file_stamp = options_file_stamp(loop->options);
     if (read_files(loop, &fresh, &error) && rebuild_acl(loop, &fresh, &error)) {
         apply_reload(loop, &fresh);
         return;
@@ -416,4 +422,14 @@ void reload_config(struct loop *loop)
     logger_begin(&loop->logger, &line, LOGGER_ERROR, "reload-failed", clock_wall_ms());
     logger_text(&line, "why", error.text);
     logger_end(&line);
+}
+
+void reload_poll_file(struct loop *loop)
+{
+    uint64_t interval_ns = loop->config->reload_interval_ms * CLOCK_MS_NS;
+    if (interval_ns == 0 || loop->core.now_ns < loop->file_polled_ns + interval_ns)
+        return;
+    loop->file_polled_ns = loop->core.now_ns;
+    if (options_file_stamp(loop->options) != loop->file_stamp)
+        reload_config(loop);
 }

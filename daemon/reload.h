@@ -26,6 +26,9 @@ void reload_log_settings(struct loop *loop);
  * After any error, nothing changes. */
 void reload_config(struct loop *loop);
 
+/* Reloads if reload.interval has passed, and the configuration file has changed. */
+void reload_poll_file(struct loop *loop);
+
 /* Takes ownership of a keyring (NULL: does nothing) and applies it to handshakes, then closes
  * connections and links with revoked keys. This node's own key stays until a restart, because
  * libzmq fixes a port's key at bind. */

@@ -30,6 +30,7 @@ struct mesh {
     struct sessions *sessions;
     struct services *services;
     struct topics *topics;
+    struct cluster_backup *backup; /* NULL: none is running */
     struct shared_config *shared;
     struct announcement announcement;
     struct backlog backlog;

@@ -143,6 +143,7 @@
     X(commands_received,                                                                           \
       "Session control commands and queries received from clients of this node.")                  \
     X(commands_applied, "Times that a command was applied to a session on this node.")             \
+    X(backups_failed, "Cluster backups that this node abandoned.")                                 \
     X(commands_incomplete, "Commands by filter whose result was incomplete.")                      \
     X(commands_refused, "Commands refused because too many were waiting for other nodes.")         \
     X(session_overrides_dropped,                                                                   \

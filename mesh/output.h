@@ -178,6 +178,12 @@ enum mesh_denial {
     /* texts: why; values: id */                                                                   \
     X(COMMAND_FORGOTTEN, info, "command-forgotten", "why session",                                 \
       "A close or change is no longer kept for lost nodes. At most 20 lines per minute.", "")      \
+    /* texts: by */                                                                                \
+    X(BACKUP_STARTED, info, "backup-started", "by",                                                \
+      "`weftctl cluster backup` began to read this node's data.", "")                              \
+    /* texts: why */                                                                               \
+    X(BACKUP_FAILED, warn, "backup-failed", "why",                                                 \
+      "This node abandoned its part of a cluster backup.", "")                                     \
     /* texts: principal, address, why; values: id */                                               \
     X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session",                   \
       "Requests, results or notices did not fit into a session's queue; the session stays open. "  \

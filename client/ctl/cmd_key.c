@@ -160,27 +160,39 @@ int cmd_key_passwd(struct ctl *ctl)
                      : output_error_report("INTERNAL", "no memory for the hash: it needs 64 MiB");
 }
 
+bool cmd_key_generate_secret(char digits[CMD_KEY_SECRET_BYTES])
+{
+    uint8_t secret[CMD_KEY_SECRET_BYTES / 2];
+    if (sodium_init() < 0)
+        return false;
+    randombytes_buf(secret, sizeof secret);
+    sodium_bin2hex(digits, CMD_KEY_SECRET_BYTES, secret, sizeof secret);
+    sodium_memzero(secret, sizeof secret);
+    return true;
+}
+
+bool cmd_key_hash_secret(const char *secret, char hash[CMD_KEY_HASH_BYTES])
+{
+    _Static_assert(CMD_KEY_HASH_BYTES == crypto_pwhash_STRBYTES, "the header has no sodium.h");
+    return crypto_pwhash_str(hash, secret, strlen(secret), crypto_pwhash_OPSLIMIT_MIN,
+                             crypto_pwhash_MEMLIMIT_MIN) == 0;
+}
+
 int cmd_key_apikey(struct ctl *ctl)
 {
-    /* Nobody can guess the secret, so a check may cost as little as Argon2id can. */
-    uint8_t secret[24];
-    char digits[2 * sizeof secret + 1], hash[crypto_pwhash_STRBYTES], *key = NULL;
+    char digits[CMD_KEY_SECRET_BYTES], hash[CMD_KEY_HASH_BYTES], *key = NULL;
     int code = validate_user(ctl);
     if (code != EXIT_COMPLETE)
         return code;
-    if (sodium_init() < 0)
+    if (!cmd_key_generate_secret(digits))
         return output_error_report("INTERNAL", "libsodium failed to initialize");
-    randombytes_buf(secret, sizeof secret);
-    sodium_bin2hex(digits, sizeof digits, secret, sizeof secret);
     if (asprintf(&key, "weft_%s_%s", ctl->words[0], digits) < 0)
         return output_error_report("INTERNAL", "out of memory");
-    bool is_hashed = crypto_pwhash_str(hash, key, strlen(key), crypto_pwhash_OPSLIMIT_MIN,
-                                       crypto_pwhash_MEMLIMIT_MIN) == 0;
+    bool is_hashed = cmd_key_hash_secret(key, hash);
     code = is_hashed ? write_line(ctl, hash, ctl_flag(ctl, FLAG_ROLE))
                      : output_error_report("INTERNAL", "no memory for the hash");
     if (code == EXIT_COMPLETE)
         fprintf(stderr, "weftctl: the key, which is shown only now: %s\n", key);
-    sodium_memzero(secret, sizeof secret);
     sodium_memzero(digits, sizeof digits);
     sodium_memzero(key, strlen(key));
     free(key);

@@ -4,6 +4,7 @@
 
 #include "client/ctl/cmd_auth.h"
 #include "client/ctl/cmd_backup.h"
+#include "client/ctl/cmd_cluster_backup.h"
 #include "client/ctl/cmd_config.h"
 #include "client/ctl/cmd_emit.h"
 #include "client/ctl/cmd_events.h"
@@ -11,6 +12,7 @@
 #include "client/ctl/cmd_handler.h"
 #include "client/ctl/cmd_history.h"
 #include "client/ctl/cmd_hold.h"
+#include "client/ctl/cmd_init.h"
 #include "client/ctl/cmd_key.h"
 #include "client/ctl/cmd_node.h"
 #include "client/ctl/cmd_rebalance.h"
@@ -369,6 +371,20 @@ static const struct argp_option match_options[] = {
     {0},
 };
 
+static const struct argp_option backup_options[] = {
+    {"nodes", FLAG_NODES, "N", 0, "fail with fewer than N nodes (default: their `expect`)", 0},
+    {0},
+};
+
+static const struct argp_option init_options[] = {
+    {"hosts", FLAG_HOSTS, "HOST,..", 0, "names or addresses of the first nodes", 0},
+    {"helm", FLAG_HELM, "RELEASE", 0, "write files for the Helm chart instead", 0},
+    {"dns-name", FLAG_DNS_NAME, "NAME", 0, "under which clients reach the cluster", 0},
+    {"min-members", FLAG_MIN_MEMBERS, "N", 0, "set writes.min_members", 0},
+    {"data-dir", FLAG_DATA_DIR, "PATH", 0, "for the nodes' data (default /var/lib/weft)", 0},
+    {0},
+};
+
 static const struct argp_option key_options[] = {
     {"folder", FLAG_FOLDER, "PATH", 0, "output directory (default: the current one)", 0},
     {"roles", FLAG_ROLES, "R,..", 0, "the roles of a client with this key (auth step `curve`)", 0},
@@ -383,6 +399,13 @@ static const struct subcommand subcommands[] = {
      "  weftctl cluster status --expect 3 && echo all there\n\n"
      "Nodes agree if their hashes of members, sessions, handlers and topics are equal.\n",
      status_options, cmd_node_cluster_status},
+    {"cluster", "backup", "FILE", 1, 1, SUBCOMMAND_ACTION,
+     "save all topics, durable sessions and the shared configuration",
+     "  weftctl cluster backup weft.backup --nodes 3\n"
+     "  weftd -c weft.json --restore weft.backup --shard 0/3\n\n"
+     "Requires the permissions configure and view_mesh. FILE - is standard output. --timeout "
+     "applies to each request. Exit 1: the backup would be incomplete, and FILE is unchanged.\n",
+     backup_options, cmd_cluster_backup_run},
     {"check", "cluster", NULL, 0, 0, SUBCOMMAND_ACTION,
      "wait until N nodes are ready and agree; for scripts and Nagios",
      "  weftctl check cluster --nodes 3\n"
@@ -751,6 +774,14 @@ static const struct subcommand subcommands[] = {
      "A line of the file is an object of properties with $SessionId, or a line of `session ls -o "
      "jsonl`. Prints the ids, one per line. No node is contacted. Exit 3: none matches.\n",
      match_options, cmd_filter_match},
+    {"init", NULL, "DIR", 1, 1, SUBCOMMAND_ACTION,
+     "write the configuration and secrets of a secure cluster",
+     "  weftctl init prod --hosts 10.0.0.11,10.0.0.12,10.0.0.13 --dns-name live.example.org\n"
+     "  weftctl init prod --helm weft --dns-name live.example.org\n\n"
+     "DIR/node is the same for all nodes; with --helm, secrets.yaml and values.yaml replace it. "
+     "DIR/admin has the password, the public keys and the certificate authority. DIR must be new "
+     "or empty. No node is contacted.\n",
+     init_options, cmd_init_run},
     {"key", "new", "NAME", 1, 1, SUBCOMMAND_ACTION, "create a key pair for a node or a client",
      "  weftctl key new eu-a                     for a node: NAME is the node's name\n"
      "  weftctl key new ana --roles trader       for a client: NAME is its principal\n\n"

@@ -2,10 +2,59 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <zmq.h>
 
-bool keyring_is_configured(const struct config *config)
+static bool add_cluster_key(struct keyring *keyring, struct span text,
+                            char errmsg[KEYSTORE_ERRMSG_BYTES])
 {
-    return config->curve_key_file[0] != '\0';
+    char key[KEYFILE_KEY_BYTES];
+    uint8_t decoded[32];
+    snprintf(key, sizeof(key), "%.*s", (int)text.bytes, (const char *)text.data);
+    const struct keyfile *known = keystore_find(&keyring->peers, key);
+    if (keyfile_validate_key(text) != KEYFILE_OK || zmq_z85_decode(decoded, key) == NULL)
+        snprintf(errmsg, KEYSTORE_ERRMSG_BYTES,
+                 "curve.cluster_keys has '%s', which is not a public key; list the 40 characters "
+                 "after `public-key` in the key's file",
+                 key);
+    else if (known != NULL && known->name[0] != '\0')
+        snprintf(errmsg, KEYSTORE_ERRMSG_BYTES,
+                 "a cluster key is also in curve.peers, which binds it to the name %s; remove that "
+                 "file",
+                 known->name);
+    else
+        return keystore_add_unnamed(&keyring->peers, key);
+    return false;
+}
+
+/* Reads this node's key, and those that it accepts from other nodes. */
+static bool read_node_keys(struct keyring *keyring, const struct config *config,
+                           enum keystore_side side, enum config_key *key,
+                           char errmsg[KEYSTORE_ERRMSG_BYTES])
+{
+    bool is_shared = config->curve_cluster_key_file[0] != '\0';
+    const char *path = is_shared ? config->curve_cluster_key_file : config->curve_key_file;
+    *key = is_shared ? CONFIG_CURVE_CLUSTER_KEY_FILE : CONFIG_CURVE_KEY_FILE;
+    if (!keystore_read(path, side, &keyring->own, errmsg))
+        return false;
+    if (is_shared) {
+        keyring->own.name[0] = '\0';
+    } else if (keyring->own.name[0] == '\0') {
+        snprintf(errmsg, KEYSTORE_ERRMSG_BYTES,
+                 "%s has no name; `weftctl key new NAME` creates named keys", path);
+        return false;
+    }
+    *key = CONFIG_CURVE_PEERS;
+    if (config->curve_peers[0] != '\0' &&
+        !keystore_read_directory(&keyring->peers, config->curve_peers, errmsg))
+        return false;
+    if (is_shared && !add_cluster_key(keyring, span_text(keyring->own.public_key), errmsg))
+        return false;
+    *key = CONFIG_CURVE_CLUSTER_KEYS;
+    for (struct span rest = span_text(config->curve_cluster_keys); rest.bytes > 0;) {
+        if (!add_cluster_key(keyring, span_split(&rest, ','), errmsg))
+            return false;
+    }
+    return true;
 }
 
 /* Reads all files. If one is refused, *key is the setting that names it. */
@@ -15,17 +64,7 @@ static bool keyring_fill(struct keyring *keyring, const struct config *config, e
     keyring->accepts_any_client = strcmp(config->curve_clients, "any") == 0;
     enum keystore_side side =
         config->curve_group_reads_key ? KEYSTORE_GROUP_SECRET : KEYSTORE_SECRET;
-    *key = CONFIG_CURVE_KEY_FILE;
-    if (!keystore_read(config->curve_key_file, side, &keyring->own, errmsg))
-        return false;
-    if (keyring->own.name[0] == '\0') {
-        snprintf(errmsg, KEYSTORE_ERRMSG_BYTES,
-                 "%s has no name; `weftctl key new NAME` creates named keys",
-                 config->curve_key_file);
-        return false;
-    }
-    *key = CONFIG_CURVE_PEERS;
-    if (!keystore_read_directory(&keyring->peers, config->curve_peers, errmsg))
+    if (!read_node_keys(keyring, config, side, key, errmsg))
         return false;
     *key = CONFIG_CURVE_CLIENT_KEY_FILE;
     if (config->curve_client_key_file[0] != '\0' &&
@@ -46,6 +85,12 @@ struct keyring *keyring_read(const struct config *config, struct config_error *e
     keyring_destroy(&keyring);
     config_fail_key(config, key, error, "curve: %s", errmsg);
     return NULL;
+}
+
+bool keyring_accept_running_key(struct keyring *keyring, const struct keyring *running)
+{
+    return running->own.name[0] != '\0' ||
+           keystore_add_unnamed(&keyring->peers, running->own.public_key);
 }
 
 /* Both are sorted by the text of the key. */
@@ -131,6 +176,8 @@ bool keyring_name_node(const struct keyring *keyring, struct config *config,
                        struct config_error *error)
 {
     const char *name = keyring->own.name;
+    if (name[0] == '\0')
+        return true;
     if (config->name[0] != '\0' && strcmp(config->name, name) != 0)
         return config_fail_key(config, CONFIG_NAME, error,
                                "name is '%.130s', but curve.key_file is the key of '%.130s'; a "

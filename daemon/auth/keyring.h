@@ -13,10 +13,10 @@
 #include "proto/envelope.h"
 
 struct keyring {
-    struct keyfile own; /* this node's pair, with its name */
+    struct keyfile own; /* this node's pair; a cluster key has no name */
     /* The pair that all nodes present to clients; empty: each uses its own. */
     struct keyfile shared;
-    struct keystore peers;   /* of all nodes, usually this one included */
+    struct keystore peers;   /* of all nodes; those without a name are cluster keys */
     struct keystore clients; /* empty if any client's key is accepted */
     /* Clients' keys from the shared configuration, which take precedence. An entry without a name
      * is refused. */
@@ -24,10 +24,12 @@ struct keyring {
     bool accepts_any_client;
 };
 
-bool keyring_is_configured(const struct config *config);
-
 /* Reads the files and directories of the `curve.*` settings. Returns NULL if one is invalid. */
 struct keyring *keyring_read(const struct config *config, struct config_error *error);
+
+/* Keeps accepting the cluster key that this node uses until it restarts, even if its file has been
+ * replaced. Otherwise a reload would cut the node off. Returns false without memory. */
+bool keyring_accept_running_key(struct keyring *keyring, const struct keyring *running);
 
 /* Replaces the clients' keys from the shared configuration. Without memory, returns false and
  * changes nothing. Call it before other threads see the keyring. */
@@ -47,7 +49,7 @@ bool keyring_accepts(const struct keyring *keyring, enum channel channel, const 
 /* Returns the key pair that the channel's port presents. */
 const struct keyfile *keyring_server_key(const struct keyring *keyring, enum channel channel);
 
-/* Names the node after its key. Returns false if it is configured with another name. */
+/* Names the node after its own key, if it has one. Returns false if `name` differs. */
 bool keyring_name_node(const struct keyring *keyring, struct config *config,
                        struct config_error *error);
 

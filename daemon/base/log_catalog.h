@@ -48,6 +48,9 @@
     X(warn, "key-ignored", "files why",                                                            \
       "Files in `curve.peers` or `curve.clients` were skipped because they are secret keys or "    \
       "do not end in `.key`.", "")                                                                 \
+    X(warn, "key-mismatch", "address",                                                             \
+      "A host keeps failing the CURVE handshake on the gossip port. At most once per minute.",     \
+      "that node has another cluster key, no key, or lacks this node's key in curve.peers")        \
     X(info, "keys", "own peers clients",                                                           \
       "This node's public key and the numbers of accepted keys, at startup and after a "           \
       "reload.", "")                                                                               \

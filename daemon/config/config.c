@@ -221,12 +221,18 @@ static bool config_is_access(enum config_key key)
            strncmp(rows[key].name, "jwt.", 4) == 0;
 }
 
+bool config_has_curve(const struct config *config)
+{
+    return config->curve_key_file[0] != '\0' || config->curve_cluster_key_file[0] != '\0';
+}
+
 bool config_is_reloadable(enum config_key key)
 {
     return key == CONFIG_CURVE_PEERS || key == CONFIG_CURVE_CLIENTS || key == CONFIG_LOG_LEVEL ||
            key == CONFIG_LOG_JSON || key == CONFIG_WEB_TOKEN_FILE || config_is_access(key) ||
            key == CONFIG_LIMITS || key == CONFIG_CALLS_PER_S || key == CONFIG_BYTES_PER_S ||
-           key == CONFIG_ONLY_COUNTS ||
+           key == CONFIG_ONLY_COUNTS || key == CONFIG_CURVE_CLUSTER_KEYS || key == CONFIG_EXPECT ||
+           key == CONFIG_MIN_MEMBERS || key == CONFIG_RELOAD_INTERVAL ||
            (key >= CONFIG_MQTT_WEBSOCKET && key <= CONFIG_MQTT_PAYLOADS) ||
            (key >= CONFIG_REBALANCE_AUTO && key <= CONFIG_REBALANCE_EXCLUDE) ||
            strncmp(rows[key].name, "rooms.", 6) == 0;

@@ -75,6 +75,12 @@ enum config_type {
     X(CURVE_KEY_FILE, "curve.key_file", PATH, curve_key_file, 0, 255,                              \
       "This node's secret key, from `weftctl key new NAME`. It encrypts all three ports, and "     \
       "its name is the node's name.")                                                              \
+    X(CURVE_CLUSTER_KEY_FILE, "curve.cluster_key_file", PATH, curve_cluster_key_file, 0, 255,      \
+      "Secret key that all nodes share, instead of `curve.key_file`. It encrypts all three "       \
+      "ports, and admits a node under any name.")                                                  \
+    X(CURVE_CLUSTER_KEYS, "curve.cluster_keys", LIST_OF, curve_cluster_keys, 0, 4095,              \
+      "Further public cluster keys to accept during a rotation or migration, each as 40 "          \
+      "characters of Z85.")                                                                        \
     X(CURVE_GROUP, "curve.group_reads_key", SWITCH, curve_group_reads_key, 0, 1,                   \
       "Accepts a group-readable (mode 0440) `curve.key_file`, certificate key or secret in "       \
       "`jwt.keys`, as Kubernetes and systemd mount secrets.")                                      \
@@ -82,7 +88,7 @@ enum config_type {
       "Secret key that all nodes present to clients instead of their own, so that clients "        \
       "behind a load balancer need only one server key.")                                          \
     X(CURVE_PEERS, "curve.peers", PATH, curve_peers, 0, 255,                                       \
-      "Directory with the public keys of all nodes, including this one.")                          \
+      "Directory with the public keys of all nodes that use `curve.key_file`.")                    \
     X(CURVE_CLIENTS, "curve.clients", PATH, curve_clients, 0, 255,                                 \
       "Directory with the public keys of clients. `any` accepts every key and leaves the "         \
       "decision to `auth.chain`.")                                                                 \
@@ -97,6 +103,9 @@ enum config_type {
       "tried.")                                                                                    \
     X(EXPECT, "expect", NUMBER, mesh.expect, 1, 10000,                                             \
       "Number of live members, including this node, required before the node is ready.")           \
+    X(RELOAD_INTERVAL, "reload.interval", DURATION, reload_interval_ms, 0, 86400000,               \
+      "How often the node checks its configuration file, at most once per second, and reloads "    \
+      "if it has changed. With 0, only SIGHUP reloads.")                                           \
     X(LOG_LEVEL, "log.level", LEVEL, log_level, 0, 3,                                              \
       "Log level: `error`, `warn`, `info` or `debug`.")                                            \
     X(LOG_JSON, "log.json", SWITCH, log_json, 0, 1, "Writes log lines as JSON objects.")           \
@@ -452,6 +461,8 @@ struct config {
     char host[CONFIG_TEXT_BYTES], advertise[CONFIG_TEXT_BYTES];
     char curve_key_file[CONFIG_TEXT_BYTES], curve_peers[CONFIG_TEXT_BYTES];
     char curve_clients[CONFIG_TEXT_BYTES], curve_client_key_file[CONFIG_TEXT_BYTES];
+    char curve_cluster_key_file[CONFIG_TEXT_BYTES], curve_cluster_keys[CONFIG_LIST_BYTES];
+    uint32_t reload_interval_ms;
     char seeds[CONFIG_LIST_BYTES];
     char auth_chain[CONFIG_LIST_BYTES], anonymous_roles[CONFIG_LIST_BYTES];
     char client_properties[CONFIG_LIST_BYTES];
@@ -539,6 +550,9 @@ void config_unknown(const char *name, struct config_error *error);
 /* Applies the environment: WEFT_ and the key in capitals, with underscores for dots. Warns of other
  * variables that begin with WEFT_. */
 bool config_environment(struct config *config, struct config_error *error);
+
+/* Returns whether the node has a CURVE key: its own, or the cluster's. */
+bool config_has_curve(const struct config *config);
 
 /* Return whether any auth key is set; whether permissions is set. */
 bool config_has_auth(const struct config *config);

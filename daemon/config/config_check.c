@@ -62,7 +62,7 @@ static bool parse_host(struct config *config, struct config_error *error)
 static bool check_host(const struct config *config, struct config_error *error)
 {
     bool has_auth = config_has_auth(config), has_permissions = config_has_permissions(config);
-    bool is_guarded = config->insecure || config->curve_key_file[0] != '\0';
+    bool is_guarded = config->insecure || config_has_curve(config);
     if (address_is_loopback(config->host) || (is_guarded && has_auth && has_permissions))
         return true;
     return config_fail_key(config, CONFIG_HOST, error,
@@ -92,15 +92,33 @@ static bool check_advertise(const struct config *config, struct config_error *er
                            advertised.port, CONFIG_PORT_MAX);
 }
 
+static bool check_cluster_key(const struct config *config, struct config_error *error)
+{
+    if (config->curve_key_file[0] != '\0')
+        return config_fail_key(config, CONFIG_CURVE_KEY_FILE, error,
+                               "curve.key_file and curve.cluster_key_file exclude each other; to "
+                               "accept a cluster key during a migration, use curve.cluster_keys");
+    return config->curve_clients[0] != '\0' ||
+           config_fail_key(config, CONFIG_CURVE_CLUSTER_KEY_FILE, error,
+                           "curve.cluster_key_file also requires curve.clients: a directory of "
+                           "public keys, or any");
+}
+
 /* All three or none: without one of them a port would accept no key, or every key. */
 static bool check_curve(const struct config *config, struct config_error *error)
 {
     bool has_key = config->curve_key_file[0] != '\0', has_peers = config->curve_peers[0] != '\0';
     bool has_clients = config->curve_clients[0] != '\0';
+    if (config->curve_cluster_key_file[0] != '\0')
+        return check_cluster_key(config, error);
     if (!has_key && config->curve_client_key_file[0] != '\0')
+        return config_fail_key(config, CONFIG_CURVE_CLIENT_KEY_FILE, error,
+                               "curve.client_key_file also requires curve.key_file, the node's own "
+                               "key, or curve.cluster_key_file");
+    if (!has_key && config->curve_cluster_keys[0] != '\0')
         return config_fail_key(
-            config, CONFIG_CURVE_CLIENT_KEY_FILE, error,
-            "curve.client_key_file also requires curve.key_file, the node's own key");
+            config, CONFIG_CURVE_CLUSTER_KEYS, error,
+            "curve.cluster_keys also requires curve.cluster_key_file or curve.key_file");
     if (has_key == has_peers && has_key == has_clients)
         return true;
     return config_fail_key(config,
@@ -121,7 +139,7 @@ static bool check_curve(const struct config *config, struct config_error *error)
 static bool check_shared(const struct config *config, struct config_error *error)
 {
     if (config->shared_file[0] == '\0' || address_is_loopback(config->host) ||
-        config->curve_key_file[0] != '\0')
+        config_has_curve(config))
         return true;
     return config_fail_key(
         config, CONFIG_SHARED_FILE, error,
@@ -424,7 +442,7 @@ static bool check_web(struct config *config, struct config_error *error)
     bool is_private = has_certificate || config->insecure || config->web_proxies[0] != '\0';
     bool is_safe = is_inside || (is_private && has_rules);
     if (config->web_on && config->origins[CONFIG_WEB_CLIENTS] == CONFIG_DEFAULT)
-        config->web_clients = has_certificate || (is_safe && config->curve_key_file[0] == '\0');
+        config->web_clients = has_certificate || (is_safe && !config_has_curve(config));
     if (!config_accepts_web_sessions(config) || is_safe)
         return true;
     enum config_key key = has_certificate ? CONFIG_WEB_CERTIFICATE : CONFIG_WEB_CLIENTS;

@@ -2,6 +2,7 @@
 
 #include <argp.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "daemon/config/config_check.h"
 #include "daemon/config/config_file.h"
@@ -29,6 +30,7 @@ enum {
     OPTION_BACKUP,
     OPTION_VERIFY,
     OPTION_RESTORE,
+    OPTION_SHARD,
 };
 
 static const struct argp_option flags[] = {
@@ -74,6 +76,8 @@ static const struct argp_option flags[] = {
     {"verify", OPTION_VERIFY, "FILE", 0, "check a backup, topics file or shared file: exit 0 or 1",
      7},
     {"restore", OPTION_RESTORE, "FILE", 0, "create topics.file and shared.file from a backup", 7},
+    {"shard", OPTION_SHARD, "I/N", 0,
+     "with --restore: only the sessions of node I of N, counted from 0", 7},
     {.doc = "Logging, to standard error:", .group = 5},
     {"log-level", OPTION_LOG_LEVEL, "LEVEL", 0, "error, warn, info or debug (default info)", 5},
     {"log-json", OPTION_LOG_JSON, NULL, 0, "write log lines as JSON objects", 5},
@@ -223,6 +227,13 @@ static error_t parse_flag(int flag, char *argument, struct argp_state *state)
     case OPTION_RESTORE:
         set_action(state, OPTIONS_RESTORE, argument);
         return 0;
+    case OPTION_SHARD:
+        options->shard = argument;
+        return 0;
+    case ARGP_KEY_END:
+        if (options->shard != NULL && options->action != OPTIONS_RESTORE)
+            argp_error(state, "--shard requires --restore");
+        return 0;
     case ARGP_KEY_ARG:
         argp_error(state, "unexpected argument '%.80s': weftd takes only flags", argument);
         return EINVAL;
@@ -241,6 +252,17 @@ void options_read(struct options *options, int argc, char **argv)
     if (argc > 0)
         argv[0] = name;
     argp_parse(&parser, argc, argv, 0, NULL, options);
+    options->file_stamp = options_file_stamp(options);
+}
+
+uint64_t options_file_stamp(const struct options *options)
+{
+    struct stat status;
+    if (options->file == NULL || stat(options->file, &status) != 0 || !S_ISREG(status.st_mode))
+        return 0;
+    uint64_t changed_ns =
+        (uint64_t)status.st_ctim.tv_sec * 1000000000U + (uint64_t)status.st_ctim.tv_nsec;
+    return changed_ns ^ (uint64_t)status.st_ino << 32 ^ (uint64_t)status.st_size;
 }
 
 bool options_merge(const struct options *options, struct config *config, struct config_error *error)

@@ -24,6 +24,8 @@ struct options {
     const char *file;              /* NULL: none */
     const char *token_file;        /* of --check-token */
     const char *backup_path;       /* of --backup, --verify or --restore; NULL: none */
+    const char *shard;             /* of --shard; NULL: none */
+    uint64_t file_stamp;           /* options_file_stamp before the file was first read */
     char seeds[CONFIG_LIST_BYTES]; /* all --seed together */
     size_t count;
     struct options_setting {
@@ -35,6 +37,10 @@ struct options {
 /* Reads the command line. Ends the process, as argp does, after a usage error (exit 2) and after
  * --help and --version (exit 0). */
 void options_read(struct options *options, int argc, char **argv);
+
+/* Returns a number that changes when the configuration file is written or replaced. Returns 0 if
+ * there is no regular file. */
+uint64_t options_file_stamp(const struct options *options);
 
 /* Applies defaults, file, environment and flags. After an error, the config must not be used. */
 bool options_merge(const struct options *options, struct config *config,

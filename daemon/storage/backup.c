@@ -8,39 +8,27 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <sodium.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "daemon/base/clock.h"
-#include "daemon/storage/block_file.h"
+#include "daemon/storage/backup_file.h"
+#include "daemon/storage/backup_shard.h"
 #include "daemon/storage/shared_file.h"
+#include "daemon/storage/stale_lock.h"
 #include "daemon/storage/state_file.h"
 #include "daemon/storage/topics_file.h"
 #include "proto/durable.h"
 #include "proto/topic_entry.h"
 
-enum record_type { RECORD_SHARED = 1, RECORD_TOPICS = 2, RECORD_END = 3, RECORD_SESSIONS = 4 };
-
 enum {
     TOPICS_HEAD_BYTES = 16, /* the terms that precede the entries of a block */
-    END_BYTES = 16,
-    SAVE_DELAY_S = 2, /* after which a running node has written an acknowledged change */
+    SAVE_DELAY_S = 2,       /* after which a running node has written an acknowledged change */
     TEMPORARY_PATH_BYTES = DISK_PATH_BYTES + 16,
-};
-
-struct output {
-    int fd; /* -1: none */
-    enum block_file_kind kind;
-    uint64_t mark, blocks;
-    int reason; /* errno of the first failed write */
-    uint8_t *block;
 };
 
 struct pass {
@@ -53,10 +41,13 @@ struct pass {
     struct block_reader reader;
     uint64_t blocks, entries, session_blocks;
     uint64_t taken_ms; /* from END */
+    uint64_t term;     /* the highest of the topic blocks */
     bool has_end, is_count_wrong;
+    struct backup_shard shard; /* of a restore; count 0: all sessions */
+    uint8_t filtered[MESH_PERSIST_BYTES_MAX];
     struct shared_file shared;
-    struct output output;
-    struct output sessions; /* of a restore; a backup has them in `output` */
+    struct backup_file output;
+    struct backup_file sessions; /* of a restore; a backup has them in `output` */
     uint8_t block[BLOCK_FILE_BLOCK_MAX];
 };
 
@@ -84,34 +75,6 @@ static enum backup_result refuse(struct pass *pass, const char *path, const char
     return BACKUP_REFUSED;
 }
 
-/* ---- the output ---- */
-
-static void begin_output(struct output *output, int fd, enum block_file_kind kind)
-{
-    output->fd = fd;
-    output->kind = kind;
-    randombytes_buf(&output->mark, sizeof(output->mark));
-    output->block = malloc(BLOCK_FILE_BLOCK_MAX);
-    if (output->block == NULL || !block_file_write_header(fd, kind, output->mark))
-        output->reason = errno;
-}
-
-static void write_record(struct output *output, enum record_type type, struct span content)
-{
-    struct writer writer;
-    if (output->fd < 0 || output->reason != 0)
-        return;
-    writer_init(&writer, output->block + BLOCK_FILE_CONTENT_AT, BLOCK_FILE_CONTENT_MAX);
-    if (output->kind == BLOCK_FILE_BACKUP)
-        writer_u8(&writer, (uint8_t)type);
-    writer_span(&writer, content);
-    size_t bytes =
-        block_file_seal(output->block, output->mark, BLOCK_FILE_CONTENT_MAX - writer.left);
-    if (!disk_write(output->fd, output->block, bytes))
-        output->reason = errno;
-    output->blocks++;
-}
-
 /* ---- the source ---- */
 
 static bool visit_topics(void *pass_in, struct span content)
@@ -127,8 +90,12 @@ static bool visit_topics(void *pass_in, struct span content)
         count++;
     if (error != ERROR_OK)
         return false;
+    struct reader reader;
+    reader_init(&reader, content);
+    uint64_t term = reader_u64(&reader);
+    pass->term = term > pass->term ? term : pass->term;
     pass->entries += count;
-    write_record(&pass->output, RECORD_TOPICS, content);
+    backup_file_write(&pass->output, BACKUP_RECORD_TOPICS, content);
     return true;
 }
 
@@ -138,9 +105,15 @@ static bool visit_sessions(void *pass_in, struct span content)
     struct durable_block head;
     if (content.bytes > MESH_PERSIST_BYTES_MAX || !durable_block_decode(content, &head))
         return false;
+    if (pass->shard.count > 0) {
+        struct writer writer;
+        writer_init(&writer, pass->filtered, sizeof(pass->filtered));
+        backup_shard_filter(&pass->shard, &head, &writer);
+        content = span_of(pass->filtered, sizeof(pass->filtered) - writer.left);
+    }
     pass->session_blocks++;
-    write_record(pass->output.kind == BLOCK_FILE_BACKUP ? &pass->output : &pass->sessions,
-                 RECORD_SESSIONS, content);
+    backup_file_write(pass->output.kind == BLOCK_FILE_BACKUP ? &pass->output : &pass->sessions,
+                      BACKUP_RECORD_SESSIONS, content);
     return true;
 }
 
@@ -164,28 +137,19 @@ static bool visit_record(void *pass_in, struct span content)
     uint8_t type = content.data[0];
     struct span rest = span_of(content.data + 1, content.bytes - 1);
     uint64_t before = pass->blocks++;
-    if (type == RECORD_TOPICS)
+    if (type == BACKUP_RECORD_TOPICS)
         return visit_topics(pass, rest);
-    if (type == RECORD_SESSIONS)
+    if (type == BACKUP_RECORD_SESSIONS)
         return visit_sessions(pass, rest);
-    if (type == RECORD_SHARED)
+    if (type == BACKUP_RECORD_SHARED)
         return visit_shared(&pass->shared, rest);
-    if (type != RECORD_END || rest.bytes != END_BYTES)
+    if (type != BACKUP_RECORD_END || rest.bytes != BACKUP_FILE_END_BYTES)
         return false;
     reader_init(&reader, rest);
     pass->is_count_wrong = reader_u64(&reader) != before;
     pass->taken_ms = reader_u64(&reader);
     pass->has_end = true;
     return true;
-}
-
-/* Returns whether a node has locked the file. A starting node waits for this brief lock. */
-static bool is_in_use(int fd)
-{
-    if (flock(fd, LOCK_SH | LOCK_NB) != 0)
-        return errno == EWOULDBLOCK;
-    (void)flock(fd, LOCK_UN);
-    return false;
 }
 
 static int open_to_read(const char *path)
@@ -203,7 +167,7 @@ static enum backup_result open_source(struct pass *pass, const char *path)
         return fail_with_errno(pass, "open", path);
     if (!S_ISREG(status.st_mode))
         return refuse(pass, path, "is not a regular file");
-    pass->is_live = is_in_use(pass->fd);
+    pass->is_live = backup_file_is_in_use(pass->fd);
     pass->kind = block_file_open(&pass->reader, pass->fd, pass->block);
     if (pass->kind == BLOCK_FILE_UNREADABLE)
         return fail_with_errno(pass, "read", path);
@@ -256,6 +220,8 @@ static void report_contents(struct pass *pass)
                pass->shared.bytes > 0 ? "with the" : "no");
     if (pass->session_blocks > 0)
         add_report(pass, ", with named sessions");
+    if (pass->session_blocks > 0 && pass->shard.count > 0)
+        add_report(pass, " of shard %u/%u", pass->shard.index, pass->shard.count);
     if (pass->has_end && gmtime_r(&taken_s, &parts) != NULL &&
         strftime(taken, sizeof(taken), "%Y-%m-%dT%H:%M:%SZ", &parts) > 0)
         add_report(pass, ", taken %s", taken);
@@ -280,8 +246,7 @@ static enum backup_result end_pass(struct pass *pass, enum backup_result result)
     if (pass->fd >= 0)
         close(pass->fd);
     shared_file_clear(&pass->shared);
-    free(pass->output.block);
-    free(pass->sessions.block);
+    backup_shard_clear(&pass->shard);
     free(pass);
     return result;
 }
@@ -343,7 +308,7 @@ enum backup_result backup_verify(const char *path, char report[BACKUP_REPORT_BYT
 static bool is_file_in_use(const char *path)
 {
     int fd = open_to_read(path);
-    bool is_used = fd >= 0 && is_in_use(fd);
+    bool is_used = fd >= 0 && backup_file_is_in_use(fd);
     if (fd >= 0)
         close(fd);
     return is_used;
@@ -400,79 +365,63 @@ static bool scan_sessions_file(struct pass *pass)
     return false;
 }
 
-static enum backup_result write_backup(struct pass *pass, int fd, const char *path)
+/* Returns the highest term of the backup at that path, or 0 if there is no intact one. */
+static uint64_t read_term(const char *path)
 {
-    struct output *output = &pass->output;
-    uint8_t end[END_BYTES];
-    struct writer writer;
-    begin_output(output, fd, BLOCK_FILE_BACKUP);
-    for (size_t at = 0; at < pass->shared.bytes; at += MESH_PERSIST_PART_BYTES) {
-        size_t left = pass->shared.bytes - at;
-        write_record(output, RECORD_SHARED,
-                     span_of(pass->shared.block + at,
-                             left < MESH_PERSIST_PART_BYTES ? left : MESH_PERSIST_PART_BYTES));
-    }
-    if (pass->fd >= 0 && !(scan_source(pass, true) && scan_sessions_file(pass))) {
+    char report[BACKUP_REPORT_BYTES];
+    struct pass *pass = new_pass(report);
+    if (pass == NULL)
+        return 0;
+    bool is_intact = open_source(pass, path) == BACKUP_OK && pass->kind == BLOCK_FILE_BACKUP &&
+                     scan_source(pass, false);
+    uint64_t term = is_intact ? pass->term : 0;
+    (void)end_pass(pass, BACKUP_OK);
+    return term;
+}
+
+/* Copies the node's files. Returns false, and reports why, if they are damaged or stale. */
+static bool copy_node_files(struct pass *pass, const struct config *config, const char *path)
+{
+    bool is_stopped = pass->fd >= 0 && !pass->is_live, was_stale = stale_lock_is_held(config);
+    backup_file_write_shared(&pass->output, span_of(pass->shared.block, pass->shared.bytes));
+    if (pass->fd >= 0 && !(scan_source(pass, true) && scan_sessions_file(pass)))
         add_report(pass, "; back up another node, or restart this one, which rewrites the file");
+    else if (was_stale || stale_lock_is_held(config))
+        add_report(pass, "the node's files are stale, because it cannot write them; see its log, "
+                         "and use `weftctl cluster backup`, which reads the nodes' memory");
+    else if (is_stopped && strcmp(path, "-") != 0 && read_term(path) > pass->term)
+        add_report(pass, "%.400s has newer data than this stopped node; choose another name", path);
+    else
+        return true;
+    return false;
+}
+
+static enum backup_result write_backup(struct pass *pass, const struct config *config,
+                                       const char *path)
+{
+    if (!backup_file_create(&pass->output, path))
+        return fail_with_errno(pass, "create", path);
+    if (!copy_node_files(pass, config, path)) {
+        backup_file_discard(&pass->output);
         return BACKUP_FAILED;
     }
-    writer_init(&writer, end, sizeof(end));
-    writer_u64(&writer, output->blocks);
-    writer_u64(&writer, clock_wall_ms());
-    write_record(output, RECORD_END, span_of(end, sizeof(end)));
-    errno = output->reason;
-    return output->reason == 0 ? BACKUP_OK : fail_with_errno(pass, "write", path);
-}
-
-/* Returns whether the path is free, an empty file or a backup. A typo must not destroy data. */
-static bool may_replace(struct pass *pass, const char *path)
-{
-    struct block_reader reader;
-    struct stat status;
-    int fd = open_to_read(path);
-    if (fd < 0)
-        return errno == ENOENT || errno == ENOTDIR;
-    bool is_replaceable =
-        fstat(fd, &status) == 0 && S_ISREG(status.st_mode) && !is_in_use(fd) &&
-        (status.st_size == 0 || block_file_open(&reader, fd, pass->block) == BLOCK_FILE_BACKUP);
-    close(fd);
-    return is_replaceable;
-}
-
-static enum backup_result write_backup_file(struct pass *pass, const char *path)
-{
-    char target[DISK_PATH_BYTES], temporary[TEMPORARY_PATH_BYTES];
-    if (!disk_follow_links(path, target))
-        return fail_with_errno(pass, "create", path);
-    snprintf(temporary, sizeof(temporary), "%s.XXXXXX", target);
-    int fd = mkostemp(temporary, O_CLOEXEC);
-    if (fd < 0)
-        return fail_with_errno(pass, "create", path);
-    enum backup_result result = write_backup(pass, fd, path);
-    if (result == BACKUP_OK &&
-        (fsync(fd) != 0 || rename(temporary, target) != 0 || !disk_sync_folder(target)))
-        result = fail_with_errno(pass, "write", path);
-    close(fd);
-    if (result != BACKUP_OK)
-        (void)unlink(temporary);
-    return result;
+    if (backup_file_commit(&pass->output))
+        return BACKUP_OK;
+    return fail_with_errno(pass, "write", strcmp(path, "-") == 0 ? "to standard output" : path);
 }
 
 static enum backup_result create_backup(struct pass *pass, const struct config *config,
                                         const char *path)
 {
-    bool is_stdout = strcmp(path, "-") == 0;
     if (config->topics_file[0] == '\0' && config->shared_file[0] == '\0')
         return refuse(pass, "--backup",
                       "needs topics.file or shared.file; pass the node's configuration with -c");
-    if (is_stdout && isatty(STDOUT_FILENO))
-        return refuse(pass, "standard output", "is a terminal; redirect it, or name a file");
-    if (!is_stdout && !may_replace(pass, path))
-        return refuse(pass, path, "exists and is not a backup; choose another name");
+    const char *refusal = backup_file_check_path(&pass->output, path);
+    if (refusal != NULL)
+        return refuse(pass, strcmp(path, "-") == 0 ? "standard output" : path, refusal);
     enum backup_result result = open_node_files(pass, config);
     if (result == BACKUP_OK)
-        result = is_stdout ? write_backup(pass, STDOUT_FILENO, "to standard output")
-                           : write_backup_file(pass, path);
+        result = write_backup(pass, config, path);
     if (result != BACKUP_OK)
         return result;
     add_report(pass, "backed up ");
@@ -565,17 +514,18 @@ static void close_target(const struct target *target, bool keeps_partial)
 
 enum { TARGET_TOPICS, TARGET_SESSIONS, TARGET_SHARED, TARGETS };
 
-static bool begin_target(struct target *target, struct output *output, enum block_file_kind kind)
+static bool begin_target(struct target *target, struct backup_file *output,
+                         enum block_file_kind kind)
 {
     if (target->path[0] == '\0')
         return true;
     if (!create_partial(target))
         return false;
-    begin_output(output, target->fd, kind);
+    backup_file_begin(output, target->fd, kind);
     return true;
 }
 
-static bool sync_output(const struct output *output)
+static bool sync_output(const struct backup_file *output)
 {
     errno = output->reason;
     return output->fd < 0 || (output->reason == 0 && fsync(output->fd) == 0);
@@ -643,6 +593,27 @@ static enum backup_result init_targets(struct pass *pass, const struct config *c
     return result;
 }
 
+static bool collect_record(void *shard, struct span content)
+{
+    struct durable_block block;
+    if (content.bytes > 0 && content.data[0] == BACKUP_RECORD_SESSIONS &&
+        durable_block_decode(span_of(content.data + 1, content.bytes - 1), &block))
+        backup_shard_collect(shard, &block);
+    return true;
+}
+
+/* Makes the first pass of a shard. The second one reports any damage. */
+static enum backup_result collect_shard(struct pass *pass)
+{
+    struct block_reader reader = pass->reader;
+    if (pass->shard.count > 0 && pass->kind == BLOCK_FILE_BACKUP)
+        block_file_scan(&reader, collect_record, &pass->shard);
+    if (backup_shard_rewind(&pass->shard))
+        return BACKUP_OK;
+    add_report(pass, "no memory for the index of the shard's messages");
+    return BACKUP_FAILED;
+}
+
 static enum backup_result restore_source(struct pass *pass, const struct config *config)
 {
     struct target targets[TARGETS] = {{.fd = -1}, {.fd = -1}, {.fd = -1}};
@@ -651,6 +622,8 @@ static enum backup_result restore_source(struct pass *pass, const struct config 
         pass->reader.bytes == 0)
         return refuse(pass, pass->path, "is not a backup or a topics file");
     enum backup_result result = init_targets(pass, config, targets);
+    if (result == BACKUP_OK)
+        result = collect_shard(pass);
     if (result == BACKUP_OK)
         result = extract_source(pass, targets, &is_intact);
     if (result == BACKUP_OK)
@@ -680,14 +653,23 @@ static enum backup_result restore_source(struct pass *pass, const struct config 
     return result;
 }
 
-enum backup_result backup_restore(const struct config *config, const char *path,
-                                  char report[BACKUP_REPORT_BYTES])
+/* shard: "I/N", or NULL for all sessions. */
+static enum backup_result restore_shard(const struct config *config, const char *path,
+                                        const char *shard, char report[BACKUP_REPORT_BYTES])
 {
     struct pass *pass = new_pass(report);
     if (pass == NULL)
         return BACKUP_FAILED;
+    if (shard != NULL && !backup_shard_init(&pass->shard, shard))
+        return end_pass(pass, refuse(pass, "--shard", "takes I/N with I from 0 to N-1, as in 0/3"));
     enum backup_result result = open_source(pass, path);
     return end_pass(pass, result == BACKUP_OK ? restore_source(pass, config) : result);
+}
+
+enum backup_result backup_restore(const struct config *config, const char *path,
+                                  char report[BACKUP_REPORT_BYTES])
+{
+    return restore_shard(config, path, NULL, report);
 }
 
 /* ---- the command line ---- */
@@ -707,7 +689,7 @@ int backup_run(const struct options *options, struct config *config)
     else if (options->action == OPTIONS_BACKUP)
         result = backup_create(config, path, report);
     else
-        result = backup_restore(config, path, report);
+        result = restore_shard(config, path, options->shard, report);
     if (result != BACKUP_OK || strcmp(path, "-") == 0)
         fprintf(stderr, "weftd: %s\n", report);
     else

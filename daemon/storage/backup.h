@@ -1,15 +1,6 @@
 /* backup.h - `weftd --backup`, `--verify` and `--restore`, which work on a node's files without
- * starting or contacting a node.
- *
- * A backup has the framing of block_file.h. Each block begins with its record type (u8):
- *
- *     1 SHARED  the next piece of shared.file
- *     2 TOPICS  the content of one block of topics.file
- *     3 END     the number of blocks before it (u64), and when it was taken (u64, Unix ms)
- *     4 SESSIONS  the content of one block of the sessions file
- *
- * Without END, a backup that was truncated between two blocks would look complete.
- * Memory: two blocks and the shared file, whatever the number of topics. */
+ * starting or contacting a node. backup_file.h has the format.
+ * Memory: four blocks and the shared file, whatever the number of topics. */
 #ifndef WEFT_DAEMON_STORAGE_BACKUP_H
 #define WEFT_DAEMON_STORAGE_BACKUP_H
 
@@ -28,7 +19,7 @@ enum { BACKUP_REPORT_BYTES = 3 * DISK_ERRMSG_BYTES };
 /* Each of these three writes a summary or the error into `report`. */
 
 /* Copies topics.file, its sessions file and shared.file into a backup, which replaces an earlier
- * one atomically. The path "-" is standard output. Fails if a file is damaged. */
+ * one atomically. The path "-" is standard output. Fails if a file is damaged or stale. */
 enum backup_result backup_create(const struct config *config, const char *path,
                                  char report[BACKUP_REPORT_BYTES]);
 

@@ -10,10 +10,10 @@
  * for an earlier reply, so a polled link is checked after each send, and if a reply waits, the next
  * sweep reads it. An idle node has nothing to sweep.
  *
- * With keys a link tries the keys that its peer may have, one after the other: those of its name,
- * or all keys if the name is not known. A peer with another key ends the handshake. The key that
- * matched is tried first next time. If none matched, or the peer refuses our key, the link backs
- * off. */
+ * With keys a link tries the keys that its peer may have, one after the other: those of its name
+ * and the cluster keys, or all keys if the name is not known. A peer with another key ends the
+ * handshake. The key that matched is tried first next time. If none matched, or the peer refuses
+ * our key, the link backs off. */
 #include "daemon/zmq/dealers.h"
 
 #include <errno.h>
@@ -221,16 +221,22 @@ static bool dealers_grow(struct dealers *dealers, uint32_t number)
 
 /* -- keys -- */
 
+static bool may_have_key(const struct dealer *dealer, const struct keyfile *key)
+{
+    return dealer->name[0] == '\0' || key->name[0] == '\0' || strcmp(key->name, dealer->name) == 0;
+}
+
 /* Returns the key to try after that one, or the first one after NULL. NULL: there are no more. */
 static const struct keyfile *dealers_key_after(const struct dealers *dealers,
                                                const struct dealer *dealer,
                                                const struct keyfile *after)
 {
     const struct keystore *peers = &dealers->keyring->peers;
-    if (dealer->name[0] != '\0')
-        return keystore_next_of(peers, span_text(dealer->name), after);
-    const struct keyfile *next = after == NULL ? peers->list : after + 1;
-    return next < peers->list + peers->count ? next : NULL;
+    for (size_t i = after == NULL ? 0 : (size_t)(after - peers->list) + 1; i < peers->count; i++) {
+        if (may_have_key(dealer, &peers->list[i]))
+            return &peers->list[i];
+    }
+    return NULL;
 }
 
 static struct dealers_history *dealers_history_of(struct dealers *dealers,
@@ -261,8 +267,7 @@ static const struct keyfile *dealers_key_first(struct dealers *dealers, const st
 {
     const struct keyfile *last =
         keystore_find(&dealers->keyring->peers, dealers_history_of(dealers, dealer)->key);
-    bool is_match =
-        last != NULL && (dealer->name[0] == '\0' || strcmp(last->name, dealer->name) == 0);
+    bool is_match = last != NULL && may_have_key(dealer, last);
     return is_match ? last : dealers_key_after(dealers, dealer, NULL);
 }
 
@@ -286,6 +291,17 @@ static bool dealers_start(struct dealers *dealers, struct dealer *dealer)
     return true;
 }
 
+static const char *explain_mismatch(const struct keyring *keyring, bool is_refused)
+{
+    if (keyring->own.name[0] == '\0')
+        return is_refused ? "it rejects our cluster key: add the key to its curve.cluster_keys"
+                          : "it does not have our cluster key: compare `own` in the log event "
+                            "`keys` of both nodes";
+    return is_refused
+               ? "it rejects our key: is the key in its curve.peers, and is this its gossip port?"
+               : "it does not have the key that curve.peers lists for it";
+}
+
 /* Tries the next key after a failed handshake, or backs off. is_refused: the peer refused our
  * key. */
 static void dealers_handshake_failed(struct dealers *dealers, struct dealer *dealer,
@@ -300,11 +316,7 @@ static void dealers_handshake_failed(struct dealers *dealers, struct dealer *dea
         dealers_dial(dealers, dealer);
         return;
     }
-    dealers_warn(
-        dealers, dealer,
-        is_refused
-            ? "it rejects our key: is the key in its curve.peers, and is this its gossip port?"
-            : "it does not have the key that curve.peers lists for it");
+    dealers_warn(dealers, dealer, explain_mismatch(dealers->keyring, is_refused));
     dealer->backoff_until_ns = now_ns + DEALERS_BACKOFF_NS;
     dealers_mark_due(dealers, dealer);
 }
@@ -541,6 +553,7 @@ void dealers_on_monitor(struct dealers *dealers, struct core_input *core, uint32
         if (event.event != ZMQ_EVENT_HANDSHAKE_SUCCEEDED || dealer->is_up)
             continue;
         dealer->is_up = true;
+        dealer->first_tried = dealer->server; /* the peer may restart with any of the others */
         core_input_link(core, MESH_LINK_UP, dealer->channel, dealer->link);
     }
 }

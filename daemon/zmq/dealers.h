@@ -48,8 +48,8 @@ void dealers_init(struct dealers *dealers, void *context, struct poller *poller,
 void dealers_clear(struct dealers *dealers);
 
 /* Dials a numeric address; MESH_LINK_UP follows on success. A failure is logged and retried at each
- * sweep. With CURVE, the peer must have a key with that node name, or any key of curve.peers if the
- * name is empty. redial_ms: as in MESH_OPEN_LINK. Returns false without memory. */
+ * sweep. With CURVE, the peer must have a cluster key or one with that node name, or any key if
+ * the name is empty. redial_ms: as in MESH_OPEN_LINK. Returns false without memory. */
 bool dealers_open(struct dealers *dealers, uint32_t link, enum channel channel, struct span address,
                   struct span name, uint32_t redial_ms);
 

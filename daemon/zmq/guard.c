@@ -187,6 +187,8 @@ static void guard_disconnected(struct guard *guard, enum channel channel, int fd
     if (!connection->has_number) {
         if (!has_failed && guard_is_failed_handshake(guard, connection, core->now_ns)) {
             has_failed = true;
+            if (channel == CHANNEL_GOSSIP)
+                key_mismatch_failed(&guard->key_mismatch, &connection->peer, core->now_ns);
             core_input_count(core, COUNTER_connections_failed, 1);
         }
         address_limits_closed(connection->source,
@@ -456,6 +458,8 @@ bool guard_keys_authorize(struct guard *guard, struct connection *connection, co
 {
     if (guard->keyring == NULL)
         return true;
+    if (connection->channel == CHANNEL_GOSSIP)
+        key_mismatch_succeeded(&guard->key_mismatch);
     if (user_id != NULL && strlen(user_id) == KEYFILE_KEY_CHARACTERS) {
         snprintf(connection->key, sizeof(connection->key), "%s", user_id);
         if (keyring_accepts(guard->keyring, connection->channel, connection->key,

@@ -14,6 +14,7 @@
 #include "daemon/base/poller.h"
 #include "daemon/base/process.h"
 #include "daemon/zmq/connection_table.h"
+#include "daemon/zmq/key_mismatch.h"
 #include "proto/envelope.h"
 
 #define GUARD_SILENT_NS (5 * CLOCK_S_NS)       /* a first frame is due by then */
@@ -30,6 +31,7 @@ struct guard {
     struct address_limits address_limits;
     struct connection_table connections;
     const struct keyring *keyring; /* NULL: no keys are in use */
+    struct key_mismatch key_mismatch;
     void *monitors[GUARD_CHANNELS];
     int fds_max;
     int position;            /* the next descriptor to inspect */

@@ -560,6 +560,9 @@ void command_query(struct commands *commands, const struct command *command,
     case COMMAND_REBALANCE:
         run_rebalance(commands, command, reply);
         break;
+    case COMMAND_BACKUP:
+        commands->on_backup(commands->backup_owner, command, reply);
+        break;
     case COMMAND_COUNTERS:
         durable_report(commands->durable);
         query_counters(commands, reply);

@@ -113,7 +113,7 @@ static void query_members(struct commands *commands, struct session *requester,
 {
     const struct node *only = NULL;
     bool may_be_one = command->verb == COMMAND_COUNTERS || command->verb == COMMAND_SETTINGS ||
-                      command->verb == COMMAND_LOG_LINES;
+                      command->verb == COMMAND_LOG_LINES || command->verb == COMMAND_BACKUP;
     if (may_be_one && command->node.bytes > 0) {
         only = peers_named(commands->env.peers, command->node);
         if (only == NULL) {
@@ -196,6 +196,7 @@ enum error commands_from_session(struct commands *commands, struct session *sess
     case COMMAND_REBALANCE:
     case COMMAND_STATUS:
     case COMMAND_COUNTERS:
+    case COMMAND_BACKUP:
     case COMMAND_HANDLER_STATS:
     case COMMAND_SETTINGS:
     case COMMAND_LOG_LINES:

@@ -40,6 +40,9 @@ struct commands {
     struct list held;         /* results that wait for replicas; see command_commit.h */
     struct list_node *unsent; /* the first of them whose records are not all sent */
     struct deferred_command deferred;
+    /* Answers COMMAND_BACKUP, which needs modules above this directory. */
+    void (*on_backup)(void *owner, const struct command *command, struct command_result *reply);
+    void *backup_owner;
 };
 
 /* Authorizes and handles COMMAND from a local session. Returns ERROR_OK if the session has or will

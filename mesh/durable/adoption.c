@@ -8,6 +8,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/replicator.h"
+#include "mesh/durable/session_backup.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
@@ -95,6 +96,7 @@ static struct session *reuse_session(struct durable *durable, struct named *froz
     struct session *session = frozen->session;
     struct recipient *recipient = named_recipient(durable, frozen);
     const struct client_hello terms = terms_of(record);
+    session_backup_preserve(durable, frozen);
     if (!handover_claim(durable, session, record->epoch) ||
         !session_named_update(durable->env.sessions, session, record, &terms))
         return NULL;

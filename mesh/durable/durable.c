@@ -12,6 +12,7 @@
 #include "mesh/durable/peer_sync.h"
 #include "mesh/durable/replica_store.h"
 #include "mesh/durable/replicator.h"
+#include "mesh/durable/session_backup.h"
 #include "mesh/durable/session_file.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
@@ -60,6 +61,8 @@ static void on_changed(void *self, struct recipient *recipient, unsigned change)
 {
     struct durable *durable = self;
     struct named *named = durable->by_slot[recipient->session->slot];
+    if (recipient->reassigning > 0)
+        session_backup_preserve(durable, named);
     if (recipient->has_stranded && !named->host.is_connected)
         durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
     if (!recipient->session->is_durable) {

@@ -259,6 +259,7 @@ struct durable {
     struct service_env env;
     struct emitter *emitter;
     struct durable_hooks hooks;
+    struct session_backup *backup; /* NULL: no cluster backup is running */
     enum durable_stage stage;
     bool has_work;   /* for durable_update */
     bool has_output; /* for durable_flush */

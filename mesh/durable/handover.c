@@ -11,6 +11,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/peer_sync.h"
 #include "mesh/durable/replicator.h"
+#include "mesh/durable/session_backup.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/following.h"
@@ -74,6 +75,7 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
     if (peer == NULL || !peer->is_member)
         return;
     named_recipient(durable, named)->is_frozen = true;
+    session_backup_preserve(durable, named);
     window_leave_behind(durable->emitter, named_recipient(durable, named));
     window_withdraw(durable->emitter, named->id);
     host->transfer.instance = instance;
@@ -91,6 +93,7 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
     if (named == NULL || named->host.transfer.instance != instance ||
         named->host.transfer.version != op->version)
         return;
+    session_backup_preserve(durable, named); /* the transfer may be older than the backup */
     if (!op->is_whole && named->host.transfer.kind == DURABLE_HANDOVER) {
         struct durable_peer *peer = durable_peer_of(durable, instance);
         require(peer != NULL); /* the operation came from its stream */

@@ -194,10 +194,11 @@ static void finish_reassignment(struct emitter *emitter, struct recipient *recip
 {
     struct inbox *inbox = &recipient->inbox;
     const struct inbox_entry *reassigned = inbox_at(inbox, entry->position);
+    if (reassigned != NULL) /* first, so that a backup still sees the reassignment */
+        emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
     recipient->reassigning--;
     if (reassigned == NULL)
         return;
-    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
     if (entry->dropped > 0) {
         struct inbox_entry returned = *reassigned;
         returned.is_reassigned = false;

@@ -33,6 +33,7 @@ enum permission authorize_of_command(uint8_t verb)
         return PERMISSION_VIEW_MESH;
     case COMMAND_GET_SHARED:
     case COMMAND_PUSH_SHARED:
+    case COMMAND_BACKUP:
         return PERMISSION_CONFIGURE;
     case COMMAND_ROOM_USERS:
     case COMMAND_ROOMS:

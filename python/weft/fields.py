@@ -325,7 +325,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (27, "is_paged", "bool", False, True, 0),
         (28, "after", "id", False, False, 0),
         (40, "action", "uint", False, False, 255),
-        (41, "fire_will", "bool", False, False, 0)],
+        (41, "fire_will", "bool", False, False, 0),
+        (48, "backup", "uint", False, False, 18446744073709551615),
+        (49, "backup_step", "uint", False, False, 255)],
     "result": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024),
@@ -447,6 +449,15 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (2, "principal", "text", False, False, 256),
         (3, "roles", "text", False, False, 2080),
         (4, "details", "text", False, False, 65536)],
+    "backup_page": [
+        (1, "members", "uint", False, False, 18446744073709551615),
+        (2, "expect", "uint", False, False, 4294967295),
+        (3, "versions", "bytes", False, False, 64),
+        (4, "index", "uint", False, False, 4294967295),
+        (5, "sessions", "uint", False, False, 4294967295),
+        (6, "is_last", "bool", False, False, 0),
+        (7, "data", "bytes", False, False, 262144),
+        (8, "record", "uint", False, False, 255)],
     "shared_document": [
         (1, "version", "uint", True, False, 18446744073709551615),
         (2, "ancestors", "bytes", False, False, 8192),

@@ -116,6 +116,7 @@ class Verb(Number):
     ROOMS = 27
     EXPLAIN = 28
     REBALANCE = 40
+    BACKUP = 29
     SET_GRANTS = 32
     GRANTS = 33
 

@@ -17,8 +17,12 @@ foreach(source IN LISTS sources)
   get_filename_component(target "${source}" NAME_WE)
   string(REGEX REPLACE "^fuzz_" "" name "${target}")
   set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name}")
+  if(name STREQUAL "backup_shard") # the generated groups include durable operations
+    set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/corpus/groups")
+  endif()
   set(more "")
-  if(name MATCHES "^(block_file|jwt|http_.*|mqtt_.*|proxy_header|state_file|ws_parser)$")
+  if(name MATCHES
+      "^(backup_shard|block_file|jwt|http_.*|mqtt_.*|proxy_header|state_file|ws_parser)$")
     weft_existing(more weft_daemon)
   elseif(name STREQUAL "websocket")
     weft_existing(more weft_inside)

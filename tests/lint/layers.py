@@ -44,6 +44,7 @@ TLS = "client/lib/net/tls.h"  # likewise
 SODIUM = ("client/ctl/cmd_key.c", "client/ctl/values.c")  # weftctl: password hashes, base64
 STANDSTILL = "daemon/base/stall.h"  # for weftsim too: its processes stop as the daemon does
 FILTER = "mesh/filter/filter.h"  # for weftctl too: it judges filters without a node
+BACKUP = "daemon/storage/backup_file.h"  # for weftctl too: both write backups
 # For weftctl, the daemon and weftsim too: all read the shared configuration with the same code.
 SHARED = tuple(f"mesh/shared_config/shared_{name}.h" for name in ("acl", "text", "versions"))
 # For the daemon's JWT code too: weftd --check-token reads a login as the core does, without a node.
@@ -138,7 +139,7 @@ def ours_refused(root, path, target):
                    or target in (*KEY_FILES, "common/list.h"))
     elif room == "client/ctl":
         allowed = (top in ("proto", "common") or room_of(target) in ("client", room)
-                   or target in (FILTER, *SHARED))
+                   or target in (FILTER, BACKUP, *SHARED))
     elif room == "client/hooks":
         allowed = top in ("proto", "common") or room_of(target) == room or target in PUBLIC_HEADERS
     elif room == "bench":

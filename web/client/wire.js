@@ -409,6 +409,8 @@ export const TABLES = {
         '28 after id',
         '40 action uint 255',
         '41 fire_will bool',
+        '48 backup uint',
+        '49 backup_step uint 255',
     ],
     result: [
         '1 code! uint 65535',
@@ -543,6 +545,16 @@ export const TABLES = {
         '3 roles text 2080',
         '4 details text 65536',
     ],
+    backup_page: [
+        '1 members uint',
+        '2 expect uint 4294967295',
+        '3 versions bytes 64',
+        '4 index uint 4294967295',
+        '5 sessions uint 4294967295',
+        '6 is_last bool',
+        '7 data bytes 262144',
+        '8 record uint 255',
+    ],
     shared_document: [
         '1 version! uint',
         '2 ancestors bytes 8192',
@@ -633,6 +645,7 @@ export const VERBS = {
     ROOMS: 27,
     EXPLAIN: 28,
     REBALANCE: 40,
+    BACKUP: 29,
     SET_GRANTS: 32,
     GRANTS: 33,
 };

@@ -104,6 +104,29 @@ size_t persist_all(const struct topics *topics, uint8_t *block, uint32_t *cursor
     return written(&writer);
 }
 
+size_t persist_tail(struct topics *topics, uint8_t *block, struct persist_tail *tail)
+{
+    const struct log_writer *log_writer = tail->writer == topics->own.instance
+                                              ? &topics->own
+                                              : log_writers_find(topics, tail->writer);
+    const struct topic *topic = log_writer == NULL ? NULL : log_writer->newest;
+    struct writer writer;
+    if (topic == NULL || topic->position <= tail->after)
+        return 0;
+    if (tail->until == 0)
+        tail->until = topic->position;
+    while (topic->older != NULL && topic->older->position > tail->after)
+        topic = topic->older;
+    head_write(topics, &writer, block);
+    for (; topic != NULL && topic->position <= tail->until &&
+           written(&writer) < MESH_PERSIST_PART_BYTES;
+         topic = topic->newer) {
+        encode_entry(topics, &writer, topic);
+        tail->after = topic->position;
+    }
+    return written(&writer) > HEAD_BYTES ? written(&writer) : 0;
+}
+
 static bool are_entries_valid(struct span entries)
 {
     struct topic_entry entry;

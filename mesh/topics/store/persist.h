@@ -23,6 +23,15 @@ size_t persist_changes(struct topics *topics, uint8_t *block);
  * are left to persist_changes. */
 size_t persist_all(const struct topics *topics, uint8_t *block, uint32_t *cursor);
 
+/* The positions of one log that remain to be encoded. */
+struct persist_tail {
+    uint64_t writer, after;
+    uint64_t until; /* 0: the log's end at the first call */
+};
+
+/* Encodes the next block of a log's tail. Returns 0 at the end. O(entries after tail->after). */
+size_t persist_tail(struct topics *topics, uint8_t *block, struct persist_tail *tail);
+
 /* Merges a block before the node joins. Returns false and changes nothing if it is malformed.
  * Without memory, entries are omitted. */
 bool persist_restore(struct topics *topics, struct span block);

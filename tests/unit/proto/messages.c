@@ -2,6 +2,7 @@
 #include "tests/unit/proto/messages.h"
 
 #include "proto/authentication.h"
+#include "proto/backup.h"
 #include "proto/command.h"
 #include "proto/durable.h"
 #include "proto/emit.h"
@@ -20,37 +21,37 @@ enum { POOL_BYTES = 1 << 20, RANDOM_RUN_BYTES_MAX = 70000 };
 static uint8_t pool[POOL_BYTES];
 
 const struct schema *const message_schemas[] = {
-    &client_hello_schema,   &client_welcome_schema,   &client_refused_schema,
-    &client_grant_schema,   &client_goodbye_schema,   &client_error_schema,
-    &property_schema,       &node_address_schema,     &request_schema,
-    &response_schema,       &registration_schema,     &command_schema,
-    &result_schema,         &node_answer_schema,      &session_row_schema,
-    &member_row_schema,     &handler_row_schema,      &status_row_schema,
-    &counter_row_schema,    &log_entries_schema,      &log_pull_schema,
-    &log_snapshot_schema,   &log_heads_schema,        &log_head_schema,
-    &member_record_schema,  &gossip_join_schema,      &gossip_challenge_schema,
-    &gossip_swim_schema,    &listen_schema,           &event_schema,
-    &session_item_schema,   &verdict_row_schema,      &role_schema,
-    &setting_row_schema,    &log_line_row_schema,     &log_collect_schema,
-    &log_collected_schema,  &subscription_schema,     &topic_update_schema,
-    &unsubscribed_schema,   &topic_set_schema,        &topic_remove_schema,
-    &topic_path_schema,     &topic_result_schema,     &topic_fetch_schema,
-    &topic_rows_schema,     &topic_row_schema,        &spread_schema,
-    &part_schema,           &authenticate_schema,     &decision_schema,
-    &reauthenticate_schema, &missing_topic_schema,    &session_record_schema,
-    &record_take_schema,    &record_answer_schema,    &record_copy_schema,
-    &shared_heads_schema,   &shared_pull_schema,      &shared_document_schema,
-    &shared_change_schema,  &topic_place_schema,      &topic_missed_schema,
-    &topic_rule_schema,     &topic_parts_schema,      &topic_receipt_schema,
-    &room_entry_schema,     &room_user_schema,        &room_row_schema,
-    &explanation_schema,    &grant_record_schema,     &grant_list_schema,
-    &grant_value_schema,    &grant_query_schema,      &grants_check_schema,
-    &emit_schema,           &emit_header_schema,      &emit_result_schema,
-    &emit_delivery_schema,  &emit_ack_schema,         &emit_forward_schema,
-    &emit_target_schema,    &emit_link_ack_schema,    &emit_exception_schema,
-    &emit_barrier_schema,   &session_interest_schema, &durable_chunk_schema,
-    &durable_ack_schema,    &durable_op_schema,       &durable_record_schema,
-    &durable_name_schema,
+    &client_hello_schema,   &client_welcome_schema, &client_refused_schema,
+    &client_grant_schema,   &client_goodbye_schema, &client_error_schema,
+    &property_schema,       &node_address_schema,   &request_schema,
+    &response_schema,       &registration_schema,   &command_schema,
+    &result_schema,         &node_answer_schema,    &session_row_schema,
+    &member_row_schema,     &handler_row_schema,    &status_row_schema,
+    &counter_row_schema,    &log_entries_schema,    &log_pull_schema,
+    &log_snapshot_schema,   &log_heads_schema,      &log_head_schema,
+    &member_record_schema,  &gossip_join_schema,    &gossip_challenge_schema,
+    &gossip_swim_schema,    &listen_schema,         &event_schema,
+    &session_item_schema,   &verdict_row_schema,    &role_schema,
+    &setting_row_schema,    &log_line_row_schema,   &log_collect_schema,
+    &log_collected_schema,  &subscription_schema,   &topic_update_schema,
+    &unsubscribed_schema,   &topic_set_schema,      &topic_remove_schema,
+    &topic_path_schema,     &topic_result_schema,   &topic_fetch_schema,
+    &topic_rows_schema,     &topic_row_schema,      &spread_schema,
+    &part_schema,           &authenticate_schema,   &decision_schema,
+    &reauthenticate_schema, &missing_topic_schema,  &session_record_schema,
+    &record_take_schema,    &record_answer_schema,  &record_copy_schema,
+    &shared_heads_schema,   &shared_pull_schema,    &shared_document_schema,
+    &shared_change_schema,  &topic_place_schema,    &topic_missed_schema,
+    &topic_rule_schema,     &topic_parts_schema,    &topic_receipt_schema,
+    &room_entry_schema,     &room_user_schema,      &room_row_schema,
+    &explanation_schema,    &backup_page_schema,    &grant_record_schema,
+    &grant_list_schema,     &grant_value_schema,    &grant_query_schema,
+    &grants_check_schema,   &emit_schema,           &emit_header_schema,
+    &emit_result_schema,    &emit_delivery_schema,  &emit_ack_schema,
+    &emit_forward_schema,   &emit_target_schema,    &emit_link_ack_schema,
+    &emit_exception_schema, &emit_barrier_schema,   &session_interest_schema,
+    &durable_chunk_schema,  &durable_ack_schema,    &durable_op_schema,
+    &durable_record_schema, &durable_name_schema,
 };
 const size_t message_schemas_count = sizeof message_schemas / sizeof message_schemas[0];
 

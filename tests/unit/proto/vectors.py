@@ -28,7 +28,7 @@ SORTS = ("property node_address node_answer session_row member_row handler_row s
          "role session_item topic_path topic_row session_record setting_row "
          "log_line_row shared_document shared_change topic_place "
          "room_user room_row topic_receipt grant_record grant_query "
-         "explanation emit emit_header subscription "
+         "explanation backup_page emit emit_header subscription "
          "emit_target emit_exception session_interest "
          "durable_op durable_record durable_name").split()  # as in fuzz_groups.c
 CHANNELS = {"client": 1, "gossip": 2, "forward": 3}

@@ -1,0 +1,84 @@
+"""`weftctl init` writes valid files and never overwrites, and cluster key settings are checked.
+tests/install/hosts.py runs the cluster."""
+
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+from _mesh import BIN, SOURCE, check, run_tests
+
+NAME = ("--dns-name", "live.example.org")
+
+
+def run(program, *words, code=0, **options):
+    done = subprocess.run([shutil.which(program, path=f"{BIN}:{os.defpath}"), *words],
+                          capture_output=True, text=True, check=False, **options)
+    check(done.returncode == code, f"{program} exits with {code}: {done}")
+    return done.stdout + done.stderr
+
+
+def contents(folder):
+    return {path: path.read_text() for path in folder.rglob("*") if path.is_file()}
+
+
+def the_files_are_valid_and_private(mesh):
+    folder = pathlib.Path(mesh.folder, "it's $new")
+    words = ("init", folder, "--hosts", "127.0.0.1,localhost,::1", *NAME, "--data-dir", ".")
+    run("weftctl", *words, "--min-members", "2", umask=0)
+    out = run("weftd", "-c", "weft.json", "--check-config", "--advertise", "127.0.0.1",
+              cwd=folder / "node")
+    check(all(" environment " in line for line in out.splitlines()[1:]), f"no warning: {out}")
+    files = contents(folder)
+    password = run("sh", "-c", '. "$0/admin/env"; cat "$WEFT_PASSWORD_FILE"', folder).strip()
+    for path, text in files.items():
+        is_admins = password in text or files[folder / "admin/ca.key"] in text
+        check(not is_admins or path.parent.name == "admin", f"nodes do not get {path}")
+        if is_admins or any(word in text for word in ("secret-key", "PRIVATE KEY", "$argon2")):
+            check(path.stat().st_mode & 0o077 == 0, f"{path} is private")
+    check("new or empty" in run("weftctl", *words, code=1) and contents(folder) == files, "kept")
+    manual = pathlib.Path(SOURCE, "docs/operations/deployment.md").read_text()
+    run("sh", "-c", re.search("openssl x509[^`]*", manual)[0], cwd=folder)
+    for name in (("-verify_hostname", NAME[1]), ("-verify_ip", "::1")):
+        run("openssl", "verify", "-x509_strict", "-purpose", "sslserver", *name, "-CAfile",
+            "admin/ca.crt", "node/tls.crt", "new.crt", cwd=folder)
+
+
+def invalid_options_write_nothing(mesh):
+    for expected, *words in (
+            ("either --hosts", *NAME), ("either --hosts", "--hosts", "a", "--helm", "b", *NAME),
+            ("--dns-name", "--hosts", "a"), ("--dns-name", "--hosts", "a", "--dns-name", "a,b"),
+            ("twice", "--hosts", "a,b,A", *NAME), ("--helm takes", "--helm", "Weft", *NAME),
+            ("--helm takes", "--helm", "", *NAME), ("--helm takes", "--helm", "/a", *NAME),
+            ("at most 64", "--hosts", ",".join(f"h{i}" for i in range(65)), *NAME),
+            ("--min-members", "--hosts", "a,b", "--min-members", "3", *NAME),
+            ("--data-dir", "--hosts", "a", "--data-dir", 'a"b', *NAME),
+            *(("--hosts takes", "--hosts", hosts, *NAME)
+              for hosts in ("", "a,,b", "a:7311", 'a"', "10.0.0.256", "0.0.0.0", "a." * 200))):
+        out = run("weftctl", "init", f"{mesh.folder}/new", *words, code=2)
+        check(expected in out and not os.listdir(mesh.folder), f"{words}: {out}")
+
+
+def cluster_key_settings_are_checked(mesh):
+    def weftd(action, curve, code):
+        return run("weftd", action, "--web", "-c", "-", input=json.dumps({"curve": curve}),
+                   cwd=mesh.folder, code=code)
+
+    run("weftctl", "key", "new", "cluster", cwd=mesh.folder)
+    valid = {"cluster_key_file": "cluster.key_secret", "clients": "any"}
+    settings = json.loads(weftd("--print-config", valid, 0))
+    check(not settings["web.clients"]["value"], "browsers do not bypass the clients' keys")
+    for change, expected in (({"key_file": "cluster.key_secret"}, "exclude each other"),
+                             ({"clients": ""}, "requires curve.clients"),
+                             ({"cluster_keys": ["cluster.key"]}, "not a public key"),
+                             ({"cluster_keys": ["#" * 40]}, "not a public key"),
+                             ({"cluster_keys": ["a" * 40], "cluster_key_file": ""}, "requires"),
+                             ({"peers": "."}, "also in curve.peers")):
+        out = weftd("--check-config", {**valid, **change}, 2)
+        check(expected in out, f"{change}: {out}")
+
+
+run_tests([the_files_are_valid_and_private, invalid_options_write_nothing,
+           cluster_key_settings_are_checked])
