@@ -132,7 +132,7 @@ spec:
         app.kubernetes.io/name: weft
         app.kubernetes.io/instance: "weft"
       annotations:
-        checksum/config: "88c90260b1486e275271f355b1a8e21e910d687b27040fb005f2dec5fd2c5be4"
+        checksum/config: "019d6c4a62655dcbe2f854532565ff565380ac4c9791e6b0cbee1d57e42b7e46"
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -186,6 +186,7 @@ spec:
             - { name: WEFT_SEEDS, value: weft-nodes }
             - { name: WEFT_CURVE_KEY_FILE, value: "/keys/secret/$(WEFT_NAME).key_secret" }
             - { name: WEFT_SERVER_KEY, value: /keys/peers } # for weftctl
+            - { name: WEFT_RELOAD_INTERVAL, value: 10s }
           ports:
             - { name: clients, containerPort: 7310 }
             - { name: gossip, containerPort: 7311 }

@@ -2,8 +2,15 @@
 
 # The name of all objects. Nodes are named NAME-0, NAME-1 and so on. Default: the release name.
 fullnameOverride: ""
-# Each node needs a key pair. With three or more nodes, writes require a majority.
+# The size without autoscaling. With three or more nodes, writes require a majority.
 replicas: 3
+# Requires keys.clusterKey. Writes then require only config.writes.min_members nodes, by default 1.
+autoscaling:
+  enabled: false
+  minReplicas: 3
+  maxReplicas: 8
+  metrics: [] # of the HorizontalPodAutoscaler; default: 60% of the requested CPU
+  behavior: {} # default: scales down after 15 minutes, by one pod per minute
 # Starts the pods without weftd, so that a backup can be restored onto their volumes.
 maintenance: false
 
@@ -14,11 +21,15 @@ image:
   pullSecrets: [] # names of Secrets
 
 keys:
-  # An existing Secret, mounted at /keys/secret, with NODE.key_secret for each node and the file
-  # `users`. Settings in `config`, such as jwt.keys, can name its other files. Default: NAME.
+  # An existing Secret, mounted at /keys/secret, with the secret keys and the file `users`. Settings
+  # in `config`, such as jwt.keys, can name its other files. Default: NAME.
   secret: ""
-  # An existing ConfigMap with NODE.key for each node. Clients need these public keys too.
-  # Default: NAME-peers.
+  # With KEY, all nodes use the Secret's KEY.key_secret. Otherwise each needs its NODE.key_secret.
+  clusterKey: ""
+  # With KEY, nodes present KEY.key_secret to clients. Default: the node's or the cluster's key.
+  # weftctl in the pods needs the public KEY.key of a shared key in the Secret too.
+  serverKey: ""
+  # An existing ConfigMap with NODE.key for each node. Default: NAME-peers, or none with clusterKey.
   peers: ""
 
 # Settings of weftd as nested objects. They override those that the chart generates.
@@ -50,10 +61,18 @@ mqtt:
 service:
   type: ClusterIP
   annotations: {}
+  # Restricts the Service to some of clients, http, mqtt and mqtts. NAME-internal then has all.
+  ports: []
+
+# Closes the gossip and forward ports to all but the nodes.
+networkPolicy:
+  enabled: false
+  from: [] # NetworkPolicy peers that may reach the other ports, including Prometheus; default: all
 
 # Routes /weft, /weft.js and /api. Requires the ingress controller's network in web.proxies.
 ingress:
   enabled: false
+  mqtt: false # enables MQTT over WebSocket, at /mqtt
   className: ""
   host: ""
   tlsSecret: "" # default: the controller's certificate

@@ -12,6 +12,11 @@ if(WEFT_PROFILE STREQUAL "release")
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/chart.py")
   weft_test(install_containers LABEL live TIMEOUT 900
     COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/containers.py")
+  weft_test(install_hosts LABEL live TIMEOUT 600
+    COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/hosts.py")
+  weft_test(install_kubernetes LABEL long TIMEOUT 3600
+    COMMAND "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/kubernetes.py")
+  set_tests_properties(install_kubernetes PROPERTIES FIXTURES_REQUIRED releases)
   if(TARGET weft_documents)
     weft_test(install_debian LABEL install TIMEOUT 300
       COMMAND bash "${CMAKE_CURRENT_SOURCE_DIR}/debian.sh")

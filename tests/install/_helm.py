@@ -18,23 +18,27 @@ CHART = pathlib.Path(SOURCE, "packaging", "helm").resolve()
 CONTAINER = CHART.parent / "container"
 
 
-def need_helm():
-    """Puts Helm on PATH, installing it into the build directory if necessary, or exits."""
-    if shutil.which("helm"):
+def need_program(name, package):
+    """Puts a program on PATH, installing it into the build directory if necessary, or exits."""
+    if shutil.which(name):
         return
-    prefix = BUILD / "helm"
-    with open(BUILD / "helm.lock", "w") as lock:  # tests run in parallel
+    prefix = BUILD / name
+    with open(BUILD / f"{name}.lock", "w") as lock:  # tests run in parallel
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (prefix / "bin" / "helm").exists():
+        if not (prefix / "bin" / name).exists():
             if not shutil.which("micromamba"):
-                sys.exit("FAILED: this test needs Helm; put `helm` on PATH, or `micromamba`, with "
-                         f"which the test installs it into {prefix}")
+                sys.exit(f"FAILED: this test needs `{name}` on PATH, or `micromamba`, with which "
+                         f"the test installs it into {prefix}")
             shutil.rmtree(prefix, ignore_errors=True)
             done = subprocess.run(["micromamba", "create", "-q", "-y", "-p", prefix, "-c",
-                                   "conda-forge", "kubernetes-helm"], check=False)
+                                   "conda-forge", package], check=False)
             if done.returncode != 0:
-                sys.exit("FAILED: micromamba could not install Helm; put `helm` on PATH")
+                sys.exit(f"FAILED: micromamba could not install {package}; put `{name}` on PATH")
     os.environ["PATH"] += os.pathsep + str(prefix / "bin")
+
+
+def need_helm():
+    need_program("helm", "kubernetes-helm")
 
 
 def helm(*words, values=None):

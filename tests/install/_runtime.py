@@ -57,17 +57,19 @@ class Runtime:
         """Replaces the name service's (address, name) records."""
         self.names.write_text("".join(f"{address} {name}\n" for address, name in records))
 
-    def run(self, name, address, command, environment, mounts, stdin=os.devnull):
+    def run(self, name, address, command, environment, mounts, stdin=os.devnull,
+            programs=BUILD / "bin"):
         """Starts a container. mounts: (source, target, is_read_only). stdin: a file."""
         root = self.folder / f"root-{len(self.mesh.processes)}"
-        mounts = [(BUILD / "bin", "/opt/bin", True), (self.names, "/etc/hosts", True), *mounts]
+        mounts = [(programs, "/opt/bin", True), (self.names, "/etc/hosts", True), *mounts]
         for source, target, _ in mounts:
             point = root / target.lstrip("/")
             point.parent.mkdir(parents=True, exist_ok=True)
             (point.mkdir if source.is_dir() else point.touch)()
         (root / "etc/nsswitch.conf").write_text("hosts: files\n")
         (root / "etc/host.conf").write_text("multi on\n")
-        steps = [["mount", "--bind", "-o", "ro", root, root]]
+        steps = [["hostname", f"host{address.removeprefix(NETWORK)}"],
+                 ["mount", "--bind", "-o", "ro", root, root]]
         for entry in ("usr", "dev", "proc", "bin", "lib", "lib64"):
             system = pathlib.Path("/", entry)
             if system.is_symlink():
@@ -83,7 +85,7 @@ class Runtime:
                       *command])
         script = "\n".join(shlex.join(map(str, step)) for step in steps)
         script += f" <{shlex.quote(str(stdin))}"
-        process = self.mesh.run(name, ["nsenter", f"--net=/run/netns/{address}", "unshare", "-m",
+        process = self.mesh.run(name, ["nsenter", f"--net=/run/netns/{address}", "unshare", "-mu",
                                        "sh", "-ec", script])
         process.address = address
         return process

@@ -48,6 +48,10 @@ EVERYTHING = {
     "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "topology.kubernetes.io/zone",
                                    "whenUnsatisfiable": "ScheduleAnyway"}],
 }
+ELASTIC = {"keys": {"clusterKey": "cluster"}, "autoscaling": {"enabled": True},
+           "networkPolicy": {"enabled": True, "from": [{"ipBlock": {"cidr": "192.0.2.0/24"}}]},
+           "service": {"ports": ["clients"]}, "web": {"proxies": ["192.0.2.0/24"]},
+           "ingress": {"enabled": True, "host": "live.example.org", "mqtt": True}}
 MINIMAL = {"replicas": 1, "maintenance": True, "affinity": {"nodeAffinity": {}},
            "podDisruptionBudget": {"enabled": False}}
 
@@ -76,7 +80,7 @@ def rendered_files():
 
 
 def the_chart_passes_helm_lint(mesh):
-    for values in ({}, EVERYTHING, MINIMAL):
+    for values in ({}, EVERYTHING, ELASTIC, MINIMAL):
         done = helm("lint", "--strict", values=values)
         check(done.returncode == 0, f"{values}: {done.stdout}{done.stderr}")
     version = re.search(r"project\(weft VERSION (\S+)",
@@ -87,10 +91,11 @@ def the_chart_passes_helm_lint(mesh):
 
 
 def all_objects_match_their_schemas(mesh):
-    objects = [item for values in ({}, EVERYTHING, MINIMAL) for item in render(values).values()]
+    objects = [item for values in ({}, EVERYTHING, ELASTIC, MINIMAL)
+               for item in render(values).values()]
     kinds = {item["kind"] for item in objects}
     check(kinds == {"ConfigMap", "Service", "StatefulSet", "PodDisruptionBudget", "Ingress",
-                    "ServiceMonitor"}, f"{kinds}")
+                    "ServiceMonitor", "HorizontalPodAutoscaler", "NetworkPolicy"}, f"{kinds}")
     for item, errors in zip(objects, schema_errors(objects), strict=True):
         check(not errors, f"{item['kind']} {item['metadata']['name']}: {errors}")
 
@@ -157,8 +162,39 @@ def values_reach_the_objects(mesh):
           "a changed setting restarts the pods")
 
 
+def scaling_restarts_no_pod(mesh):
+    templates = [render({"keys": ELASTIC["keys"], **values})["StatefulSet", "weft"]["spec"]
+                 ["template"] for values in (
+        {}, {"replicas": 2}, {"replicas": 8}, {"config": {"writes": {"min_members": 3}}},
+        {"autoscaling": {"enabled": True, "minReplicas": 5}},
+        {"autoscaling": None, "networkPolicy": None})]  # as --reuse-values leaves them
+    check(all(template == templates[0] for template in templates), f"{templates}")
+    pod = pod_of(render({"config": {"reload": {"interval": "1m"}}}))
+    check("WEFT_RELOAD_INTERVAL" in str(templates[0]) and "WEFT_RELOAD_INTERVAL" not in str(pod),
+          "the environment does not override `config`")
+
+
+def optional_objects_fit_together(mesh):
+    objects = render(ELASTIC)
+    config = config_of(objects)
+    check((config["expect"], config["writes"]) == (3, {"min_members": 1}), config)
+    check("replicas" not in objects["StatefulSet", "weft"]["spec"], "the autoscaler sets the size")
+    check(config["mqtt"] == {"websocket": True} and "peers" not in config["curve"], config)
+    ports = [[port["port"] for port in rule["ports"]] for rule in (
+        objects["Service", "weft"]["spec"], objects["Service", "weft-internal"]["spec"],
+        objects["NetworkPolicy", "weft"]["spec"]["ingress"][1])]
+    check(ports == [[7310], [7310, 8310], [7310, 8310]], f"{ports}")
+    routes = {route["path"]: route["backend"]["service"]["name"]
+              for route in objects["Ingress", "weft"]["spec"]["rules"][0]["http"]["paths"]}
+    check(routes["/mqtt"] == "weft-internal", f"the Ingress uses a Service with HTTP: {routes}")
+
+
 def invalid_values_are_explained(mesh):
     for values, expected in (
+            ({"autoscaling": {"enabled": True}}, "requires keys.clusterKey"),
+            ({**ELASTIC, "config": {"writes": {"min_members": 3}}}, "must be below"),
+            ({**ELASTIC, "autoscaling": {"enabled": True, "minReplicas": 9}}, "must not exceed"),
+            ({"service": {"ports": ["mqtts"]}}, "service.ports has mqtts"),
             ({"replicas": 0}, "replicas"),
             ({"replicaCount": 3}, "replicaCount"),
             ({"antiAffinity": "hard"}, "antiAffinity"),
@@ -192,4 +228,5 @@ if failure := install(pathlib.Path(__file__).parent / "schemas", SCHEMAS):
     sys.exit(f"FAILED: {failure}")
 run_tests([the_chart_passes_helm_lint, all_objects_match_their_schemas,
            the_schemas_reject_planted_mistakes, the_defaults_are_restrictive,
+           scaling_restarts_no_pod, optional_objects_fit_together,
            values_reach_the_objects, invalid_values_are_explained, the_rendered_files_are_current])

@@ -2,174 +2,22 @@
 environment, configuration, mounts and probes come from those files; the test takes the place of the
 kubelet and of Docker. No Kubernetes cluster and no image is involved."""
 
-import http.client
 import json
 import pathlib
 import re
-import shlex
 import shutil
 import signal
 import socket
-import subprocess
 
 import yaml
 
-from _helm import BUILD, CONTAINER, need_helm, render
+from _helm import BUILD, CONTAINER, need_helm, parse, render
 from _http import api_key
-from _mesh import SOURCE, check, run_tests, wait_until
+from _mesh import check, run_tests, wait_until
 from _mqtt import BAD_LOGIN, Client, connect
+from _pods import PATIENCE_S, Admin, StatefulSet, fetch, make_keys, run_manual
 from _runtime import GATEWAY, Runtime, enter_own_network
 from _tls import ECDSA, NAME, Pair
-
-MANUAL = pathlib.Path(SOURCE, "docs/operations/deployment.md").read_text()
-PATIENCE_S = 120  # a graceful shutdown takes up to 30 s
-
-
-def fetch(address, path, body=None, port=8310, tls=None, **headers):
-    """Returns (status, text); the status is 0 if the port is closed."""
-    connection = http.client.HTTPConnection(address, port, timeout=30)
-    try:
-        connection.connect()
-        if tls is not None:
-            connection.sock = tls.context.wrap_socket(connection.sock, server_hostname=NAME)
-        connection.request("GET" if body is None else "POST", path, body, headers)
-        response = connection.getresponse()
-        return response.status, response.read().decode()
-    except ConnectionError:
-        return 0, ""
-    finally:
-        connection.close()
-
-
-def make_keys(folder):
-    """Runs the manual's commands that create secret/, peers/ and password."""
-    commands = re.search(r"```\n([^`]*weftctl key new weft-[^`]*)```", MANUAL).group(1)
-    subprocess.run(["sh", "-ec", f'PATH="$0:$PATH"\n{commands}', BUILD / "bin"], cwd=folder,
-                   check=True, capture_output=True)
-
-
-class StatefulSet:
-    """The pods of a rendered chart. sources: {(kind, name): directory} of existing objects."""
-
-    def __init__(self, mesh, objects, sources):
-        self.runtime, self.objects, self.sources = Runtime(mesh), objects, sources
-        self.spec = objects["StatefulSet", "weft"]["spec"]
-        self.pod = self.spec["template"]["spec"]
-        self.names = [f"weft-{index}" for index in range(self.spec["replicas"])]
-        self.addresses, self.volumes, self.nodes = {}, {}, {}
-
-    def project(self, volume, folder):
-        """Lays out a Secret or ConfigMap as the kubelet does: links in a world-writable folder."""
-        kind, source = (("Secret", volume["secret"]) if "secret" in volume else
-                        ("ConfigMap", volume["configMap"]))
-        key = kind, source.get("secretName") or source["name"]
-        files = (self.objects[key]["data"] if key in self.objects else
-                 {path.name: path.read_text() for path in self.sources[key].iterdir()})
-        (folder / "..1").mkdir(parents=True)
-        (folder / "..data").symlink_to("..1")
-        for name, text in files.items():
-            (folder / "..1" / name).write_text(text)
-            (folder / "..1" / name).chmod(source.get("defaultMode", 0o644))
-            (folder / name).symlink_to(f"..data/{name}")
-        folder.chmod(0o3777)
-        return folder
-
-    def claim(self, pod, template):
-        """Returns the pod's persistent volume, with the modes that fsGroup leaves."""
-        folder = self.runtime.folder / f"{template['metadata']['name']}-{pod}"
-        folder.mkdir(exist_ok=True)
-        subprocess.run(["chmod", "-R", "g+rwX", folder], check=True)
-        return folder
-
-    def run(self, pod, container, **options):
-        fields, environment = {"metadata.name": pod, "status.podIP": self.addresses[pod]}, {}
-        for entry in container.get("env", ()):
-            environment[entry["name"]] = (
-                re.sub(r"\$\((\w+)\)", lambda match: environment[match[1]], entry["value"])
-                if "value" in entry else fields[entry["valueFrom"]["fieldRef"]["fieldPath"]])
-        volumes = self.volumes[pod]
-        mounts = [(volumes[mount["name"]], mount["mountPath"], mount.get("readOnly", False))
-                  for mount in container["volumeMounts"]]
-        return self.runtime.run(f"{pod}-{container['name']}", self.addresses[pod],
-                                container["command"], environment, mounts, **options)
-
-    def execute(self, pod, option, **options):
-        """Runs the manual's `kubectl exec` command that has this option of weftd."""
-        command = re.search(rf"kubectl exec .* -- ([^<>]*(?:>backup[^<]*)?{option} [^<>]*)", MANUAL)
-        process = self.run(pod, {**self.pod["containers"][0], "command": shlex.split(command[1])},
-                           **options)
-        check(process.wait_exit(PATIENCE_S) == 0, f"{option}: {process.log()}")
-        return process
-
-    def probe(self, pod, name):
-        container = self.pod["containers"][0]
-        get = container[name]["httpGet"]
-        port = next(port for port in container["ports"] if port["name"] == get["port"])
-        return fetch(self.addresses[pod], get["path"], port=port["containerPort"])[0]
-
-    def create(self, *pods):
-        """Starts pods with new addresses."""
-        for pod in pods:
-            self.addresses[pod] = self.runtime.add_host()
-            folder = self.runtime.folder / self.addresses[pod]
-            volumes = {volume["name"]: self.project(volume, folder / volume["name"])
-                       for volume in self.pod["volumes"]}
-            volumes |= {template["metadata"]["name"]: self.claim(pod, template)
-                        for template in self.spec["volumeClaimTemplates"]}
-            self.volumes[pod] = volumes
-            for container in self.pod["initContainers"]:
-                check(self.run(pod, container).wait_exit() == 0, container["name"])
-            self.nodes[pod] = self.run(pod, self.pod["containers"][0])
-
-    def start(self, *pods):
-        """Creates pods, publishes their addresses only afterwards, and waits until they are ready.
-        Returns all nodes."""
-        self.create(*pods)
-        service = self.objects["Service", self.spec["serviceName"]]
-        check(service["spec"]["publishNotReadyAddresses"], "nodes meet before they are ready")
-        self.runtime.publish((address, service["metadata"]["name"])
-                             for address in self.addresses.values())
-        for pod in pods:
-            self.nodes[pod].wait_log(r" ready\b", PATIENCE_S)
-            for name in ("startupProbe", "readinessProbe", "livenessProbe"):
-                wait_until(lambda: self.probe(pod, name) == 200, f"{name} of {pod} succeeds")
-        return list(self.nodes.values())
-
-
-class Admin:
-    """Runs weftctl as the user admin."""
-
-    def __init__(self, mesh, peers, password):
-        self.mesh, self.keys = mesh, ["--server-key", str(peers)]
-        self.login = [*self.keys, "--user", "admin", "--password-file", str(password), "-t", "30s"]
-
-    def __call__(self, node, *words):
-        return self.mesh.ctl(node.address, *self.login, *words)[0]
-
-    def check_cluster(self, nodes):
-        self(nodes[0], "check", "cluster", "--nodes", str(len(nodes)))
-        for node in nodes:
-            warnings = re.findall(r".* warn (?:config|open|stray\S*) .*", node.log())
-            check(not warnings, f"the configuration causes no warning: {warnings}")
-
-    def check_anonymous_is_refused(self, node):
-        _, error = self.mesh.ctl(node.address, *self.keys, "-t", "30s", "topic", "ls", code=1)
-        check("ACCESS_DENIED" in error, f"an anonymous client is refused: {error}")
-        check(fetch(node.address, "/metrics")[0] in (401, 403), "metrics are not public")
-
-    def write(self, node):
-        self(node, "topic", "set", "--retry", "prices/tea", "4.2")
-        self(node, "topic", "keep", "chat", "--last", "10")
-        self(node, "topic", "publish", "--retry", "chat", "hello")
-        # The exit code is 4 if a busy node needs over a second to confirm, so check the result.
-        self.mesh.ctl(node.address, *self.login, "config", "set", "role trader read:prices/**",
-                      code=None)
-        check("role trader" in self(node, "config", "pull"), "the role is stored")
-
-    def check_data(self, node):
-        check(self(node, "topic", "get", "prices/tea").strip() == "4.2", "the value is restored")
-        check("hello" in self(node, "topic", "history", "chat"), "the message is restored")
-        check("role trader" in self(node, "config", "pull"), "the role is restored")
 
 
 def stop(nodes):
@@ -214,7 +62,7 @@ def the_default_chart_refuses_anonymous_clients_and_keeps_data(mesh):
     admin.check_data(nodes[2])
     admin.check_anonymous_is_refused(nodes[2])
 
-    backup = pods.execute(pods.names[0], "--backup").out_path
+    backup = pods.execute(pods.names[0], "cluster backup", stdin=f"{mesh.folder}/password").out_path
     for node in nodes:
         node.kill()
     for volumes in pods.volumes.values():
@@ -266,6 +114,20 @@ def tls_serves_an_ingress_clients_prometheus_and_mqtt(mesh):
     check(Client(None, sock=dial()).login("anonymous").code == BAD_LOGIN, "MQTT requires a login")
     connect(None, user="shop", password=key, sock=dial()).publish("prices/tea", b"4.3", retain=True)
     check(fetch(address, "/", port=1883)[0] == 0, "the unencrypted port is closed")
+
+
+def the_files_of_weftctl_init_serve_any_number_of_pods(mesh):
+    prod = pathlib.Path(mesh.folder, "prod")
+    run_manual(prod.parent, "weftctl init prod --helm")
+    values = yaml.safe_load((prod / "values.yaml").read_text()) | {"shutdown": {"delaySeconds": 0}}
+    pods = StatefulSet(mesh, render(values) | parse((prod / "secrets.yaml").read_text()), {})
+    pods.start(*pods.names)
+    nodes = pods.start("weft-3")
+    for node in nodes:
+        check(" warn config " not in node.log(), "the configuration causes no warning")
+    listing = pods.execute("weft-0", "node ls", stdin=prod / "admin/password").out()
+    check("weft-3" in listing, f"a pod that was not foreseen has joined: {listing}")
+    stop(nodes)
 
 
 class Compose:
@@ -326,4 +188,5 @@ need_helm()
 enter_own_network()
 run_tests([the_default_chart_refuses_anonymous_clients_and_keeps_data,
            tls_serves_an_ingress_clients_prometheus_and_mqtt,
+           the_files_of_weftctl_init_serve_any_number_of_pods,
            compose_refuses_anonymous_clients_and_keeps_data])

@@ -12,8 +12,73 @@
 {{- default (include "weft.name" .) .Values.keys.secret -}}
 {{- end -}}
 
+{{/* Empty with a cluster key, unless a migration still needs the nodes' own keys. */}}
 {{- define "weft.peers" -}}
+{{- if or .Values.keys.peers (not .Values.keys.clusterKey) -}}
 {{- default (printf "%s-peers" (include "weft.name" .)) .Values.keys.peers -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The defaults are here because `helm upgrade --reuse-values` ignores a newer values.yaml. */}}
+{{- define "weft.autoscaling" -}}
+{{- $values := .Values.autoscaling -}}
+minReplicas: {{ default 3 $values.minReplicas }}
+maxReplicas: {{ default 8 $values.maxReplicas }}
+metrics:
+  {{- with $values.metrics }} {{ toJson . }}
+  {{- else }}
+  - type: Resource
+    resource: { name: cpu, target: { type: Utilization, averageUtilization: 60 } }
+  {{- end }}
+behavior:
+  {{- with $values.behavior }} {{ toJson . }}
+  {{- else }}
+  scaleDown:
+    stabilizationWindowSeconds: 900
+    policies: [{ type: Pods, value: 1, periodSeconds: 60 }]
+  {{- end }}
+{{- end -}}
+
+{{/* The number of nodes that always exist. */}}
+{{- define "weft.size" -}}
+{{- if (.Values.autoscaling).enabled -}}
+{{- int (include "weft.autoscaling" . | fromYaml).minReplicas -}}
+{{- else -}}
+{{- int .Values.replicas -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "weft.minMembers" -}}
+{{- $config := include "weft.config" . | fromJson -}}
+{{- int (get $config "writes.min_members" | default ($config.writes).min_members) -}}
+{{- end -}}
+
+{{- define "weft.clientPorts" -}}
+clients: 7310
+http: 8310
+{{- if .Values.mqtt.proxies }}
+mqtt: 1883
+{{- end }}
+{{- if .Values.mqtt.tlsSecret }}
+mqtts: 8883
+{{- end }}
+{{- end -}}
+
+{{/* The Service that has all client ports. */}}
+{{- define "weft.internalService" -}}
+{{- include "weft.name" . }}{{ if .Values.service.ports }}-internal{{ end -}}
+{{- end -}}
+
+{{/* Defaults of settings that 0.4.0 lacks. An old pod that restarts during an upgrade reads the new
+     configuration file, and would reject them there. `config` overrides them. */}}
+{{- define "weft.environment" -}}
+{{- range $key, $value := dict "reload.interval" "10s" }}
+{{- $parts := splitList "." $key }}
+{{- $section := get $.Values.config (first $parts) | default dict }}
+{{- if not (or (hasKey $.Values.config $key) (hasKey $section (last $parts))) }}
+- { name: WEFT_{{ $key | replace "." "_" | upper }}, value: {{ $value }} }
+{{- end }}
+{{- end }}
 {{- end -}}
 
 {{- define "weft.image" -}}
@@ -33,19 +98,27 @@ capabilities: { drop: [ALL] }
 
 {{/* The generated settings of weftd. Two nodes have no majority while one of them restarts. */}}
 {{- define "weft.generatedConfig" -}}
-{{- $name := include "weft.name" . -}}
-{{- $replicas := int .Values.replicas -}}
-{{- $service := printf "%s.%s" $name .Release.Namespace -}}
-{{- $names := list $name $service (print $service ".svc") (print $service ".svc.cluster.local") -}}
+{{- $replicas := int (include "weft.size" .) -}}
+{{- $hasMajority := and (ge $replicas 3) (not (.Values.autoscaling).enabled) -}}
+{{- $names := list -}}
+{{- range list (include "weft.name" .) (include "weft.internalService" .) | uniq -}}
+{{- $full := printf "%s.%s" . $.Release.Namespace -}}
+{{- $names = concat $names (list . $full (print $full ".svc") (print $full ".svc.cluster.local")) -}}
+{{- end -}}
 {{- if .Values.ingress.enabled -}}
 {{- $names = append $names .Values.ingress.host -}}
 {{- end -}}
 host: 0.0.0.0
 expect: {{ $replicas }}
 writes:
-  min_members: {{ ternary (add1 (div $replicas 2)) 1 (ge $replicas 3) }}
+  min_members: {{ ternary (add1 (div $replicas 2)) 1 $hasMajority }}
 curve:
+  {{- if include "weft.peers" . }}
   peers: /keys/peers
+  {{- end }}
+  {{- with .Values.keys.serverKey }}
+  client_key_file: /keys/secret/{{ . }}.key_secret
+  {{- end }}
   clients: any
   group_reads_key: true
 auth:
@@ -85,6 +158,9 @@ mqtt:
   certificate: /keys/mqtt/tls.crt
   certificate_key: /keys/mqtt/tls.key
   {{- end }}
+{{- else if and .Values.ingress.enabled .Values.ingress.mqtt }}
+mqtt:
+  websocket: true
 {{- end }}
 {{- end -}}
 
@@ -100,4 +176,11 @@ mqtt:
 {{- end -}}
 {{- end -}}
 {{- toPrettyJson $config -}}
+{{- end -}}
+
+{{/* Leaves out the settings that follow the number of nodes. Running nodes reload those, so that
+     scaling restarts no pod. */}}
+{{- define "weft.configChecksum" -}}
+{{- $config := omit (include "weft.config" . | fromJson) "expect" "writes.min_members" -}}
+{{- set $config "writes" (omit (default dict $config.writes) "min_members") | toJson | sha256sum -}}
 {{- end -}}

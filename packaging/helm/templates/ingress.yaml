@@ -4,6 +4,10 @@
 {{- if not .Values.web.proxies -}}
 {{- fail "ingress.enabled requires web.proxies, the network of the ingress controller's pods" -}}
 {{- end -}}
+{{- $paths := dict "/weft" "Exact" "/weft.js" "ImplementationSpecific" "/api" "Prefix" -}}
+{{- if .Values.ingress.mqtt -}}
+{{- $_ := set $paths "/mqtt" "Exact" -}}
+{{- end -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -27,11 +31,10 @@ spec:
     - host: {{ quote $host }}
       http:
         paths: # some controllers accept a dot only in an ImplementationSpecific path
-          {{- range $path, $type := dict "/weft" "Exact" "/weft.js" "ImplementationSpecific"
-            "/api" "Prefix" }}
+          {{- range $path, $type := $paths }}
           - path: {{ $path }}
             pathType: {{ $type }}
             backend:
-              service: { name: {{ $name | quote }}, port: { name: http } }
+              service: { name: "{{ include "weft.internalService" $ }}", port: { name: http } }
           {{- end }}
 {{- end }}

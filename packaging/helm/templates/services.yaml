@@ -1,4 +1,5 @@
 {{- $name := include "weft.name" . -}}
+{{- $ports := include "weft.clientPorts" . | fromYaml -}}
 # Resolves to all nodes, including those that are not ready: they become ready by joining.
 apiVersion: v1
 kind: Service
@@ -36,11 +37,26 @@ spec:
   selector:
     {{- include "weft.labels" . | nindent 4 }}
   ports:
-    - { name: clients, port: 7310 }
-    - { name: http, port: 8310 }
-    {{- if .Values.mqtt.proxies }}
-    - { name: mqtt, port: 1883 }
+    {{- range default (keys $ports | sortAlpha) .Values.service.ports }}
+    {{- if not (hasKey $ports .) }}
+    {{- fail (printf "service.ports has %s; mqtt requires mqtt.proxies, mqtts mqtt.tlsSecret" .) }}
     {{- end }}
-    {{- if .Values.mqtt.tlsSecret }}
-    - { name: mqtts, port: 8883 }
+    - { name: {{ . }}, port: {{ int (get $ports .) }} }
     {{- end }}
+{{- if .Values.service.ports }}
+---
+# All client ports, for the Ingress and for clients inside the Kubernetes cluster.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "weft.internalService" . }}
+  labels:
+    {{- include "weft.labels" . | nindent 4 }}
+spec:
+  selector:
+    {{- include "weft.labels" . | nindent 4 }}
+  ports:
+    {{- range $key, $port := $ports }}
+    - { name: {{ $key }}, port: {{ int $port }} }
+    {{- end }}
+{{- end }}

@@ -8,7 +8,14 @@ metadata:
     {{- include "weft.labels" . | nindent 4 }}
 spec:
   serviceName: {{ $name }}-nodes
-  replicas: {{ .Values.replicas }}
+  {{- if or (not (.Values.autoscaling).enabled) .Values.maintenance }}
+  replicas: {{ include "weft.size" . }}
+  {{- else }}
+  {{- /* Omitting the field would scale an existing release down to one pod. */}}
+  {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  replicas: {{ .spec.replicas }}
+  {{- end }}
+  {{- end }}
   podManagementPolicy: Parallel # no node is ready before it has met others
   selector:
     matchLabels:
@@ -21,7 +28,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        checksum/config: {{ include "weft.config" . | sha256sum | quote }}
+        checksum/config: {{ include "weft.configChecksum" . | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -96,8 +103,17 @@ spec:
             - name: WEFT_ADVERTISE
               valueFrom: { fieldRef: { fieldPath: status.podIP } }
             - { name: WEFT_SEEDS, value: {{ $name }}-nodes }
+            {{- with .Values.keys.clusterKey }}
+            - { name: WEFT_CURVE_CLUSTER_KEY_FILE, value: /keys/secret/{{ . }}.key_secret }
+            {{- else }}
             - { name: WEFT_CURVE_KEY_FILE, value: "/keys/secret/$(WEFT_NAME).key_secret" }
+            {{- end }}
+            {{- with or .Values.keys.serverKey .Values.keys.clusterKey }}
+            - { name: WEFT_SERVER_KEY, value: /keys/secret/{{ . }}.key } # for weftctl
+            {{- else }}
             - { name: WEFT_SERVER_KEY, value: /keys/peers } # for weftctl
+            {{- end }}
+            {{- include "weft.environment" . | trim | nindent 12 }}
           ports:
             - { name: clients, containerPort: 7310 }
             - { name: gossip, containerPort: 7311 }
@@ -129,7 +145,9 @@ spec:
             - { name: data, mountPath: /var/lib/weft }
             - { name: config, mountPath: /etc/weft, readOnly: true }
             - { name: secret, mountPath: /keys/secret, readOnly: true }
+            {{- if include "weft.peers" . }}
             - { name: peers, mountPath: /keys/peers, readOnly: true }
+            {{- end }}
             {{- if .Values.web.tlsSecret }}
             - { name: tls, mountPath: /keys/tls, readOnly: true }
             {{- end }}
@@ -141,8 +159,10 @@ spec:
           configMap: { name: {{ $name | quote }} }
         - name: secret
           secret: { secretName: {{ include "weft.secret" . | quote }}, defaultMode: 288 }
+        {{- with include "weft.peers" . }}
         - name: peers
-          configMap: { name: {{ include "weft.peers" . | quote }} }
+          configMap: { name: {{ quote . }} }
+        {{- end }}
         {{- with .Values.web.tlsSecret }}
         - name: tls
           secret: { secretName: {{ quote . }}, defaultMode: 288 }
