@@ -18,7 +18,10 @@
 #include "proto/backup.h"
 #include "proto/log.h"
 
-enum { HEADS_BYTES = 32 * 1024 }; /* for the logs of over 1,000 members */
+enum {
+    HEADS_BYTES = 32 * 1024, /* for the logs of over 1,000 members */
+    RENEWAL_MS = 100,
+};
 
 _Static_assert((int)BACKUP_RECORD_BYTES_MAX >= (int)MESH_PERSIST_BYTES_MAX, "a block is a record");
 
@@ -26,7 +29,7 @@ enum backup_part { PART_BARRIER, PART_TOPICS, PART_TAILS, PART_SESSIONS, PART_DO
 
 struct cluster_backup {
     uint64_t id, members;
-    struct deadline idle;
+    struct deadline idle, renewal;
     enum backup_part part;
     uint64_t barrier; /* 0: none has been requested */
     uint32_t cursor;  /* of persist_all */
@@ -46,7 +49,7 @@ void cluster_backup_clear(struct mesh *mesh)
         return;
     session_backup_end(mesh->services->durable);
     durable_pause_migration(mesh->services->durable, 0);
-    mesh->services->emitter->retained.is_backing_up = false;
+    timer_wheel_cancel(mesh->context.deadlines, &mesh->backup->renewal);
     timer_wheel_cancel(mesh->context.deadlines, &mesh->backup->idle);
     memory_free(&mesh->context.memory, MEMORY_TABLES, mesh->backup, sizeof *mesh->backup);
     mesh->backup = NULL;
@@ -63,6 +66,16 @@ static void abandon_backup(struct mesh *mesh, const char *why)
 static void expire_backup(struct deadline *due)
 {
     abandon_backup(due->owner, "its client has sent no request for 30 s");
+}
+
+/* An answer to a barrier has the heads of the topic logs only for some time after a retained write.
+ * (B1) needs them throughout, so this extends that time, repeatedly since each write resets it. */
+static void renew_heads(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    uint64_t now_ns = mesh->context.now_ns;
+    mesh->services->emitter->retained.recent_until_ns = now_ns + BACKUP_IDLE_MS * MS_NS;
+    timer_wheel_set(mesh->context.deadlines, due, now_ns + RENEWAL_MS * MS_NS);
 }
 
 /* Returns why this node cannot supply a complete part, or NULL. */
@@ -93,7 +106,8 @@ static void begin_backup(struct mesh *mesh, const struct command *command)
     backup->members = command_coverage_members(&mesh->services->commands);
     backup->idle = deadline_make(expire_backup, mesh);
     session_backup_begin(mesh->services->durable, &backup->sessions);
-    mesh->services->emitter->retained.is_backing_up = true;
+    backup->renewal = deadline_make(renew_heads, mesh);
+    renew_heads(&backup->renewal);
 }
 
 /* ---- records ---- */

@@ -103,7 +103,7 @@ static void send_answer(struct emitter *emitter, const struct emit_peer *peer)
                                .schema = &emit_barrier_schema,
                                .fields = &fields,
                                .is_copied = true};
-    if (emit_now_ns(emitter) < emitter->retained.recent_until_ns || emitter->retained.is_backing_up)
+    if (emit_now_ns(emitter) < emitter->retained.recent_until_ns)
         message.body =
             retained_values_heads(emitter->env.topics, emitter->scratch, EMIT_SCRATCH_BYTES);
     (void)links_send(emitter->env.context->links, peer->instance, &message);

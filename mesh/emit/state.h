@@ -343,7 +343,6 @@ struct emitter {
         struct list pending;     /* window entries, by write_number */
         struct list due, failed; /* paths */
         uint64_t write_number;
-        bool is_backing_up;          /* barriers then cover all topic writes */
         uint64_t recent_until_ns;    /* other nodes may still lack a write until then */
         uint64_t returned_ns;        /* the latest of all peers */
         uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
