@@ -6,7 +6,8 @@ import _partitions
 from _mesh import BIN, check, outlast_cold_start, resident_bytes, run_tests, wait_until
 from _mqtt_nodes import PORT, Nodes
 
-DEVICES, CONNECTED = 60000, 18000
+# Linux connects slowly once half of its 28,000 ephemeral ports lead to one address.
+DEVICES, CONNECTED = 40000, 10000
 
 
 def a_device_is_small_on_other_nodes(mesh):

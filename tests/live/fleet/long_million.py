@@ -7,7 +7,7 @@ from _mesh import check, run_tests
 
 
 def a_million_devices_stall_no_node(mesh):
-    small, large = (Growth(mesh, devices, 36000, 2).run() for devices in (100000, 1000000))
+    small, large = (Growth(mesh, devices, 27000, 2).run() for devices in (100000, 1000000))
     check(large.refutations == 0, "no live member was suspected")
     check(large.longest_ms <= 50, f"no iteration took over 50 ms of CPU time: {large.longest_ms}")
     for phase in ("connecting", "joining", "adoption"):
