@@ -97,6 +97,7 @@ class Fleet(Workload):
         self.controller = weft.Client(URL)
         await self.controller.open()
         self.cluster.clients.append(self.controller)
+        await eventually(self.command, "a command succeeds")
         self.sampling = asyncio.create_task(self.sample())
         self.commanding = asyncio.create_task(self.keep_commanding())
 
@@ -136,12 +137,13 @@ class Fleet(Workload):
         """Checks that no session has escaped the last successful command, and sends another."""
         self.round += 1
         try:
-            rows = (await self.controller.list_sessions(FILTER, keys=["round"], limit=2000)).rows
+            rows = (await self.controller.list_sessions(FILTER, keys="round", limit=2000)).rows
             escaped = [row for row in rows if int(row.properties.get("round", 0)) < self.confirmed]
             check(not escaped, f"no session has escaped command {self.confirmed}: {escaped}")
             result = await self.controller.set_properties(weft.Matching(FILTER),
                                                           {"round": str(self.round)})
-        except weft.Error:
+        except weft.Error as error:
+            print(f"  command {self.round}: {error}", flush=True)
             result = None
         if result is not None and result.is_complete and result.failed == 0:
             self.confirmed = self.round
@@ -189,12 +191,12 @@ class Fleet(Workload):
             native.check_session()
             self.cluster.clients.append(native.client)
         findings = await asyncio.to_thread(self.clients.finish)
-        await eventually(self.command, "a command succeeds")
-        self.clients.close()
         if path := os.environ.get("WEFT_SOAK_SAMPLES"):
             with open(path, "w") as file:
                 json.dump(self.samples, file)
         check(not findings, f"{summarize(findings)}: {findings[:20]}")
+        await eventually(self.command, "a command succeeds")
+        self.clients.close()
         history = self.clients.history
         return (f"{len(history.messages)} messages, {sum(map(len, history.arrivals.values()))} "
                 f"deliveries, {self.round} commands of which {self.incomplete} reported a gap")
