@@ -20,8 +20,8 @@ class Release:
     def __init__(self, kubelet, admin):
         self.kubelet, self.plane, self.admin, self.load = kubelet, kubelet.plane, admin, None
 
-    def upgrade(self, values):
-        self.plane.run("helm", "upgrade", "weft", CHART, "--reuse-values", "--values", "-",
+    def upgrade(self, values, *flags):
+        self.plane.run("helm", "upgrade", "weft", CHART, "--reuse-values", "--values", "-", *flags,
                        stdin=json.dumps(values))
 
     def expect(self, count, started, min_members):
@@ -58,8 +58,10 @@ def scale(release):
     release.expect(8, [], 1)
     release.plane.run("kubectl", "scale", "statefulset", "weft", "--replicas=3")
     release.expect(3, [], 1)
-    for count, started in ((3, []), (5, [3, 4]), (4, []), (3, [])):
-        release.upgrade({"autoscaling": {"enabled": False}, "replicas": count})
+    is_helm_3 = release.plane.run("helm", "version", "--short").startswith("v3.")
+    force = [] if is_helm_3 else ["--force-conflicts"]  # the autoscaler still owns the field
+    for count, started, *flags in ((3, []), (5, [3, 4], *force), (4, []), (3, [])):
+        release.upgrade({"autoscaling": {"enabled": False}, "replicas": count}, *flags)
         release.expect(count, started, count // 2 + 1)
 
 
