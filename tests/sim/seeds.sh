@@ -25,6 +25,8 @@ simulate --seed 1 --runs 1 --minutes 0.5 --shared --nodes 50 --faults none
 simulate --seed 101 --runs 200 --minutes 0.5 --messages --faults none
 simulate --seed 1 --runs 200 --minutes 0.5 --rooms
 simulate --seed 1 --runs 200 --minutes 0.5 --disks --faults none
+simulate --seed 1 --runs 15 --minutes 0.5 --nodes 3 --disks --fsync --faults none
+simulate --seed 1 --runs 15 --minutes 0.5 --nodes 3 --mqtt --fsync --faults none
 simulate --seed 1 --runs 100 --minutes 0.5 --texts
 simulate --seed 1 --runs 100 --minutes 0.5 --limits
 simulate --seed 1 --runs 60 --minutes 0.5 --bursts
