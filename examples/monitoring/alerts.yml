@@ -178,6 +178,22 @@ groups:
           summary: "{{ $value }} sessions on {{ $labels.instance }} have no replica"
           todo: "Their queued messages and wills would be lost with this node. Restore its peers or the network, and check that they run 0.4.0 or later and that copies.number is not 0."
 
+      - alert: WeftSessionsUnhosted
+        expr: weft_sessions_unhosted > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} keeps {{ $value }} sessions that no node has room for"
+          todo: "Their clients cannot connect. Add a node, or raise sessions.max."
+
+      - alert: WeftNodeNearCapacity
+        expr: weft_capacity_ratio > 0.8
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its capacity"
+          todo: "Add a node and run weftctl node rebalance, or raise sessions.max and memory.inboxes."
+
       - alert: WeftInboxesNearLimit
         expr: weft_inbox_bytes / weft_inbox_limit_bytes > 0.8
         for: 5m

@@ -98,6 +98,8 @@ static const struct argp_option options[] = {
      0},
     {"logins", KEY_SUBJECT + SUBJECT_LOGINS, NULL, 0,
      "devices with passwords lose a node and fill another, instead of --faults and --minutes", 0},
+    {"elastic", KEY_SUBJECT + SUBJECT_ELASTIC, NULL, 0,
+     "nodes drain together, fill up and rebalance, instead of --nodes, --faults and --minutes", 0},
     {"bursts", KEY_SUBJECT + SUBJECT_BURSTS, NULL, 0,
      "slow clients receive more than their queues hold, and handlers hang", 0},
     {"limits", KEY_SUBJECT + SUBJECT_LIMITS, NULL, 0,

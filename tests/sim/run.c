@@ -18,6 +18,7 @@
 #include "tests/sim/churn/autoscaler.h"
 #include "tests/sim/disk_topics.h"
 #include "tests/sim/disks.h"
+#include "tests/sim/elastic/scenarios.h"
 #include "tests/sim/login_storm.h"
 #include "tests/sim/workload.h"
 #include "tests/sim/world.h"
@@ -191,6 +192,8 @@ static struct world *churning_world(const struct run_options *options)
 
 static struct world *world_of(const struct run_options *options)
 {
+    if (options->subject == SUBJECT_ELASTIC)
+        return world_new(options->seed, SCENARIOS_NODES);
     bool has_spare = (options->faults >> FAULT_NAMESAKE & 1) != 0;
     struct world *world = world_new(options->seed, options->nodes + has_spare);
     if (has_spare)
@@ -250,6 +253,8 @@ void run_world(const struct run_options *options, struct run_result *result)
     *result = (struct run_result){0};
     if (is_churn)
         autoscaler_run(world);
+    else if (options->subject == SUBJECT_ELASTIC)
+        scenarios_run(world);
     else if (options->subject == SUBJECT_LOGINS)
         login_storm_run(world);
     else
