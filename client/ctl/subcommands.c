@@ -378,7 +378,7 @@ static const struct argp_option backup_options[] = {
 
 static const struct argp_option init_options[] = {
     {"hosts", FLAG_HOSTS, "HOST,..", 0, "names or addresses of the first nodes", 0},
-    {"helm", FLAG_HELM, "RELEASE", 0, "write files for the Helm chart instead", 0},
+    {"helm", FLAG_HELM, "[NAMESPACE/]RELEASE", 0, "write files for the Helm chart instead", 0},
     {"dns-name", FLAG_DNS_NAME, "NAME", 0, "under which clients reach the cluster", 0},
     {"min-members", FLAG_MIN_MEMBERS, "N", 0, "set writes.min_members", 0},
     {"data-dir", FLAG_DATA_DIR, "PATH", 0, "for the nodes' data (default /var/lib/weft)", 0},
