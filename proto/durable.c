@@ -50,6 +50,7 @@ FIELDS(durable_op) = {
     FIELD(durable_op, 21, until_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_op, 22, offset, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_op, 23, total, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 27, kept_bytes, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA_COMPILED(durable_op);
 

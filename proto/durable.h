@@ -11,6 +11,7 @@ enum {
     DURABLE_NODES_MAX = 8,  /* that share a session: its host, and present and former replicas */
     DURABLE_OP_BYTES_MAX = 1100 * 1024, /* fits the largest message; more is sent in pieces */
     DURABLE_BLOCK_HEAD_BYTES = 17,
+    DURABLE_KEPT_BYTES_MAX = 1 << 28, /* far above the subscriptions that a session may have */
     /* Sizes of the packed rows in struct durable_op. */
     DURABLE_ENTRY_BYTES = 42,
     DURABLE_RANGE_BYTES = 13,
@@ -82,6 +83,8 @@ struct durable_op {
     uint8_t transfer;   /* enum durable_transfer */
     uint8_t rank;       /* with a record: the receiver's among the nodes that may adopt it */
     struct span record; /* one group of durable_record; empty: unchanged */
+    /* its subscriptions follow this much of those in the previous record; never in a file */
+    uint32_t kept_bytes;
     /* new ones: position u64, message id (0: a stub), tag u64, group u64, level u8, is_replay u8 */
     struct span entries;
     struct span ranges;  /* all that remain: first position u64, count u32, are stubs u8 */

@@ -55,7 +55,8 @@ struct name_key {
 /* How much of a session a stream has carried, by the counters of its parts. Zeroed: nothing. */
 struct state_cursor {
     uint64_t record, keys, marks;
-    uint64_t position; /* the next inbox entry */
+    uint64_t position;   /* the next inbox entry */
+    uint32_t kept_bytes; /* of the record's subscriptions; see record_delta.h */
 };
 
 /* A member that stores a replica of a hosted session. */

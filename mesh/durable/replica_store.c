@@ -9,6 +9,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/named_login.h"
 #include "mesh/durable/peer_stream.h"
+#include "mesh/durable/record_delta.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
@@ -64,7 +65,7 @@ static void apply_state(struct durable *durable, struct durable_peer *peer,
             (void)handover_refuse(durable, peer, op);
         return;
     }
-    if (!state_codec_is_valid(op) ||
+    if (!state_codec_is_valid(op) || !record_delta_fits(named, op) ||
         (!op->is_whole && (named == NULL || named->replica.is_stale))) {
         peer->in.is_broken = true;
         return;

@@ -5,6 +5,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
+#include "mesh/emit/emit_subscriptions.h"
 #include "mesh/service_base/placement.h"
 
 enum {
@@ -283,6 +284,10 @@ static void write_changes(struct durable *durable, struct named *named)
     if (host->dirty != NULL)
         list_remove(host->dirty, &host->in_dirty);
     host->dirty = NULL;
+    bool has_record = host->replicated.record != named->record_count;
+    if (has_record && named->session->is_durable &&
+        features_of_all(&durable->env.context->features, FEATURE_RECORD_DELTAS))
+        host->replicated.kept_bytes = named_recipient(durable, named)->kept_bytes;
     for (uint32_t rank = 0; rank < host->holder_count; rank++) {
         struct holder *holder = &host->holders[rank];
         state_codec_write(durable, named, peer_stream_writer(durable, holder->peer, true),
@@ -291,6 +296,8 @@ static void write_changes(struct durable *durable, struct named *named)
         holder->ticket = holder->ticket != 0 ? holder->ticket : durable->ticket;
     }
     host->replicated = state_codec_cursor(durable, named);
+    if (has_record)
+        emit_subscriptions_replicated(named_recipient(durable, named));
 }
 
 void replicator_transfer(struct durable *durable, struct named *named, struct durable_peer *peer,

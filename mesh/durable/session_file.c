@@ -149,7 +149,7 @@ static void restore_op(struct durable *durable, const struct op_reader *reader,
     struct named *named = named_find_replica(durable, NULL, op->handle);
     if (op->type == DURABLE_DROP && named != NULL)
         named_destroy(durable, named);
-    if (op->type != DURABLE_STATE || !state_codec_is_valid(op))
+    if (op->type != DURABLE_STATE || !state_codec_is_valid(op) || op->kept_bytes > 0)
         return;
     if (named == NULL && op->is_whole)
         named = named_new_replica(durable, NULL, op->handle);

@@ -3,6 +3,7 @@
 
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
+#include "mesh/durable/record_delta.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/window.h"
 #include "mesh/sessions/session_terms.h"
@@ -67,25 +68,26 @@ static struct durable_record describe(const struct durable *durable, const struc
 static const struct property_keys all_keys = {.has_all_fixed = true, .has_all_user = true};
 
 /* Returns an upper bound of what write_record needs: the nested parts are written twice. */
-static size_t measure_record(const struct durable *durable, const struct named *named)
+static size_t measure_record(const struct durable *durable, const struct named *named,
+                             uint32_t kept_bytes)
 {
     const struct session *session = named->session;
     size_t nested = properties_measure(&session->properties, &all_keys) +
-                    emit_subscriptions_measure(durable->emitter, session) +
+                    emit_subscriptions_measure_from(durable->emitter, session, kept_bytes) +
                     DURABLE_NODES_MAX * sizeof(uint64_t);
     return 2 * nested + session->overrides.bytes + session->terms->will.bytes +
            session->terms->will_value.bytes + 256;
 }
 
 static struct span write_record(const struct durable *durable, const struct named *named,
-                                struct writer *writer)
+                                uint32_t kept_bytes, struct writer *writer)
 {
     struct durable_record record = describe(durable, named);
     struct writer before = *writer;
     properties_encode(&named->session->properties, &all_keys, writer);
     record.properties = written(writer, &before);
     before = *writer;
-    emit_subscriptions_encode(durable->emitter, named->session, writer);
+    emit_subscriptions_encode_from(durable->emitter, named->session, kept_bytes, writer);
     record.subscriptions = written(writer, &before);
     before = *writer;
     writer_u64(writer, durable->env.context->instance);
@@ -99,13 +101,13 @@ static struct span write_record(const struct durable *durable, const struct name
 
 struct span state_codec_encode_record(const struct durable *durable, const struct named *named)
 {
-    size_t bytes = measure_record(durable, named);
+    size_t bytes = measure_record(durable, named, 0);
     void *buffer = arena_new(&durable->env.context->scratch, bytes);
     struct writer writer;
     if (buffer == NULL)
         return (struct span){0};
     writer_init(&writer, buffer, bytes);
-    return write_record(durable, named, &writer);
+    return write_record(durable, named, 0, &writer);
 }
 
 static struct span write_intents(const struct recipient *recipient, struct writer *writer)
@@ -198,7 +200,9 @@ static void write_parts(struct durable *durable, struct named *named,
     const struct inbox *inbox = named_inbox(durable, named);
     bool is_hosted = named->session != NULL;
     if (since->record != named->record_count) {
-        op->record = is_hosted ? write_record(durable, named, writer) : named->replica.record;
+        op->kept_bytes = since->kept_bytes;
+        op->record = is_hosted ? write_record(durable, named, op->kept_bytes, writer)
+                               : named->replica.record;
         op->age_ms = is_hosted ? 0 : durable_run_ms(durable) - named->replica.record_ms;
     }
     if (op->has_intents)
@@ -230,7 +234,7 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
     size_t bytes = (inbox->next - from) * DURABLE_ENTRY_BYTES + marks * DURABLE_MARK_BYTES +
                    write_ranges(inbox, NULL) * DURABLE_RANGE_BYTES;
     if (named->session != NULL && since->record != named->record_count)
-        bytes += measure_record(durable, named);
+        bytes += measure_record(durable, named, since->kept_bytes);
     if (named->session != NULL && op.has_intents)
         bytes += (size_t)named_recipient(durable, named)->keys.count * DURABLE_INTENT_BYTES;
 
@@ -388,7 +392,10 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
         require(decode_record(op->record, &record, &named->key));
         named->id = record.session;
         named->record_count++;
-        named_keep(durable, &replica->record, op->record);
+        if (op->kept_bytes > 0)
+            record_delta_apply(durable, named, op);
+        else
+            named_keep(durable, &replica->record, op->record);
         replica->record_ms = durable_run_ms(durable) - op->age_ms;
         replica->rank = op->rank;
     }

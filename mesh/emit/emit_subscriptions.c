@@ -201,6 +201,7 @@ static void free_subscription(struct emitter *emitter, struct emit_subscription 
     struct local_selector *selector = subscription->selector;
     struct shapes *shapes = &emitter->subscriptions.shapes;
     replay_cancel(emitter, subscription);
+    emit_note_subscription(subscription);
     list_remove(&selector->listed, &subscription->of_selector);
     list_remove(&recipient->subscriptions, &subscription->of_recipient);
     recipient->subscriptions_bytes -= (uint32_t)selector->bytes + subscription->group_bytes;
@@ -248,6 +249,7 @@ static struct emit_subscription *new_subscription(struct emitter *emitter,
     added->recipient = recipient;
     added->selector = selector;
     added->id = id;
+    added->record_at = UINT32_MAX;
     added->is_addressed = group.bytes > 0 || recipient->session->is_durable;
     added->group_bytes = (uint16_t)group.bytes;
     if (group.bytes > 0)
@@ -272,6 +274,7 @@ static bool apply_options(struct emitter *emitter, struct emit_subscription *sub
                           const struct subscription *fields, bool is_new)
 {
     const struct emit_subscription before = *subscription;
+    emit_note_subscription(subscription);
     subscription->level = fields->delivery;
     subscription->skip_own = fields->skip_own;
     subscription->tag = fields->tag;
@@ -498,27 +501,62 @@ static struct subscription describe(const struct emit_subscription *subscription
                                  .tag = subscription->tag};
 }
 
-static struct list_node *first_of(const struct emitter *emitter, const struct session *session)
+static struct list_node *first_from(const struct recipient *recipient, uint32_t kept_bytes)
 {
-    const struct recipient *recipient = recipient_find(emitter, session);
-    return recipient == NULL ? NULL : recipient->subscriptions.first;
+    if (recipient == NULL || kept_bytes == 0)
+        return recipient == NULL ? NULL : recipient->subscriptions.first;
+    struct list_node *first = NULL, *at = recipient->subscriptions.last;
+    for (; at != NULL && subscription_at(at)->record_at >= kept_bytes; at = at->previous)
+        first = at;
+    return first;
+}
+
+static size_t measure_subscription(const struct emit_subscription *subscription)
+{
+    const struct subscription fields = describe(subscription);
+    return sizeof(uint32_t) + schema_measure(&subscription_schema, &fields);
+}
+
+size_t emit_subscriptions_measure_from(const struct emitter *emitter, const struct session *session,
+                                       uint32_t kept_bytes)
+{
+    size_t bytes = 0;
+    struct list_node *at = first_from(recipient_find(emitter, session), kept_bytes);
+    for (; at != NULL; at = at->next)
+        bytes += measure_subscription(subscription_at(at));
+    return bytes;
+}
+
+void emit_subscriptions_encode_from(const struct emitter *emitter, const struct session *session,
+                                    uint32_t kept_bytes, struct writer *writer)
+{
+    struct list_node *at = first_from(recipient_find(emitter, session), kept_bytes);
+    for (; at != NULL; at = at->next) {
+        const struct subscription fields = describe(subscription_at(at));
+        schema_group_encode(&subscription_schema, &fields, writer);
+    }
 }
 
 size_t emit_subscriptions_measure(const struct emitter *emitter, const struct session *session)
 {
-    size_t bytes = 0;
-    for (struct list_node *at = first_of(emitter, session); at != NULL; at = at->next) {
-        const struct subscription fields = describe(subscription_at(at));
-        bytes += sizeof(uint32_t) + schema_measure(&subscription_schema, &fields);
-    }
-    return bytes;
+    return emit_subscriptions_measure_from(emitter, session, 0);
 }
 
 void emit_subscriptions_encode(const struct emitter *emitter, const struct session *session,
                                struct writer *writer)
 {
-    for (struct list_node *at = first_of(emitter, session); at != NULL; at = at->next) {
-        const struct subscription fields = describe(subscription_at(at));
-        schema_group_encode(&subscription_schema, &fields, writer);
+    emit_subscriptions_encode_from(emitter, session, 0, writer);
+}
+
+void emit_subscriptions_replicated(struct recipient *recipient)
+{
+    if (!recipient->session->is_durable) { /* it would describe them differently if it became so */
+        recipient->kept_bytes = 0;
+        return;
+    }
+    struct list_node *at = first_from(recipient, recipient->kept_bytes);
+    for (; at != NULL; at = at->next) {
+        subscription_at(at)->record_at = recipient->kept_bytes;
+        recipient->kept_bytes += (uint32_t)measure_subscription(subscription_at(at));
     }
 }

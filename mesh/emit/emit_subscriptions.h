@@ -35,6 +35,15 @@ enum error emit_subscriptions_restore(struct emitter *emitter, struct session *s
 void emit_subscriptions_remove_all(struct emitter *emitter, struct recipient *recipient,
                                    bool keeps_interest);
 
+/* Measure and encode only what follows recipient->kept_bytes, or with 0 everything. */
+size_t emit_subscriptions_measure_from(const struct emitter *emitter, const struct session *session,
+                                       uint32_t kept_bytes);
+void emit_subscriptions_encode_from(const struct emitter *emitter, const struct session *session,
+                                    uint32_t kept_bytes, struct writer *writer);
+
+/* Advances kept_bytes, because the replicas were sent the current subscriptions. */
+void emit_subscriptions_replicated(struct recipient *recipient);
+
 /* Removes all of a session's subscriptions before these (groups of struct subscription) are
  * restored. Their session interest stays in the directory meanwhile. */
 void emit_subscriptions_reset(struct emitter *emitter, struct recipient *recipient,

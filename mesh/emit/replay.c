@@ -97,6 +97,7 @@ void replay_cancel(struct emitter *emitter, struct emit_subscription *subscripti
                 &subscription->of_replay);
     replay->expected -= subscription->replay_state == REPLAY_AWAITS_REPLY;
     subscription->replay_state = REPLAY_NONE;
+    emit_note_subscription(subscription);
     emit_note_change(emitter, subscription->recipient,
                      RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
     replay_wake(emitter, subscription->recipient);
@@ -107,6 +108,7 @@ void replay_expect(struct emitter *emitter, struct emit_subscription *subscripti
     struct replay *replay = subscription->recipient->replay;
     replay_cancel(emitter, subscription);
     subscription->replay_state = REPLAY_AWAITS_REPLY;
+    emit_note_subscription(subscription);
     subscription->replay_serial = subscription->recipient->subscribes;
     if (replay->expected++ == 0)
         replay->barrier = emitter->barrier.started + 1;

@@ -63,6 +63,7 @@ struct emit_subscription {
     uint64_t raised_until;  /* it had level 0, which peers may assume until this barrier passes */
     uint64_t unknown_until; /* peers may lack it until this barrier passes */
     uint32_t number;
+    uint32_t record_at;     /* its offset in the replicas' record; UINT32_MAX: it is new */
     uint32_t replay_serial; /* recipient->subscribes at the SUBSCRIBE that asked for the replay */
     uint8_t replay_state;   /* enum replay_state */
     uint8_t level;
@@ -102,6 +103,7 @@ struct recipient {
     struct list downgrades; /* see downgrades.h */
     uint32_t subscriptions_bytes;
     uint32_t subscribes; /* counts its SUBSCRIBEs */
+    uint32_t kept_bytes; /* this much of its encoded subscriptions is as its replicas have it */
     struct inbox inbox;
     uint64_t ticket;      /* of its newest operation that must commit; see struct emitter */
     bool is_frozen;       /* it is moving: addressed messages are refused, and nothing is sent */
@@ -366,6 +368,13 @@ static inline void emit_note_change(struct emitter *emitter, struct recipient *r
 {
     if (recipient->is_tracked)
         emitter->on_changed(emitter->owner, recipient, change);
+}
+
+/* Records that a subscription changes or ends, so replicas need it and all later ones again. */
+static inline void emit_note_subscription(const struct emit_subscription *subscription)
+{
+    if (subscription->record_at < subscription->recipient->kept_bytes)
+        subscription->recipient->kept_bytes = subscription->record_at;
 }
 
 /* Makes a timer expire at that time or earlier. */
