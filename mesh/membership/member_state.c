@@ -127,6 +127,8 @@ static void set_state(struct membership *membership, uint32_t slot, enum member_
         return;
     if (to == MEMBER_SUSPECT)
         count(membership->context, COUNTER_suspicions);
+    if (from == MEMBER_SUSPECT && to == MEMBER_ALIVE)
+        suspicion_refuted(membership);
     if (to == MEMBER_DEAD)
         count(membership->context, COUNTER_deaths);
     if (to == MEMBER_DEAD || to == MEMBER_LEFT)

@@ -59,7 +59,8 @@ uint64_t suspicion_ends_ns(const struct suspicion *suspicion, const struct gossi
     n = n < k ? n : k;
     uint64_t min_ns = suspicion_min_ns(config, members);
     uint64_t max_ns = min_ns * config->suspicion_max;
-    uint64_t timeout_ns = max_ns - (max_ns - min_ns) / 1000 * shortening_milli[k][n];
+    uint32_t shortening = shortening_milli[k][n] / (suspicion->is_doubtful ? 2 : 1);
+    uint64_t timeout_ns = max_ns - (max_ns - min_ns) / 1000 * shortening;
     if (suspicion->timeout_max_ns != 0 && timeout_ns > suspicion->timeout_max_ns)
         timeout_ns = suspicion->timeout_max_ns;
     return suspicion->started_ns + suspicion->stalled_ns + timeout_ns;
@@ -137,6 +138,32 @@ static struct suspect *suspect_new(struct membership *membership, uint32_t slot)
     return &suspects->list[suspects->count++];
 }
 
+/* On a network that delays many segments, several nodes fail to reach a healthy member at once, and
+ * its refutation is late too, so confirmations prove less. A leaky bucket, measured in periods,
+ * detects such a network. It counts one refutation per period, because a healed partition causes
+ * many at once. The threshold takes five refutations in quick succession, and a full bucket falls
+ * below it within 40 periods. */
+enum { BUCKET_PER_REFUTATION = 10, BUCKET_THRESHOLD = 40, BUCKET_MAX = 80 };
+
+static uint64_t after_periods_ns(const struct membership *membership, uint64_t at_ns,
+                                 uint64_t periods)
+{
+    return at_ns + periods * membership_config(membership)->period_ms * MS_NS;
+}
+
+void suspicion_refuted(struct membership *membership)
+{
+    struct suspects *suspects = &membership->suspects;
+    uint64_t now_ns = membership->context->now_ns;
+    if (now_ns < after_periods_ns(membership, suspects->refuted_ns, 1))
+        return;
+    uint64_t from_ns = suspects->bucket_empty_ns > now_ns ? suspects->bucket_empty_ns : now_ns;
+    uint64_t empty_ns = after_periods_ns(membership, from_ns, BUCKET_PER_REFUTATION);
+    uint64_t full_ns = after_periods_ns(membership, now_ns, BUCKET_MAX);
+    suspects->bucket_empty_ns = empty_ns < full_ns ? empty_ns : full_ns;
+    suspects->refuted_ns = now_ns;
+}
+
 void suspicion_start(struct membership *membership, uint32_t slot)
 {
     struct suspect *suspect = suspect_find(membership, slot);
@@ -147,6 +174,9 @@ void suspicion_start(struct membership *membership, uint32_t slot)
     *suspect = (struct suspect){
         .slot = slot,
         .suspicion.started_ns = membership->context->now_ns,
+        .suspicion.is_doubtful =
+            membership->suspects.bucket_empty_ns >
+            after_periods_ns(membership, membership->context->now_ns, BUCKET_THRESHOLD),
     };
     arm_timer(membership);
 }

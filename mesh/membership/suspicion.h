@@ -20,6 +20,7 @@ struct suspicion {
     uint64_t stalled_ns; /* local stalls since then, which do not count against the suspect */
     struct witnesses accusers, refused;
     uint64_t timeout_max_ns; /* set by suspicion_shorten; 0: none */
+    bool is_doubtful;        /* it began while suspicions kept being refuted */
 };
 
 /* Returns the minimum suspicion timeout for this number of live members. */
@@ -43,6 +44,8 @@ struct suspects {
     struct suspect *list; /* in no order */
     uint32_t count, capacity;
     struct hashmap by_slot;
+    uint64_t refuted_ns;      /* the last refutation that counted */
+    uint64_t bucket_empty_ns; /* of the leaky bucket of refutations */
     struct deadline deadline;
 };
 
@@ -56,6 +59,9 @@ void suspicion_start(struct membership *membership, uint32_t slot);
 /* Merges the witnesses of a record. Returns whether any was new. */
 bool suspicion_merge(struct membership *membership, uint32_t slot,
                      const struct member_record *record);
+
+/* Records that a suspicion was false. While that keeps happening, new ones last longer. */
+void suspicion_refuted(struct membership *membership);
 
 /* Ends a suspicion after the minimum timeout from now at the latest, because too few members may be
  * left to confirm it. */

@@ -76,3 +76,11 @@ Test(suspicion, our_own_sleep_does_not_count_against_the_suspect)
     suspicion.stalled_ns = 700 * MS_NS;
     cr_assert_eq(suspicion_ends_ns(&suspicion, &gossip, 50), before_ns + 700 * MS_NS);
 }
+
+Test(suspicion, confirmations_count_half_while_suspicions_keep_being_refuted)
+{
+    const struct gossip_config gossip = config();
+    struct suspicion suspicion = suspected_by(4);
+    suspicion.is_doubtful = true;
+    cr_assert_eq(suspicion_ends_ns(&suspicion, &gossip, 10) - suspicion.started_ns, 5250 * MS_NS);
+}
