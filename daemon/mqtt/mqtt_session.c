@@ -44,6 +44,8 @@ void mqtt_session_destroy(struct mqtt_session **session)
     struct mqtt_session *self = *session;
     if (self == NULL)
         return;
+    if (self->state == MQTT_CONNECTING) /* the client gave up before its CONNACK */
+        self->context->counters[MQTT_COUNT_REFUSED]++;
     free_input(self);
     free(self->replies.ring);
     free(self->qos2_ids);
