@@ -12,9 +12,14 @@
 #define FLEET_COUNTS(X)                                                                            \
     X(sessions_lost)                                                                               \
     X(commands_lost)                                                                               \
-    X(broadcasts_lost) X(telemetry_lost) X(statuses_lost) X(corrupt) X(checked) X(connects)        \
-        X(connections_lost) X(wills) X(commands) X(broadcasts) X(telemetry) X(telemetry_received)  \
-            X(redelivered)
+    X(broadcasts_lost)                                                                             \
+    X(telemetry_lost)                                                                              \
+    X(statuses_lost)                                                                               \
+    X(corrupt)                                                                                     \
+    X(checked)                                                                                     \
+    X(connects)                                                                                    \
+    X(connections_lost)                                                                            \
+    X(wills) X(commands) X(broadcasts) X(telemetry) X(telemetry_received) X(redelivered)
 
 enum fleet_count {
 #define FLEET_COUNT(name) FLEET_##name,
