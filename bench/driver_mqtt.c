@@ -61,7 +61,7 @@ static void on_connack(struct endpoint *endpoint, const struct packet *packet)
     if (packet->receive_max < endpoint->window)
         endpoint->window = packet->receive_max;
     if (packet->reason != 0) {
-        mqtt_packets_fail(&endpoint->socket, "the broker refused it with CONNACK", packet->reason);
+        (void)mqtt_packets_fail_login(&endpoint->socket, packet->reason);
     } else if (endpoint->is_publisher) {
         load_on_ready(endpoint);
     } else {

@@ -117,11 +117,9 @@ static void on_connack(struct fleet_client *client, const struct packet *packet)
 {
     struct fleet_part *part = client->part;
     struct fleet_device *device = &part->devices[client->device];
-    uint32_t reason = packet->reason;
-    if (reason != 0) {
-        if (reason == 4 || reason == 5 || reason == 0x86 || reason == REASON_NOT_AUTHORIZED)
+    if (packet->reason != 0) {
+        if (mqtt_packets_fail_login(&client->socket, packet->reason))
             part->is_denied = true;
-        mqtt_packets_fail(&client->socket, "the broker refused the login with CONNACK", reason);
         return;
     }
     if (device->has_session && !packet->has_session) {

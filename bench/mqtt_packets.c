@@ -149,6 +149,19 @@ void mqtt_packets_fail(struct connection *connection, const char *what, uint32_t
     sockets_fail(connection, why);
 }
 
+bool mqtt_packets_fail_login(struct connection *connection, uint32_t reason)
+{
+    /* A bad user name or password, or no authorization, in 3.1.1 and in 5. */
+    bool is_denied =
+        reason == 4 || reason == 5 || reason == 0x86 || reason == REASON_NOT_AUTHORIZED;
+    mqtt_packets_fail(connection,
+                      is_denied
+                          ? "check --user and --password-file: the broker refused it with CONNACK"
+                          : "the broker refused it with CONNACK",
+                      reason);
+    return is_denied;
+}
+
 /* Finds Receive Maximum among the properties that a CONNACK can have. */
 static void read_limits(struct packet *packet, struct cursor *body)
 {

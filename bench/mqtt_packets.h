@@ -51,6 +51,9 @@ void mqtt_packets_disconnect(struct connection *to, bool ends_session);
 size_t mqtt_packets_decode(struct connection *from, bool is_v5, const uint8_t *input, size_t bytes,
                            struct packet *packet);
 
+/* Fails the connection for a CONNACK's reason. Returns whether the credentials were the cause. */
+bool mqtt_packets_fail_login(struct connection *connection, uint32_t reason);
+
 /* Fails the connection with a text that ends in a reason code. */
 void mqtt_packets_fail(struct connection *connection, const char *what, uint32_t code);
 

@@ -162,7 +162,8 @@ static bool read_flag(struct ctl *ctl, enum ctl_flag flag, const char *text)
 {
     if (ctl->flags[flag - FLAG_ALL] != NULL) {
         (void)output_error_usage(
-            "an option is given twice, the second time with '%s'; use a comma-separated list",
+            "an option is given twice, the second time with '%s'; use a comma-separated list"
+            " if it takes several values",
             text == NULL ? "" : text);
         return false;
     }

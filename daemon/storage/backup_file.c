@@ -101,6 +101,27 @@ static bool verify_blocks(struct backup_file *file)
     return blocks == file->blocks && reader.damage.bytes == 0;
 }
 
+/* A cluster that has lost its disks looks like one whose data was removed on purpose. So a much
+ * smaller backup succeeds, but a scheduled one must not destroy the file needed for the restore. */
+static bool keep_larger_backup(const struct backup_file *file)
+{
+    enum { SHRINK_FACTOR = 4 };
+    char kept[DISK_PATH_BYTES + 32];
+    struct stat earlier, written;
+    if (stat(file->target, &earlier) != 0 || fstat(file->fd, &written) != 0 ||
+        written.st_size >= earlier.st_size / SHRINK_FACTOR)
+        return true;
+    snprintf(kept, sizeof(kept), "%s.%lld", file->target, (long long)earlier.st_mtime);
+    /* Some file systems have no hard links. */
+    if (link(file->target, kept) != 0 && (errno == EEXIST || rename(file->target, kept) != 0))
+        return false;
+    fprintf(
+        stderr,
+        "warning: the backup has shrunk from %lld to %lld bytes; the earlier one is kept as %s\n",
+        (long long)earlier.st_size, (long long)written.st_size, kept);
+    return true;
+}
+
 bool backup_file_commit(struct backup_file *file)
 {
     uint8_t end[BACKUP_FILE_END_BYTES];
@@ -112,7 +133,7 @@ bool backup_file_commit(struct backup_file *file)
     writer_u64(&writer, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000);
     backup_file_write(file, BACKUP_RECORD_END, span_of(end, sizeof(end)));
     if (file->reason == 0 && file->temporary[0] != '\0' &&
-        (fsync(file->fd) != 0 || !verify_blocks(file) ||
+        (fsync(file->fd) != 0 || !verify_blocks(file) || !keep_larger_backup(file) ||
          rename(file->temporary, file->target) != 0 || !disk_sync_folder(file->target)))
         file->reason = errno;
     backup_file_discard(file);

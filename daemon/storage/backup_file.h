@@ -44,7 +44,8 @@ void backup_file_write(struct backup_file *file, enum backup_record type, struct
 /* Appends the content of shared.file, in pieces. */
 void backup_file_write_shared(struct backup_file *file, struct span content);
 
-/* Appends END, syncs the file, reads it back, and renames it. Returns false with errno. */
+/* Appends END, syncs the file, reads it back, and renames it. A much larger earlier backup is kept
+ * under another name, with a warning on stderr. Returns false with errno. */
 bool backup_file_commit(struct backup_file *file);
 
 /* Removes the temporary file. */

@@ -118,6 +118,21 @@ def missing_nodes_leave_the_old_file(mesh):
     check("is not a backup" in mesh.ctl(a, "cluster", "backup", a.log_path, code=2)[1], "a typo")
 
 
+def a_cluster_that_lost_its_data_does_not_destroy_the_backup(mesh):
+    full, empty = start_cluster(mesh, "a")[0], start_cluster(mesh, "b")[0]
+    _mqtt.connect(full).publish("large", LARGE, retain=True)
+    for name in ("cluster", "node"):
+        path = pathlib.Path(mesh.folder, name)
+        mesh.ctl(full, "cluster", "backup", str(path))
+        good = path.read_bytes()
+        if name == "node":
+            weftd(*files(mesh, "b"), "--backup", path)
+        else:
+            check("has shrunk" in mesh.ctl(empty, "cluster", "backup", str(path))[1], "it warns")
+        mesh.ctl(empty, "cluster", "backup", str(path))
+        check([kept.read_bytes() for kept in path.parent.glob(f"{name}.*")] == [good], "it is kept")
+
+
 def a_backup_requires_configure(mesh):
     a = mesh.start("a", "--set", 'permissions={"*": ["view_mesh", "view_session", "read_topic"]}')
     mesh.wait_ready(a)
@@ -152,4 +167,5 @@ def stale_files_do_not_replace_a_backup(mesh):
 run_tests([five_nodes_under_load_restore_onto_three, what_moves_to_a_node_that_was_read_is_saved,
            a_large_inbox_is_restored_on_one_shard, a_change_of_members_fails_the_backup,
            missing_nodes_leave_the_old_file, a_backup_requires_configure,
+           a_cluster_that_lost_its_data_does_not_destroy_the_backup,
            stale_files_do_not_replace_a_backup])
