@@ -202,6 +202,7 @@ static void answer_step(struct mesh *mesh, const struct command *command,
     struct context *context = &mesh->context;
     struct backup_page page = {.members = mesh->backup->members,
                                .expect = context->config->expect,
+                               .copies = context->config->copies_number,
                                .versions = mesh->services->status.shared_versions};
     struct writer writer;
     uint64_t idle_ns = context->now_ns + BACKUP_IDLE_MS * MS_NS;

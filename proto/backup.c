@@ -13,5 +13,6 @@ FIELDS(backup_page) = {
     FIELD(backup_page, 6, is_last, BOOL, OPTIONAL, 0),
     FIELD(backup_page, 7, data, BYTES, OPTIONAL, BACKUP_PAGE_BYTES_MAX),
     FIELD(backup_page, 8, record, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(backup_page, 9, copies, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(backup_page);

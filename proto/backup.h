@@ -31,6 +31,7 @@ enum backup_record {
 struct backup_page {
     uint64_t members;     /* the sum of the instances that it knows */
     uint32_t expect;      /* its setting */
+    uint32_t copies;      /* its copies.number */
     struct span versions; /* of its shared configuration */
     uint32_t index;       /* counts its answers to reads, from 1 */
     uint32_t sessions;    /* encoded so far */

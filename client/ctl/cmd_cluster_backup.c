@@ -29,7 +29,7 @@ struct backup_run {
     char errmsg[1024];
     /* From the beginning: */
     uint64_t members;
-    uint32_t count, expect;
+    uint32_t count, expect, copies;  /* the highest expect, the lowest copies.number */
     char source[NAME_BYTES_MAX + 1]; /* supplies the topics and the shared configuration */
     uint8_t versions[SHARED_VERSIONS_BYTES_MAX];
     size_t versions_bytes;
@@ -83,6 +83,8 @@ static void add_member(struct backup_run *run, struct weft_text name,
         !span_equal(page->versions, span_of(run->versions, run->versions_bytes)))
         fail(run, WEFT_CLUSTER_REPARTITION, "the nodes have different shared configurations");
     run->expect = page->expect > run->expect ? page->expect : run->expect;
+    if (run->count == 0 || page->copies < run->copies)
+        run->copies = page->copies;
     if (run->count < MEMBERS_MAX)
         (void)snprintf(run->names[run->count++], sizeof run->names[0], "%.*s", (int)name.bytes,
                        name.data);
@@ -170,7 +172,8 @@ static bool run_step(struct backup_run *run, enum backup_step step, const char *
     return run->error == WEFT_OK;
 }
 
-/* The members on one side of a partition agree with each other, and still lack the newest data. */
+/* The members on one side of a partition agree with each other, and still lack the newest data.
+ * Even a majority lacks the sessions whose host and replicas are all unreachable. */
 static void check_size(struct backup_run *run)
 {
     struct weft_member_row row;
@@ -186,7 +189,7 @@ static void check_size(struct backup_run *run)
         fail_node(run, result->node, result->error, result->text);
     for (struct weft_rows rows = result->rows; weft_next_member(&rows, &row);)
         dead += row.state == WEFT_MEMBER_DEAD;
-    if (dead >= run->count)
+    if (dead >= run->count || dead > run->copies)
         fail(run, WEFT_CLUSTER_REPARTITION,
              "%u of %u nodes are unreachable, and may have newer data; if they are gone, pass "
              "--nodes %u",

@@ -221,7 +221,8 @@ static void report_contents(struct pass *pass)
     if (pass->session_blocks > 0)
         add_report(pass, ", with named sessions");
     if (pass->session_blocks > 0 && pass->shard.count > 0)
-        add_report(pass, " of shard %u/%u", pass->shard.index, pass->shard.count);
+        add_report(pass, " of shard %u/%u only (restore each other shard on another node)",
+                   pass->shard.index, pass->shard.count);
     if (pass->has_end && gmtime_r(&taken_s, &parts) != NULL &&
         strftime(taken, sizeof(taken), "%Y-%m-%dT%H:%M:%SZ", &parts) > 0)
         add_report(pass, ", taken %s", taken);

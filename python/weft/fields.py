@@ -457,7 +457,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (5, "sessions", "uint", False, False, 4294967295),
         (6, "is_last", "bool", False, False, 0),
         (7, "data", "bytes", False, False, 262144),
-        (8, "record", "uint", False, False, 255)],
+        (8, "record", "uint", False, False, 255),
+        (9, "copies", "uint", False, False, 4294967295)],
     "shared_document": [
         (1, "version", "uint", True, False, 18446744073709551615),
         (2, "ancestors", "bytes", False, False, 8192),

@@ -554,6 +554,7 @@ export const TABLES = {
         '6 is_last bool',
         '7 data bytes 262144',
         '8 record uint 255',
+        '9 copies uint 4294967295',
     ],
     shared_document: [
         '1 version! uint',

@@ -133,6 +133,16 @@ def a_cluster_that_lost_its_data_does_not_destroy_the_backup(mesh):
         check([kept.read_bytes() for kept in path.parent.glob(f"{name}.*")] == [good], "it is kept")
 
 
+def a_majority_that_may_lack_sessions_is_refused(mesh):
+    nodes, path = _mqtt.cluster(mesh, 5), f"{mesh.folder}/backup"
+    for code in (0, 1):
+        nodes[-1].kill()
+        nodes = nodes[:-1]
+        mesh.wait_agreed(*nodes)
+        error = mesh.ctl(nodes[0], "-t", "10s", "cluster", "backup", path, code=code)[1]
+    check("2 of 5 nodes are unreachable" in error, error)
+
+
 def a_backup_requires_configure(mesh):
     a = mesh.start("a", "--set", 'permissions={"*": ["view_mesh", "view_session", "read_topic"]}')
     mesh.wait_ready(a)
@@ -168,4 +178,4 @@ run_tests([five_nodes_under_load_restore_onto_three, what_moves_to_a_node_that_w
            a_large_inbox_is_restored_on_one_shard, a_change_of_members_fails_the_backup,
            missing_nodes_leave_the_old_file, a_backup_requires_configure,
            a_cluster_that_lost_its_data_does_not_destroy_the_backup,
-           stale_files_do_not_replace_a_backup])
+           a_majority_that_may_lack_sessions_is_refused, stale_files_do_not_replace_a_backup])
