@@ -57,8 +57,8 @@
     X(warn, "keys-refused", "handshakes last address",                                             \
       "Handshakes with unknown CURVE keys were refused. `last` is the latest public key. At "      \
       "most once per minute.",                                                                     \
-      "unknown CURVE key; if it is legitimate, add it to curve.clients, curve.peers or " "curve.cluster_keys, and "        \
-      "send SIGHUP")                                                                               \
+      "unknown CURVE key; if it is legitimate, add it to curve.clients, curve.peers or "           \
+      "curve.cluster_keys, and send SIGHUP")                                                       \
     X(info, "left-out", "of lines",                                                                \
       "This many further lines of the event `of` were suppressed within a minute.", "")            \
     X(warn, "link-failed", "address why",                                                          \
