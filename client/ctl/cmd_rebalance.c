@@ -93,7 +93,9 @@ static bool write_result(struct ctl *ctl, const struct weft_result *result, bool
         {last[0], is_dry ? "EXCESS-CLIENTS" : "EVICTED", NULL, OUTPUT_NUMBER, false},
         {last[1], is_dry ? "EXCESS-OFFLINE" : "MIGRATED", NULL, OUTPUT_NUMBER, false},
     };
-    const struct summary summary = summarize(result);
+    struct summary summary = summarize(result);
+    if (ctl_flag(ctl, FLAG_STOP) != NULL && summary.state != REBALANCE_STOPPED)
+        summary.state = REBALANCE_IDLE; /* the nodes report the outcome of an earlier round */
     struct weft_node_answer answer = {0};
     cJSON *document = cJSON_CreateObject(), *nodes = cJSON_CreateArray();
     char footer[128];

@@ -33,6 +33,7 @@ def native_clients_move_and_others_stay(mesh):
     pinned.ping()
     clean.ping()
     mesh.ctl(cluster[0], "req", "hello", "x")
+    check(mesh.json(cluster[0], "node", "rebalance", "--stop")["outcome"] == "idle", "none runs")
 
 
 def a_round_can_be_stopped(mesh):
