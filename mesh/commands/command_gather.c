@@ -13,6 +13,7 @@
 #include "mesh/commands/command_jobs.h"
 #include "mesh/commands/command_query.h"
 #include "mesh/service_base/authorize.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_match.h"
 
@@ -449,6 +450,21 @@ static void spare_requester(struct commands *commands, struct pending_command *p
     }
 }
 
+/* Returns whether a lost node has returned since the command was sent. It no longer counts as
+ * silent then, although the command has not reached its sessions. */
+static bool has_missed_returned_node(const struct commands *commands,
+                                     const struct pending_command *pending)
+{
+    const struct node *node = NULL;
+    if (!lost_nodes_any_since(&commands->env, UINT64_MAX, pending->started_ns))
+        return false;
+    while ((node = peers_next(commands->env.peers, node)) != NULL) {
+        if (reply_tracker_find(&pending->replies, node->instance) == NULL)
+            return true;
+    }
+    return false;
+}
+
 /* Explains why a command by filter is incomplete although every member has replied. The sessions
  * that it missed appear as one more node that did not answer, which clients of every release can
  * display. Returns whether there are any. */
@@ -459,6 +475,8 @@ static bool append_gap(struct commands *commands, struct pending_command *pendin
     const struct node *silent =
         pending->is_counting ? NULL : session_match_silent_node(&commands->env);
     uint8_t gaps = silent != NULL ? RESULT_GAP_STRANDED : pending->gaps;
+    if (!pending->is_counting && has_missed_returned_node(commands, pending))
+        gaps |= RESULT_GAP_STRANDED;
     if (gaps != 0)
         append_reply(
             commands, pending,
