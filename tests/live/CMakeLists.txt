@@ -16,7 +16,7 @@ set(released control_released_commands control_released_logins_and_pages
   released_append released_expiry released_files released_grants released_hooks
   released_http released_library released_logins released_mesh released_restarts released_rooms
   released_ctl_emit released_durable released_emit released_scripts released_tools shared_released
-  released_storage churn_released_marks)
+  released_storage churn_released_marks elastic_released_drains)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
   foreach(name IN LISTS released)
