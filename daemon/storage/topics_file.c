@@ -515,7 +515,8 @@ static void topics_file_log_success(struct topics_file *file, struct logger *log
     logger_number(&line, "after_s", (now_ns - file->failed_ns) / CLOCK_S_NS);
     logger_end(&line);
     file->failed_ns = file->next_log_ns = 0;
-    file->must_rewrite = true; /* removals may have been forgotten meanwhile */
+    if (!file->job->is_last) /* removals may have been forgotten while appending failed */
+        file->must_rewrite = true;
 }
 
 /* Schedules the compaction for topics.purge if anything has changed. A change in memory use also
@@ -682,7 +683,8 @@ static void finish_job(struct topics_file *file, struct logger *logger, uint64_t
         file->must_rewrite = true;
         file->part_ns = now_ns + TOPICS_FILE_REWRITE_NS;
     }
-    file->must_rewrite = file->must_rewrite || job->has_sync_failed;
+    if (job->has_sync_failed || (job->reason != 0 && file->is_rewriting))
+        file->must_rewrite = true;
     if (job->lost != 0 && !file->is_rewriting)
         file->must_rewrite = true;
     if (job->reason != 0 || job->lost != 0)
