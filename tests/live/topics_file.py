@@ -48,8 +48,8 @@ def a_node_that_restarts_alone_has_its_topics_messages_and_rules(mesh):
     mesh.ctl(a, "topic", "keep", "chat/**", "--last", "10")
     for text in ("one", "two"):
         mesh.ctl(a, "topic", "publish", "chat/7", text)
-    mesh.ctl(a, "topic", "set", "kept", "second")
     mesh.ctl(a, "topic", "rm", "gone")
+    mesh.ctl(a, "topic", "set", "kept", "second")
     wait_kept(mesh, "a", "second")
     a.kill()
     again = start(mesh, "a")
