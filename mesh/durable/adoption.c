@@ -545,7 +545,8 @@ static void log_overflow(struct durable *durable)
         return;
     while (named != NULL && !named->replica.is_overflow)
         named = EMIT_ITEM(named->replica.in_orphans.next, named, replica.in_orphans);
-    require(named != NULL);
+    if (named == NULL)
+        return;
     durable->overflow_log_ns = durable_now_ns(durable) + OVERFLOW_LOG_MS * MS_NS;
     outbox_notice(durable->env.context->outbox, NOTICE_SESSIONS_UNHOSTED,
                   (uint64_t[4]){named->id.instance, named->id.serial, durable->overflow}, NULL);
