@@ -68,7 +68,12 @@ static const struct notice_form forms[] = {
 #define NOTICES_PAUSED .values = {"ms"}
 #define NOTICES_TOPICS_FULL .values = {"topics", "bytes", "bytes_max", "refused"}
 #define NOTICES_HISTORY_EVICTED .values = {"messages", "paths", "path_bytes_max", "bytes_max"}
-#define NOTICES_INBOX_FULL .texts = {"principal"}, .values = {NULL, NULL, "messages"}
+#define NOTICES_LIMIT_REACHED NOTICES_OVER_LIMIT
+#define NOTICES_RETAIN_FAILED .texts = {"principal", "path"}, .is_rate_limited = true
+#define NOTICES_PREFIX_FULL                                                                        \
+    .texts = {"prefix"}, .values = {"bytes", "bytes_max"}, .is_rate_limited = true
+#define NOTICES_INBOX_FULL                                                                         \
+    .texts = {"principal", "limit"}, .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_LINK_CONGESTED .texts = {"name"}, .values = {"dropped"}
 #define NOTICES_TOPICS_OUTDATED .values = {"entries"}
 #define NOTICES_GRANTS_SUSPENDED .values = {"members", "min_members"}
@@ -160,6 +165,8 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
     case NOTICE_HANDLER_UNRESPONSIVE:
     case NOTICE_HANDLER_RECOVERED:
     case NOTICE_INBOX_FULL:
+    case NOTICE_LIMIT_REACHED:
+    case NOTICE_RETAIN_FAILED:
     case NOTICE_COMMAND_FORGOTTEN:
     case NOTICE_COMMAND_REFUSED:
     case NOTICE_OVER_LIMIT:

@@ -52,6 +52,8 @@
     X(sessions_refused_full, "New sessions refused by sessions.max.")                              \
     X(sessions_refused_address, "Clients refused by sessions.per_address.")                        \
     X(sessions_refused_rate, "Clients refused by sessions.connects_per_address.")                  \
+    X(limit_refusals, "Calls refused at a limit other than a rate limit, and logins at a quota.")  \
+    X(quota_refusals, "Logins, calls and deliveries refused by quotas or topics.quotas.")          \
     X(sessions_over_limit, "Sessions that exceeded their rate limit.")                             \
     X(calls_over_limit, "Calls that exceeded their session's rate limit.")                         \
     X(sessions_taken, "Sessions taken over from another node.")                                    \
@@ -189,6 +191,7 @@
     X(emit_dropped_queue, "Level 0 deliveries dropped because a session's queue was half full.")   \
     X(emit_dropped_link, "Level 0 messages dropped because a link was congested or reset.")     \
     X(emit_dropped_inbox, "Deliveries dropped because an inbox was full.")                         \
+    X(emit_evicted, "Deliveries dropped from an inbox to make space for others.")                  \
     X(emit_expired, "Emitted messages discarded because their TTL ran out.")                       \
     X(emit_denied, "Deliveries omitted because the subscriber lacks read_topic.")                  \
     X(emit_unreached, "Acknowledged messages whose interested node or session was lost.")          \
@@ -203,6 +206,8 @@
     X(emit_subscriptions, "Subscriptions to emitted messages on this node.")                       \
     X(emit_interests, "Selectors of other nodes, and durable and group subscriptions of all.")     \
     X(emit_window_messages, "Emitted messages counted against emit.window.")                       \
+    X(subscription_bytes, "Memory of subscriptions, including those of other nodes, in bytes.")    \
+    X(subscription_bytes_max, "The value of memory.subscriptions.")                                \
     X(inbox_messages, "Unacknowledged deliveries in all inboxes.")                                 \
     X(inbox_bytes, "Memory of all inboxes and the window, in bytes.")                              \
     X(inbox_bytes_max, "The value of memory.inboxes.")                                             \

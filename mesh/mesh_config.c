@@ -69,6 +69,8 @@ void mesh_config_defaults(struct mesh_config *config)
         .inbox_messages = 10000,
         .inbox_bytes = 16 * 1024 * 1024,
         .inbox_memory_max = UINT64_C(1024) * 1024 * 1024,
+        /* as many as one node may have, and two for each of a million devices elsewhere */
+        .subscription_memory_max = UINT64_C(8192) * 1024 * 1024,
         .requests_in_flight_max = 65536,
         .sync_grace_ms = 250,
         .auth_threads = 1,

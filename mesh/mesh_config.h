@@ -47,6 +47,27 @@ struct mesh_role_rate {
     struct mesh_rate rate;
 };
 
+/* What the sessions of one tenant may use on a node; 0: unlimited. See mesh/sessions/quotas.h. */
+struct mesh_quota_limits {
+    uint32_t sessions, subscriptions;
+    uint32_t calls; /* per second */
+    uint64_t inbox_bytes;
+};
+
+struct mesh_quota {
+    const char *role;  /* the role * applies to sessions that no other quota covers */
+    const char *claim; /* whose value names the tenant; empty: the principal does */
+    struct mesh_quota_limits limits;
+};
+
+enum { MESH_PREFIX_QUOTAS_MAX = 64 };
+
+/* See mesh/topics/store/prefix_quota.h. */
+struct mesh_prefix_quota {
+    struct span prefix; /* a parsed selector without two stars */
+    uint64_t bytes;     /* 0: unlimited */
+};
+
 /* A setting of the daemon as text, for the SETTINGS command. Secrets are excluded. */
 struct mesh_setting {
     const char *name, *value;
@@ -81,6 +102,7 @@ struct mesh_config {
     uint32_t emit_link_delay_ms; /* how long level 0 messages may wait for others on a link */
     uint32_t inbox_messages, inbox_bytes; /* per session */
     uint64_t inbox_memory_max;            /* node-wide */
+    uint64_t subscription_memory_max;     /* node-wide */
     uint32_t requests_in_flight_max;
     uint32_t sync_grace_ms;  /* how long a lookup waits for the first synchronization */
     uint32_t stop_delay_ms;  /* after MESH_DRAIN the node keeps serving for this long */
@@ -118,6 +140,10 @@ struct mesh_config {
     struct mesh_rate rate; /* of sessions without a role that has its own */
     const struct mesh_role_rate *role_rates;
     uint32_t role_rates_count;
+    const struct mesh_quota *quotas;
+    const struct mesh_prefix_quota *prefix_quotas;
+    uint32_t quotas_count, prefix_quotas_count;
+    bool inbox_drops_oldest;      /* a full inbox drops its oldest message instead of a new one */
     bool only_counts_rates;        /* calls over these limits are counted, but executed */
     bool rebalances;               /* a change of the members starts a round */
     uint32_t rebalance_rate;       /* clients per second, in the cluster */

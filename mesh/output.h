@@ -256,10 +256,23 @@ enum mesh_denial {
       "the start. At most once per minute.",                                                       \
       "the largest paths lose messages before their retention rule allows it; raise "              \
       "memory.history or narrow the rules")                                                        \
-    /* texts: principal; values: id, messages; once a minute */                                    \
-    X(INBOX_FULL, warn, "inbox-full", "principal messages session",                                \
+    /* texts: principal, address, why; values: id */                                               \
+    X(LIMIT_REACHED, warn, "limit-reached", "principal address why session",                       \
+      "A call or login was refused at the limit or quota that `why` names. At most once per "      \
+      "minute for each tenant and limit.", "")                                                     \
+    /* texts: principal, path; values: id */                                                       \
+    X(RETAIN_FAILED, warn, "retain-failed", "principal path session",                              \
+      "A retained message was delivered but not stored, so the path keeps its previous value. At " \
+      "most once per minute for each tenant.",                                                     \
+      "the topic store is full; remove topics, or raise memory.topics or topics.quotas")           \
+    /* texts: prefix; values: bytes, bytes_max */                                                  \
+    X(PREFIX_FULL, warn, "prefix-full", "prefix bytes bytes_max",                                  \
+      "A value was refused at the quota of a path prefix. At most once per minute and prefix.",    \
+      "the prefix has used up its quota; remove topics below it, or raise topics.quotas")          \
+    /* texts: principal, limit; values: id, messages */                                            \
+    X(INBOX_FULL, warn, "inbox-full", "principal limit messages session",                          \
       "An emitted message was dropped because a session's inbox was full. At most once per "       \
-      "minute.",                                                                                   \
+      "minute for each tenant and limit.",                                                         \
       "the subscriber is slow or offline; speed it up, or raise sessions.inbox_messages, "         \
       "sessions.inbox_bytes or memory.inboxes")                                                    \
     /* texts: name; values: dropped; once a minute */                                              \

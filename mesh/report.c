@@ -276,10 +276,15 @@ void report_totals(struct mesh *mesh)
 static void fill_memory_stats(const struct memory *memory, struct mesh_stats *stats)
 {
     static const char *const kinds[] = {
-        [MEMORY_TABLES] = "tables",         [MEMORY_QUEUES] = "queues",
-        [MEMORY_PROPERTIES] = "properties", [MEMORY_DIRECTORY] = "directory",
-        [MEMORY_MEMBERS] = "members",       [MEMORY_TOPICS] = "topics",
-        [MEMORY_REPLICAS] = "copies",       [MEMORY_INBOXES] = "inboxes",
+        [MEMORY_TABLES] = "tables",
+        [MEMORY_QUEUES] = "queues",
+        [MEMORY_PROPERTIES] = "properties",
+        [MEMORY_DIRECTORY] = "directory",
+        [MEMORY_MEMBERS] = "members",
+        [MEMORY_TOPICS] = "topics",
+        [MEMORY_REPLICAS] = "copies",
+        [MEMORY_INBOXES] = "inboxes",
+        [MEMORY_SUBSCRIPTIONS] = "subscriptions",
     };
     _Static_assert(sizeof kinds / sizeof kinds[0] == STATS_MEMORY_KINDS, "all kinds are told");
     for (int kind = 0; kind < MEMORY_KINDS; kind++)

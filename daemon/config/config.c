@@ -171,6 +171,7 @@ void config_defaults(struct config *config)
         .mqtt_aliases_max = 32,
         .mqtt_host = "127.0.0.1",
         .mqtt_payloads = "auto",
+        .inbox_overflow = "drop_newest",
         .log_level = LOGGER_INFO,
         .sessions_per_address = 10000, /* a large office, or a proxy */
         .connects_per_address = 1000,  /* lets all of them return within ten seconds */
@@ -189,7 +190,8 @@ void config_defaults(struct config *config)
     snprintf(config->topics_fsync, sizeof(config->topics_fsync), "interval");
     char errmsg[CONFIG_ERRMSG_BYTES];
     (void)config_permissions_read(&config->permissions, CONFIG_OPEN_PERMISSIONS, errmsg);
-    (void)role_limits_read(&config->limits, "{}", errmsg);
+    (void)role_limits_read(&config->limits, false, "{}", errmsg);
+    (void)role_limits_read(&config->quotas, true, "{}", errmsg);
     config_apply_reloadable(config);
 }
 
@@ -233,6 +235,8 @@ bool config_is_reloadable(enum config_key key)
            key == CONFIG_LIMITS || key == CONFIG_CALLS_PER_S || key == CONFIG_BYTES_PER_S ||
            key == CONFIG_ONLY_COUNTS || key == CONFIG_CURVE_CLUSTER_KEYS || key == CONFIG_EXPECT ||
            key == CONFIG_MIN_MEMBERS || key == CONFIG_RELOAD_INTERVAL ||
+           key == CONFIG_QUOTAS || key == CONFIG_TOPICS_QUOTAS ||
+           key == CONFIG_INBOX_OVERFLOW ||
            (key >= CONFIG_MQTT_WEBSOCKET && key <= CONFIG_MQTT_PAYLOADS) ||
            (key >= CONFIG_REBALANCE_AUTO && key <= CONFIG_REBALANCE_EXCLUDE) ||
            strncmp(rows[key].name, "rooms.", 6) == 0;
@@ -416,7 +420,8 @@ bool config_set(struct config *config, enum config_key key, const char *text,
         char errmsg[CONFIG_ERRMSG_BYTES];
         if (!(row->type == CONFIG_LISTS
                   ? config_permissions_read(&config->permissions, text, errmsg)
-                  : role_limits_read(&config->limits, text, errmsg)))
+                  : role_limits_read(config_member(config, row), key == CONFIG_QUOTAS, text,
+                                     errmsg)))
             return config_fail(error, "%s: %s", row->name, errmsg);
     } else if (row->type == CONFIG_REAL) {
         if (!config_set_real(config, row, text, error))
@@ -472,7 +477,7 @@ void config_get(const struct config *config, enum config_key key, char text[CONF
         snprintf(text, CONFIG_VALUE_BYTES, "%s", config->permissions.text);
         return;
     case CONFIG_RATES:
-        snprintf(text, CONFIG_VALUE_BYTES, "%s", config->limits.text);
+        snprintf(text, CONFIG_VALUE_BYTES, "%s", ((const struct role_limits *)member)->text);
         return;
     }
     if (row->type == CONFIG_DURATION)
@@ -605,6 +610,13 @@ void config_apply_reloadable(struct config *config)
     role_limits_complete(&config->limits, mesh->rate);
     mesh->role_rates = config->limits.rates;
     mesh->role_rates_count = config->limits.count;
+    role_limits_complete(&config->quotas, (struct mesh_rate){0});
+    mesh->quotas = config->quotas.quotas;
+    mesh->quotas_count = config->quotas.count;
+    mesh->prefix_quotas = config->prefix_quotas;
+    (void)role_limits_parse_prefixes(config->topics_quotas, config->prefix_quotas,
+                                     &mesh->prefix_quotas_count);
+    mesh->inbox_drops_oldest = strcmp(config->inbox_overflow, "drop_oldest") == 0;
 }
 
 /* -- printing -- */

@@ -145,6 +145,10 @@ enum config_type {
     X(LIMITS, "limits", RATES, limits, 2, 16383,                                                   \
       "Rate limits for up to 64 roles. They override `sessions.calls_per_second` and "             \
       "`sessions.bytes_per_second`.")                                                              \
+    X(QUOTAS, "quotas", RATES, quotas, 2, 16383,                                                   \
+      "Quotas for up to 64 roles: the `sessions`, `subscriptions`, `inbox_bytes` and "             \
+      "`calls_per_second` that each tenant may use on this node. `per` names the tenant: "         \
+      "`principal`, or a claim such as `claim.team`.")                                             \
     X(SHARED_FILE, "shared.file", PATH, shared_file, 0, 255,                                       \
       "File in which this node stores the shared configuration. If empty, only local files "       \
       "apply. Requires CURVE keys on a non-loopback address.")                                     \
@@ -204,6 +208,9 @@ enum config_type {
       "session, and counted in the publisher's `dropped`.")                                        \
     X(INBOX_BYTES, "sessions.inbox_bytes", SIZE, mesh.inbox_bytes, 2097152, 1073741824,            \
       "Like `sessions.inbox_messages`, in bytes.")                                                 \
+    X(INBOX_OVERFLOW, "sessions.inbox_overflow", TEXT, inbox_overflow, 1, 16,                      \
+      "Which message a full inbox loses: `drop_newest`, or `drop_oldest` for devices that need "   \
+      "the latest data.")                                                                          \
     X(EMIT_WINDOW, "emit.window", NUMBER, mesh.emit_window, 16, 1000000,                           \
       "Maximum emitted messages, of at most 64 MiB together, that await other nodes. Publishers "  \
       "then wait for 5 s and receive `LIMIT_REACHED`. One node may hold up half of it.")           \
@@ -217,14 +224,23 @@ enum config_type {
       "Memory for all queues of the node. At the limit the largest queues are conflated, and "     \
       "then their sessions are closed.")                                                           \
     X(INBOXES, "memory.inboxes", SIZE64, mesh.inbox_memory_max, 1048576, 1099511627776,            \
-      "Memory for all inboxes of the node. At the limit, inboxes of at least average size drop "   \
-      "new messages.")                                                                             \
+      "Memory for all inboxes of the node, including replicas. At the limit, the largest inboxes " \
+      "of the largest tenants count as full. At 125%, they also lose stored messages.")            \
+    X(SUBSCRIPTIONS, "memory.subscriptions", SIZE64, mesh.subscription_memory_max, 1048576,        \
+      1099511627776,                                                                               \
+      "Memory for subscriptions, including what this node stores of those on other nodes. At the " \
+      "limit new ones fail with `LIMIT_REACHED`; small tenants may use a quarter more. Set it "    \
+      "equally on all nodes.")                                                                     \
     X(PROPERTIES, "memory.properties", SIZE64, mesh.property_memory_max, 1048576, 1099511627776,   \
       "Memory for all session properties of the node. Exceeding it yields `LIMIT_REACHED`.")       \
     X(TOPICS, "memory.topics", SIZE64, mesh.topic_memory_max, 1048576, 1099511627776,              \
       "Memory for all topics, each counted as path, value and 142 bytes. At the limit new "        \
       "topics and larger values fail with `LIMIT_REACHED`. Set it equally on all nodes, "          \
       "because the smallest value applies.")                                                       \
+    X(TOPICS_QUOTAS, "topics.quotas", LIST_OF, topics_quotas, 0, 4095,                             \
+      "Up to 64 limits on the bytes stored at and below a path, such as `teams/+=64MiB`, where "   \
+      "each team has its own. Of several for one prefix, that with the fewest `+` applies; 0 is "  \
+      "unlimited. Set it equally on all nodes.")                                                   \
     X(HISTORY, "memory.history", SIZE64, mesh.history_memory_max, 1048576, 1099511627776,          \
       "Memory for history entries, each counted as path, value and 160 bytes. At the limit "       \
       "the largest paths lose their oldest messages. Set it equally on all nodes.")                \
@@ -467,10 +483,12 @@ struct config {
     char auth_chain[CONFIG_LIST_BYTES], anonymous_roles[CONFIG_LIST_BYTES];
     char client_properties[CONFIG_LIST_BYTES];
     struct config_permissions permissions; /* points into itself: do not copy */
-    struct role_limits limits;             /* the same */
+    struct role_limits limits, quotas;     /* the same */
     struct address seed[MESH_SEEDS_MAX];   /* `seeds`, parsed; mesh.seeds of them */
     char users_file[CONFIG_TEXT_BYTES], on_timeout[CONFIG_TEXT_BYTES];
     char on_missing[CONFIG_TEXT_BYTES];
+    char inbox_overflow[CONFIG_TEXT_BYTES], topics_quotas[CONFIG_LIST_BYTES];
+    struct mesh_prefix_quota prefix_quotas[MESH_PREFIX_QUOTAS_MAX]; /* topics_quotas, parsed */
     char shared_file[CONFIG_TEXT_BYTES], topics_file[CONFIG_TEXT_BYTES];
     char topics_fsync[CONFIG_TEXT_BYTES];
     uint32_t topics_purge_ms;

@@ -230,6 +230,18 @@ static bool check_access(const struct config *config, struct config_error *error
         return config_fail_key(config, CONFIG_ON_MISSING, error,
                                "auth.on_missing is '%.16s'; it must be deny or abstain",
                                config->on_missing);
+    if (!config->mesh.inbox_drops_oldest && strcmp(config->inbox_overflow, "drop_newest") != 0)
+        return config_fail_key(
+            config, CONFIG_INBOX_OVERFLOW, error,
+            "sessions.inbox_overflow is '%.16s'; it must be drop_newest or drop_oldest",
+            config->inbox_overflow);
+    struct mesh_prefix_quota prefixes[MESH_PREFIX_QUOTAS_MAX];
+    uint32_t valid;
+    if (!role_limits_parse_prefixes(config->topics_quotas, prefixes, &valid))
+        return config_fail_key(config, CONFIG_TOPICS_QUOTAS, error,
+                               "topics.quotas: entry %u is invalid; expected at most 64 of the "
+                               "form PREFIX=SIZE, such as teams/+=64MiB, without ** or #",
+                               valid + 1);
     if (mesh_config_has_step(&config->mesh, "users") && config->users_file[0] == '\0' &&
         config->shared_file[0] == '\0')
         return config_fail_key(config, CONFIG_AUTH_CHAIN, error,

@@ -163,16 +163,17 @@ static bool set_member(struct config_walk *walk, const char *section, const cJSO
 }
 
 /* Checks the text of one role alone. */
-static bool validate_by_role_text(enum config_type type, const char *text,
+static bool validate_by_role_text(enum config_key key, const char *text,
                                   char errmsg[CONFIG_ERRMSG_BYTES])
 {
     size_t bytes = sizeof(struct config_permissions) > sizeof(struct role_limits)
                        ? sizeof(struct config_permissions)
                        : sizeof(struct role_limits);
     void *alone = calloc(1, bytes);
-    bool is_valid = alone != NULL && text != NULL &&
-                    (type == CONFIG_LISTS ? config_permissions_read(alone, text, errmsg)
-                                          : role_limits_read(alone, text, errmsg));
+    bool is_valid =
+        alone != NULL && text != NULL &&
+        (key == CONFIG_PERMISSIONS ? config_permissions_read(alone, text, errmsg)
+                                   : role_limits_read(alone, key == CONFIG_QUOTAS, text, errmsg));
     free(alone);
     return is_valid;
 }
@@ -185,7 +186,7 @@ static bool validate_role(const struct config_walk *walk, enum config_key key, c
     cJSON_AddItemReferenceToObject(object, role->string, (cJSON *)(uintptr_t)role);
     char *text = cJSON_PrintUnformatted(object);
     char errmsg[CONFIG_ERRMSG_BYTES] = "no memory";
-    bool is_valid = validate_by_role_text(config_key_type(key), text, errmsg);
+    bool is_valid = validate_by_role_text(key, text, errmsg);
     cJSON_free(text);
     cJSON_Delete(object);
     struct config_error inner = {.text = ""};

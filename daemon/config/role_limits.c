@@ -15,17 +15,62 @@ static bool role_limits_fail(char errmsg[MESH_CONFIG_ERRMSG_BYTES], const char *
 }
 
 /* Reads a number, or a size as text. */
+static bool parse_wide(const cJSON *value, uint64_t most, bool is_size, uint64_t *number)
+{
+    *number = UINT64_MAX;
+    if (cJSON_IsNumber(value) && value->valuedouble >= 0 && value->valuedouble <= (double)most)
+        *number = (uint64_t)value->valuedouble;
+    if (cJSON_IsString(value) && is_size)
+        (void)units_parse_size(value->valuestring, number);
+    return *number <= most && (!cJSON_IsNumber(value) || (double)*number == value->valuedouble);
+}
+
 static bool parse_number(const cJSON *value, uint32_t most, bool is_size, uint32_t *number)
 {
-    uint64_t read = UINT64_MAX;
-    if (cJSON_IsNumber(value) && value->valuedouble >= 0 && value->valuedouble <= most)
-        read = (uint64_t)value->valuedouble;
-    if (cJSON_IsString(value) && is_size)
-        (void)units_parse_size(value->valuestring, &read);
-    if (read > most || (cJSON_IsNumber(value) && (double)read != value->valuedouble))
+    uint64_t wide;
+    if (!parse_wide(value, most, is_size, &wide))
         return false;
-    *number = (uint32_t)read;
+    *number = (uint32_t)wide;
     return true;
+}
+
+static bool parse_tenant(struct role_limit *limit, const char *per)
+{
+    static const char lead[] = "claim.";
+    if (per == NULL || strncmp(per, lead, sizeof lead - 1) != 0)
+        return per != NULL && strcmp(per, "principal") == 0;
+    const char *name = per + sizeof lead - 1;
+    if (!selector_is_variable_name(span_text(name)))
+        return false;
+    memcpy(limit->claim, name, strlen(name) + 1);
+    return true;
+}
+
+static bool parse_quota(struct role_limit *limit, const cJSON *entry,
+                        char errmsg[MESH_CONFIG_ERRMSG_BYTES])
+{
+    struct mesh_quota_limits *quota = &limit->quota;
+    const char *name = entry->string, *problem = "must be a number from 0 (no limit) to 10000000";
+    bool is_valid = false;
+    if (strcmp(name, "sessions") == 0) {
+        is_valid = parse_number(entry, ROLE_LIMITS_CALLS_MAX, false, &quota->sessions);
+    } else if (strcmp(name, "subscriptions") == 0) {
+        is_valid = parse_number(entry, ROLE_LIMITS_CALLS_MAX, false, &quota->subscriptions);
+    } else if (strcmp(name, "calls_per_second") == 0) {
+        is_valid = parse_number(entry, ROLE_LIMITS_CALLS_MAX, false, &quota->calls);
+    } else if (strcmp(name, "inbox_bytes") == 0) {
+        is_valid = parse_wide(entry, UINT64_C(1) << 40, true, &quota->inbox_bytes);
+        problem = "must be 0 (no limit) to 1024GiB, such as \"64MiB\"";
+    } else if (strcmp(name, "per") == 0) {
+        is_valid = parse_tenant(limit, cJSON_GetStringValue(entry));
+        problem = "must be \"principal\", or a claim such as \"claim.team\"";
+    } else {
+        problem = "is unknown; valid names are per, sessions, subscriptions, inbox_bytes and "
+                  "calls_per_second";
+    }
+    if (!is_valid)
+        snprintf(errmsg, MESH_CONFIG_ERRMSG_BYTES, "role %s: %.80s %s", limit->role, name, problem);
+    return is_valid;
 }
 
 static bool parse_limit(struct role_limit *limit, const cJSON *entry,
@@ -59,10 +104,11 @@ static bool parse_role(struct role_limits *limits, const cJSON *role,
                        char errmsg[MESH_CONFIG_ERRMSG_BYTES])
 {
     const cJSON *entry = NULL;
-    if (strcmp(role->string, "*") == 0)
+    bool is_of_all = strcmp(role->string, "*") == 0;
+    if (is_of_all && !limits->are_quotas)
         return role_limits_fail(errmsg, "role *: use sessions.calls_per_second and "
                                         "sessions.bytes_per_second to limit all sessions");
-    if (!client_role_is_valid(span_text(role->string)))
+    if (!is_of_all && !client_role_is_valid(span_text(role->string)))
         return role_limits_fail(
             errmsg,
             "a role is 1 to 64 bytes without spaces, quotes, backslashes, brackets and commas");
@@ -77,7 +123,7 @@ static bool parse_role(struct role_limits *limits, const cJSON *role,
     }
     cJSON_ArrayForEach(entry, role)
     {
-        if (!parse_limit(limit, entry, errmsg))
+        if (!(limits->are_quotas ? parse_quota : parse_limit)(limit, entry, errmsg))
             return false;
     }
     return true;
@@ -102,13 +148,15 @@ static bool parse_roles(struct role_limits *limits, const cJSON *root,
 }
 
 /* Parses into a new struct first, so that an invalid text leaves the current limits intact. */
-bool role_limits_read(struct role_limits *limits, const char *text,
+bool role_limits_read(struct role_limits *limits, bool are_quotas, const char *text,
                       char errmsg[MESH_CONFIG_ERRMSG_BYTES])
 {
     cJSON *root = json_scan_parse(text, errmsg, MESH_CONFIG_ERRMSG_BYTES);
     if (root == NULL)
         return false;
     struct role_limits *fresh = calloc(1, sizeof(*fresh));
+    if (fresh != NULL)
+        fresh->are_quotas = are_quotas;
     bool is_valid =
         fresh == NULL ? role_limits_fail(errmsg, "no memory") : parse_roles(fresh, root, errmsg);
     if (is_valid)
@@ -118,10 +166,41 @@ bool role_limits_read(struct role_limits *limits, const char *text,
     return is_valid;
 }
 
+static bool parse_prefix(struct span entry, struct mesh_prefix_quota *rule)
+{
+    char size[32] = "";
+    size_t at = entry.bytes; /* the last `=` separates, because a path may contain one */
+    while (at > 0 && entry.data[at - 1] != '=')
+        at--;
+    if (at < 2 || entry.bytes - at >= sizeof size)
+        return false;
+    memcpy(size, entry.data + at, entry.bytes - at);
+    if (!units_parse_size(size, &rule->bytes) ||
+        selector_parse(span_of(entry.data, at - 1), &rule->prefix) != ERROR_OK)
+        return false;
+    uint8_t last = rule->prefix.data[rule->prefix.bytes - 1];
+    return last != '*' && last != '#';
+}
+
+bool role_limits_parse_prefixes(const char *text,
+                                struct mesh_prefix_quota rules[MESH_PREFIX_QUOTAS_MAX],
+                                uint32_t *count)
+{
+    struct span rest = span_text(text);
+    for (*count = 0; rest.bytes > 0; ++*count) {
+        if (*count == MESH_PREFIX_QUOTAS_MAX ||
+            !parse_prefix(span_split(&rest, ','), &rules[*count]))
+            return false;
+    }
+    return true;
+}
+
 void role_limits_complete(struct role_limits *limits, struct mesh_rate defaults)
 {
     for (uint32_t i = 0; i < limits->count; i++) {
         const struct role_limit *given = &limits->given[i];
+        limits->quotas[i] =
+            (struct mesh_quota){.role = given->role, .claim = given->claim, .limits = given->quota};
         limits->rates[i] = (struct mesh_role_rate){
             .role = given->role,
             .rate = {.calls = given->has_calls ? given->rate.calls : defaults.calls,

@@ -1,6 +1,8 @@
-/* role_limits.h - parses the setting `limits`: rate limits by role.
+/* role_limits.h - parses the settings `limits`, `quotas` and `topics.quotas`:
  *
  *     {"partner": {"calls_per_second": 1000, "bytes_per_second": "4MiB"}}
+ *     {"member": {"per": "claim.team", "sessions": 100, "inbox_bytes": "64MiB"}}
+ *     teams/+=64MiB,logs=1GiB
  *
  * Memory: a struct of fixed size. The core's list points into it, so it must not be copied. */
 #ifndef WEFT_DAEMON_CONFIG_ROLE_LIMITS_H
@@ -10,6 +12,7 @@
 
 #include "mesh/mesh_config.h"
 #include "proto/client.h"
+#include "proto/selector.h"
 
 enum {
     ROLE_LIMITS_MAX = 64, /* roles; as many as permissions may name */
@@ -20,21 +23,31 @@ enum {
 
 struct role_limits {
     char text[ROLE_LIMITS_BYTES]; /* JSON without blanks, to print and to compare */
+    bool are_quotas;
     uint32_t count;
     struct role_limit {
         char role[ROLE_BYTES_MAX + 1];
         bool has_calls, has_bytes; /* an unset limit takes the default */
         struct mesh_rate rate;
+        char claim[SELECTOR_VARIABLE_NAME_BYTES_MAX + 1];
+        struct mesh_quota_limits quota;
     } given[ROLE_LIMITS_MAX];
+    struct mesh_quota quotas[ROLE_LIMITS_MAX];    /* for the core */
     struct mesh_role_rate rates[ROLE_LIMITS_MAX]; /* for the core */
 };
 
 /* Parses the text. On an error, returns false and changes nothing. `errmsg` then names the role,
  * but not the key. */
-bool role_limits_read(struct role_limits *limits, const char *text,
+bool role_limits_read(struct role_limits *limits, bool are_quotas, const char *text,
                       char errmsg[MESH_CONFIG_ERRMSG_BYTES]);
 
-/* Fills in `rates`, using the defaults for unset limits. */
+/* Parses `topics.quotas`; the rules point into the text. *count is the number of valid entries,
+ * after which an invalid one follows if it returns false. */
+bool role_limits_parse_prefixes(const char *text,
+                                struct mesh_prefix_quota rules[MESH_PREFIX_QUOTAS_MAX],
+                                uint32_t *count);
+
+/* Fills in `quotas` and `rates`, using the defaults for unset limits. */
 void role_limits_complete(struct role_limits *limits, struct mesh_rate defaults);
 
 #endif

@@ -9,6 +9,9 @@
 void mqtt_inbound_on_publish(struct mqtt_session *session, const struct mqtt_packet *packet);
 void mqtt_inbound_on_pubrel(struct mqtt_session *session, struct mqtt_ack ack);
 
+/* Notes what the acknowledgment reports of an EMITTED. Call it before mqtt_inbound_on_answer. */
+void mqtt_inbound_on_result(struct mqtt_session *session, uint64_t serial, struct span fields);
+
 /* Handles the answer to a MQTT_CALL_REPLY. */
 void mqtt_inbound_on_answer(struct mqtt_session *session, uint64_t serial, enum error code,
                             struct span text);

@@ -85,6 +85,7 @@ static void apply_options(struct mqtt_session *session, const struct mqtt_connec
         session->has_capped_keepalive ? settings->keepalive_max_s : connect->keepalive_s;
     session->expiry_s = mqtt_packet_number(properties, MQTT_SESSION_EXPIRY,
                                            is_v5 || connect->is_clean ? 0 : UINT32_MAX);
+    session->wants_reasons = mqtt_packet_number(properties, MQTT_REQUEST_PROBLEM_INFO, 1) != 0;
     session->packet_bytes_max = mqtt_packet_number(properties, MQTT_PACKET_SIZE_MAX, UINT32_MAX);
     session->aliases_in.max = settings->aliases_max;
     session->aliases_out.max =

@@ -95,7 +95,8 @@ struct mqtt_session {
     struct mqtt_context *context;
     uint8_t state, version; /* enum mqtt_state, enum mqtt_version */
     bool is_bridge, is_resumed, has_assigned_id;
-    bool has_stats; /* it has subscribed to $SYS */
+    bool wants_reasons; /* Request Problem Information */
+    bool has_stats;     /* it has subscribed to $SYS */
     uint16_t keepalive_s;
     uint32_t packet_bytes_max; /* that the client accepts */
     uint32_t pending_filters;  /* of `requests` */

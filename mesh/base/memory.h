@@ -17,9 +17,10 @@ enum memory_kind {
     MEMORY_PROPERTIES, /* of sessions on this node */
     MEMORY_DIRECTORY,  /* replicas of the directory */
     MEMORY_MEMBERS,
-    MEMORY_TOPICS,   /* paths, values */
-    MEMORY_REPLICAS, /* replicas of other nodes' sessions */
-    MEMORY_INBOXES,  /* emitted messages that await acknowledgement */
+    MEMORY_TOPICS,        /* paths, values */
+    MEMORY_REPLICAS,      /* replicas of other nodes' sessions */
+    MEMORY_INBOXES,       /* emitted messages that await acknowledgement */
+    MEMORY_SUBSCRIPTIONS, /* of local sessions, and what the directory has of other nodes' */
     MEMORY_KINDS
 };
 

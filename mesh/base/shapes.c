@@ -20,13 +20,12 @@ static bool parse_wildcards(struct span selector, uint64_t *wildcards)
     return is_valid;
 }
 
-/* Returns whether there is at most one `+`. Such shapes are not counted. */
-static bool has_no_shape(uint64_t wildcards)
+static bool is_common(uint64_t wildcards)
 {
-    return (wildcards & (wildcards - 1)) == 0;
+    return (wildcards & (wildcards - 1)) == 0 || wildcards >> SHAPES_COMMON_SEGMENTS == 0;
 }
 
-static struct shape *find_shape(struct shapes *shapes, uint64_t wildcards)
+static struct shape *find_shape(const struct shapes *shapes, uint64_t wildcards)
 {
     for (uint32_t i = 0; i < shapes->count; i++) {
         if (shapes->list[i].wildcards == wildcards)
@@ -35,49 +34,64 @@ static struct shape *find_shape(struct shapes *shapes, uint64_t wildcards)
     return NULL;
 }
 
-static uint32_t count_session_shapes(const struct shapes *shapes, uint32_t session)
-{
-    uint32_t share = 0;
-    for (uint32_t i = 0; i < shapes->count; i++)
-        share += shapes->list[i].session == session;
-    return share;
-}
-
-bool shapes_add(struct shapes *shapes, uint32_t session, struct span selector)
+bool shapes_admit(const struct shapes *shapes, struct shape_owner owner, struct span selector)
 {
     uint64_t wildcards;
+    uint32_t of_session = 0, of_tenant = 0;
     if (!parse_wildcards(selector, &wildcards))
         return false;
-    if (has_no_shape(wildcards))
+    if (is_common(wildcards) || find_shape(shapes, wildcards) != NULL)
+        return true;
+    for (uint32_t i = 0; i < shapes->count; i++) {
+        of_session += shapes->list[i].owner.session == owner.session;
+        of_tenant += shapes->list[i].owner.tenant == owner.tenant;
+    }
+    return of_session < SHAPES_OF_SESSION_MAX &&
+           shapes->count < (of_tenant < SHAPES_OF_TENANT ? SHAPES_MAX : SHAPES_SHARED);
+}
+
+static bool grow_list(struct shapes *shapes, struct memory *memory)
+{
+    uint32_t capacity = shapes->capacity + SHAPES_SHARED;
+    struct shape *list = memory_resize(memory, MEMORY_SUBSCRIPTIONS, shapes->list,
+                                       shapes->capacity * sizeof *list, capacity * sizeof *list);
+    if (list == NULL)
+        return false;
+    shapes->list = list;
+    shapes->capacity = capacity;
+    return true;
+}
+
+bool shapes_add(struct shapes *shapes, struct memory *memory, struct shape_owner owner,
+                struct span selector)
+{
+    uint64_t wildcards;
+    (void)parse_wildcards(selector, &wildcards);
+    if (is_common(wildcards))
         return true;
     struct shape *shape = find_shape(shapes, wildcards);
     if (shape == NULL) {
-        if (shapes->count == SHAPES_MAX ||
-            count_session_shapes(shapes, session) == SHAPES_OF_SESSION_MAX)
+        if (shapes->count == shapes->capacity && !grow_list(shapes, memory))
             return false;
         shape = &shapes->list[shapes->count++];
-        *shape = (struct shape){.wildcards = wildcards, .session = session};
+        *shape = (struct shape){.wildcards = wildcards, .owner = owner};
     }
     shape->users++;
     return true;
 }
 
-void shapes_remove(struct shapes *shapes, struct span selector)
+void shapes_remove(struct shapes *shapes, struct memory *memory, struct span selector)
 {
     uint64_t wildcards;
-    require(parse_wildcards(selector, &wildcards));
-    if (has_no_shape(wildcards))
+    (void)parse_wildcards(selector, &wildcards);
+    if (is_common(wildcards))
         return;
     struct shape *shape = find_shape(shapes, wildcards);
     require(shape != NULL);
     if (--shape->users == 0)
         *shape = shapes->list[--shapes->count];
-}
-
-void shapes_session_left(struct shapes *shapes, uint32_t session)
-{
-    for (uint32_t i = 0; i < shapes->count; i++) {
-        if (shapes->list[i].session == session)
-            shapes->list[i].session = SHAPES_NO_SESSION;
-    }
+    if (shapes->count > 0)
+        return;
+    memory_free(memory, MEMORY_SUBSCRIPTIONS, shapes->list, shapes->capacity * sizeof *shape);
+    *shapes = (struct shapes){0};
 }

@@ -1,35 +1,44 @@
-/* shapes.h - limits the wildcard patterns in a selector trie, which bounds the cost of a match. */
+/* shapes.h - limits the wildcard patterns in a selector trie, which bounds the cost of a match.
+ *
+ * A shape is the set of segment positions at which a selector has a `+`. A lookup follows one
+ * branch per shape, and twenty positions allow a million shapes. The common ones are few, so they
+ * are always allowed: those with a single `+`, and those within the first eight segments. Any other
+ * shape is charged to the session and the tenant that introduced it.
+ * Memory: an array in MEMORY_SUBSCRIPTIONS while there are such shapes. Zeroed, there are none. */
 #ifndef WEFT_MESH_BASE_SHAPES_H
 #define WEFT_MESH_BASE_SHAPES_H
 
-#include "proto/span.h"
+#include "mesh/base/memory.h"
 
-/* A shape is the set of segment positions at which a selector has a `+`. A lookup follows one
- * branch per shape, and ten positions allow a thousand shapes, so their number is limited
- * (LIMIT_REACHED). Shapes with a single `+` are few and always allowed. */
 enum {
-    SHAPES_MAX = 128,           /* for all sessions of a node */
-    SHAPES_OF_SESSION_MAX = 32, /* introduced by one session */
+    SHAPES_COMMON_SEGMENTS = 8,
     SHAPES_SEGMENTS_MAX = 64,   /* a `+` must be among this many leading segments */
+    SHAPES_OF_SESSION_MAX = 32, /* introduced by one session */
+    SHAPES_SHARED = 128,        /* up to here, anybody may introduce one */
+    SHAPES_OF_TENANT = 4,       /* beyond that, only a tenant that has introduced fewer .. */
+    SHAPES_MAX = 1024,          /* .. up to here */
+};
+
+struct shape_owner {
+    uint64_t session, tenant;
 };
 
 struct shapes {
-    uint32_t count;
+    uint32_t count, capacity;
     struct shape {
         uint64_t wildcards; /* bits: the segments that are a `+` */
-        uint32_t users;     /* subscriptions */
-        uint32_t session;   /* slot that it is charged to; SHAPES_NO_SESSION once that has left */
-    } list[SHAPES_MAX];
+        struct shape_owner owner;
+        uint32_t users; /* subscriptions */
+    } *list;
 };
 
-#define SHAPES_NO_SESSION UINT32_MAX
+/* Returns whether the limits allow the owner a subscription with that selector. */
+bool shapes_admit(const struct shapes *shapes, struct shape_owner owner, struct span selector);
 
-/* Counts a subscription's shape. Returns false and changes nothing at a limit. */
-bool shapes_add(struct shapes *shapes, uint32_t session, struct span selector);
+/* Counts a subscription's shape, regardless of the limits. Returns false without memory. */
+bool shapes_add(struct shapes *shapes, struct memory *memory, struct shape_owner owner,
+                struct span selector);
 
-void shapes_remove(struct shapes *shapes, struct span selector);
-
-/* Stops charging shapes to a session that has no subscriptions left; its slot may be reused. */
-void shapes_session_left(struct shapes *shapes, uint32_t session);
+void shapes_remove(struct shapes *shapes, struct memory *memory, struct span selector);
 
 #endif

@@ -253,6 +253,24 @@ const struct handler *directory_first_name(const struct directory *directory, st
     return handler_index_first_name(&directory->index.handlers, path);
 }
 
+bool directory_is_incomplete(struct directory *directory)
+{
+    const struct replica *replica;
+    bool is_any_behind = false;
+    if (!directory->index.may_be_incomplete)
+        return false;
+    for (uint32_t at = 0; (replica = replica_set_next(&directory->replicas, &at)) != NULL;) {
+        const struct host *host = directory_host_of(replica);
+        if (replica->have >= host->unstored_version)
+            continue;
+        if (host->shard->visibility == SHARD_LIVE)
+            return true;
+        is_any_behind = true;
+    }
+    directory->index.may_be_incomplete = is_any_behind;
+    return false;
+}
+
 uint32_t directory_registrations(const struct directory *directory)
 {
     return directory->own->registrations;

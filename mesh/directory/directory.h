@@ -73,6 +73,10 @@ const struct handler *directory_first_name(const struct directory *directory, st
 uint32_t directory_registrations(const struct directory *directory); /* of this node, of any kind */
 void directory_set_observer(struct directory *directory, struct registration_observer observer);
 
+/* Returns whether this node had no memory for a member's entry, and has not caught up since. It may
+ * then lack subscriptions, so it must not acknowledge messages. O(1) unless that has happened. */
+bool directory_is_incomplete(struct directory *directory);
+
 /* Returns whether a member had been lost before it joined again, and has registrations under
  * pseudo-sessions. */
 bool directory_has_lost_interest(const struct directory *directory, uint64_t instance);

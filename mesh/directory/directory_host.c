@@ -182,6 +182,13 @@ static uint64_t apply_new(struct host *host, struct span body, uint64_t skip)
     return applied;
 }
 
+static void note_unstored(struct host *host)
+{
+    const struct replica *replica = &host->replica;
+    host->unstored_version = replica->known_head + (replica->known_head == replica->have);
+    host->shard->directory->may_be_incomplete = true;
+}
+
 /* Applies well-formed entries that follow those that are here. */
 static void entries_apply(struct host *host, struct log *log, const struct message *message,
                           const struct log_entries *entries, uint64_t skip)
@@ -193,6 +200,7 @@ static void entries_apply(struct host *host, struct log *log, const struct messa
     if (applied > 0)
         replica_applied(&host->replica, log, &done);
     if (done.last < entries->last) {
+        note_unstored(host);
         replica_not_applied(&host->replica, log); /* out of memory: pulled again */
         count(log->context, COUNTER_log_rejected);
     }
@@ -283,6 +291,8 @@ enum error directory_host_chunk_received(struct host *host, struct log *log, uin
         outbox_charge(log->context->outbox, (uint32_t)(message->body.bytes / BYTES_PER_WORK));
         if (error == ERROR_OK && snapshot->is_last && !directory_shard_settle(host->staged))
             error = ERROR_LIMIT_REACHED;
+        if (error == ERROR_LIMIT_REACHED)
+            note_unstored(host);
         if (error != ERROR_OK) {
             replica_not_applied(&host->replica, log);
             count(log->context, COUNTER_log_rejected);

@@ -17,6 +17,7 @@ struct host {
     struct directory_shard *shard;
     struct directory_shard *staged; /* only while replica.in_snapshot */
     struct ring ring;               /* the newest entries, for peers that can't reach the writer */
+    uint64_t unstored_version;      /* of its log: there was no memory to get this far */
     struct deadline drop;
     /* When a lost host's sessions leave their rooms. If it returns after that, when they are
      * present again, unless its log has caught up earlier. */

@@ -44,6 +44,7 @@ struct directory_index {
     struct directory_scan scan;
     struct session_id named[DIRECTORY_NAMED_MAX]; /* own sessions that others may have won */
     uint32_t named_count;
+    bool may_be_incomplete; /* see directory_is_incomplete */
 };
 
 void directory_shard_index_init(struct directory_index *directory, struct context *context,

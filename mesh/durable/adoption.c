@@ -13,6 +13,7 @@
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
 #include "mesh/sessions/session_capacity.h"
@@ -276,9 +277,7 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
         if (!marks_lack(&recipient->inbox.marks, message->origin, message->seq) &&
             (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE))
             continue;
-        if (!recipient_has_space(emitter, recipient, message->bytes))
-            recipient_note_full(emitter, recipient);
-        else
+        if (inbox_limits_admit(emitter, recipient, message->bytes))
             recipient_append(emitter, recipient,
                              &(struct inbox_entry){.message = entry->message,
                                                    .tag = entry->tag,

@@ -3,6 +3,7 @@
 #include "mesh/durable/named.h"
 
 #include "mesh/durable/name_index.h"
+#include "mesh/emit/recipient.h"
 
 enum { LAZY_MS = 50 }; /* after a crash, deliveries acknowledged within this time are repeated */
 
@@ -119,6 +120,7 @@ bool named_promote(struct durable *durable, struct named *named, struct session 
     struct inbox *inbox = &durable->emitter->recipients[session->slot]->inbox;
     inbox_clear(&durable->emitter->store, inbox);
     *inbox = named->replica.inbox;
+    recipient_charge(durable->emitter, recipient_find(durable->emitter, session));
     clear_replica(durable, named);
     index_hosted(durable, named, session);
     return true;

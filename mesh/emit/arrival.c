@@ -7,6 +7,7 @@
 #include "mesh/emit/arrival.h"
 
 #include "mesh/emit/downgrades.h"
+#include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
 #include "mesh/queue/outbox.h"
@@ -145,11 +146,10 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
                                       .tag = member == NULL ? 0 : member->tag,
                                       .group = member == NULL ? 0 : member->id,
                                       .level = level};
-    if (!recipient_has_space(emitter, recipient, entry.message->bytes)) {
-        if (member == NULL) /* another member may take it */
-            recipient_note_full(emitter, recipient);
+    /* Another member of the group may take it. */
+    if (member != NULL ? !inbox_limits_has_space(emitter, recipient, entry.message->bytes)
+                       : !inbox_limits_admit(emitter, recipient, entry.message->bytes))
         return ERROR_LIMIT_REACHED;
-    }
     if (member == NULL && arrival->fields->is_retained && recipient->replay != NULL)
         replay_supersede(emitter, recipient, arrival->fields->path, false);
     recipient_append(emitter, recipient, &entry);

@@ -19,22 +19,23 @@
 enum {
     LINGER_MS = 5000,        /* a page reload then changes nothing in the directory */
     WITHDRAWN_AT_ONCE = 512, /* per millisecond */
-    INTERESTS_MAX = 2000000,
+    OF_NODE_MAX = 2000000,
     /* Earlier releases stop replicating a node that has more than 262,144 registrations. */
     REGISTRATIONS_OF_OLDER_MAX = 200000,
     VALUE_BYTES_MAX = 48,
 };
 
-static const char *const too_many =
-    "too many subscriptions: the limits are 10,000 and 1 MiB of selectors per session, and "
-    "2,000,000 per node, or 200,000 while a member is older than 0.4.0; selectors with two or more "
-    "`+` may use 32 distinct sets of positions per session, 128 per node";
+static const char *const cannot_register =
+    "this node has no memory for the subscription, or it has 200,000 of them while a member is "
+    "older than 0.4.0; try another node";
 
 void emit_subscriptions_init(struct emitter *emitter)
 {
     struct context *context = emitter->env.context;
+    emitter->subscriptions.limits =
+        (struct subscription_limits){.sessions = emitter->env.sessions, .count_max = OF_NODE_MAX};
     slots_init(&emitter->subscriptions.slots, &context->memory);
-    hashmap_init(&emitter->subscriptions.by_id, &context->memory, MEMORY_TABLES,
+    hashmap_init(&emitter->subscriptions.by_id, &context->memory, MEMORY_SUBSCRIPTIONS,
                  random_u64(&context->random));
 }
 
@@ -42,10 +43,8 @@ void emit_subscriptions_init(struct emitter *emitter)
 
 static bool may_register(const struct emitter *emitter)
 {
-    uint32_t count = directory_registrations(emitter->env.directory);
-    return count < (features_of_all(&emitter->env.context->features, FEATURE_EMIT)
-                        ? INTERESTS_MAX
-                        : REGISTRATIONS_OF_OLDER_MAX);
+    return features_of_all(&emitter->env.context->features, FEATURE_EMIT) ||
+           directory_registrations(emitter->env.directory) < REGISTRATIONS_OF_OLDER_MAX;
 }
 
 static struct directory_entry node_entry_of(const struct emitter *emitter,
@@ -128,7 +127,7 @@ static struct local_selector *get_selector(struct emitter *emitter, struct span 
     if (node == NULL || node->local != NULL)
         return node == NULL ? NULL : node->local;
     struct local_selector *selector =
-        memory_new(&emitter->env.context->memory, MEMORY_TABLES, sizeof *selector + text.bytes);
+        memory_new(&emitter->env.context->memory, MEMORY_SUBSCRIPTIONS, sizeof *selector + text.bytes);
     if (selector == NULL) {
         selector_trie_prune(&emitter->index.trie, node);
         return NULL;
@@ -146,7 +145,7 @@ static void free_if_unused(struct emitter *emitter, struct local_selector *selec
         return;
     selector->node->local = NULL;
     selector_trie_prune(&emitter->index.trie, selector->node);
-    memory_free(&emitter->env.context->memory, MEMORY_TABLES, selector,
+    memory_free(&emitter->env.context->memory, MEMORY_SUBSCRIPTIONS, selector,
                 sizeof *selector + selector->bytes);
 }
 
@@ -199,7 +198,6 @@ static void free_subscription(struct emitter *emitter, struct emit_subscription 
 {
     struct recipient *recipient = subscription->recipient;
     struct local_selector *selector = subscription->selector;
-    struct shapes *shapes = &emitter->subscriptions.shapes;
     replay_cancel(emitter, subscription);
     emit_note_subscription(subscription);
     list_remove(&selector->listed, &subscription->of_selector);
@@ -207,42 +205,34 @@ static void free_subscription(struct emitter *emitter, struct emit_subscription 
     recipient->subscriptions_bytes -= (uint32_t)selector->bytes + subscription->group_bytes;
     hashmap_remove(&emitter->subscriptions.by_id, emit_key_of(recipient, subscription->id));
     slots_remove(&emitter->subscriptions.slots, subscription->number);
-    shapes_remove(shapes, emit_selector_text(selector));
-    if (recipient->subscriptions.count == 0)
-        shapes_session_left(shapes, recipient->session->slot);
-    memory_free(&emitter->env.context->memory, MEMORY_TABLES, subscription,
+    subscription_limits_remove(&emitter->subscriptions.limits, recipient->session,
+                               emit_selector_text(selector));
+    memory_free(&emitter->env.context->memory, MEMORY_SUBSCRIPTIONS, subscription,
                 sizeof *subscription + subscription->group_bytes);
     selector->references--;
     free_if_unused(emitter, selector);
     note_count(emitter, recipient);
 }
 
-static bool has_capacity(struct emitter *emitter, const struct recipient *recipient, size_t bytes)
-{
-    struct hashmap *by_id = &emitter->subscriptions.by_id;
-    return recipient->subscriptions.count < SUBSCRIPTIONS_OF_SESSION_MAX &&
-           recipient->subscriptions_bytes + bytes <= SUBSCRIPTIONS_BYTES_OF_SESSION_MAX &&
-           by_id->count < INTERESTS_MAX && hashmap_reserve(by_id, by_id->count + 1);
-}
-
-/* Makes a subscription without options or a directory entry. Returns NULL at a limit. */
+/* Makes a subscription without options or a directory entry. Returns NULL without memory. */
 static struct emit_subscription *new_subscription(struct emitter *emitter,
                                                   struct recipient *recipient, struct span group,
                                                   struct span text, uint64_t id)
 {
     struct memory *memory = &emitter->env.context->memory;
-    struct shapes *shapes = &emitter->subscriptions.shapes;
+    struct subscription_limits *limits = &emitter->subscriptions.limits;
+    struct hashmap *by_id = &emitter->subscriptions.by_id;
     size_t bytes = sizeof(struct emit_subscription) + group.bytes;
-    if (!has_capacity(emitter, recipient, group.bytes + text.bytes) ||
-        !shapes_add(shapes, recipient->session->slot, text))
+    if (!hashmap_reserve(by_id, by_id->count + 1) ||
+        !subscription_limits_add(limits, recipient->session, text))
         return NULL;
     struct local_selector *selector = get_selector(emitter, text);
     struct emit_subscription *added =
-        selector == NULL ? NULL : memory_new(memory, MEMORY_TABLES, bytes);
+        selector == NULL ? NULL : memory_new(memory, MEMORY_SUBSCRIPTIONS, bytes);
     if (added == NULL || !slots_add(&emitter->subscriptions.slots, added, &added->number)) {
-        memory_free(memory, MEMORY_TABLES, added, bytes);
+        memory_free(memory, MEMORY_SUBSCRIPTIONS, added, bytes);
         free_if_unused(emitter, selector);
-        shapes_remove(shapes, text);
+        subscription_limits_remove(limits, recipient->session, text);
         return NULL;
     }
     require(hashmap_put(&emitter->subscriptions.by_id, emit_key_of(recipient, id), added->number));
@@ -438,6 +428,33 @@ static bool is_permitted(const struct emitter *emitter, const struct session *se
                                           &session->permissions, fields->selector);
 }
 
+/* Returns NULL, or the message for LIMIT_REACHED. Repeating a subscription needs no capacity. */
+static const char *check_limits(struct emitter *emitter, struct session *session,
+                                const struct subscription *fields)
+{
+    const struct recipient *recipient = recipient_get(emitter, session);
+    if (recipient == NULL)
+        return cannot_register;
+    uint64_t id = interest_index_id(fields->group, fields->selector);
+    if (emit_subscription_of(emitter, recipient, id) != NULL)
+        return NULL;
+    return subscription_limits_admit(&emitter->subscriptions.limits, session, fields->selector,
+                                     recipient->subscriptions.count,
+                                     recipient->subscriptions_bytes + fields->group.bytes);
+}
+
+static void subscribe_or_refuse(struct emitter *emitter, struct session *session,
+                                const struct subscription *fields, uint64_t correlation)
+{
+    const struct reply reply = {.correlation = correlation, .wants_end = fields->wants_end};
+    const char *errmsg = check_limits(emitter, session, fields);
+    if (errmsg == NULL && subscribe(emitter, session, fields, reply))
+        return;
+    count(emitter->env.context, COUNTER_emit_subscriptions_refused);
+    sessions_send_error(emitter->env.sessions, session, correlation, ERROR_LIMIT_REACHED,
+                        span_text(errmsg != NULL ? errmsg : cannot_register));
+}
+
 void emit_subscriptions_from_session(struct emitter *emitter, struct session *session,
                                      const struct message *message,
                                      const struct subscription *fields)
@@ -458,12 +475,8 @@ void emit_subscriptions_from_session(struct emitter *emitter, struct session *se
         sessions_format_denied(sessions, session, PERMISSION_READ_TOPIC, parsed.selector, &denied);
         sessions_send_error(sessions, session, correlation, ERROR_ACCESS_DENIED,
                             strbuf_span(&denied));
-    } else if (!subscribe(
-                   emitter, session, &parsed,
-                   (struct reply){.correlation = correlation, .wants_end = parsed.wants_end})) {
-        count(emitter->env.context, COUNTER_emit_subscriptions_refused);
-        sessions_send_error(sessions, session, correlation, ERROR_LIMIT_REACHED,
-                            span_text(too_many));
+    } else {
+        subscribe_or_refuse(emitter, session, &parsed, correlation);
     }
 }
 

@@ -5,7 +5,7 @@
  *     session interest  one per subscription of a durable session or in a group
  *
  * Both are registered under a pseudo-session, so they do not count toward a session's handlers.
- * Memory: MEMORY_TABLES. */
+ * Memory: MEMORY_SUBSCRIPTIONS. */
 #ifndef WEFT_MESH_EMIT_EMIT_SUBSCRIPTIONS_H
 #define WEFT_MESH_EMIT_EMIT_SUBSCRIPTIONS_H
 
@@ -25,7 +25,7 @@ size_t emit_subscriptions_measure(const struct emitter *emitter, const struct se
 void emit_subscriptions_encode(const struct emitter *emitter, const struct session *session,
                                struct writer *writer);
 
-/* Adds one of these to a session, without a reply or a check of permissions. Returns
+/* Adds one of these to a session, without a reply or a check of permissions or limits. Returns
  * ERROR_INVALID_ARGUMENT, ERROR_INVALID_PATH or ERROR_LIMIT_REACHED if nothing has changed. */
 enum error emit_subscriptions_restore(struct emitter *emitter, struct session *session,
                                       const struct subscription *fields);

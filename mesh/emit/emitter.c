@@ -406,6 +406,9 @@ void emitter_report(const struct emitter *emitter)
 {
     uint64_t *counters = emitter->env.context->counters;
     counters[COUNTER_emit_subscriptions] = emitter->subscriptions.slots.count;
+    counters[COUNTER_subscription_bytes] = emitter->env.context->memory.used[MEMORY_SUBSCRIPTIONS];
+    counters[COUNTER_subscription_bytes_max] =
+        emitter->env.context->config->subscription_memory_max;
     counters[COUNTER_emit_interests] = emitter->index.count;
     counters[COUNTER_emit_window_messages] = emitter->window.entries.count;
     counters[COUNTER_inbox_messages] = emitter->store.entries;

@@ -45,10 +45,8 @@ struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, ui
                               const struct inbox_entry *entry)
 {
     require(position >= inbox->next && entry->level > 0 && !entry->is_stub_due);
-    if (inbox->count == 0) {
+    if (inbox->count == 0)
         inbox->first = inbox->cursor = inbox->next = position;
-        store->used++;
-    }
     if (position - inbox->first >= inbox->capacity)
         grow_ring(store->pool.memory, inbox, position - inbox->first + 1);
     struct inbox_entry *stored = &inbox->ring[position & (inbox->capacity - 1)];
@@ -60,7 +58,7 @@ struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, ui
     store->entries++;
     if (entry->message != NULL) {
         inbox->bytes += emit_message_hold(entry->message)->bytes;
-        store->bytes += entry->message->bytes;
+        inbox_note_expiry(inbox, entry->message);
     }
     return stored;
 }
@@ -75,13 +73,12 @@ void inbox_skip_to(struct inbox_store *store, struct inbox *inbox, uint64_t posi
     inbox->next = position;
 }
 
-static void release_message(struct inbox_store *store, struct inbox *inbox,
+void inbox_release_message(struct inbox_store *store, struct inbox *inbox,
                             struct inbox_entry *entry)
 {
     if (entry->message == NULL)
         return;
     inbox->bytes -= entry->message->bytes;
-    store->bytes -= entry->message->bytes;
     emit_message_release(&store->pool, entry->message);
     entry->message = NULL;
     inbox->stubs++;
@@ -91,14 +88,14 @@ void inbox_settle(struct inbox_store *store, struct inbox *inbox, uint64_t posit
 {
     struct inbox_entry *entry = inbox_at(inbox, position);
     require(entry != NULL);
-    release_message(store, inbox, entry);
+    inbox_release_message(store, inbox, entry);
     inbox->stubs--;
     inbox->in_flight -= position < inbox->cursor;
     inbox->replays_waiting -= entry->is_replay && position >= inbox->cursor;
     inbox->stubs_due -= entry->is_stub_due;
     *entry = (struct inbox_entry){0};
     store->entries--;
-    store->used -= --inbox->count == 0;
+    inbox->count--;
 
     while (inbox->first < inbox->next && inbox_at(inbox, inbox->first) == NULL)
         inbox->first++;
@@ -110,7 +107,7 @@ void inbox_make_stub(struct inbox_store *store, struct inbox *inbox, uint64_t po
 {
     struct inbox_entry *entry = inbox_at(inbox, position);
     require(entry != NULL);
-    release_message(store, inbox, entry);
+    inbox_release_message(store, inbox, entry);
     entry->was_sent = true;
     if (position < inbox->cursor && !entry->is_stub_due) {
         entry->is_stub_due = true;

@@ -14,8 +14,7 @@
 /* What all inboxes of a node share. */
 struct inbox_store {
     struct shared_pool pool; /* of messages, and of the records of mesh/emit */
-    uint32_t used;           /* inboxes that are not empty */
-    uint64_t entries, bytes; /* sums over them; a message counts in each inbox that holds it */
+    uint64_t entries;        /* of all inboxes */
 };
 
 struct inbox_entry {
@@ -35,6 +34,8 @@ struct inbox {
     uint32_t capacity;            /* 0 or a power of two */
     uint64_t first, cursor, next; /* positions; the entry at `first` is not settled */
     uint64_t sent;                /* the highest position that the client may have */
+    uint64_t unsent;              /* the entries below it were sent or reassigned */
+    uint64_t expires_ns;          /* no unsent message expires earlier; 0: none expires */
     uint32_t count;               /* entries that are not settled */
     uint32_t in_flight;           /* of these, before the cursor */
     uint32_t stubs;               /* entries without a message */
@@ -43,6 +44,21 @@ struct inbox {
     uint64_t bytes;               /* of the messages */
     struct marks marks;           /* of the messages that were addressed to the session */
 };
+
+enum { INBOX_MESSAGE_COST = 128 }; /* about what an entry and its message need besides `bytes` */
+
+/* Returns the size that is charged to the tenant. A message counts in each inbox that holds it. */
+static inline uint64_t inbox_cost(const struct inbox *inbox)
+{
+    return inbox->bytes + (uint64_t)(inbox->count - inbox->stubs) * INBOX_MESSAGE_COST;
+}
+
+static inline void inbox_note_expiry(struct inbox *inbox, const struct emit_message *message)
+{
+    if (message->expires_ns != 0 &&
+        (inbox->expires_ns == 0 || message->expires_ns < inbox->expires_ns))
+        inbox->expires_ns = message->expires_ns;
+}
 
 /* Prepares an empty inbox whose first entry gets that position, at least 1. */
 void inbox_init(struct inbox *inbox, uint64_t position);
@@ -73,6 +89,10 @@ static inline struct inbox_entry *inbox_at(const struct inbox *inbox, uint64_t p
 /* Remove an existing entry, or reduce it to a stub. */
 void inbox_settle(struct inbox_store *store, struct inbox *inbox, uint64_t position);
 void inbox_make_stub(struct inbox_store *store, struct inbox *inbox, uint64_t position);
+
+/* Reduces an entry that was sent to a stub, which the client gets only on a later connection. */
+void inbox_release_message(struct inbox_store *store, struct inbox *inbox,
+                           struct inbox_entry *entry);
 
 /* Moves the cursor past one position. */
 void inbox_advance(struct inbox *inbox);

@@ -97,6 +97,16 @@ static enum error check_retained(struct emitter *emitter, const struct session *
     return errmsg == NULL ? ERROR_OK : refuse(text, code, errmsg);
 }
 
+/* Refuses a retained message that the topic store has no space for, before anything is delivered. */
+static enum error check_storage(struct emitter *emitter, const struct session *session,
+                                const struct emit *emit, struct span value, struct strbuf *text)
+{
+    if (emit->clears || transport_traits_of(session->transport)->delivers_unstored)
+        return ERROR_OK;
+    const char *errmsg = retained_values_check_space(emitter->env.topics, emit->path, value.bytes);
+    return errmsg == NULL ? ERROR_OK : refuse(text, ERROR_LIMIT_REACHED, errmsg);
+}
+
 /* Validates and authorizes a message, whose path it parses in place. */
 static enum error check_message(struct emitter *emitter, const struct session *session,
                                 struct emit *emit, struct span value, struct strbuf *text)
@@ -120,6 +130,10 @@ static enum error check_capacity(struct emitter *emitter, const struct emit *emi
 {
     enum routing_obstacle obstacle = OBSTACLE_NONE;
     uint64_t instance = 0;
+    if (emit->delivery > 0 && directory_is_incomplete(emitter->env.directory))
+        return refuse(text, ERROR_CLUSTER_ROUTING,
+                      "this node has no memory for the subscriptions of another node; nothing was "
+                      "delivered; try another node");
     if (emit->delivery > 0 && routing_has_obstacles(emitter))
         obstacle = routing_find_obstacle(emitter, interest_index_match(&emitter->index, emit->path),
                                          emit->delivery, &instance);
@@ -171,6 +185,8 @@ static struct window_entry *add_entry(struct emitter *emitter, const struct sess
     struct window_entry *entry = window_add(emitter, message, emitter->seq);
     emit_message_release(&emitter->store.pool, message);
     entry->sender = session->id;
+    entry->may_be_unstored =
+        emit->retain && transport_traits_of(session->transport)->delivers_unstored;
     entry->may_modify =
         emit->retain && is_permitted(emitter, session, PERMISSION_MODIFY_TOPIC, emit->path);
     return entry;
@@ -187,6 +203,7 @@ enum error publish_internal(struct emitter *emitter, const struct session *sessi
     const struct emit_delivery fields = accept_message(emitter, &parsed);
     struct window_entry *entry = add_entry(emitter, session, &parsed, &fields, value);
     entry->token = token;
+    entry->may_be_unstored = true; /* nobody could learn that a will was refused */
     window_enqueue(emitter, entry);
     return ERROR_OK;
 }
@@ -200,7 +217,8 @@ static enum error answer_retry(struct emitter *emitter, struct recipient *recipi
                       "the first attempt is still pending, and emit.window is full; try again");
     count(emitter->env.context, COUNTER_emit_deduplicated);
     if (key->entry == NULL) {
-        window_send_result(emitter, recipient->session, correlation, key->dropped);
+        window_send_result(emitter, recipient->session, correlation,
+                           (struct emit_result){.dropped = key->dropped});
         return ERROR_OK;
     }
     struct window_entry *retry = window_add(emitter, NULL, 0);
@@ -297,6 +315,8 @@ static enum error publish(struct emitter *emitter, struct session *session,
         return refuse(text, (enum error)recipient->fence,
                       "an earlier message has failed; nothing was delivered");
     enum error code = check_message(emitter, session, emit, message->body, text);
+    if (code == ERROR_OK && emit->retain)
+        code = check_storage(emitter, session, emit, message->body, text);
     if (key != NULL && code != ERROR_OK && code != ERROR_CLUSTER_REPARTITION)
         window_remove_key(emitter, recipient, key);
     if (code != ERROR_OK)
@@ -306,7 +326,7 @@ static enum error publish(struct emitter *emitter, struct session *session,
     const struct emit_delivery fields = accept_message(emitter, emit);
     send_once(emitter, session, &fields, message->body);
     if (is_awaited(message, emit))
-        window_send_result(emitter, session, message->correlation, 0);
+        window_send_result(emitter, session, message->correlation, (struct emit_result){0});
     return ERROR_OK;
 }
 

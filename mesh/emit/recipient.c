@@ -19,7 +19,6 @@ enum {
     CONGESTED_MS = 10, /* a client reads half a default queue in about this time */
     SHRINK_MS = 5000,  /* bursts that are closer together reuse their ring */
     LOSSES_MAX = 256,  /* paths per session; losses on further ones count for the last of them */
-    LOG_INTERVAL_MS = 60000,
     /* A session that fails over gets an empty inbox. Its positions begin above the old ones, which
      * late ACKs may still name. */
     EPOCH_POSITION_BITS = 36,
@@ -187,9 +186,16 @@ static bool report_losses(struct emitter *emitter, struct recipient *recipient)
 
 static deadline_fn shrink_inboxes;
 
+void recipient_charge(struct emitter *emitter, const struct recipient *recipient)
+{
+    quotas_set_usage(&emitter->env.sessions->quotas, recipient->session, QUOTA_INBOX_BYTES,
+                     inbox_cost(&recipient->inbox));
+}
+
 void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint64_t position)
 {
     inbox_settle(&emitter->store, &recipient->inbox, position);
+    recipient_charge(emitter, recipient);
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX | RECIPIENT_CHANGED_LAZILY);
     if (recipient->inbox.count > 0 || list_has(&emitter->shrinking, &recipient->shrinking))
         return;
@@ -213,62 +219,14 @@ static bool is_expired(const struct emitter *emitter, const struct inbox_entry *
     return !entry->was_sent && emit_message_is_expired(entry->message, emit_now_ns(emitter));
 }
 
-/* Discards the expired entries at the front of those that wait. */
-static void discard_expired(struct emitter *emitter, struct recipient *recipient)
+void recipient_drop_message(struct emitter *emitter, struct recipient *recipient, uint64_t position)
 {
-    struct inbox *inbox = &recipient->inbox;
-    for (uint64_t at = inbox->cursor; at < inbox->next; at++) {
-        const struct inbox_entry *entry = inbox_at(inbox, at);
-        if (entry == NULL || entry->was_sent)
-            continue;
-        if (!is_expired(emitter, entry))
-            return;
-        recipient_settle(emitter, recipient, at);
-        count(emitter->env.context, COUNTER_emit_expired);
-    }
-}
-
-/* Beyond memory.inboxes, only inboxes below the average grow, and by a quarter of it at most. */
-static bool has_node_space(const struct emitter *emitter, const struct inbox *inbox)
-{
-    const struct context *context = emitter->env.context;
-    const struct inbox_store *store = &emitter->store;
-    uint64_t limit = context->config->inbox_memory_max;
-    uint64_t used = context->memory.used[MEMORY_INBOXES];
-    uint64_t others = store->pool.spare_bytes + emitter->window.bytes +
-                      emitter->window.entries.count * sizeof(struct window_entry);
-    if (used < limit + others)
-        return true;
-    return used < limit + limit / 4 + others && inbox->bytes * store->used < store->bytes;
-}
-
-static bool fits_inbox(const struct emitter *emitter, const struct inbox *inbox, size_t bytes)
-{
-    const struct mesh_config *config = emitter->env.context->config;
-    return inbox->count < config->inbox_messages && inbox->bytes + bytes <= config->inbox_bytes &&
-           inbox->next - inbox->first < (uint64_t)config->inbox_messages + EMIT_POSITIONS_SPAN &&
-           has_node_space(emitter, inbox);
-}
-
-bool recipient_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes)
-{
-    if (fits_inbox(emitter, &recipient->inbox, bytes))
-        return true;
-    discard_expired(emitter, recipient);
-    return fits_inbox(emitter, &recipient->inbox, bytes);
-}
-
-void recipient_note_full(struct emitter *emitter, const struct recipient *recipient)
-{
-    struct context *context = emitter->env.context;
-    const struct session *session = recipient->session;
-    count(context, COUNTER_emit_dropped_inbox);
-    if (context->now_ns < emitter->inbox_log_ns)
-        return;
-    emitter->inbox_log_ns = context->now_ns + LOG_INTERVAL_MS * MS_NS;
-    const uint64_t values[4] = {session->id.instance, session->id.serial, recipient->inbox.count};
-    const struct span texts[3] = {session_table_principal(session)};
-    outbox_notice(context->outbox, NOTICE_INBOX_FULL, values, texts);
+    struct inbox_entry *entry = inbox_at(&recipient->inbox, position);
+    require(entry != NULL && entry->was_sent);
+    inbox_release_message(&emitter->store, &recipient->inbox, entry);
+    recipient_charge(emitter, recipient);
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
+    entry->ticket = recipient->ticket;
 }
 
 static uint32_t window_of(const struct recipient *recipient)
@@ -284,7 +242,12 @@ void recipient_append(struct emitter *emitter, struct recipient *recipient,
     if (inbox->count == 0 ||
         (recipient->admitted == inbox->next && inbox->count < window_of(recipient)))
         recipient->admitted = inbox->next + 1;
+    if (inbox->first > recipient->timed_position) {
+        recipient->timed_position = inbox->next;
+        recipient->timed_ns = emit_now_ns(emitter);
+    }
     inbox_put(&emitter->store, inbox, inbox->next, entry)->ticket = recipient->ticket;
+    recipient_charge(emitter, recipient);
     outbox_charge(emitter->env.context->outbox, OUTBOX_MESSAGE_WORK);
     if (recipient->wait == RECIPIENT_IDLE)
         recipient_wake(emitter, recipient);
@@ -412,6 +375,7 @@ bool recipient_can_send(const struct emitter *emitter, const struct recipient *r
 static enum recipient_wait serve_recipient(struct emitter *emitter, struct recipient *recipient)
 {
     const struct inbox *inbox = &recipient->inbox;
+    recipient_charge(emitter, recipient); /* window.c may have settled a reassigned entry */
     if (!recipient_can_send(emitter, recipient))
         return RECIPIENT_IDLE;
     bool has_reported = report_losses(emitter, recipient);
@@ -449,6 +413,7 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
             recipient_settle(emitter, recipient, at);
         } else if (entry->level == EMIT_EXACTLY_ONCE) {
             inbox_make_stub(&emitter->store, inbox, at);
+            recipient_charge(emitter, recipient);
             emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
             entry->ticket = recipient->ticket;
         }

@@ -51,18 +51,19 @@ void recipient_send(struct emitter *emitter, struct recipient *recipient, struct
 /* Counts a dropped level 0 message, which MISSED reports once the queue has space. */
 void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path);
 
-/* Returns whether the inbox takes a message of that size. Discards expired ones to make space. */
-bool recipient_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes);
+/* Charges the inbox to the session's tenant. Call it after changing the inbox directly. */
+void recipient_charge(struct emitter *emitter, const struct recipient *recipient);
 
-/* Counts and logs a message that was dropped because the inbox was full. */
-void recipient_note_full(struct emitter *emitter, const struct recipient *recipient);
-
-/* Appends an entry to the inbox. It is sent by the next recipient_update. */
+/* Appends an entry that inbox_limits.h has admitted. It is sent by the next recipient_update. */
 void recipient_append(struct emitter *emitter, struct recipient *recipient,
                       const struct inbox_entry *entry);
 
 /* Removes an entry from the inbox. */
 void recipient_settle(struct emitter *emitter, struct recipient *recipient, uint64_t position);
+
+/* Frees the message of an entry that was sent. It still awaits its ACK, but is not sent again. */
+void recipient_drop_message(struct emitter *emitter, struct recipient *recipient,
+                            uint64_t position);
 
 /* Applies the positions of an ACK. */
 void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,

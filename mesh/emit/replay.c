@@ -5,6 +5,7 @@
 #include "mesh/emit/replay.h"
 
 #include "mesh/emit/following.h"
+#include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/topics/retained_values.h"
 #include "proto/path.h"
@@ -196,7 +197,7 @@ static bool has_inbox_space(struct emitter *emitter, struct recipient *recipient
     bool is_short =
         inbox->count < config->inbox_messages / 4 && inbox->bytes < config->inbox_bytes / 4;
     return (is_short || inbox->replays_waiting == 0) &&
-           recipient_has_space(emitter, recipient, bytes);
+           inbox_limits_has_space(emitter, recipient, bytes);
 }
 
 /* Queues one value. Returns false if it has to wait. */

@@ -4,6 +4,7 @@
 
 #include "mesh/emit/routing.h"
 #include "mesh/emit/window.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/topics/retained_values.h"
 
 enum {
@@ -57,11 +58,33 @@ static struct retained_path *get_path(struct emitter *emitter, struct span text)
     return path;
 }
 
+/* Records that a routed message was not stored. LIMIT_REACHED would mean that nothing was
+ * delivered, so a publisher that needs the value stored gets OUTCOME_UNKNOWN. */
+static void fail_entry(struct emitter *emitter, struct window_entry *entry, enum error code)
+{
+    struct sessions *sessions = emitter->env.sessions;
+    count(emitter->env.context, COUNTER_emit_retain_failed);
+    if (code != ERROR_LIMIT_REACHED) {
+        entry->code = (uint16_t)code;
+        return;
+    }
+    entry->is_unstored = true;
+    if (!entry->may_be_unstored)
+        entry->code = ERROR_OUTCOME_UNKNOWN;
+    const struct session *session = sessions_find(sessions, entry->sender);
+    const uint64_t values[4] = {entry->sender.instance, entry->sender.serial};
+    struct span texts[3] = {{0}, emit_message_path(entry->message)};
+    if (session != NULL)
+        texts[0] = session_table_principal(session);
+    if (session == NULL || quotas_may_log(&sessions->quotas, session, span_text("retain")))
+        outbox_notice(emitter->env.context->outbox, NOTICE_RETAIN_FAILED, values, texts);
+}
+
 void retained_add(struct emitter *emitter, struct window_entry *entry)
 {
     struct retained_path *path = get_path(emitter, emit_message_path(entry->message));
     if (path == NULL) {
-        entry->code = ERROR_LIMIT_REACHED;
+        fail_entry(emitter, entry, ERROR_LIMIT_REACHED);
         return;
     }
     entry->pending++;
@@ -122,10 +145,9 @@ static void finish_entries(struct emitter *emitter, struct retained_path *path)
             path->written = NULL;
         list_remove(&path->entries, &entry->queued);
         list_remove(&emitter->retained.pending, &entry->of_write);
-        if (path->code != ERROR_OK) {
-            entry->code = (uint16_t)(is_transient(path->code) ? ERROR_OUTCOME_UNKNOWN : path->code);
-            count(emitter->env.context, COUNTER_emit_retain_failed);
-        }
+        if (path->code != ERROR_OK)
+            fail_entry(emitter, entry,
+                       is_transient(path->code) ? ERROR_OUTCOME_UNKNOWN : path->code);
         window_release(emitter, entry);
     }
 }

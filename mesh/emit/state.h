@@ -12,6 +12,7 @@
 #include "mesh/emit/interest_index.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/service_base/service_env.h"
+#include "mesh/sessions/subscription_limits.h"
 #include "mesh/topics/index/subscription_index.h"
 #include "proto/emit_node.h"
 
@@ -134,6 +135,10 @@ struct recipient {
     struct follower follower; /* of its only subscription, in batches */
     struct list losses;       /* level 0 messages that were dropped and not reported yet */
 
+    /* For inbox_limits.c: */
+    uint64_t timed_position, timed_ns; /* a sampled entry, and when it was appended */
+    uint64_t next_scan_ns;             /* for expired messages */
+
     /* Used by arrival.c: */
     uint64_t stamp;                           /* the arrival that matched it last .. */
     uint8_t level;                            /* .. at this level */
@@ -172,6 +177,8 @@ struct window_entry {
     uint8_t level;
     uint8_t hops;           /* how often it was reassigned */
     bool may_modify;        /* the publisher has modify_topic at the path */
+    bool may_be_unstored;   /* it succeeds even if the topic store has no space for it */
+    bool is_unstored;       /* that has happened */
     bool is_awaited;        /* the owner's connection expects a reply */
     bool is_after_overflow; /* it was reassigned because an inbox was full */
     bool is_withdrawn;      /* its retained write is not started again */
@@ -300,12 +307,19 @@ struct emitter {
     uint64_t transfers_made, forwards_made;
     bool is_congested;     /* some link may be down or congested; see routing_find_obstacle */
     uint64_t inspected_ns; /* when that was last verified */
-    uint64_t inbox_log_ns, link_log_ns; /* when a loss may be logged again */
+    uint64_t link_log_ns;  /* when a loss may be logged again */
+
+    /* The last survey of inbox_limits.c. */
+    struct {
+        uint64_t number, next_ns;
+        uint64_t largest_bytes; /* of one tenant's inboxes */
+        bool spares_prompt;     /* subscribers that keep up were left out */
+    } survey;
 
     struct {
         struct slots slots;
         struct hashmap by_id; /* from recipient and id */
-        struct shapes shapes;
+        struct subscription_limits limits;
         struct list lingering;
     } subscriptions;
 

@@ -151,12 +151,12 @@ static void settle_key(struct emitter *emitter, struct recipient *recipient,
 /* -- replies -- */
 
 void window_send_result(struct emitter *emitter, struct session *session, uint64_t correlation,
-                        uint32_t dropped)
+                        struct emit_result result)
 {
-    const struct emit_result result = {.dropped = dropped};
+    bool is_plain = result.dropped == 0 && !result.is_unstored;
     const struct outgoing message = {.kind = KIND_EMITTED,
                                      .correlation = correlation,
-                                     .schema = dropped == 0 ? NULL : &emit_result_schema,
+                                     .schema = is_plain ? NULL : &emit_result_schema,
                                      .fields = &result};
     sessions_send(emitter->env.sessions, session, &message);
 }
@@ -182,7 +182,9 @@ static void answer_entry(struct emitter *emitter, struct window_entry *entry, en
         return;
     recipient->unanswered -= entry->is_awaited;
     if (code == ERROR_OK && entry->is_awaited)
-        window_send_result(emitter, recipient->session, entry->correlation, entry->dropped);
+        window_send_result(
+            emitter, recipient->session, entry->correlation,
+            (struct emit_result){.dropped = entry->dropped, .is_unstored = entry->is_unstored});
     else if (code != ERROR_OK && (entry->is_awaited || window_may_report(emitter, recipient)))
         sessions_send_error(emitter->env.sessions, recipient->session, entry->correlation, code,
                             span_text(text));
@@ -217,7 +219,7 @@ static void finish_entry(struct emitter *emitter, struct window_entry *entry)
     if (entry->code == ERROR_OK && !topics_has_min_members(emitter->env.topics))
         entry->code = ERROR_OUTCOME_UNKNOWN;
     answer_entry(emitter, entry, (enum error)entry->code,
-                 entry->code == ERROR_OUTCOME_UNKNOWN
+                 entry->code == ERROR_OUTCOME_UNKNOWN && !entry->is_unstored
                      ? "members were lost or did not respond; the message may have been delivered"
                      : "the value could not be retained; the message may have been delivered");
     if (recipient != NULL && entry->position != 0) {

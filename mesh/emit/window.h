@@ -51,7 +51,7 @@ void window_release(struct emitter *emitter, struct window_entry *entry);
 
 /* Sends EMITTED. */
 void window_send_result(struct emitter *emitter, struct session *session, uint64_t correlation,
-                        uint32_t dropped);
+                        struct emit_result result);
 
 /* Returns whether the failure of an EMIT that awaits no reply is reported: one per second is. */
 bool window_may_report(struct emitter *emitter, struct recipient *recipient);

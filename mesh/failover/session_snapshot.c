@@ -161,7 +161,7 @@ void session_snapshot_subscribe(struct failover *failover, struct session *sessi
     while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
         if (selector_parse(subscription.selector, &selector) == ERROR_OK &&
             !topics_is_subscribed(failover->env.topics, session, selector))
-            (void)topics_subscribe(failover->env.topics, session, selector);
+            (void)topics_restore_subscription(failover->env.topics, session, selector);
     }
     rest = record->emitted;
     while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {

@@ -16,7 +16,8 @@ static void limits_set(struct memory *memory, const struct mesh_config *config)
     memory->limit[MEMORY_DIRECTORY] = 16384 * MEBIBYTE;
     memory->limit[MEMORY_TOPICS] = UINT64_MAX; /* topic_quota.h enforces the limit */
     memory->limit[MEMORY_REPLICAS] = config->copies_memory_max;
-    memory->limit[MEMORY_INBOXES] = UINT64_MAX; /* mesh/emit enforces the limits */
+    memory->limit[MEMORY_INBOXES] = UINT64_MAX;       /* mesh/emit enforces the limits */
+    memory->limit[MEMORY_SUBSCRIPTIONS] = UINT64_MAX; /* see subscription_limits.h */
     memory->limit[MEMORY_MEMBERS] = 512 * MEBIBYTE;
 }
 

@@ -77,7 +77,8 @@ void rate_limits_configure(const struct sessions *sessions, struct session *sess
     if (limit.calls != session->rate.limit.calls || limit.bytes != session->rate.limit.bytes)
         session->is_over_rate = false;
     session->rate.limit = limit;
-    bool is_free = limit.calls == 0 && limit.bytes == 0 && !config->only_counts_rates;
+    bool is_free = limit.calls == 0 && limit.bytes == 0 && !config->only_counts_rates &&
+                   session->quota.account->limits.calls == 0;
     session->admission_threshold = is_free ? session->outbound.messages_max / 4 : 0;
 }
 
@@ -127,6 +128,17 @@ static void charge_rate(struct session_rate *rate, enum rate_count count, uint64
     *tat_ns = (*tat_ns > now_ns ? *tat_ns : now_ns) + cost_ns(amount, limit);
 }
 
+/* Returns the limiter that delays these calls longer: the session's own, or its tenant's. */
+static const struct session_rate *find_stricter(const struct session *session,
+                                                const struct demand *demand)
+{
+    const struct session_rate *own = &session->rate, *shared = &session->quota.account->rate;
+    if (shared->limit.calls == 0)
+        return own;
+    uint64_t shared_ns = calls_ready_ns(shared, demand);
+    return shared_ns > calls_ready_ns(own, demand) && shared_ns > bytes_ready_ns(own) ? shared : own;
+}
+
 /* Tracks this second's demand and the peak, including rejected messages. */
 static void record_demand(struct session_rate *rate, const struct demand *demand, uint64_t now_ns)
 {
@@ -155,7 +167,7 @@ static void format_limit(struct strbuf *text, const struct session_rate *rate, b
 
 /* Logs that the session exceeds its limit, once per limit. */
 static void log_over_limit(const struct sessions *sessions, struct session *session,
-                           bool is_of_bytes)
+                           const struct session_rate *rate, bool is_of_bytes)
 {
     struct context *context = sessions->context;
     struct span principal = {0}, address = {0};
@@ -166,7 +178,9 @@ static void log_over_limit(const struct sessions *sessions, struct session *sess
     count(context, COUNTER_sessions_over_limit);
     (void)properties_find(&session->properties, subject_key_text(KEY_PRINCIPAL), &principal);
     (void)properties_find(&session->properties, subject_key_text(KEY_CLIENT_IP), &address);
-    format_limit(&why, &session->rate, is_of_bytes);
+    format_limit(&why, rate, is_of_bytes);
+    if (rate != &session->rate)
+        strbuf_add(&why, " by all sessions of its tenant (quotas)");
     outbox_notice(context->outbox, NOTICE_OVER_LIMIT,
                   (uint64_t[4]){session->id.instance, session->id.serial},
                   (struct span[3]){principal, address, strbuf_span(&why)});
@@ -181,11 +195,13 @@ enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *s
     uint64_t now_ns = context->now_ns;
     if (demand.calls == 0)
         return RATE_ACCEPT;
-    uint64_t calls_ns = calls_ready_ns(rate, &demand), bytes_ns = bytes_ready_ns(rate);
+    struct session_rate *shared = &session->quota.account->rate;
+    const struct session_rate *stricter = find_stricter(session, &demand);
+    uint64_t calls_ns = calls_ready_ns(stricter, &demand), bytes_ns = bytes_ready_ns(stricter);
     uint64_t ready_ns = calls_ns > bytes_ns ? calls_ns : bytes_ns;
     bool is_over = ready_ns > now_ns, is_limited = !context->config->only_counts_rates;
     if (is_over)
-        log_over_limit(sessions, session, bytes_ns > calls_ns);
+        log_over_limit(sessions, session, stricter, bytes_ns > calls_ns);
     /* Never delay a session with handlers: other clients wait for its responses. */
     if (is_over && is_limited && can_wait && !session->has_served &&
         ready_ns <= since_ns + RATE_WAIT_MS * MS_NS)
@@ -196,17 +212,20 @@ enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *s
     if (!is_over) {
         charge_rate(rate, demand.count, demand.calls, rate->limit.calls, now_ns);
         charge_rate(rate, RATE_BYTES, demand.bytes, rate->limit.bytes, now_ns);
+        charge_rate(shared, demand.count, demand.calls, shared->limit.calls, now_ns);
         return RATE_ACCEPT;
     }
     count(context, COUNTER_calls_over_limit);
+    context->counters[COUNTER_quota_refusals] += is_limited && stricter == shared;
     return is_limited ? RATE_REJECT : RATE_ACCEPT;
 }
 
 void rate_limits_reject(struct sessions *sessions, struct session *session,
                         const struct message *message)
 {
-    const struct session_rate *rate = &session->rate;
-    enum rate_count count = demand_of(message).count;
+    const struct demand demand = demand_of(message);
+    const struct session_rate *rate = find_stricter(session, &demand);
+    enum rate_count count = demand.count;
     uint64_t now_ns = sessions->context->now_ns;
     uint64_t bytes_ns = rate->tat_ns[RATE_BYTES];
     /* By then the whole burst is available. An earlier retry would mostly be rejected again. */
@@ -217,7 +236,9 @@ void rate_limits_reject(struct sessions *sessions, struct session *session,
     uint64_t left_ms = retry_ns > now_ns ? (retry_ns - now_ns + MS_NS - 1) / MS_NS : 1;
     struct strbuf text;
     format_limit(&text, rate, is_of_bytes);
-    strbuf_add(&text, ", the limit of this session; try again in ");
+    strbuf_add(&text, rate == &session->rate ? ", the limit of this session"
+                                             : ", the quota of this session's tenant");
+    strbuf_add(&text, "; try again in ");
     strbuf_add_number(&text, left_ms);
     strbuf_add(&text, " ms");
     const struct client_error error = {

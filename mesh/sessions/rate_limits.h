@@ -6,6 +6,8 @@
  * A message is accepted as soon as any byte allowance is left, so one of any size eventually passes
  * and delays those after it. Messages that cause no work are exempt: responses, cancellations,
  * unsubscriptions, reauthentication and acknowledgments.
+ *
+ * Calls must also conform to the quota of the session's tenant (quotas.h), which works alike.
  * Memory: none of its own; see struct session_rate. */
 #ifndef WEFT_MESH_SESSIONS_RATE_LIMITS_H
 #define WEFT_MESH_SESSIONS_RATE_LIMITS_H

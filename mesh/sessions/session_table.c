@@ -126,6 +126,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
     uint32_t connection = session->connection;
     timer_wheel_cancel(sessions->context->deadlines, &session->deadline);
     send_queue_clear(&session->outbound);
+    quotas_release(&sessions->quotas, session);
     properties_clear(&session->properties, &sessions->context->memory);
     permissions_set_clear(&session->permissions);
     session_table_free_renewal(sessions, &session->renewal);
@@ -240,6 +241,7 @@ void session_table_update_permissions(struct sessions *sessions, struct session 
     permissions_set_clear(&session->permissions);
     session->permissions =
         session_table_resolve(sessions, session_table_principal(session), roles, claims);
+    quotas_assign(&sessions->quotas, session);
     rate_limits_configure(sessions, session);
 }
 

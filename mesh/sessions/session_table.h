@@ -6,6 +6,7 @@
 #include "mesh/base/random.h"
 #include "mesh/node/log_limiter.h"
 #include "mesh/sessions/auth_chain.h"
+#include "mesh/sessions/quotas.h"
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/sessions.h"
 
@@ -62,6 +63,7 @@ struct sessions {
     bool is_ready, was_ready;
     uint8_t transport; /* enum mesh_transport of the client whose frame is being read */
     struct permissions *permissions;
+    struct quotas quotas;
     struct grant_source grant_source;
     bool are_grants_suspended;
     struct log_limiter congested; /* for sessions_log_congested */

@@ -85,6 +85,20 @@ struct session_rate {
     struct mesh_rate peak;        /* the highest demand of any second */
 };
 
+/* What a session is charged for; see quotas.h. */
+enum quota_resource {
+    QUOTA_SUBSCRIPTIONS,
+    QUOTA_SUBSCRIPTION_BYTES,
+    QUOTA_INBOX_BYTES,
+    QUOTA_RESOURCES
+};
+
+struct session_quota {
+    struct quota_account *account; /* of its tenant; NULL until it opens */
+    struct list_node link;
+    uint64_t used[QUOTA_RESOURCES];
+};
+
 struct session {
     struct session_id id;
     uint32_t slot;
@@ -133,6 +147,7 @@ struct session {
     uint64_t hello_correlation;
     uint64_t last_seen_ns; /* when its client last sent anything */
     struct session_rate rate;
+    struct session_quota quota;
     uint64_t invalid_ns[2]; /* times of its last two invalid messages, newest first; 0: none */
     struct list_node link;  /* among the open sessions */
     uint32_t next_free;
@@ -281,6 +296,11 @@ struct session *sessions_next_passed(const struct sessions *sessions, const stru
  * because any message can fill a queue. O(1). */
 bool sessions_next_ended_subscription(struct sessions *sessions, struct session **session,
                                       uint32_t *key);
+
+/* Counts and logs a call that has failed with that code, if a limit was the cause.
+ * sessions_send_error does so itself. */
+void sessions_note_failure(struct sessions *sessions, const struct session *session, unsigned code,
+                           struct span why);
 
 /* Reply with DONE or ERROR; the _at variant can carry a line and column. */
 void sessions_send_done(struct sessions *sessions, struct session *session, uint64_t correlation);

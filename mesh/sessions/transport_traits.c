@@ -41,6 +41,7 @@ static const struct transport_traits traits[] = {
             .joins_everyone = true,
             .has_default_credentials = true,
             .receives_login_end = true,
+            .delivers_unstored = true,
             .closes_after_refusal = true,
             .has_certificates = true,
         },

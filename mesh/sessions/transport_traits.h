@@ -26,6 +26,9 @@ struct transport_traits {
     /* It gets GOODBYE when its login expires or is revoked. Other connections are only closed,
      * because released JavaScript clients do not reconnect after GOODBYE. */
     bool receives_login_end;
+    /* A retained message that does not fit into the topic store is still delivered, because most
+     * devices could not learn of a refusal. */
+    bool delivers_unstored;
     bool closes_after_refusal; /* of an emitted message; see emit_refusal_closes */
     bool has_certificates;     /* a frame's `owner` comes from a TLS certificate, not a CURVE key */
 };

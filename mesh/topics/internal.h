@@ -2,6 +2,7 @@
 #ifndef WEFT_MESH_TOPICS_INTERNAL_H
 #define WEFT_MESH_TOPICS_INTERNAL_H
 
+#include "mesh/node/log_limiter.h"
 #include "mesh/replication/replica.h"
 #include "mesh/replication/replica_set.h"
 #include "mesh/sessions/sessions.h"
@@ -128,8 +129,17 @@ struct sequencers {
     uint8_t swept[PATH_BYTES_MAX];
 };
 
+/* State of prefix_quota.c. */
+struct prefix_usage {
+    uint64_t rules_hash; /* of the configured prefixes; 0: there are none */
+    struct slots counters;
+    struct hashmap by_prefix;
+    struct log_limiter logged;
+};
+
 /* State of topic_quota.c. */
 struct topic_quota {
+    struct prefix_usage prefixes;
     uint64_t bytes;             /* sum of topic_quota_cost over all topics */
     struct topic_limits limits; /* the smallest limits of the serving members */
     bool lacks_limits;          /* a serving member announces no limits (release 0.1) */

@@ -78,8 +78,13 @@ const char *retained_values_admit(struct topics *topics, const struct retained_v
     *code = ERROR_VERSION_MISMATCH;
     if (value->ttl_ms != 0 && !topics_have_receipts(topics))
         return sequencer_unsupported;
-    *code = ERROR_LIMIT_REACHED;
-    return topic_quota_admit(topics, topic, value->path, value->value.bytes);
+    return NULL;
+}
+
+const char *retained_values_check_space(struct topics *topics, struct span path, size_t bytes)
+{
+    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, path);
+    return topic_quota_admit(topics, topic, path, bytes);
 }
 
 void retained_values_write(struct topics *topics, const struct retained_value *value,

@@ -67,6 +67,13 @@ void topics_session_ended(struct topics *topics, struct session *session);
  * may no longer read and sends those that became readable. */
 void topics_permissions_changed(struct topics *topics, struct session *session);
 
+/* Applies a change of the reloadable configuration. */
+void topics_reconfigured(struct topics *topics);
+
+/* Like topics_subscribe, but exempt from limits, for a session that comes from another node. */
+enum error topics_restore_subscription(struct topics *topics, struct session *session,
+                                       struct span selector);
+
 /* Add or remove a subscription of an open session on behalf of a command; the selector comes from
  * selector_parse. ERROR_LIMIT_REACHED changes nothing. Removing an absent one is ERROR_OK. */
 enum error topics_subscribe(struct topics *topics, struct session *session, struct span selector);

@@ -3,6 +3,7 @@
 #ifndef WEFT_MESH_TOPICS_DELIVERY_SUBSCRIBER_STATE_H
 #define WEFT_MESH_TOPICS_DELIVERY_SUBSCRIBER_STATE_H
 
+#include "mesh/sessions/subscription_limits.h"
 #include "mesh/topics/index/history.h"
 
 /* `last` in the SUBSCRIBE of a client that had all messages of the selector before reconnecting. */
@@ -93,6 +94,7 @@ struct subscribers {
     struct past_permissions pasts[PASTS];
     struct snapshot_delivery delivery;
     struct catch_ups catch_ups;
+    struct subscription_limits limits;
 };
 
 static inline struct subscriber *subscriber_state_of(const struct topics *topics, uint32_t session)

@@ -109,13 +109,9 @@ struct subscription_entry *subscription_index_add(struct subscription_index *ind
                                                   uint32_t session, struct span selector)
 {
     require(selector.bytes > 0 && selector.bytes <= PATH_BYTES_MAX);
-    if (index->count >= SUBSCRIPTIONS_OF_NODE_MAX || !shapes_add(&index->shapes, session, selector))
-        return NULL;
     struct subscription_node *node = selector_trie_get(&index->trie, selector);
-    if (node == NULL) {
-        shapes_remove(&index->shapes, selector);
+    if (node == NULL)
         return NULL;
-    }
     struct hashmap_key key = owner_key(node, session);
     require(hashmap_get(&index->by_owner, key) == HASHMAP_NONE);
     struct subscription_entry *subscription = record_new(index, session, selector);
@@ -123,7 +119,6 @@ struct subscription_entry *subscription_index_add(struct subscription_index *ind
         if (subscription != NULL)
             record_free(index, subscription);
         selector_trie_prune(&index->trie, node);
-        shapes_remove(&index->shapes, selector);
         return NULL;
     }
     subscription->node = node;
@@ -139,7 +134,6 @@ void subscription_index_remove(struct subscription_index *index,
     require(!subscription_index_follows(subscription));
     unlink_from_node(subscription);
     hashmap_remove(&index->by_owner, owner_key(node, subscription->session));
-    shapes_remove(&index->shapes, subscription_index_text(subscription));
     record_free(index, subscription);
     index->count--;
     selector_trie_prune(&index->trie, node);

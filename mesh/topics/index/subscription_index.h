@@ -9,17 +9,9 @@
 #include "mesh/base/hashmap.h"
 #include "mesh/base/records.h"
 #include "mesh/base/selector_trie.h"
-#include "mesh/base/shapes.h"
 #include "mesh/base/slots.h"
 #include "mesh/queue/fanout.h"
 #include "proto/span.h"
-
-/* Exceeding one of these yields LIMIT_REACHED. */
-enum {
-    SUBSCRIPTIONS_OF_SESSION_MAX = 10000,
-    SUBSCRIPTIONS_BYTES_OF_SESSION_MAX = 1 << 20, /* of their selectors' text */
-    SUBSCRIPTIONS_OF_NODE_MAX = 1 << 20,
-};
 
 enum snapshot_state {
     SNAPSHOT_PENDING, /* waits for an earlier subscription of the session */
@@ -58,7 +50,6 @@ struct subscription_index {
     struct selector_trie trie;
     struct slots records;
     struct hashmap by_owner;
-    struct shapes shapes;
     uint32_t count;
 };
 
@@ -70,7 +61,7 @@ void subscription_index_clear(struct subscription_index *index);
 struct subscription_entry *subscription_index_find(const struct subscription_index *index,
                                                    uint32_t session, struct span selector);
 
-/* Adds a new subscription. Returns NULL at a limit or without memory. */
+/* Adds a new subscription. Returns NULL without memory. */
 struct subscription_entry *subscription_index_add(struct subscription_index *index,
                                                   uint32_t session, struct span selector);
 
@@ -78,7 +69,7 @@ void subscription_index_remove(struct subscription_index *index,
                                struct subscription_entry *subscription);
 
 /* Returns the matching trie nodes, linked by `trie.next` and valid until the next lookup.
- * O(segments x SHAPES_MAX). */
+ * O(segments x shapes); see mesh/base/shapes.h. */
 struct subscription_node *subscription_index_of_path(struct subscription_index *index,
                                                      struct span path);
 

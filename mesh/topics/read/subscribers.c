@@ -10,6 +10,8 @@
 /* Dropped topics per session; the list is searched linearly. */
 enum { DROPPED_MAX = 1024 };
 
+enum { SUBSCRIPTIONS_OF_NODE_MAX = 1 << 20 };
+
 bool subscribers_init(struct topics *topics)
 {
     struct memory *memory = &topics->context->memory;
@@ -17,6 +19,8 @@ bool subscribers_init(struct topics *topics)
     topics->subscribers = all;
     if (all == NULL)
         return false;
+    all->limits = (struct subscription_limits){.sessions = topics->sessions,
+                                               .count_max = SUBSCRIPTIONS_OF_NODE_MAX};
     all->capacity = sessions_capacity(topics->sessions);
     all->list = memory_new(memory, MEMORY_TABLES, all->capacity * sizeof all->list[0]);
     snapshot_delivery_init(topics);
@@ -77,12 +81,13 @@ static void remove_subscription(struct topics *topics, struct subscriber *subscr
         snapshot_delivery_stop(topics, subscriber);
     subscriber_state_unlink(subscriber, subscription);
     subscriber->subscriptions_bytes -= subscription->bytes;
+    subscription_limits_remove(&topics->subscribers->limits,
+                               sessions_at(topics->sessions, subscription->session),
+                               subscription_index_text(subscription));
     subscription_index_remove(&topics->subscriptions, subscription);
     subscriber->subscriptions--;
     if (subscriber->first != NULL)
         return;
-    shapes_session_left(&topics->subscriptions.shapes,
-                        (uint32_t)(subscriber - topics->subscribers->list));
     while (subscriber->dropped != NULL)
         subscriber_state_forget_dropped(topics, subscriber, &subscriber->dropped);
     catch_up_forget_all(topics, subscriber);
@@ -129,6 +134,16 @@ static void set_last(struct topics *topics, struct subscriber *subscriber,
     subscriber->supports_missed = subscriber->supports_missed || last != 0;
 }
 
+const char *subscribers_admit(const struct topics *topics, const struct session *session,
+                              struct span selector)
+{
+    const struct subscriber *subscriber = subscriber_state_of(topics, session->slot);
+    if (subscribers_find(topics, session, selector) != NULL)
+        return NULL;
+    return subscription_limits_admit(&topics->subscribers->limits, session, selector,
+                                     subscriber->subscriptions, subscriber->subscriptions_bytes);
+}
+
 enum error subscribers_add(struct topics *topics, struct session *session, struct span selector,
                            uint32_t last)
 {
@@ -142,12 +157,13 @@ enum error subscribers_add(struct topics *topics, struct session *session, struc
         snapshot_delivery_restart(topics, subscriber, subscription);
         return ERROR_OK;
     }
-    if (subscriber->subscriptions >= SUBSCRIPTIONS_OF_SESSION_MAX ||
-        subscriber->subscriptions_bytes + selector.bytes > SUBSCRIPTIONS_BYTES_OF_SESSION_MAX)
+    if (!subscription_limits_add(&topics->subscribers->limits, session, selector))
         return ERROR_LIMIT_REACHED;
     subscription = subscription_index_add(&topics->subscriptions, session->slot, selector);
-    if (subscription == NULL)
+    if (subscription == NULL) {
+        subscription_limits_remove(&topics->subscribers->limits, session, selector);
         return ERROR_LIMIT_REACHED;
+    }
     if (subscriber->subscriptions++ == 0)
         permissions_set_copy(&subscriber->permissions, &session->permissions);
     subscriber->subscriptions_bytes += subscription->bytes;

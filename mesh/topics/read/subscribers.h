@@ -8,6 +8,10 @@
 bool subscribers_init(struct topics *topics);
 void subscribers_clear(struct topics *topics);
 
+/* Returns NULL if the limits allow subscribers_add, or else a message for LIMIT_REACHED. */
+const char *subscribers_admit(const struct topics *topics, const struct session *session,
+                              struct span selector);
+
 /* See topics_subscribe and topics_unsubscribe. subscribers_remove returns whether it found one. */
 enum error subscribers_add(struct topics *topics, struct session *session, struct span selector,
                            uint32_t last);

@@ -113,7 +113,7 @@ static void unlist_entry(struct topics *topics, struct topic *topic)
     } else if (topic->type == TOPIC_ENTRY_GRANT) {
         grant_store_withdraw(topics, topic);
     }
-    topics->quota.bytes -= topic_quota_cost(topic);
+    topic_quota_charge(topics, topic, -1);
     list_leave(topic);
 }
 
@@ -151,7 +151,7 @@ static void install_entry(struct topics *topics, struct topic *topic, struct log
     if (exists) /* a removal is delivered under the topic's last policy */
         topic->policy = entry->policy;
     topic->value_at = (uint16_t)(topic_entry_stored_bytes(entry) - entry->value.bytes);
-    topics->quota.bytes += topic_quota_cost(topic);
+    topic_quota_charge(topics, topic, 1);
     list_enter(topic, log_writer);
     if (exists) {
         topics->topic_count++;

@@ -3,6 +3,7 @@
 
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
+#include "mesh/topics/store/prefix_quota.h"
 
 /* A topic's overhead besides path and value: 128 bytes for its record, 11 on average for skip list
  * links, 3 before the value. If too small, nodes exceed memory.topics; if too large, they refuse
@@ -27,6 +28,28 @@ uint64_t topic_quota_cost(const struct topic *topic)
         return 0; /* history_merge.c counts messages */
     return cost(topic->path_bytes,
                 topic_tree_has_value(topic) ? topic_tree_value(topic).bytes : topic->rest_bytes);
+}
+
+static void charge_prefixes(struct topics *topics, const struct topic *topic, int64_t bytes)
+{
+    if (topics->quota.prefixes.rules_hash != 0 && topic_tree_has_value(topic))
+        prefix_quota_charge(topics, topic_tree_path(topic), bytes);
+}
+
+void topic_quota_charge(struct topics *topics, const struct topic *topic, int sign)
+{
+    int64_t bytes = sign * (int64_t)topic_quota_cost(topic);
+    topics->quota.bytes += (uint64_t)bytes;
+    charge_prefixes(topics, topic, bytes);
+}
+
+void topic_quota_reconfigured(struct topics *topics)
+{
+    const struct topic *topic;
+    if (!prefix_quota_reconfigured(topics))
+        return;
+    for (uint32_t number = 0; (topic = slots_next(&topics->tree.slots, &number)) != NULL;)
+        charge_prefixes(topics, topic, (int64_t)topic_quota_cost(topic));
 }
 
 struct topic_limits topic_quota_own(const struct topics *topics)
@@ -148,7 +171,11 @@ const char *topic_quota_admit(struct topics *topics, const struct topic *topic, 
     uint64_t after = cost(path.bytes, value_bytes);
     struct topic_limits now = used(topics);
     bool are_too_many = !exists && now.count >= limits->count;
-    if (after <= before || (!are_too_many && now.bytes + (after - before) <= limits->bytes))
+    if (after <= before)
+        return NULL;
+    if (!prefix_quota_admit(topics, path, after - before))
+        return "the path's prefix has used up its quota (topics.quotas): remove topics below it";
+    if (!are_too_many && now.bytes + (after - before) <= limits->bytes)
         return NULL;
     report_refusal(topics, now);
     return are_too_many ? "the cluster has reached its topic limit: remove some topics"

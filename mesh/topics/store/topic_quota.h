@@ -15,6 +15,12 @@
  * cost nothing, so that removing always frees quota. */
 uint64_t topic_quota_cost(const struct topic *topic);
 
+/* Adds the topic's size to the usage (sign 1), or subtracts it (-1). */
+void topic_quota_charge(struct topics *topics, const struct topic *topic, int sign);
+
+/* Applies topics.quotas. O(topics) if its prefixes have changed. */
+void topic_quota_reconfigured(struct topics *topics);
+
 /* Returns this node's configured limits. */
 struct topic_limits topic_quota_own(const struct topics *topics);
 

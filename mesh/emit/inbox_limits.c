@@ -1,0 +1,346 @@
+/* inbox_limits.c - at memory.inboxes, the largest inboxes of the largest tenants count as full,
+ * while all others still grow. At 125%, the largest also lose stored messages to make space for
+ * that growth. A survey of all inboxes finds the largest, so nothing is kept sorted while memory
+ * lasts.
+ *
+ * (B1) memory.inboxes never refuses a message for an empty inbox.
+ * (B2) It costs a subscriber that keeps up nothing, unless such subscribers hold most of it. */
+#include "mesh/emit/inbox_limits.h"
+
+#include "mesh/emit/recipient.h"
+#include "mesh/queue/outbox.h"
+#include "mesh/sessions/session_table.h"
+
+enum {
+    /* A subscriber keeps up if it acknowledges within this time. Telegraf takes 10 s. */
+    LAG_MS = 15000,
+    /* A scan is not repeated for this long per inbox or entry that it has visited, which limits
+     * scanning to a few percent of the time. */
+    SCAN_PAUSE_NS = 2000,
+    SURVEY_ENTRIES_MAX = 200000, /* checked for expiry in one survey: a few milliseconds */
+    /* Evicting more than one message needs saves surveys, but loses messages early. */
+    EVICTED_SHARE = 64,
+    EVICTED_BYTES_MAX = 4 * 1024 * 1024,
+    EVICTION_ROUNDS_MAX = 4, /* each needs a survey; the next message continues */
+};
+
+enum inbox_limit { LIMIT_NONE, LIMIT_MESSAGES, LIMIT_BYTES, LIMIT_SPAN, LIMIT_QUOTA, LIMIT_NODE };
+
+static const char *const limit_names[] = {
+    [LIMIT_MESSAGES] = "sessions.inbox_messages",
+    [LIMIT_BYTES] = "sessions.inbox_bytes",
+    [LIMIT_SPAN] = "unacknowledged",
+    [LIMIT_QUOTA] = "quotas",
+    [LIMIT_NODE] = "memory.inboxes",
+};
+
+static const struct mesh_config *config_of(const struct emitter *emitter)
+{
+    return emitter->env.context->config;
+}
+
+static void report_drop(struct emitter *emitter, const struct recipient *recipient,
+                        enum inbox_limit limit, uint32_t messages)
+{
+    struct context *context = emitter->env.context;
+    const struct session *session = recipient->session;
+    struct span name = span_text(limit_names[limit]);
+    context->counters[COUNTER_emit_dropped_inbox] += messages;
+    if (limit == LIMIT_QUOTA)
+        context->counters[COUNTER_quota_refusals] += messages;
+    if (messages == 0 || !quotas_may_log(&emitter->env.sessions->quotas, session, name))
+        return;
+    const uint64_t values[4] = {session->id.instance, session->id.serial, recipient->inbox.count};
+    const struct span texts[3] = {session_table_principal(session), name};
+    outbox_notice(context->outbox, NOTICE_INBOX_FULL, values, texts);
+}
+
+/* -- making space in one inbox -- */
+
+/* Returns whether the entry can leave its position. A connected client counts what it was sent
+ * toward its window, and any client remembers the position of a level 2 message until its stub. */
+static bool is_removable(const struct recipient *recipient, const struct inbox_entry *entry)
+{
+    const struct session *session = recipient->session;
+    if (entry == NULL || entry->is_reassigned)
+        return false;
+    return !entry->was_sent || (entry->level == EMIT_AT_LEAST_ONCE && session->is_durable &&
+                                session->is_connection_lost);
+}
+
+/* Returns the position of the oldest entry that was never sent, or `next`. Amortized O(1). */
+static uint64_t find_unsent(struct inbox *inbox)
+{
+    if (inbox->unsent < inbox->first)
+        inbox->unsent = inbox->first;
+    for (; inbox->unsent < inbox->next; inbox->unsent++) {
+        const struct inbox_entry *entry = inbox_at(inbox, inbox->unsent);
+        if (entry != NULL && !entry->was_sent && !entry->is_reassigned)
+            break;
+    }
+    return inbox->unsent;
+}
+
+/* Discards the expired entries; shortly after a full scan, only those at the front. Returns how
+ * many positions it has visited. */
+static uint64_t discard_expired(struct emitter *emitter, struct recipient *recipient)
+{
+    struct inbox *inbox = &recipient->inbox;
+    uint64_t now_ns = emit_now_ns(emitter);
+    if (inbox->expires_ns == 0 || inbox->expires_ns > now_ns)
+        return 0;
+    bool is_full_scan = now_ns >= recipient->next_scan_ns;
+    uint64_t from = find_unsent(inbox), at = from;
+    if (is_full_scan) {
+        inbox->expires_ns = 0;
+        recipient->next_scan_ns = now_ns + (inbox->next - from) * SCAN_PAUSE_NS;
+    }
+    for (; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || entry->was_sent)
+            continue;
+        if (emit_message_is_expired(entry->message, now_ns)) {
+            recipient_settle(emitter, recipient, at);
+            count(emitter->env.context, COUNTER_emit_expired);
+        } else if (is_full_scan) {
+            inbox_note_expiry(inbox, entry->message);
+        } else {
+            break;
+        }
+    }
+    outbox_charge(emitter->env.context->outbox, (uint32_t)(at - from) / 8);
+    return at - from;
+}
+
+/* Moves all entries to consecutive new positions, if they can move. One old entry would otherwise
+ * keep the positions of all that have expired or were dropped behind it in use. */
+static void compact_inbox(struct emitter *emitter, struct recipient *recipient)
+{
+    struct inbox *inbox = &recipient->inbox;
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        if (inbox_at(inbox, at) != NULL && !is_removable(recipient, inbox_at(inbox, at)))
+            return;
+    }
+    for (uint32_t left = inbox->count; left > 0; left--) {
+        struct inbox_entry moved = *inbox_at(inbox, inbox->first);
+        moved.was_sent = false; /* not at its new position */
+        if (moved.message != NULL)
+            recipient_append(emitter, recipient, &moved);
+        recipient_settle(emitter, recipient, inbox->first);
+    }
+}
+
+/* Drops the oldest entry that can go. Returns false if there is none. */
+static bool drop_oldest(struct emitter *emitter, struct recipient *recipient)
+{
+    struct inbox *inbox = &recipient->inbox;
+    uint64_t at =
+        is_removable(recipient, inbox_at(inbox, inbox->first)) ? inbox->first : find_unsent(inbox);
+    if (at == inbox->next)
+        return false;
+    recipient_settle(emitter, recipient, at);
+    return true;
+}
+
+/* -- memory.inboxes -- */
+
+/* The window has its own limit, and spare blocks are reused. */
+static uint64_t used_bytes(const struct emitter *emitter)
+{
+    uint64_t used = emitter->env.context->memory.used[MEMORY_INBOXES];
+    uint64_t others = emitter->store.pool.spare_bytes + emitter->window.bytes +
+                      emitter->window.entries.count * sizeof(struct window_entry);
+    return used > others ? used - others : 0;
+}
+
+/* Returns whether that much memory is in use. Replicas count, but only their hosts can reduce them,
+ * so local sessions always get a quarter of the limit. Otherwise a large tenant on another node
+ * would cost the small ones here all their messages. */
+static bool has_reached(const struct emitter *emitter, uint64_t bytes)
+{
+    return emitter->env.sessions->quotas.used[QUOTA_INBOX_BYTES] >=
+               config_of(emitter)->inbox_memory_max / 4 &&
+           used_bytes(emitter) >= bytes;
+}
+
+static bool keeps_up(const struct emitter *emitter, const struct recipient *recipient)
+{
+    return !recipient->session->is_connection_lost &&
+           (recipient->inbox.first > recipient->timed_position || recipient->inbox.count == 0 ||
+            emit_now_ns(emitter) - recipient->timed_ns < LAG_MS * MS_NS);
+}
+
+static bool may_lose(const struct emitter *emitter, const struct recipient *recipient)
+{
+    return recipient != NULL && recipient->inbox.bytes > 0 && !recipient->is_frozen &&
+           !(emitter->survey.spares_prompt && keeps_up(emitter, recipient));
+}
+
+/* Adds an inbox to the survey's figures of its tenant. */
+static void survey_inbox(struct emitter *emitter, const struct recipient *recipient)
+{
+    struct quota_account *account = recipient->session->quota.account;
+    uint64_t bytes = inbox_cost(&recipient->inbox);
+    if (account->survey.number != emitter->survey.number) {
+        account->survey.number = emitter->survey.number;
+        account->survey.bytes = account->survey.largest_bytes = 0;
+    }
+    account->survey.bytes += bytes;
+    if (bytes > account->survey.largest_bytes)
+        account->survey.largest_bytes = bytes;
+    if (account->survey.bytes > emitter->survey.largest_bytes)
+        emitter->survey.largest_bytes = account->survey.bytes;
+}
+
+/* Discards expired messages, and finds the largest tenant and the largest inbox of each. */
+static void survey_inboxes(struct emitter *emitter)
+{
+    uint32_t slots = sessions_used(emitter->env.sessions);
+    uint64_t visited = 0, prompt_bytes = 0;
+    for (uint32_t slot = 0; slot < slots; slot++) {
+        struct recipient *recipient = emitter->recipients[slot];
+        if (recipient == NULL || recipient->inbox.count == 0 || recipient->is_frozen)
+            continue;
+        if (visited < SURVEY_ENTRIES_MAX)
+            visited += discard_expired(emitter, recipient);
+        if (keeps_up(emitter, recipient))
+            prompt_bytes += inbox_cost(&recipient->inbox);
+    }
+    emitter->survey.spares_prompt =
+        prompt_bytes <= emitter->env.sessions->quotas.used[QUOTA_INBOX_BYTES] / 2;
+    emitter->survey.number++;
+    emitter->survey.largest_bytes = 0;
+    emitter->survey.next_ns = emit_now_ns(emitter) + (uint64_t)slots * SCAN_PAUSE_NS;
+    for (uint32_t slot = 0; slot < slots; slot++) {
+        if (may_lose(emitter, emitter->recipients[slot]))
+            survey_inbox(emitter, emitter->recipients[slot]);
+    }
+    outbox_charge(emitter->env.context->outbox, slots / 2);
+}
+
+/* Returns whether both the inbox and its tenant are within a quarter of the largest. */
+static bool is_among_largest(const struct emitter *emitter, const struct recipient *recipient)
+{
+    if (!may_lose(emitter, recipient))
+        return false;
+    const struct quota_account *account = recipient->session->quota.account;
+    return account->survey.number == emitter->survey.number &&
+           account->survey.bytes >= emitter->survey.largest_bytes / 4 * 3 &&
+           inbox_cost(&recipient->inbox) >= account->survey.largest_bytes / 4 * 3;
+}
+
+/* Evicts up to a quarter of an inbox, from the end that sessions.inbox_overflow names. */
+static void evict_from(struct emitter *emitter, struct recipient *recipient, uint64_t target_bytes)
+{
+    struct inbox *inbox = &recipient->inbox;
+    uint64_t first = inbox->first, span = inbox->next - first, kept = inbox_cost(inbox) / 4 * 3;
+    uint32_t evicted = 0;
+    for (uint64_t i = 0; i < span && inbox_cost(inbox) > kept && has_reached(emitter, target_bytes);
+         i++) {
+        uint64_t at = first + (config_of(emitter)->inbox_drops_oldest ? i : span - 1 - i);
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || entry->message == NULL || entry->is_reassigned)
+            continue;
+        if (is_removable(recipient, entry))
+            recipient_settle(emitter, recipient, at);
+        else
+            recipient_drop_message(emitter, recipient, at);
+        evicted++;
+    }
+    emitter->env.context->counters[COUNTER_emit_evicted] += evicted;
+    outbox_charge(emitter->env.context->outbox, evicted);
+    report_drop(emitter, recipient, LIMIT_NODE, evicted);
+}
+
+/* Frees somewhat more than `bytes`. */
+static void evict_largest(struct emitter *emitter, uint64_t bytes)
+{
+    uint64_t extra = config_of(emitter)->inbox_memory_max / EVICTED_SHARE;
+    uint64_t wanted = bytes + (extra < EVICTED_BYTES_MAX ? extra : EVICTED_BYTES_MAX);
+    uint64_t target = used_bytes(emitter) > wanted ? used_bytes(emitter) - wanted : 0;
+    for (int round = 0; round < EVICTION_ROUNDS_MAX && has_reached(emitter, target); round++) {
+        survey_inboxes(emitter);
+        for (uint32_t slot = 0;
+             slot < sessions_used(emitter->env.sessions) && has_reached(emitter, target); slot++) {
+            if (is_among_largest(emitter, emitter->recipients[slot]))
+                evict_from(emitter, emitter->recipients[slot], target);
+        }
+    }
+}
+
+/* -- admission -- */
+
+static enum inbox_limit find_own_limit(const struct emitter *emitter, const struct inbox *inbox,
+                                       size_t bytes)
+{
+    const struct mesh_config *config = config_of(emitter);
+    if (inbox->next - inbox->first >= (uint64_t)config->inbox_messages + EMIT_POSITIONS_SPAN)
+        return LIMIT_SPAN;
+    if (inbox->count >= config->inbox_messages)
+        return LIMIT_MESSAGES;
+    return inbox->bytes + bytes > config->inbox_bytes ? LIMIT_BYTES : LIMIT_NONE;
+}
+
+/* Subscribers that keep up get a quarter more, so that a tenant's offline devices do not stop its
+ * own live traffic. */
+static bool exceeds_quota(const struct emitter *emitter, const struct recipient *recipient,
+                          size_t bytes)
+{
+    const struct quota_account *account = recipient->session->quota.account;
+    uint64_t quota = account->limits.inbox_bytes;
+    uint64_t needed = account->used[QUOTA_INBOX_BYTES] + bytes + INBOX_MESSAGE_COST;
+    return quota != 0 && needed > quota &&
+           (needed > quota + quota / 4 || !keeps_up(emitter, recipient));
+}
+
+/* Makes what space it can without a loss to this inbox. Returns the limit that remains. */
+static enum inbox_limit make_space(struct emitter *emitter, struct recipient *recipient,
+                                   size_t bytes)
+{
+    uint64_t max = config_of(emitter)->inbox_memory_max;
+    if (find_own_limit(emitter, &recipient->inbox, bytes) != LIMIT_NONE) {
+        (void)discard_expired(emitter, recipient);
+        if (find_own_limit(emitter, &recipient->inbox, bytes) == LIMIT_SPAN)
+            compact_inbox(emitter, recipient);
+        enum inbox_limit limit = find_own_limit(emitter, &recipient->inbox, bytes);
+        if (limit != LIMIT_NONE)
+            return limit;
+    }
+    if (!exceeds_quota(emitter, recipient, bytes) && !has_reached(emitter, max))
+        return LIMIT_NONE;
+    if (emit_now_ns(emitter) >= emitter->survey.next_ns)
+        survey_inboxes(emitter);
+    if (exceeds_quota(emitter, recipient, bytes))
+        return LIMIT_QUOTA;
+    if (has_reached(emitter, max) && is_among_largest(emitter, recipient))
+        return LIMIT_NODE;
+    if (has_reached(emitter, max + max / 4))
+        evict_largest(emitter, bytes);
+    return LIMIT_NONE;
+}
+
+bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes)
+{
+    return make_space(emitter, recipient, bytes) == LIMIT_NONE;
+}
+
+bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient, size_t bytes)
+{
+    const struct inbox *inbox = &recipient->inbox;
+    uint64_t needed = bytes + INBOX_MESSAGE_COST, freed = 0;
+    enum inbox_limit limit;
+    while ((limit = make_space(emitter, recipient, bytes)) != LIMIT_NONE) {
+        /* At a limit that it shares with others, it is enough that the inbox does not grow. */
+        bool is_shared = limit == LIMIT_QUOTA || limit == LIMIT_NODE;
+        uint64_t before = inbox_cost(inbox);
+        if (is_shared && freed >= needed)
+            break;
+        report_drop(emitter, recipient, limit, 1);
+        if (!config_of(emitter)->inbox_drops_oldest || limit == LIMIT_SPAN ||
+            (is_shared && freed + before < needed) || !drop_oldest(emitter, recipient))
+            return false;
+        count(emitter->env.context, COUNTER_emit_evicted);
+        freed += before - inbox_cost(inbox);
+    }
+    return true;
+}

@@ -1,0 +1,17 @@
+/* inbox_limits.h - decides which messages are lost when an inbox, a tenant's quota or
+ * memory.inboxes is full. Expired messages always go first.
+ * Memory: none of its own. */
+#ifndef WEFT_MESH_EMIT_INBOX_LIMITS_H
+#define WEFT_MESH_EMIT_INBOX_LIMITS_H
+
+#include "mesh/emit/state.h"
+
+/* Returns whether the inbox takes a message of that size, for a caller that can wait or choose
+ * another session. It may evict entries from the largest inboxes of the node. */
+bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient, size_t bytes);
+
+/* Does the same for a message that is otherwise lost: applies sessions.inbox_overflow, and counts
+ * and logs what is dropped. */
+bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient, size_t bytes);
+
+#endif

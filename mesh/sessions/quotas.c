@@ -1,0 +1,218 @@
+/* quotas.c - accounts are found by a salted digest of role and tenant.
+ *
+ * (Q1) An account other than the fallback exists exactly while it has a session.
+ * (Q2) Its usage is the sum over its sessions. */
+#include "mesh/sessions/quotas.h"
+
+#include "mesh/sessions/claims.h"
+#include "proto/hash.h"
+
+enum {
+    /* A tenant's entries are counted once for each such part of a table that it takes. */
+    ALLOWANCE_SHARE = 64,
+    /* Messages name their limit first. Numbers and paths further on must not defeat the limiter. */
+    REASON_BYTES = 40,
+};
+
+void quotas_init(struct quotas *quotas, struct context *context, uint64_t salt)
+{
+    *quotas = (struct quotas){.context = context};
+    slots_init(&quotas->accounts, &context->memory);
+    hashmap_init_trusted(&quotas->by_key, &context->memory, MEMORY_TABLES, salt);
+}
+
+void quotas_clear(struct quotas *quotas)
+{
+    require(quotas->accounts.count == 0);
+    slots_clear(&quotas->accounts);
+    hashmap_clear(&quotas->by_key);
+}
+
+static struct span property_of(const struct session *session, enum key key)
+{
+    struct span value = {0};
+    (void)properties_find(&session->properties, subject_key_text(key), &value);
+    return value;
+}
+
+/* Returns the first quota whose role the session has, or else that of the role *, or NULL. */
+static const struct mesh_quota *find_quota(const struct quotas *quotas,
+                                           const struct session *session)
+{
+    const struct mesh_config *config = quotas->context->config;
+    const struct mesh_quota *of_all = NULL;
+    struct span roles = property_of(session, KEY_ROLES);
+    for (uint32_t i = 0; i < config->quotas_count; i++) {
+        const struct mesh_quota *quota = &config->quotas[i];
+        if (strcmp(quota->role, "*") == 0)
+            of_all = quota;
+        else if (roles_text_has(roles, span_text(quota->role)))
+            return quota;
+    }
+    return of_all;
+}
+
+struct claim_search {
+    struct span name;
+    uint64_t salt;
+    struct hashmap_key key;
+    bool is_found;
+};
+
+static void match_claim(void *sink, struct span name, struct span value)
+{
+    struct claim_search *search = sink;
+    if (search->is_found || !span_equal(name, search->name))
+        return;
+    search->is_found = true;
+    search->key = hashmap_digest(search->salt, value);
+}
+
+/* A session that lacks the claim is limited by its principal, so that it neither escapes the quota
+ * nor shares one with strangers. */
+static struct hashmap_key compute_key(const struct quotas *quotas, const struct session *session,
+                                      const struct mesh_quota *quota)
+{
+    uint64_t salt = quotas->by_key.salt;
+    if (quota != NULL) {
+        salt = hashmap_digest(salt, span_text(quota->role)).low;
+        struct claim_search search = {.name = span_text(quota->claim), .salt = salt + 1};
+        (void)claims_read(NULL, property_of(session, KEY_CLAIMS), match_claim, &search);
+        if (search.is_found)
+            return search.key;
+    }
+    return hashmap_digest(salt, property_of(session, KEY_PRINCIPAL));
+}
+
+static struct quota_account *find_account(const struct quotas *quotas, struct hashmap_key key)
+{
+    uint32_t number = hashmap_get(&quotas->by_key, key);
+    return number == HASHMAP_NONE ? NULL : slots_get(&quotas->accounts, number);
+}
+
+static struct quota_account *get_account(struct quotas *quotas, struct hashmap_key key)
+{
+    struct memory *memory = &quotas->context->memory;
+    struct quota_account *account = find_account(quotas, key);
+    if (account != NULL)
+        return account;
+    if (hashmap_reserve(&quotas->by_key, quotas->by_key.count + 1))
+        account = memory_new(memory, MEMORY_TABLES, sizeof *account);
+    if (account == NULL || !slots_add(&quotas->accounts, account, &account->number)) {
+        memory_free(memory, MEMORY_TABLES, account, sizeof *account);
+        return &quotas->fallback;
+    }
+    require(hashmap_put(&quotas->by_key, key, account->number));
+    account->key = key;
+    return account;
+}
+
+void quotas_release(struct quotas *quotas, struct session *session)
+{
+    struct quota_account *account = session->quota.account;
+    if (account == NULL)
+        return;
+    for (int i = 0; i < QUOTA_RESOURCES; i++) {
+        account->used[i] -= session->quota.used[i];
+        quotas->used[i] -= session->quota.used[i];
+    }
+    list_remove(&account->sessions, &session->quota.link);
+    session->quota.account = NULL;
+    if (account->sessions.count > 0 || account == &quotas->fallback)
+        return;
+    hashmap_remove(&quotas->by_key, account->key);
+    slots_remove(&quotas->accounts, account->number);
+    memory_free(&quotas->context->memory, MEMORY_TABLES, account, sizeof *account);
+}
+
+void quotas_assign(struct quotas *quotas, struct session *session)
+{
+    const struct mesh_quota *quota = find_quota(quotas, session);
+    struct quota_account *account = get_account(quotas, compute_key(quotas, session, quota));
+    if (quota != NULL && account != &quotas->fallback) {
+        account->has_quota = true;
+        account->limits = quota->limits;
+        account->rate.limit.calls = quota->limits.calls;
+    }
+    if (account == session->quota.account)
+        return;
+    quotas_release(quotas, session);
+    session->quota.account = account;
+    list_append(&account->sessions, &session->quota.link);
+    for (int i = 0; i < QUOTA_RESOURCES; i++) {
+        account->used[i] += session->quota.used[i];
+        quotas->used[i] += session->quota.used[i];
+    }
+}
+
+const char *quotas_admit_session(struct quotas *quotas, const struct session *login)
+{
+    static const char why[] = "the quota of sessions is used up on this node (quotas); offline "
+                              "sessions count until they expire";
+    const struct mesh_quota *quota = find_quota(quotas, login);
+    if (quota == NULL || quota->limits.sessions == 0)
+        return NULL;
+    const struct quota_account *account = find_account(quotas, compute_key(quotas, login, quota));
+    if (account == NULL ||
+        account->sessions.count - (login->quota.account == account) < quota->limits.sessions)
+        return NULL;
+    count(quotas->context, COUNTER_quota_refusals);
+    quotas_report_refusal(quotas, login, span_text(why));
+    return why;
+}
+
+bool quotas_take_share(const struct session *session, const struct quota_share *share,
+                       uint32_t entries)
+{
+    struct quota_account *account = session->quota.account;
+    uint32_t *allowance = &account->allowance[share->table];
+    if (!account->has_quota || share->used < share->max / 2)
+        return true;
+    if (*allowance >= entries) {
+        *allowance -= entries;
+        return true;
+    }
+    uint64_t taken = share->used;
+    for (struct list_node *at = account->sessions.first; at != NULL && taken < share->max;
+         at = at->next)
+        taken += share->count_held(share->owner, CONTAINER_OF(at, struct session, quota.link));
+    if (taken >= share->max)
+        return false;
+    *allowance = (share->max - share->used) / ALLOWANCE_SHARE;
+    return true;
+}
+
+bool quotas_may_log(struct quotas *quotas, const struct session *session, struct span why)
+{
+    struct hashmap_key key = session->quota.account != NULL
+                                 ? session->quota.account->key
+                                 : compute_key(quotas, session, find_quota(quotas, session));
+    why.bytes = why.bytes < REASON_BYTES ? why.bytes : REASON_BYTES;
+    return log_limiter_admit(&quotas->logged, hash_fnv1a(key.low, why) | 1,
+                             quotas->context->now_ns);
+}
+
+void quotas_report_refusal(struct quotas *quotas, const struct session *session, struct span why)
+{
+    count(quotas->context, COUNTER_limit_refusals);
+    if (!quotas_may_log(quotas, session, why))
+        return;
+    const uint64_t values[4] = {session->id.instance, session->id.serial};
+    const struct span texts[3] = {property_of(session, KEY_PRINCIPAL),
+                                  property_of(session, KEY_CLIENT_IP), why};
+    outbox_notice(quotas->context->outbox, NOTICE_LIMIT_REACHED, values, texts);
+}
+
+void quotas_check(const struct quotas *quotas)
+{
+    const struct quota_account *account;
+    for (uint32_t number = 0; (account = slots_next(&quotas->accounts, &number)) != NULL;) {
+        uint64_t used[QUOTA_RESOURCES] = {0};
+        require(account->sessions.count > 0); /* Q1 */
+        for (struct list_node *at = account->sessions.first; at != NULL; at = at->next) {
+            for (int i = 0; i < QUOTA_RESOURCES; i++)
+                used[i] += CONTAINER_OF(at, struct session, quota.link)->quota.used[i];
+        }
+        require(memcmp(used, account->used, sizeof used) == 0); /* Q2 */
+    }
+}

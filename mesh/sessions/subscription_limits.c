@@ -1,0 +1,87 @@
+/* subscription_limits.c - the limits of the node have a reserve beyond them for small tenants, so
+ * that the tenant that has reached one does not keep the others from subscribing. */
+#include "mesh/sessions/subscription_limits.h"
+
+#include "mesh/sessions/session_table.h"
+
+enum {
+    OF_SESSION_MAX = 10000,
+    BYTES_OF_SESSION_MAX = 1 << 20,
+    RESERVE_SHARE = 4, /* a quarter of the limit .. */
+    SMALL_SHARE = 64,  /* .. for tenants below this part of it, so at least 16 of them fit */
+    /* Tenants share trie nodes and hash tables, so each one's part of the memory is an estimate. */
+    SUBSCRIPTION_BYTES = 384,
+    SEGMENT_BYTES = 128,
+};
+
+static uint64_t estimate_bytes(struct span selector)
+{
+    uint64_t bytes = SUBSCRIPTION_BYTES + 2 * selector.bytes;
+    for (size_t i = 0; i < selector.bytes; i++)
+        bytes += selector.data[i] == '/' ? SEGMENT_BYTES : 0;
+    return bytes;
+}
+
+static bool is_within(uint64_t used, uint64_t of_tenant, uint64_t limit)
+{
+    return used < limit + (of_tenant < limit / SMALL_SHARE ? limit / RESERVE_SHARE : 0);
+}
+
+static struct shape_owner owner_of(const struct session *session)
+{
+    return (struct shape_owner){.session = session->id.instance ^ session->id.serial,
+                                .tenant = session->quota.account->key.low};
+}
+
+const char *subscription_limits_admit(const struct subscription_limits *limits,
+                                      const struct session *session, struct span selector,
+                                      uint32_t held, size_t held_bytes)
+{
+    struct context *context = limits->sessions->context;
+    const struct quota_account *account = session->quota.account;
+    uint64_t of_tenant = account->used[QUOTA_SUBSCRIPTIONS];
+    if (held >= OF_SESSION_MAX || held_bytes + selector.bytes > BYTES_OF_SESSION_MAX)
+        return "too many selectors: the limits are 10,000 and 1 MiB per session";
+    if (account->limits.subscriptions != 0 && of_tenant >= account->limits.subscriptions) {
+        count(context, COUNTER_quota_refusals);
+        return "the quota of subscriptions is used up on this node (quotas)";
+    }
+    if (!is_within(limits->count, of_tenant, limits->count_max))
+        return "this node has too many subscriptions: the limits are 1,048,576 to values and "
+               "2,000,000 to emitted messages; try another node";
+    if (!is_within(context->memory.used[MEMORY_SUBSCRIPTIONS],
+                   account->used[QUOTA_SUBSCRIPTION_BYTES],
+                   context->config->subscription_memory_max))
+        return "memory.subscriptions is full; remove subscriptions or offline sessions, or raise it";
+    if (!shapes_admit(&limits->shapes, owner_of(session), selector))
+        return "too many wildcard shapes: selectors with several `+`, one of them beyond segment 8, "
+               "may use 32 distinct sets of positions per session, 128 per node; no `+` may lie "
+               "beyond segment 64";
+    return NULL;
+}
+
+bool subscription_limits_add(struct subscription_limits *limits, struct session *session,
+                             struct span selector)
+{
+    struct quotas *quotas = &limits->sessions->quotas;
+    const uint64_t *used = session->quota.used;
+    if (!shapes_add(&limits->shapes, &quotas->context->memory, owner_of(session), selector))
+        return false;
+    limits->count++;
+    quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTIONS, used[QUOTA_SUBSCRIPTIONS] + 1);
+    quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTION_BYTES,
+                     used[QUOTA_SUBSCRIPTION_BYTES] + estimate_bytes(selector));
+    return true;
+}
+
+void subscription_limits_remove(struct subscription_limits *limits, struct session *session,
+                                struct span selector)
+{
+    struct quotas *quotas = &limits->sessions->quotas;
+    const uint64_t *used = session->quota.used;
+    shapes_remove(&limits->shapes, &quotas->context->memory, selector);
+    limits->count--;
+    quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTIONS, used[QUOTA_SUBSCRIPTIONS] - 1);
+    quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTION_BYTES,
+                     used[QUOTA_SUBSCRIPTION_BYTES] - estimate_bytes(selector));
+}
