@@ -29,7 +29,7 @@ struct shapes {
         uint64_t wildcards; /* bits: the segments that are a `+` */
         struct shape_owner owner;
         uint32_t users; /* subscriptions */
-    } *list;
+    } * list;
 };
 
 /* Returns whether the limits allow the owner a subscription with that selector. */

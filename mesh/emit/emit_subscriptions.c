@@ -126,8 +126,8 @@ static struct local_selector *get_selector(struct emitter *emitter, struct span 
     struct selector_node *node = selector_trie_get(&emitter->index.trie, text);
     if (node == NULL || node->local != NULL)
         return node == NULL ? NULL : node->local;
-    struct local_selector *selector =
-        memory_new(&emitter->env.context->memory, MEMORY_SUBSCRIPTIONS, sizeof *selector + text.bytes);
+    struct local_selector *selector = memory_new(
+        &emitter->env.context->memory, MEMORY_SUBSCRIPTIONS, sizeof *selector + text.bytes);
     if (selector == NULL) {
         selector_trie_prune(&emitter->index.trie, node);
         return NULL;

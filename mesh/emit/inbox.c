@@ -74,7 +74,7 @@ void inbox_skip_to(struct inbox_store *store, struct inbox *inbox, uint64_t posi
 }
 
 void inbox_release_message(struct inbox_store *store, struct inbox *inbox,
-                            struct inbox_entry *entry)
+                           struct inbox_entry *entry)
 {
     if (entry->message == NULL)
         return;

@@ -112,6 +112,14 @@ static uint64_t discard_expired(struct emitter *emitter, struct recipient *recip
     return at - from;
 }
 
+/* Returns whether the inbox has so many gaps that closing them costs little per message. */
+static bool is_sparse(const struct emitter *emitter, const struct inbox *inbox)
+{
+    uint64_t max = config_of(emitter)->inbox_messages;
+    return inbox->next - inbox->first >=
+           max + (max < EMIT_POSITIONS_SPAN ? max : EMIT_POSITIONS_SPAN);
+}
+
 /* Moves all entries to consecutive new positions, if they can move. One old entry would otherwise
  * keep the positions of all that have expired or were dropped behind it in use. */
 static void compact_inbox(struct emitter *emitter, struct recipient *recipient)
@@ -300,7 +308,7 @@ static enum inbox_limit make_space(struct emitter *emitter, struct recipient *re
     uint64_t max = config_of(emitter)->inbox_memory_max;
     if (find_own_limit(emitter, &recipient->inbox, bytes) != LIMIT_NONE) {
         (void)discard_expired(emitter, recipient);
-        if (find_own_limit(emitter, &recipient->inbox, bytes) == LIMIT_SPAN)
+        if (is_sparse(emitter, &recipient->inbox))
             compact_inbox(emitter, recipient);
         enum inbox_limit limit = find_own_limit(emitter, &recipient->inbox, bytes);
         if (limit != LIMIT_NONE)

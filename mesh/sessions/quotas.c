@@ -10,6 +10,8 @@
 enum {
     /* A tenant's entries are counted once for each such part of a table that it takes. */
     ALLOWANCE_SHARE = 64,
+    /* A refusal stands this long per counted item, so that retries cannot keep the node busy. */
+    RECOUNT_PAUSE_NS = 500,
     /* Messages name their limit first. Numbers and paths further on must not defeat the limiter. */
     REASON_BYTES = 40,
 };
@@ -161,8 +163,8 @@ const char *quotas_admit_session(struct quotas *quotas, const struct session *lo
     return why;
 }
 
-bool quotas_take_share(const struct session *session, const struct quota_share *share,
-                       uint32_t entries)
+bool quotas_take_share(struct context *context, const struct session *session,
+                       const struct quota_share *share, uint32_t entries)
 {
     struct quota_account *account = session->quota.account;
     uint32_t *allowance = &account->allowance[share->table];
@@ -172,14 +174,20 @@ bool quotas_take_share(const struct session *session, const struct quota_share *
         *allowance -= entries;
         return true;
     }
-    uint64_t taken = share->used;
-    for (struct list_node *at = account->sessions.first; at != NULL && taken < share->max;
-         at = at->next)
-        taken += share->count_held(share->owner, CONTAINER_OF(at, struct session, quota.link));
-    if (taken >= share->max)
-        return false;
-    *allowance = (share->max - share->used) / ALLOWANCE_SHARE;
-    return true;
+    if (account->refused_table != share->table || context->now_ns >= account->refused_until_ns) {
+        uint64_t held = 0;
+        for (struct list_node *at = account->sessions.first; at != NULL; at = at->next)
+            held += share->count_held(share->owner, CONTAINER_OF(at, struct session, quota.link));
+        if (share->used + held < share->max) {
+            *allowance = (share->max - share->used) / ALLOWANCE_SHARE;
+            return true;
+        }
+        account->refused_table = share->table;
+        account->refused_until_ns =
+            context->now_ns + (held + account->sessions.count) * RECOUNT_PAUSE_NS;
+    }
+    count(context, COUNTER_quota_refusals);
+    return false;
 }
 
 bool quotas_may_log(struct quotas *quotas, const struct session *session, struct span why)

@@ -36,6 +36,8 @@ struct quota_account {
     uint64_t used[QUOTA_RESOURCES];
     struct session_rate rate;         /* used by rate_limits.c */
     uint32_t allowance[QUOTA_TABLES]; /* entries that it may take before they are counted again */
+    enum quota_table refused_table;   /* the last count has refused it these entries .. */
+    uint64_t refused_until_ns;        /* .. and is valid until then */
     struct {
         uint64_t number, bytes, largest_bytes;
     } survey; /* used by mesh/emit/inbox_limits.c */
@@ -74,6 +76,12 @@ static inline void quotas_set_usage(struct quotas *quotas, struct session *sessi
     quotas->used[resource] += change;
 }
 
+/* Returns whether quotas_take_share could refuse, for callers on a hot path. */
+static inline bool quotas_apply(const struct session *session)
+{
+    return session->quota.account->has_quota;
+}
+
 /* The state of a shared table. */
 struct quota_share {
     enum quota_table table;
@@ -85,8 +93,8 @@ struct quota_share {
 /* Returns whether the session may take `entries` more. A tenant with a quota may do so only while
  * it holds fewer than remain free, so that any number of greedy tenants leave some for the next.
  * O(1) until the table is half full; then up to O(sessions of the tenant). */
-bool quotas_take_share(const struct session *session, const struct quota_share *share,
-                       uint32_t entries);
+bool quotas_take_share(struct context *context, const struct session *session,
+                       const struct quota_share *share, uint32_t entries);
 
 /* Returns whether that reason may be logged for the session's tenant: once a minute. */
 bool quotas_may_log(struct quotas *quotas, const struct session *session, struct span why);

@@ -136,7 +136,8 @@ static const struct session_rate *find_stricter(const struct session *session,
     if (shared->limit.calls == 0)
         return own;
     uint64_t shared_ns = calls_ready_ns(shared, demand);
-    return shared_ns > calls_ready_ns(own, demand) && shared_ns > bytes_ready_ns(own) ? shared : own;
+    return shared_ns > calls_ready_ns(own, demand) && shared_ns > bytes_ready_ns(own) ? shared
+                                                                                      : own;
 }
 
 /* Tracks this second's demand and the peak, including rejected messages. */

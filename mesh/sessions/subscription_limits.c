@@ -52,9 +52,11 @@ const char *subscription_limits_admit(const struct subscription_limits *limits,
     if (!is_within(context->memory.used[MEMORY_SUBSCRIPTIONS],
                    account->used[QUOTA_SUBSCRIPTION_BYTES],
                    context->config->subscription_memory_max))
-        return "memory.subscriptions is full; remove subscriptions or offline sessions, or raise it";
+        return "memory.subscriptions is full; remove subscriptions or offline sessions, or raise "
+               "it";
     if (!shapes_admit(&limits->shapes, owner_of(session), selector))
-        return "too many wildcard shapes: selectors with several `+`, one of them beyond segment 8, "
+        return "too many wildcard shapes: selectors with several `+`, one of them beyond segment "
+               "8, "
                "may use 32 distinct sets of positions per session, 128 per node; no `+` may lie "
                "beyond segment 64";
     return NULL;

@@ -1,0 +1,118 @@
+"""Without any quota, a tenant that reaches a limit of the node does not stop the others."""
+
+import _mqtt
+import _tenants
+from _mesh import check, run_tests, wait_until
+from _mqtt import expect_messages
+from _tenants import MIB, bob, eve, go_offline, retain, start
+
+
+def offline_queues_of_another_tenant(mesh):
+    a, b = start(mesh, 2, {"memory.inboxes": "8MiB"})
+    reader, writer = bob(a), bob(a)
+    reader.subscribe("t/beta/#")
+    for node in (a, b):
+        go_offline(bob(node, node.node_name, persistent=True), "t/beta/#")
+    payloads = [b"%d" % i * 100000 for i in range(8)]  # more than any single queue of acme
+    writer.publish_many([("t/beta/alarm", payload) for payload in payloads[:4]])
+    _tenants.fill_inboxes(a, 200, 300000)
+    writer.publish_many([("t/beta/alarm", payload) for payload in payloads[4:]])
+    expect_messages(reader, writer, payloads)
+    counters = mesh.counters(a)
+    check(counters["emit_evicted"] > 0 and counters["inbox_bytes"] < 12 * MIB, f"{counters}")
+    check(mesh.counters(b)["copies_refused"] == 0, "all sessions keep their replicas")
+    for node in (a, b):
+        expect_messages(bob(node, node.node_name, persistent=True), writer, payloads)
+    a.wait_log(r"inbox-full .*principal=eve limit=memory.inboxes")
+
+
+def subscribers_that_never_acknowledge(mesh):
+    a, = start(mesh, 1, {"memory.inboxes": "2MiB"})
+    writer, sender = bob(a), eve(a)
+    go_offline(bob(a, "truck", persistent=True), "t/beta/#")
+    writer.publish("t/beta/order", b"1")
+    stuck = [eve(a, f"s{i}", persistent=True, acknowledges=False) for i in range(40)]
+    for i, client in enumerate(stuck):
+        client.subscribe(f"t/acme/{i}", 2)
+        sender.publish(f"t/acme/{i}", b"x" * 200000, 1 + i % 2)
+        client.message()
+    check(mesh.counters(a)["inbox_bytes"] < 3 * MIB, "messages in flight are evicted too")
+    expect_messages(bob(a, "truck", persistent=True), writer, [b"1"])
+    for i in range(2):
+        client = eve(a, f"s{i}", persistent=True)
+        sender.publish(f"t/acme/{i}", b"next")
+        expect_messages(client, sender, [b"next"])
+
+
+def expired_messages_behind_an_older_one(mesh):
+    a, = start(mesh, 1, {"sessions.inbox_messages": 100})
+    office = bob(a)
+    go_offline(bob(a, "truck", persistent=True), "t/beta/#")
+    office.publish("t/beta/order", b"first")
+    office.publish_many([("t/beta/traffic", b"stale")] * 100, message_expiry=1)
+
+    def has_space():
+        office.publish("t/beta/traffic", b"stale", message_expiry=1)
+        return mesh.counters(a)["emit_expired"] > 1
+    wait_until(has_space, "expired messages leave the queue")
+    office.publish("t/beta/order", b"second")
+    got = _mqtt.remaining_messages(bob(a, "truck", persistent=True), office)
+    check([each.payload for each in got if each.topic == "t/beta/order"] == [b"first", b"second"],
+          f"{got}")
+
+
+def drop_oldest_keeps_the_latest(mesh):
+    a, b = start(mesh, 2, {"sessions.inbox_messages": 5, "sessions.inbox_overflow": "drop_oldest"})
+    office = bob(b)
+    go_offline(bob(a, "truck", persistent=True), "t/beta/#")
+    office.publish_many([("t/beta/position", b"%d" % i) for i in range(100)])
+    expect_messages(bob(b, "truck", persistent=True), office, [b"%d" % i for i in range(95, 100)])
+    check(mesh.counters(a)["emit_dropped_inbox"] == 95, "each loss is counted")
+
+
+def full_topic_store(mesh):
+    a, b = start(mesh, 2, {"memory.topics": "1MiB"})
+    watcher, sensor, alarm = bob(b), bob(a), b"alarm" * 200
+    watcher.subscribe("t/beta/#")
+    check(retain(sensor, "t/beta/smoke", b"ok") is None, "a stored value has no Reason String")
+    check(watcher.message().payload == b"ok", "it is delivered")
+    _tenants.fill_store(a)
+    before = mesh.counters(a)["emit_retain_failed"]
+    sensor.publish("t/beta/smoke", alarm, 0, retain=True)
+    for qos in (1, 2):
+        check("not retained" in retain(sensor, f"t/beta/heat{qos}", alarm, qos), "a Reason String")
+    for options in ({"wants_problems": 0}, {"packet_max": 60},
+                    {"version": _mqtt.V3, "user": "bob"}):
+        check(retain(bob(a, "quiet", **options), "t/beta/smoke", alarm) is None, f"{options}")
+    bob(a, "dying", will=_mqtt.Will("t/beta/status", alarm, retain=True)).close()
+    check([watcher.message().payload for _ in range(7)] == [alarm] * 7, "all are delivered")
+    wait_until(lambda: mesh.counters(a)["emit_retain_failed"] == before + 7, "all are counted")
+    a.wait_log(r"retain-failed .*principal=bob path=t/beta/")
+
+    mesh.ctl(a, "topic", "emit", "--retain", "t/beta/native", alarm.decode(), code=1)
+    a.wait_log(r"limit-reached .*memory.topics")
+    sensor.publish("t/beta/end", b"end")
+    check(watcher.message().payload == b"end", "a refused native message is not delivered")
+
+
+def wildcard_shapes(mesh):
+    a, = start(mesh, 1, {})
+    check(_tenants.fill_shapes(a) == 128, "one tenant gets 128 uncommon shapes")
+    client = bob(a)
+    for selector in ("t/beta/+/+", "t/beta/+/status/+", "t/beta/+/a/a/a/a/a/a/a/a/a/+"):
+        client.subscribe(selector)
+    a.wait_log(r"limit-reached .*principal=eve .*wildcard shapes")
+
+
+def deep_filters(mesh):
+    nodes = start(mesh, 2, {"memory.subscriptions": "2MiB"})
+    _tenants.fill_subscriptions(nodes[0])
+    nodes[0].wait_log(r"limit-reached .*principal=eve .*memory.subscriptions")
+    for node in nodes:
+        check(mesh.counters(node)["subscription_bytes"] < 2.5 * MIB, "the budget holds")
+        bob(node).subscribe("t/beta/#")
+
+
+run_tests([offline_queues_of_another_tenant, subscribers_that_never_acknowledge,
+           expired_messages_behind_an_older_one, drop_oldest_keeps_the_latest, full_topic_store,
+           wildcard_shapes, deep_filters])

@@ -1,0 +1,70 @@
+/* test_durable_limits.c - full inboxes of offline sessions, and a node without memory for a peer's
+ * subscription. */
+#include "mesh/core.h"
+#include "mesh/emit/recipient.h"
+#include "tests/unit/mesh/durable/devices.h"
+
+TestSuite(durable_limits, .init = devices_begin, .fini = cluster_end);
+
+Test(durable_limits, one_old_message_outlasts_any_number_of_expired_ones)
+{
+    enum { MESSAGES = 8 };
+    cluster_nodes[0].config.inbox_messages = MESSAGES;
+    devices_start(2);
+    uint32_t publisher = emitters_open(0), device = devices_subscriber(0, 1);
+    const struct mesh *mesh = cluster_nodes[0].mesh;
+    const struct session *session = sessions_find(mesh->sessions, cluster_clients[device].session);
+    const struct inbox *inbox = &recipient_find(mesh->services->emitter, session)->inbox;
+    devices_emit(publisher, 1, "first");
+    cluster_disconnect(device);
+    for (uint32_t round = 0; round < 10; round++) {
+        for (uint32_t i = 1; i < MESSAGES; i++)
+            EMIT(publisher, "jobs/a", "stale", .delivery = 1, .ttl_ms = 1000);
+        cluster_wait_ms(1100);
+        cluster_forget(publisher);
+        cr_assert_leq(inbox->next - inbox->first, 3 * MESSAGES, "it would run out of positions");
+    }
+    devices_emit(publisher, 1, "second");
+    cr_assert_eq(cluster_count(0, COUNTER_emit_dropped_inbox), 0);
+    device = devices_resume(1, DURABLE());
+    cluster_wait_ms(1000);
+    cr_assert_str_eq(devices_values(device), "first second");
+}
+
+Test(durable_limits, the_replica_drops_the_oldest_too)
+{
+    cluster_nodes[0].config.inbox_messages = 4;
+    cluster_nodes[0].config.inbox_drops_oldest = true;
+    devices_start(2);
+    uint32_t publisher = emitters_open(1), device = devices_subscriber(0, 2);
+    devices_await_replicas();
+    devices_emit(publisher, 1, "sent");
+    devices_emit(publisher, 2, "once"); /* the client remembers its position */
+    cluster_disconnect(device);
+    for (char value[] = "1"; value[0] <= '9'; value[0]++)
+        devices_emit(publisher, 1, value);
+    cluster_crash(0);
+    devices_await_adoption(1);
+    device = devices_resume(1, DURABLE());
+    cluster_wait_ms(1000);
+    cr_assert_str_eq(devices_values(device), "once 7 8 9");
+}
+
+Test(durable_limits, a_node_that_lacks_a_subscription_acknowledges_nothing)
+{
+    devices_start(2);
+    uint32_t publisher = emitters_open(0), reader = emitters_open(1);
+    struct memory *memory = &cluster_nodes[0].mesh->context.memory;
+    const struct memory before = *memory;
+    memory->limit[MEMORY_DIRECTORY] = memory->used[MEMORY_DIRECTORY];
+    memory->limit[MEMORY_SUBSCRIPTIONS] = memory->used[MEMORY_SUBSCRIPTIONS];
+    emitters_request(reader, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+"), .delivery = 1});
+    devices_await(reader, KIND_DONE);
+    EMIT(publisher, "jobs/a", "lost", .delivery = 1);
+    EXPECT(publisher, "CLUSTER_ROUTING");
+    memcpy(memory->limit, before.limit, sizeof before.limit);
+    cluster_wait_ms(10000);
+    devices_emit(publisher, 1, "found");
+    cr_assert_str_eq(devices_values(reader), "found");
+}
