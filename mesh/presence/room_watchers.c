@@ -11,6 +11,7 @@
 #include "mesh/base/records.h"
 #include "mesh/base/slots.h"
 #include "mesh/directory/presence_index.h"
+#include "mesh/sessions/quotas.h"
 #include "proto/event.h"
 #include "proto/path.h"
 
@@ -446,11 +447,26 @@ static struct feed *feed_get(struct presence *presence, struct span path)
     return NULL;
 }
 
+/* Counts the rooms that the session has been watching longest, so that each room counts once. */
+static uint32_t count_feeds(const void *owner, const struct session *session)
+{
+    const struct room_watchers *table = owner;
+    const struct watcher *watcher = table->by_session[session->slot];
+    uint32_t held = 0;
+    for (; watcher != NULL; watcher = watcher->next_of_session)
+        held += watcher->feed->watchers.last == &watcher->of_feed;
+    return held;
+}
+
 /* Adds a watcher at that link. False: the node has too many, or no memory. */
 static bool watcher_add(struct presence *presence, const struct session *session,
                         struct watcher **link, struct span path)
 {
     struct memory *memory = &presence->env.context->memory;
+    const struct quota_share share = {QUOTA_TABLE_WATCHERS, presence->watchers->feeds.count,
+                                      WATCHED_ROOMS_OF_NODE_MAX, count_feeds, presence->watchers};
+    if (!quotas_take_share(presence->env.context, session, &share, 1))
+        return false;
     struct watcher *watcher = presence->watchers->count == WATCHERS_OF_NODE_MAX
                                   ? NULL
                                   : memory_new(memory, MEMORY_TABLES, sizeof *watcher);

@@ -21,6 +21,7 @@
 #include "mesh/requests/scatter_local.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_lookup.h"
+#include "mesh/sessions/quotas.h"
 #include "proto/path.h"
 
 enum { NUMBER_BYTES = 8 };
@@ -197,6 +198,21 @@ static bool has_capacity(const struct requests *requests, const struct session *
            send_queue_share_left(&session->outbound, QUEUE_FOR_REQUESTS);
 }
 
+static uint32_t count_requests(const void *table, const struct session *session)
+{
+    return inflight_of_session(table, session->slot);
+}
+
+static bool take_share(const struct requests *requests, const struct session *session,
+                       uint32_t count)
+{
+    struct context *context = requests->env.context;
+    const struct quota_share share = {QUOTA_TABLE_REQUESTS, inflight_own(requests->table),
+                                      context->config->requests_in_flight_max, count_requests,
+                                      requests->table};
+    return quotas_take_share(context, session, &share, count);
+}
+
 /* Allocates an entry for the session's request. Returns NULL if the request is refused. */
 static struct inflight *begin_inflight(struct requests *requests, const struct session *session,
                                        uint64_t number, struct refusal *refusal)
@@ -205,6 +221,11 @@ static struct inflight *begin_inflight(struct requests *requests, const struct s
         *refusal =
             refusal_of(ERROR_OVERLOADED, "the session's in-flight requests and unread responses "
                                          "have reached its queue limit (sessions.queue_messages)");
+        return NULL;
+    }
+    if (quotas_apply(session) && !take_share(requests, session, 1)) {
+        *refusal =
+            refusal_of(ERROR_OVERLOADED, "the tenant has used up its share of requests.in_flight");
         return NULL;
     }
     struct inflight *inflight = inflight_alloc(requests->table, INFLIGHT_AT_SESSION, session->slot,
@@ -651,6 +672,7 @@ bool requests_pack_from_session(struct requests *requests, const struct session 
 {
     uint32_t count = cached_pack_count(requests, INFLIGHT_AT_SESSION, session->slot, pack);
     if (count < 2 || !has_capacity(requests, session, count) ||
+        (quotas_apply(session) && !take_share(requests, session, count)) ||
         scatter_find(requests, session->slot, pack->correlation, count) != NULL ||
         !route_pack(requests, INFLIGHT_AT_SESSION, session->slot, session->id.serial, pack, count))
         return false;

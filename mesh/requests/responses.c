@@ -136,6 +136,7 @@ void responses_refuse(struct requests *requests, struct session *session, uint64
         .consumes_credit = true,
     };
     count(requests->env.context, responses_counter(outcome));
+    sessions_note_failure(requests->env.sessions, session, outcome, text);
     sessions_send(requests->env.sessions, session, &message);
 }
 

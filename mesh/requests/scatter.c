@@ -25,6 +25,7 @@
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/service_base/session_match.h"
+#include "mesh/sessions/quotas.h"
 
 enum { PART_BYTES_MIN = 128 }; /* assumed size of a PART before the first one */
 
@@ -209,16 +210,26 @@ static enum error final_outcome(const struct scatter *scatter, struct strbuf *te
 
 static deadline_fn wake_scatter;
 
+static uint32_t count_scatters(const void *owner, const struct session *session)
+{
+    const struct requests *requests = owner;
+    const struct scatter *scatter = NULL;
+    uint32_t held = 0;
+    while ((scatter = records_next(requests->scatters, scatter)) != NULL)
+        held += scatter->requester == session->slot;
+    return held;
+}
+
 /* Allocates a record and copies the path; sets no deadline. NULL: too many, or no memory. */
 static struct scatter *alloc_scatter(struct requests *requests, const struct session *session,
                                      uint64_t number, struct span path)
 {
     struct context *context = requests->env.context;
     struct scatter *scatter = NULL;
-    uint32_t share = 0;
-    while ((scatter = records_next(requests->scatters, scatter)) != NULL)
-        share += scatter->requester == session->slot;
-    if (share < SCATTER_PER_SESSION_MAX)
+    const struct quota_share share = {QUOTA_TABLE_SCATTERS, records_count(requests->scatters),
+                                      SCATTER_MAX, count_scatters, requests};
+    if (count_scatters(requests, session) < SCATTER_PER_SESSION_MAX &&
+        quotas_take_share(context, session, &share, 1))
         scatter = records_take(requests->scatters);
     if (scatter == NULL)
         return NULL;
