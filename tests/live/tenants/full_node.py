@@ -1,5 +1,8 @@
 """Without any quota, a tenant that reaches a limit of the node does not stop the others."""
 
+import http.client
+import re
+
 import _mqtt
 import _tenants
 from _mesh import check, run_tests, wait_until
@@ -104,12 +107,25 @@ def wildcard_shapes(mesh):
     a.wait_log(r"limit-reached .*principal=eve .*wildcard shapes")
 
 
+def core_bytes(node):
+    """Returns the memory of all kinds that a subscription could take, whichever is charged."""
+    port = node.wait_log(r" listening .* web=\S+:(\d+)").group(1)
+    connection = http.client.HTTPConnection("127.0.0.1", int(port))
+    connection.request("GET", "/metrics")
+    sizes = re.findall(r'weft_memory_bytes{kind="(?:tables|directory|subscriptions)"} (\d+)',
+                       connection.getresponse().read().decode())
+    check(len(sizes) == 3, f"{sizes}")
+    return sum(map(int, sizes))
+
+
 def deep_filters(mesh):
     nodes = start(mesh, 2, {"memory.subscriptions": "2MiB"})
+    before = {node: core_bytes(node) for node in nodes}
     _tenants.fill_subscriptions(nodes[0])
     nodes[0].wait_log(r"limit-reached .*principal=eve .*memory.subscriptions")
     for node in nodes:
-        check(mesh.counters(node)["subscription_bytes"] < 2.5 * MIB, "the budget holds")
+        grown = core_bytes(node) - before[node]
+        check(grown < 4 * MIB, f"the budget bounds what the filters take: {grown}")
         bob(node).subscribe("t/beta/#")
 
 
