@@ -7,6 +7,7 @@
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/shared_config/shared_push.h"
 
 static void on_named_opened(void *self, struct session *session)
@@ -101,6 +102,11 @@ static void open_session(struct mesh *mesh, struct session *session)
 {
     if (!session_capacity_admit(mesh->sessions, session))
         return;
+    const char *errmsg = quotas_admit_session(&mesh->sessions->quotas, session);
+    if (errmsg != NULL) {
+        sessions_reject(mesh->sessions, session, ERROR_LIMIT_REACHED, span_text(errmsg));
+        return;
+    }
     enum error error = directory_session_opened(mesh->directory, session->id);
     if (error == ERROR_OK) {
         session_lifecycle_welcome(mesh->sessions, session);

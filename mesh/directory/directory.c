@@ -15,6 +15,7 @@
 #include "mesh/directory/directory_takeovers.h"
 #include "mesh/directory/registration_acks.h"
 #include "mesh/replication/replica_set.h"
+#include "mesh/sessions/quotas.h"
 #include "proto/kind.h"
 #include "proto/path.h"
 
@@ -251,6 +252,19 @@ const struct handler_path *directory_registered_at(const struct directory *direc
 const struct handler *directory_first_name(const struct directory *directory, struct span path)
 {
     return handler_index_first_name(&directory->index.handlers, path);
+}
+
+static uint32_t count_registrations(const void *directory, const struct session *session)
+{
+    return handlers_of(directory, session->id);
+}
+
+bool directory_take_share(const struct directory *directory, const struct session *session)
+{
+    const struct directory_shard *own = directory->own;
+    const struct quota_share share = {QUOTA_TABLE_REGISTRATIONS, own->registrations - own->pseudo,
+                                      ENTRIES_OF_NODE_MAX, count_registrations, directory};
+    return quotas_take_share(directory->context, session, &share, 1);
 }
 
 bool directory_is_incomplete(struct directory *directory)

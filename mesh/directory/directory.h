@@ -73,6 +73,11 @@ const struct handler *directory_first_name(const struct directory *directory, st
 uint32_t directory_registrations(const struct directory *directory); /* of this node, of any kind */
 void directory_set_observer(struct directory *directory, struct registration_observer observer);
 
+/* Returns whether the session's tenant may add a handler or enter a room, which share one limit.
+ * See quotas_take_share. */
+struct session;
+bool directory_take_share(const struct directory *directory, const struct session *session);
+
 /* Returns whether this node had no memory for a member's entry, and has not caught up since. It may
  * then lack subscriptions, so it must not acknowledge messages. O(1) unless that has happened. */
 bool directory_is_incomplete(struct directory *directory);

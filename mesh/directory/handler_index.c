@@ -501,11 +501,17 @@ static size_t record_bytes(size_t data_bytes)
     return bytes > sizeof(struct handler) ? bytes : sizeof(struct handler);
 }
 
+static enum memory_kind memory_kind_of(uint8_t kind)
+{
+    return is_interest(kind) ? MEMORY_SUBSCRIPTIONS : MEMORY_DIRECTORY;
+}
+
 struct handler *handler_index_add(struct handler_index *handlers, struct directory_shard *shard,
                                   const struct directory_entry *entry)
 {
     size_t bytes = record_bytes(entry->path.bytes + entry->value.bytes);
-    struct handler *handler = memory_new(handlers->memory, MEMORY_DIRECTORY, bytes);
+    struct handler *handler =
+        memory_new(handlers->memory, memory_kind_of(entry->handler_kind), bytes);
     if (handler == NULL)
         return NULL;
     handler->shard = shard;
@@ -517,7 +523,7 @@ struct handler *handler_index_add(struct handler_index *handlers, struct directo
     if (entry->value.bytes > 0)
         memcpy(handler->data + entry->path.bytes, entry->value.data, entry->value.bytes);
     if (!link_handler(handlers, handler)) {
-        memory_free(handlers->memory, MEMORY_DIRECTORY, handler, bytes);
+        memory_free(handlers->memory, memory_kind_of(handler->kind), handler, bytes);
         return NULL;
     }
     handlers->listeners_changes += handler->kind == OWNERSHIP_KIND_LISTENER;
@@ -533,7 +539,7 @@ void handler_index_remove(struct handler_index *handlers, struct handler *handle
         handlers->observer.removed(handlers->observer.self, handler->interest);
     unlink_from_path(handlers, handler);
     unlink_from_shard(handlers, handler);
-    memory_free(handlers->memory, MEMORY_DIRECTORY, handler,
+    memory_free(handlers->memory, memory_kind_of(handler->kind), handler,
                 record_bytes((size_t)handler->path_bytes + handler->value_bytes));
 }
 

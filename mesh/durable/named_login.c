@@ -18,6 +18,7 @@
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
+#include "mesh/sessions/session_table.h"
 
 enum {
     LOGIN_MS = 10000,    /* a failure is detected, and its sessions are adopted, well within it */
@@ -150,6 +151,11 @@ static void open_new(struct durable *durable, struct named_login *login,
 {
     uint64_t highest = holders->number;
     struct session *session = login->session;
+    const char *errmsg = quotas_admit_session(&durable->env.sessions->quotas, session);
+    if (errmsg != NULL) {
+        refuse(durable, login, ERROR_LIMIT_REACHED, errmsg);
+        return;
+    }
     struct directory *directory = durable->env.directory;
     struct recipient *recipient = recipient_get(durable->emitter, session);
     struct named *named =

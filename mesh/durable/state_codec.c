@@ -329,7 +329,7 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
     uint64_t limit = context->config->inbox_memory_max;
     uint64_t used = context->memory.used[MEMORY_INBOXES] - durable->emitter->store.pool.spare_bytes;
     bool is_awaited = used > limit && named_find_login(durable, &named->key) != NULL;
-    return used < limit + (is_awaited ? limit : limit / 2) + durable->emitter->window.bytes &&
+    return used < limit + (is_awaited ? limit : limit / 4 * 3) + durable->emitter->window.bytes &&
            (inbox->count == 0 || position - inbox->first < SPAN_MAX);
 }
 

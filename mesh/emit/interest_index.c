@@ -15,12 +15,12 @@ struct offline_session {
 
 static void *new_record(const struct interest_index *index, size_t bytes)
 {
-    return memory_new(&index->context->memory, MEMORY_DIRECTORY, bytes);
+    return memory_new(&index->context->memory, MEMORY_SUBSCRIPTIONS, bytes);
 }
 
 static void free_record(const struct interest_index *index, void *record, size_t bytes)
 {
-    memory_free(&index->context->memory, MEMORY_DIRECTORY, record, bytes);
+    memory_free(&index->context->memory, MEMORY_SUBSCRIPTIONS, record, bytes);
 }
 
 static size_t interest_bytes(bool is_member)
@@ -45,8 +45,8 @@ static bool count_interest(const struct interest_index *index, struct shard_coun
     if (at == counts->capacity) {
         uint32_t capacity = 2 * at + 2;
         struct shard_count *all =
-            memory_resize(&index->context->memory, MEMORY_DIRECTORY, counts->all, at * sizeof *all,
-                          capacity * sizeof *all);
+            memory_resize(&index->context->memory, MEMORY_SUBSCRIPTIONS, counts->all,
+                          at * sizeof *all, capacity * sizeof *all);
         if (all == NULL)
             return false;
         counts->all = all;
@@ -169,9 +169,9 @@ bool interest_index_init(struct interest_index *index, struct context *context)
     *index = (struct interest_index){.context = context};
     slots_init(&index->groups, &context->memory);
     uint64_t salt = random_u64(&context->random);
-    hashmap_init(&index->by_group, &context->memory, MEMORY_DIRECTORY, salt);
-    hashset_init(&index->offline, &context->memory, MEMORY_DIRECTORY, salt, hash_offline);
-    return selector_trie_init(&index->trie, &context->memory, MEMORY_DIRECTORY, salt,
+    hashmap_init(&index->by_group, &context->memory, MEMORY_SUBSCRIPTIONS, salt);
+    hashset_init(&index->offline, &context->memory, MEMORY_SUBSCRIPTIONS, salt, hash_offline);
+    return selector_trie_init(&index->trie, &context->memory, MEMORY_SUBSCRIPTIONS, salt,
                               sizeof(struct selector_node), has_entries);
 }
 

@@ -1,7 +1,7 @@
 /* interest_index.h - a trie of the selectors that any node subscribes to with `emitted`. One walk
  * finds the local subscriptions, the interested nodes, the addressed sessions and the groups of a
  * path. The index follows the directory, and never refuses a peer's entry while memory lasts.
- * Memory: MEMORY_DIRECTORY; a node per distinct prefix, and a record per directory entry. */
+ * Memory: MEMORY_SUBSCRIPTIONS; a node per distinct prefix, and a record per directory entry. */
 #ifndef WEFT_MESH_EMIT_INTEREST_INDEX_H
 #define WEFT_MESH_EMIT_INTEREST_INDEX_H
 

@@ -97,7 +97,7 @@ static enum error check_retained(struct emitter *emitter, const struct session *
     return errmsg == NULL ? ERROR_OK : refuse(text, code, errmsg);
 }
 
-/* Refuses a retained message that the topic store has no space for, before anything is delivered. */
+/* Refuses a retained message that the topic store has no space for, before its delivery. */
 static enum error check_storage(struct emitter *emitter, const struct session *session,
                                 const struct emit *emit, struct span value, struct strbuf *text)
 {

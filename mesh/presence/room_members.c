@@ -267,7 +267,9 @@ static enum error enter_room(struct presence *presence, struct session *session,
                            "once a second; use topics for data that changes more often");
         return ERROR_LIMIT_REACHED;
     }
-    error = write_entry(presence, session, entry);
+    error = directory_take_share(presence->env.directory, session)
+                ? write_entry(presence, session, entry)
+                : ERROR_LIMIT_REACHED;
     strbuf_start(text, "the session is in 64 rooms, or this node has too many sessions in rooms; "
                        "leave one, or try another node");
     return error;

@@ -35,6 +35,9 @@ static enum error add_handler(struct requests *requests, struct session *session
                               const struct registration *registration, struct span path)
 {
     enum handler_kind kind = (enum handler_kind)registration->kind;
+    if (is_replicated(registration->kind) &&
+        !directory_take_share(requests->env.directory, session))
+        return ERROR_LIMIT_REACHED;
     enum error error =
         local_handlers_add(requests->local_handlers, session->slot, kind, path, registration->keys);
     session->has_served = session->has_served || error == ERROR_OK;

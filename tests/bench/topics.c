@@ -241,7 +241,7 @@ static void selectors(uint32_t selections_count)
     }
     printf("%-28s %8.2f us each, %.0f bytes\n", "a selection is added",
            (cpu_now() - start) * 1e6 / selections_count,
-           (double)memory.used[MEMORY_TABLES] / selections_count);
+           (double)memory.used[MEMORY_SUBSCRIPTIONS] / selections_count);
     start = cpu_now();
     uint32_t found = 0;
     for (uint32_t i = 0; i < selections_count; i++) {

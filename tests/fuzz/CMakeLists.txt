@@ -22,7 +22,7 @@ foreach(source IN LISTS sources)
   endif()
   set(more "")
   if(name MATCHES
-      "^(backup_shard|block_file|jwt|http_.*|mqtt_.*|proxy_header|state_file|ws_parser)$")
+      "^(backup_shard|block_file|jwt|http_.*|mqtt_.*|proxy_header|role_limits|state_file|ws_parser)$")
     weft_existing(more weft_daemon)
   elseif(name STREQUAL "websocket")
     weft_existing(more weft_inside)

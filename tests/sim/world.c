@@ -259,6 +259,8 @@ static void configure(struct world *world, struct world_node *n)
         n->config.inbox_messages = world->inbox_messages;
     if (world->topic_memory > 0)
         n->config.topic_memory_max = world->topic_memory;
+    if (world->set_limits != NULL)
+        world->set_limits(world->limits_state, &n->config);
     n->config.rate = world->rate;
     n->config.only_counts_rates = world->only_counts_rates;
     n->config.drain_limit_ms = WORLD_DRAIN_MS;

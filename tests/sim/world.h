@@ -104,6 +104,7 @@ enum world_subject {
     SUBJECT_LIMITS,
     SUBJECT_LOGINS,
     SUBJECT_BURSTS,
+    SUBJECT_TENANTS,
     SUBJECT_RETRIES,
     SUBJECT_GRANTS,
     SUBJECT_EXPIRY,
@@ -170,12 +171,14 @@ struct world {
     struct world_watcher watchers[WORLD_WATCHERS_MAX];
     uint32_t watchers_count;
     struct world_faults faults;
-    struct clients *clients;              /* NULL: none */
-    struct disks *disks;                  /* NULL: no node takes part in a shared configuration */
-    struct disk_topics *disk_topics;      /* NULL: topics end with the last node */
-    struct front_ends *front_ends;        /* NULL: no client speaks MQTT */
-    uint32_t copies;                      /* replicas of each session; 0: the default */
-    uint32_t inbox_messages;              /* of each session at most; 0: the default */
+    struct clients *clients;         /* NULL: none */
+    struct disks *disks;             /* NULL: no node takes part in a shared configuration */
+    struct disk_topics *disk_topics; /* NULL: topics end with the last node */
+    struct front_ends *front_ends;   /* NULL: no client speaks MQTT */
+    uint32_t copies;                 /* replicas of each session; 0: the default */
+    uint32_t inbox_messages;         /* of each session at most; 0: the default */
+    void (*set_limits)(void *state, struct mesh_config *config); /* at each start; may be NULL */
+    void *limits_state;
     uint32_t expect;                      /* of nodes that start; 0: one */
     char failed_check[WORLD_CHECK_BYTES]; /* empty: none */
     uint64_t failed_ns;

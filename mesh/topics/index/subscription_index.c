@@ -25,8 +25,8 @@ bool subscription_index_init(struct subscription_index *index, struct memory *me
 {
     *index = (struct subscription_index){.memory = memory};
     slots_init(&index->records, memory);
-    hashmap_init(&index->by_owner, memory, MEMORY_TABLES, salt);
-    return selector_trie_init(&index->trie, memory, MEMORY_TABLES, salt,
+    hashmap_init(&index->by_owner, memory, MEMORY_SUBSCRIPTIONS, salt);
+    return selector_trie_init(&index->trie, memory, MEMORY_SUBSCRIPTIONS, salt,
                               sizeof(struct subscription_node), has_subscriptions);
 }
 
@@ -85,11 +85,12 @@ static struct subscription_entry *record_new(struct subscription_index *index, u
                                              struct span selector)
 {
     size_t bytes = sizeof(struct subscription_entry) + selector.bytes;
-    struct subscription_entry *subscription = memory_new(index->memory, MEMORY_TABLES, bytes);
+    struct subscription_entry *subscription =
+        memory_new(index->memory, MEMORY_SUBSCRIPTIONS, bytes);
     if (subscription == NULL)
         return NULL;
     if (!slots_add(&index->records, subscription, &subscription->number)) {
-        memory_free(index->memory, MEMORY_TABLES, subscription, bytes);
+        memory_free(index->memory, MEMORY_SUBSCRIPTIONS, subscription, bytes);
         return NULL;
     }
     subscription->session = session;
@@ -101,7 +102,7 @@ static struct subscription_entry *record_new(struct subscription_index *index, u
 static void record_free(struct subscription_index *index, struct subscription_entry *subscription)
 {
     slots_remove(&index->records, subscription->number);
-    memory_free(index->memory, MEMORY_TABLES, subscription,
+    memory_free(index->memory, MEMORY_SUBSCRIPTIONS, subscription,
                 sizeof *subscription + subscription->bytes);
 }
 

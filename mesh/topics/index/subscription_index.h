@@ -1,7 +1,7 @@
 /* subscription_index.h - finds the subscriptions that match a path.
  * The selectors of all local sessions form a trie of segments, so the cost of a lookup depends on
  * the path and not on the number of selectors.
- * Memory: MEMORY_TABLES; a trie node per distinct prefix and a record per subscription. */
+ * Memory: MEMORY_SUBSCRIPTIONS; a trie node per distinct prefix and a record per subscription. */
 #ifndef WEFT_MESH_TOPICS_INDEX_SUBSCRIPTION_INDEX_H
 #define WEFT_MESH_TOPICS_INDEX_SUBSCRIPTION_INDEX_H
 

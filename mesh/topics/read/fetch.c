@@ -6,6 +6,7 @@
  * (F3) Rows are copied when scanned: later changes do not alter a page. */
 #include "mesh/topics/read/fetch.h"
 
+#include "mesh/sessions/quotas.h"
 #include "mesh/topics/delivery/subscriber_state.h"
 #include "mesh/topics/delivery/topic_append.h"
 #include "mesh/topics/index/expiry_index.h"
@@ -109,6 +110,8 @@ static void refuse(struct topics *topics, uint32_t session, uint64_t correlation
                    const char *text)
 {
     struct topic_rows rows = {.code = (uint16_t)code, .text = span_text(text)};
+    sessions_note_failure(topics->sessions, sessions_at(topics->sessions, session), code,
+                          rows.text);
     reply(topics, session, correlation, &rows, (struct span){0});
 }
 
@@ -256,11 +259,12 @@ static void send_page(struct topics *topics, struct fetch *fetch)
 }
 
 /* Returns how many FETCHes of the session are in the table. */
-static uint32_t count_session_fetches(const struct fetches *all, uint32_t session)
+static uint32_t count_session_fetches(const void *owner, const struct session *session)
 {
+    const struct fetches *all = owner;
     uint32_t share = 0;
     for (uint32_t slot = 0; slot < all->used; slot++)
-        share += all->slots[slot].is_used && all->slots[slot].session == session ? 1 : 0;
+        share += all->slots[slot].is_used && all->slots[slot].session == session->slot;
     return share;
 }
 
@@ -337,8 +341,10 @@ enum error fetch_from_session(struct topics *topics, struct session *session,
         refuse(topics, session->slot, message->correlation, ERROR_OK, ""); /* no rows, no search */
         return ERROR_OK;
     }
-    if (all->count == FETCHES_MAX ||
-        count_session_fetches(all, session->slot) == FETCHES_OF_ONE_MAX) {
+    const struct quota_share share = {QUOTA_TABLE_FETCHES, all->count, FETCHES_MAX,
+                                      count_session_fetches, all};
+    if (all->count == FETCHES_MAX || count_session_fetches(all, session) == FETCHES_OF_ONE_MAX ||
+        !quotas_take_share(topics->context, session, &share, 1)) {
         count(topics->context, COUNTER_fetches_refused);
         refuse(topics, session->slot, message->correlation, ERROR_LIMIT_REACHED,
                "too many fetches are in progress: 16 per session, 64 per node; try again when one "

@@ -3,6 +3,7 @@
 
 #include "mesh/node/links.h"
 #include "mesh/node/peer_clock.h"
+#include "mesh/sessions/quotas.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/write_timeouts.h"
@@ -75,12 +76,27 @@ struct pending_write *pending_writes_at(const struct topics *topics, uint32_t sl
     return &topics->operations->slots[slot];
 }
 
+static uint32_t count_writes(const void *unused, const struct session *session)
+{
+    (void)unused;
+    return session->operations;
+}
+
+static uint32_t count_removals(const void *unused, const struct session *session)
+{
+    (void)unused;
+    return session->removals;
+}
+
 struct pending_write *pending_writes_take(struct topics *topics, struct session *session,
                                           uint64_t correlation)
 {
     struct operations *all = topics->operations;
     uint32_t slot = all->first_free;
-    if (session != NULL && session->operations == OPERATIONS_OF_ONE_MAX)
+    const struct quota_share share = {QUOTA_TABLE_WRITES, all->count, OPERATIONS_MAX, count_writes,
+                                      NULL};
+    if (session != NULL && (session->operations == OPERATIONS_OF_ONE_MAX ||
+                            !quotas_take_share(topics->context, session, &share, 1)))
         return NULL;
     if (slot != OPERATION_NONE)
         all->first_free = all->slots[slot].next;
@@ -259,6 +275,7 @@ void pending_writes_reply(struct topics *topics, struct session *session, uint64
                                .schema = &topic_result_schema,
                                .fields = &fields};
     fields.position = fields.era = 0; /* these fields are for nodes only */
+    sessions_note_failure(topics->sessions, session, result->code, result->text);
     sessions_send(topics->sessions, session, &message);
 }
 
@@ -550,7 +567,10 @@ bool pending_writes_yield(struct topics *topics, struct pending_write *operation
     struct operations *all = topics->operations;
     if (!operation->is_walking) {
         struct session *session = sessions_at(topics->sessions, operation->session);
-        if (all->walking == WALKING_MAX || session->removals == WALKING_OF_ONE_MAX)
+        const struct quota_share share = {QUOTA_TABLE_REMOVALS, all->walking, WALKING_MAX,
+                                          count_removals, NULL};
+        if (all->walking == WALKING_MAX || session->removals == WALKING_OF_ONE_MAX ||
+            !quotas_take_share(topics->context, session, &share, 1))
             return false;
         operation->is_walking = true;
         all->walking++;

@@ -19,6 +19,7 @@ static struct random dice;
 static void set_up(void)
 {
     context = (struct context){.memory.limit[MEMORY_DIRECTORY] = UINT64_MAX};
+    context.memory.limit[MEMORY_SUBSCRIPTIONS] = UINT64_MAX;
     context.deadlines = calloc(1, timer_wheel_bytes());
     timer_wheel_init(context.deadlines, 0);
     directory_shard_index_init(&directory, &context, 3);

@@ -90,10 +90,10 @@ Test(subscription_index, leave_nothing_behind)
 Test(subscription_index, without_memory_are_unchanged)
 {
     cr_assert_not_null(subscription_index_add(&selections, 1, span_text("a/b")));
-    uint64_t used = memory.used[MEMORY_TABLES];
-    memory.limit[MEMORY_TABLES] = used + 200;
+    uint64_t used = memory.used[MEMORY_SUBSCRIPTIONS];
+    memory.limit[MEMORY_SUBSCRIPTIONS] = used + 200;
     cr_assert_null(subscription_index_add(&selections, 1, span_text("a/c/d/e/f/g/h/i/j")));
-    cr_assert_eq(memory.used[MEMORY_TABLES], used);
+    cr_assert_eq(memory.used[MEMORY_SUBSCRIPTIONS], used);
     cr_assert_eq(selections.trie.nodes.count, 3);
     subscription_index_check(&selections);
 }
