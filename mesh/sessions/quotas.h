@@ -49,6 +49,7 @@ struct quotas {
     struct hashmap by_key;
     struct quota_account fallback;  /* of sessions for whose own account there was no memory */
     uint64_t used[QUOTA_RESOURCES]; /* by all accounts */
+    uint64_t reserve_used_bytes;    /* used by subscription_limits.c */
     struct log_limiter logged;
 };
 

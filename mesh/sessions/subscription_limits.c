@@ -22,9 +22,36 @@ static uint64_t estimate_bytes(struct span selector)
     return bytes;
 }
 
+static bool is_small(uint64_t of_tenant, uint64_t limit)
+{
+    return of_tenant < limit / SMALL_SHARE;
+}
+
 static bool is_within(uint64_t used, uint64_t of_tenant, uint64_t limit)
 {
     return used < limit + (of_tenant < limit / SMALL_SHARE ? limit / RESERVE_SHARE : 0);
+}
+
+/* Returns the memory that counts toward memory.subscriptions. Peers admit subscriptions at the same
+ * time, or with a higher limit, and this node must store them all. That excess must not use up the
+ * reserve, so beyond the limit only what the small tenants of this node have added counts. */
+static uint64_t counted_bytes(const struct quotas *quotas)
+{
+    uint64_t used = quotas->context->memory.used[MEMORY_SUBSCRIPTIONS];
+    uint64_t most = quotas->context->config->subscription_memory_max + quotas->reserve_used_bytes;
+    return used < most ? used : most;
+}
+
+/* Records an addition before it is charged to the tenant, or a removal afterwards. */
+static void update_reserve(struct quotas *quotas, const struct session *session, uint64_t added,
+                           uint64_t removed)
+{
+    uint64_t limit = quotas->context->config->subscription_memory_max;
+    uint64_t *used = &quotas->reserve_used_bytes;
+    if (quotas->context->memory.used[MEMORY_SUBSCRIPTIONS] < limit)
+        *used = 0;
+    else if (is_small(session->quota.account->used[QUOTA_SUBSCRIPTION_BYTES], limit))
+        *used = *used + added > removed ? *used + added - removed : 0;
 }
 
 static struct shape_owner owner_of(const struct session *session)
@@ -49,15 +76,14 @@ const char *subscription_limits_admit(const struct subscription_limits *limits,
     if (!is_within(limits->count, of_tenant, limits->count_max))
         return "this node has too many subscriptions: the limits are 1,048,576 to values and "
                "2,000,000 to emitted messages; try another node";
-    if (!is_within(context->memory.used[MEMORY_SUBSCRIPTIONS],
+    if (!is_within(counted_bytes(&limits->sessions->quotas),
                    account->used[QUOTA_SUBSCRIPTION_BYTES],
                    context->config->subscription_memory_max))
         return "memory.subscriptions is full; remove subscriptions or offline sessions, or raise "
                "it";
     if (!shapes_admit(&limits->shapes, owner_of(session), selector))
         return "too many wildcard shapes: selectors with several `+`, one of them beyond segment "
-               "8, "
-               "may use 32 distinct sets of positions per session, 128 per node; no `+` may lie "
+               "8, may use 32 distinct sets of positions per session, 128 per node; no `+` may lie "
                "beyond segment 64";
     return NULL;
 }
@@ -70,6 +96,7 @@ bool subscription_limits_add(struct subscription_limits *limits, struct session 
     if (!shapes_add(&limits->shapes, &quotas->context->memory, owner_of(session), selector))
         return false;
     limits->count++;
+    update_reserve(quotas, session, estimate_bytes(selector), 0);
     quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTIONS, used[QUOTA_SUBSCRIPTIONS] + 1);
     quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTION_BYTES,
                      used[QUOTA_SUBSCRIPTION_BYTES] + estimate_bytes(selector));
@@ -86,4 +113,5 @@ void subscription_limits_remove(struct subscription_limits *limits, struct sessi
     quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTIONS, used[QUOTA_SUBSCRIPTIONS] - 1);
     quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTION_BYTES,
                      used[QUOTA_SUBSCRIPTION_BYTES] - estimate_bytes(selector));
+    update_reserve(quotas, session, 0, estimate_bytes(selector));
 }

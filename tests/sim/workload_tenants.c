@@ -222,6 +222,28 @@ static void check_failover(struct tenant_work *work, uint32_t lost, uint32_t sur
     expect(work, world_run_until(world, world_agrees, 60000), "tenants", "the node rejoins");
 }
 
+static void close_session(struct tenant_work *work, enum guest guest)
+{
+    send_message(work, guest, &(struct saying){.kind = KIND_GOODBYE});
+    world_run_ms(work->world, 100);
+    clients_hang_up(work->world, work->first_line + guest);
+}
+
+/* Ends all sessions of this workload, because the checker of the directory counts sessions. */
+static void end_sessions(struct tenant_work *work, const uint32_t nodes[2])
+{
+    close_session(work, WRITER);
+    for (uint32_t i = 0; i < 2 * work->quota.limits.sessions; i++) {
+        expect(work, log_in(work, WRITER, nodes[1], "noisy", noisy_path(nodes[i % 2], i / 2)),
+               "restored", "each session resumes beyond the quota");
+        close_session(work, WRITER);
+    }
+    (void)log_in(work, WRITER, nodes[1], "quiet", "offline");
+    close_session(work, WRITER);
+    close_session(work, READER);
+    clients_hang_up(work->world, work->first_line + DEVICE);
+}
+
 static void probe(void *state, struct world *world)
 {
     struct tenant_work *work = state;
@@ -254,8 +276,7 @@ static void probe(void *state, struct world *world)
                    publish(work, "tenants/quiet/b/c", VALUE_BYTES, true),
                "admission", "the quiet tenant logs in, subscribes and stores");
     check_failover(work, nodes[0], nodes[1]);
-    for (uint32_t guest = 0; guest < GUESTS; guest++)
-        clients_hang_up(world, work->first_line + guest);
+    end_sessions(work, nodes);
 }
 
 static void set_limits(void *state, struct mesh_config *config)
