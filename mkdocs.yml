@@ -89,6 +89,7 @@ nav:
       - internals/node-protocol.md
       - internals/membership.md
       - internals/replication.md
+      - internals/views.md
       - internals/topics.md
       - internals/emit.md
       - internals/named-sessions.md

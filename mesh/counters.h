@@ -166,6 +166,8 @@
     X(topic_deltas_sent, "Topic updates delivered as a delta instead of the whole value.") \
     X(topic_deltas_throttled, "Searches for a delta skipped at the limit of 32 MiB per second.") \
     X(topics_adopted, "Topic entries that this node copied into its own replication log.")         \
+    X(views_installed, "Views that this node has installed, with writes.min_members above 1.")     \
+    X(view_quorum, "Members that must confirm a topic write in the serving view; 0 without one.")  \
     X(topic_collects_cut,                                                                          \
       "Sequencer takeovers that stopped waiting for other nodes after a timeout.")                 \
     X(fetches_refused, "Fetches refused at the limit of concurrent fetches.")                      \

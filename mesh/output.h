@@ -290,6 +290,15 @@ enum mesh_denial {
       "too few members, or this node was declared dead; grants resume when it has caught up")      \
     X(GRANTS_RESUMED, info, "grants-resumed", "members min_members",                               \
       "The node has caught up with enough members and honors grants again.", "")                   \
+    /* values: era, members, quorum */                                                             \
+    X(VIEW_INSTALLED, info, "view-installed", "era members quorum",                                \
+      "The members have agreed on who sequences which topics. A write needs `quorum` of them.",    \
+      "")                                                                                          \
+    X(VIEW_RECOVERED, warn, "view-recovered", "era members quorum",                                \
+      "Like `view-installed`, but most members have just started, so the view relies on their "    \
+      "files.",                                                                                    \
+      "writes may be lost unless all nodes are present and stopped cleanly, or topics.fsync is "   \
+      "always")                                                                                    \
     /* the file was not used; values: entries */                                                   \
     X(TOPICS_OUTDATED, warn, "topics-outdated", "entries why",                                     \
       "This node's `topics.file` was not used because it may contain removed topics. The old "     \

@@ -160,6 +160,7 @@ static enum error dispatch_forward_message(struct mesh *mesh, uint64_t sender,
         return process_pack(mesh, sender, message);
     case KIND_LOG_COLLECT:
     case KIND_LOG_COLLECTED:
+    case KIND_LOG_VIEW:
     case KIND_GRANTS_SUSPEND:
     case KIND_SET:
     case KIND_REMOVE:

@@ -26,8 +26,17 @@ enum {
     /* A new sequencer waits, and with it the SETs of topics that it takes over: */
     SET_COLLECT_RETRY_MS = 50,   /* for the other members' replies; then it retries */
     SET_COLLECT_HALF_MS = 1000,  /* for all replies; then half of them are enough */
-    SET_COLLECT_ALONE_MS = 5000, /* for half of the replies; then it begins without them */
-    SET_COLLECT_JOIN_MS = 10000, /* for all replies, if it joins; then it begins without them */
+    SET_COLLECT_ALONE_MS = 5000, /* for half; then it starts over, or begins if it is alone */
+    SET_COLLECT_JOIN_MS = 10000, /* for all replies, if it joins; then half are enough */
+
+    /* With views, a member waits: */
+    VIEW_TICK_MS = 25,       /* for an answer; then it repeats the request, with backoff */
+    VIEW_POLL_MS = 500,      /* between two polls, at most */
+    VIEW_SILENCE_MS = 2000,  /* for the coordinator's poll; then it supports another */
+    VIEW_TURN_MS = 100,      /* for each lower instance to propose; then it tries itself */
+    VIEW_CUT_MS = 1000,      /* for all promises; then a quorum is enough */
+    VIEW_PUSH_MS = 250,      /* for pushes to reach the cut; then it pulls a snapshot */
+    VIEW_PATIENCE_MS = 2000, /* for its view to serve; then it proposes another, with backoff */
 
     /* The other nodes wait: */
     SET_ORPHANS_MS = 3000, /* for it to copy a lost node's topics; then each copies what is left */
@@ -74,6 +83,7 @@ _Static_assert(
     "a node that slept, and hears no answer, refuses what waits: newer updates may exist");
 _Static_assert(SET_COLLECT_JOIN_MS > SET_COLLECT_ALONE_MS, "a joiner has no topics to begin with");
 _Static_assert(SET_ORPHANS_MS > 2 * SET_COLLECT_HALF_MS, "the new sequencer copies first");
+_Static_assert(VIEW_SILENCE_MS + VIEW_CUT_MS < SET_BEGIN_MS, "a SET outlasts a silent coordinator");
 _Static_assert(SET_RETIRE_MS > SET_SKIPPED_MS, "a peer that a push skipped still gets the log");
 _Static_assert(SET_RETIRE_MS < SET_REACH_MS, "SETs for a node that leaves wait until it has left");
 

@@ -59,6 +59,7 @@
     X(54, SWIM_NEWS, "node to node, gossip")                                                       \
     X(55, SWIM_SYNC, "node to node, gossip")                                                       \
     X(56, GRANTS_SUSPEND, "node to node, forward")                                                 \
+    X(57, LOG_VIEW, "node to node, forward")                                                       \
     X(64, SUBSCRIBE, "client to node")                                                             \
     X(65, UNSUBSCRIBE, "client to node")                                                           \
     X(66, UPDATE, "node to client")                                                                \
@@ -119,6 +120,7 @@ enum kind {
     case KIND_REPLICATED:                                                                          \
     case KIND_LOG_COLLECT:                                                                         \
     case KIND_LOG_COLLECTED:                                                                       \
+    case KIND_LOG_VIEW:                                                                            \
     case KIND_TAKE:                                                                                \
     case KIND_RECORD:                                                                              \
     case KIND_COPY:                                                                                \

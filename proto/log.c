@@ -9,6 +9,7 @@ FIELDS(log_entries) = {
     FIELD(log_entries, 3, first, UINT, REQUIRED, UINT64_MAX),
     FIELD(log_entries, 4, last, UINT, REQUIRED, UINT64_MAX),
     FIELD(log_entries, 5, head, UINT, REQUIRED, UINT64_MAX),
+    FIELD(log_entries, 6, horizon_ms, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(log_entries);
 
@@ -18,6 +19,9 @@ FIELDS(log_pull) = {
     FIELD(log_pull, 3, have, UINT, OPTIONAL, UINT64_MAX),
     FIELD(log_pull, 4, cursor, BYTES, OPTIONAL, LOG_CURSOR_BYTES_MAX),
     FIELD(log_pull, 5, reads, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(log_pull, 6, scope, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(log_pull, 7, generation, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_pull, 8, forgotten, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(log_pull);
 
@@ -28,6 +32,9 @@ FIELDS(log_snapshot) = {
     FIELD(log_snapshot, 4, is_last, BOOL, OPTIONAL, 0),
     FIELD(log_snapshot, 5, receipts_bytes, UINT, OPTIONAL, UINT32_MAX),
     FIELD(log_snapshot, 6, horizon_ms, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_snapshot, 7, scope, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(log_snapshot, 8, generation, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_snapshot, 9, installed, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(log_snapshot);
 
@@ -65,5 +72,31 @@ FIELDS(log_head) = {
     FIELD(log_head, 1, writer, UINT, REQUIRED, UINT64_MAX),
     FIELD(log_head, 2, have, UINT, OPTIONAL, UINT64_MAX),
     FIELD(log_head, 3, file_term, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_head, 4, is_file, BOOL, OPTIONAL, 0),
+    FIELD(log_head, 5, is_member, BOOL, OPTIONAL, 0),
+    FIELD(log_head, 6, holder, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_head, 7, entries_bytes, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(log_head, 8, receipts_bytes, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(log_head);
+
+FIELDS(log_view) = {
+    FIELD(log_view, 1, op, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(log_view, 2, min_members, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(log_view, 3, era, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_view, 4, known, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_view, 5, installed, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_view, 6, installed_by, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_view, 7, supports, BOOL, OPTIONAL, 0),
+    FIELD(log_view, 8, view, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_view, 9, is_candidate, BOOL, OPTIONAL, 0),
+    FIELD(log_view, 10, previous, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_view, 11, horizon_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(log_view, 12, sees_more, BOOL, OPTIONAL, 0),
+    FIELD(log_view, 13, proposer, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(log_view, 14, quorum, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(log_view, 15, age_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(log_view, 16, has_newcomers, BOOL, OPTIONAL, 0),
+    FIELD(log_view, 17, position, UINT, OPTIONAL, UINT64_MAX),
+};
+SCHEMA(log_view);

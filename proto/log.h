@@ -7,7 +7,17 @@
 
 enum log_stream { LOG_OWNERSHIP = 1, LOG_TOPICS = 2 };
 
-enum { LOG_CURSOR_BYTES_MAX = 2048 };
+enum { LOG_CURSOR_BYTES_MAX = 2048, LOG_HEAD_BYTES_MAX = 72 /* as a group */ };
+
+/* What a snapshot of topics covers, since 0.5.0. */
+enum log_scope {
+    LOG_SCOPE_ONE,
+    /* A pull accepts no snapshot of one log. A peer that would send one omits its entries. */
+    LOG_SCOPE_OFFER,
+    /* All logs. The pull's body has a log_head with each cursor. In a chunk, each log_head is
+     * followed by that log's entries and receipts, and the last chunk has all heads. */
+    LOG_SCOPE_ALL,
+};
 
 /* KIND_LOG_ENTRIES: a range of the writer's log. Body: the entries, in the stream's encoding
  * (proto/directory_entry.h, proto/topic_entry.h). Without entries, last is first - 1, and the
@@ -17,6 +27,7 @@ struct log_entries {
     uint8_t stream;       /* enum log_stream */
     uint64_t first, last; /* versions of the body's first and last entry */
     uint64_t head;        /* the log's newest version that the sender knows; >= last */
+    uint64_t horizon_ms;  /* topics: receipts of this age or older may be missing; 0: none */
 };
 
 /* KIND_LOG_PULL requests what follows `have`. It gets one answer: entries, or one chunk of a
@@ -30,6 +41,9 @@ struct log_pull {
      * `position`, u64 */
     struct span cursor;
     uint8_t reads; /* topics, since 0.4.0: as in struct log_collect; the sender accepts receipts */
+    uint8_t scope; /* enum log_scope */
+    uint64_t generation; /* LOG_SCOPE_ALL: of the chunks so far; 0: this is the first pull */
+    uint64_t forgotten;  /* LOG_SCOPE_ALL: as in struct log_collect; older files are omitted */
 };
 
 /* KIND_LOG_SNAPSHOT: one chunk of the state, with the pull's correlation. Body: entries in
@@ -44,6 +58,9 @@ struct log_snapshot {
      * positions as the entries */
     uint32_t receipts_bytes;
     uint64_t horizon_ms; /* topics: no receipt younger than this is missing */
+    uint8_t scope;       /* enum log_scope */
+    uint64_t generation; /* LOG_SCOPE_ALL: if it changes, the receiver starts over */
+    uint64_t installed;  /* LOG_SCOPE_ALL: as in struct log_view */
 };
 
 /* KIND_LOG_HEADS: how much of each live writer's log the sender has. Body: groups of log_head, or
@@ -84,6 +101,41 @@ struct log_head {
     uint64_t have;   /* the sender has the log up to this version */
     /* LOG_COLLECTED: the log is a file with this highest term, which may be outdated; else 0 */
     uint64_t file_term;
+    uint64_t holder;                        /* LOG_VIEW: the member that has reported `have` */
+    uint32_t entries_bytes, receipts_bytes; /* LOG_SNAPSHOT: what follows this group */
+    bool is_file;   /* the log was restored from a file, and so has no receipts */
+    bool is_member; /* LOG_VIEW: the writer is in the view's list */
+};
+
+enum log_view_op {
+    LOG_VIEW_STATUS,  /* answers POLL, refuses the proposal `view`, or announces a change */
+    LOG_VIEW_POLL,    /* with `view` from the coordinator */
+    LOG_VIEW_PROPOSE, /* body: the list */
+    LOG_VIEW_PROMISE, /* body: the sender's heads */
+    LOG_VIEW_FETCH,   /* requests the records above `known` */
+    LOG_VIEW_RECORD,  /* body: the list and the cut */
+    LOG_VIEW_QUERY,   /* asks the receiver to confirm the sender's log up to `position` */
+    LOG_VIEW_CONFIRM,
+};
+
+/* KIND_LOG_VIEW, since 0.5.0: see docs/internals/views.md. Body: groups of log_head. */
+struct log_view {
+    uint64_t era;   /* the sender's; it sequences and confirms in no earlier one */
+    uint64_t known; /* the era of its newest record */
+    uint64_t installed, installed_by; /* era and proposer of the view that it installed last */
+    uint64_t view;                    /* the era that the message is about */
+    uint64_t proposer;                /* RECORD */
+    uint64_t previous;    /* PROMISE, RECORD: the era of the preceding view, or of a file */
+    uint64_t position;    /* QUERY, CONFIRM */
+    uint32_t min_members; /* the sender's setting */
+    uint32_t quorum;      /* RECORD: the proposer's setting */
+    uint32_t horizon_ms;  /* PROMISE, RECORD: as in struct log_snapshot, when it was made */
+    uint32_t age_ms;      /* RECORD: the time since then */
+    uint8_t op;           /* enum log_view_op */
+    bool supports;        /* the sender accepts the receiver as coordinator */
+    bool is_candidate;    /* POLL: the sender has lost its coordinator */
+    bool sees_more;       /* PROMISE: the sender knows a live member that is not listed */
+    bool has_newcomers;   /* RECORD: the quorum needed members that had installed no view */
 };
 
 extern const struct schema log_entries_schema;
@@ -93,5 +145,6 @@ extern const struct schema log_heads_schema;
 extern const struct schema log_collect_schema;
 extern const struct schema log_collected_schema;
 extern const struct schema log_head_schema;
+extern const struct schema log_view_schema;
 
 #endif

@@ -493,6 +493,24 @@ static uint64_t clock_skew_s(const struct weft_result *result, uint32_t timeout_
     return apart_ms > CLOCK_SKEW_MS + timeout_ms ? apart_ms / 1000 : 0;
 }
 
+/* Warns if some nodes refuse writes in a minority, but a partition could still lose acknowledged
+ * ones. The verdict stays, because such a cluster is healthy, and scripts wait for that. */
+static void warn_without_majority(const struct weft_result *result)
+{
+    struct weft_rows nodes = result->nodes;
+    struct weft_node_answer answer;
+    uint32_t members = 0, lowest = UINT32_MAX, highest = 0;
+    for (; weft_next_node(&nodes, &answer); members++) {
+        uint32_t value = answer.error == WEFT_OK ? row_of(answer.rows).min_members : 0;
+        lowest = value != 0 && value < lowest ? value : lowest;
+        highest = value > highest ? value : highest;
+    }
+    if (highest > 1 && lowest <= members / 2)
+        (void)fprintf(stderr,
+                      "weftctl: warning: writes.min_members %u is no majority of %u nodes\n",
+                      lowest, members);
+}
+
 /* Appends a note if named sessions would be lost with the next node failure, although the cluster
  * could replicate them. Returns whether there are any. */
 static bool append_named_note(const struct weft_result *result, char *text, size_t bytes)
@@ -761,7 +779,10 @@ static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text
     bool has_named_due = append_named_note(result, text, text_bytes);
     if (due > 0 || error_text != NULL || has_named_due)
         return VERDICT_WARNING;
-    return view.ready == expected && view.is_agreed ? VERDICT_OK : VERDICT_WARNING;
+    if (view.ready != expected || !view.is_agreed)
+        return VERDICT_WARNING;
+    warn_without_majority(result); /* only once, because this verdict ends the check */
+    return VERDICT_OK;
 }
 
 /* Returns whether a single node was requested but refused the session. The library then moved to

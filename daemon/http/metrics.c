@@ -95,6 +95,7 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_grant_bytes] = "grant_bytes",
     [COUNTER_grant_bytes_max] = "grant_limit_bytes",
     [COUNTER_grants_suspended] = "grants_suspended",
+    [COUNTER_view_quorum] = "view_quorum",
     [COUNTER_copies_held] = "copies_held",
     [COUNTER_copies_due] = "copies_due",
     [COUNTER_sessions_offline] = "sessions_offline",

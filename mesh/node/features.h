@@ -16,6 +16,7 @@ enum feature {
     FEATURE_GRANTS = 1 << 5,
     FEATURE_EMIT = 1 << 6,              /* emitted messages and named sessions */
     FEATURE_EXACT_EXPIRY = 1 << 15,     /* a value supersedes a removal of the same version */
+    FEATURE_VIEWS = 1 << 17,            /* views, and snapshots of all topic logs */
     FEATURE_ORIGIN_PINS = 1 << 14,      /* registers the origins whose marks are still needed */
     FEATURE_RECORD_DELTAS = 1 << 27,    /* reads `kept_bytes` of a durable session's STATE */
     FEATURE_SHARED_MERGE = 1 << 9,      /* merges concurrent shared documents */

@@ -55,6 +55,12 @@ uint64_t log_head(const struct log *log)
     return log->ring.head;
 }
 
+void log_move_horizon(struct log *log)
+{
+    log->horizon_position = log_head(log) + 1;
+    log->horizon_ns = log->context->now_ns;
+}
+
 void log_schedule_compare(struct log *log)
 {
     struct context *context = log->context;
@@ -167,6 +173,8 @@ static bool entries_gather(struct log *log, const struct ring *ring, uint64_t wr
 {
     *entries = (struct log_entries){
         .writer = writer, .stream = (uint8_t)log->stream, .first = after + 1, .head = ring->head};
+    if (after < log->horizon_position)
+        entries->horizon_ms = 1 + (log->context->now_ns - log->horizon_ns) / NS_PER_MS;
     size_t bytes = ring_measure(ring, after, bytes_max, &entries->last);
     if (entries->last == after) { /* a larger entry is sent alone */
         entries->last = after + 1;

@@ -30,10 +30,12 @@ struct log {
     bool is_held;            /* no pulls: a stream of higher priority is not complete */
     uint64_t correlation;    /* of this node's newest pull */
     uint8_t reads;           /* sent with each pull: struct log_pull */
+    uint8_t scope;           /* likewise */
     bool is_paced;           /* pushed by a timer; otherwise by log_flush */
     bool has_skipped_peer;   /* the last push skipped a link that is up */
     uint64_t direct_peer;    /* last peer of log_push_to, and the newest version sent to it */
     uint64_t direct_head;
+    uint64_t horizon_position, horizon_ns; /* see log_move_horizon */
 };
 
 /* Initializes the log of a stream. The handler of `push` must call log_push, and that of `compare`
@@ -49,6 +51,10 @@ void log_append(struct log *log, struct span entry);
 
 /* Schedules a push for after the current input, so that the next appends leave together. */
 void log_push_soon(struct log *log);
+
+/* Sends the present time as `horizon_ms` with the entries up to the next one, so that no peer
+ * applies that entry without it. */
+void log_move_horizon(struct log *log);
 
 uint64_t log_head(const struct log *log);
 

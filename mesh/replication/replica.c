@@ -131,6 +131,7 @@ static void pull(struct replica *replica, struct log *log)
                               .stream = (uint8_t)log->stream,
                               .have = replica->have,
                               .reads = log->reads,
+                              .scope = log->scope,
                               .cursor = replica->in_snapshot ? replica->cursor : (struct span){0}};
     struct outgoing message = {.kind = KIND_LOG_PULL,
                                .correlation = replica->correlation,
@@ -351,8 +352,9 @@ enum replica_verdict replica_check_chunk(struct replica *replica, struct log *lo
                                          uint64_t correlation, const struct log_snapshot *snapshot,
                                          size_t body_bytes)
 {
+    bool is_offer = log->stream == LOG_TOPICS && snapshot->scope == LOG_SCOPE_OFFER;
     bool is_valid = snapshot->stream == log->stream && snapshot->head <= VERSION_MAX &&
-                    (body_bytes > 0 || snapshot->is_last) && correlation != 0;
+                    (body_bytes > 0 || snapshot->is_last || is_offer) && correlation != 0;
     if (!is_valid)
         return REPLICA_REFUSE;
     if (replica == NULL || !is_answer(replica, peer, correlation))
@@ -392,6 +394,24 @@ void replica_pull_snapshot(struct replica *replica, struct log *log, struct span
     replica->snapshot_head = VERSION_MAX; /* the chunks lower it */
     replica->cursor = cursor;
     pull(replica, log);
+}
+
+void replica_skip_to(struct replica *replica, struct log *log, uint64_t head)
+{
+    if (head <= replica->have || head > VERSION_MAX)
+        return;
+    replica->have = head;
+    if (replica->known_head < head)
+        replica->known_head = head;
+    if (replica->state == REPLICA_UNFOLLOWED)
+        return;
+    replica->attempts = 0;
+    replica->in_snapshot = false;
+    pull_end(replica, log);
+    if (replica->is_complete)
+        proceed(replica, log, true);
+    else
+        pull(replica, log); /* only an answer about this log shows where it ends */
 }
 
 void replica_not_applied(struct replica *replica, struct log *log)

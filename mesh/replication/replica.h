@@ -97,6 +97,9 @@ void replica_chunk_applied(struct replica *replica, struct log *log,
 /* Continues with a snapshot from the cursor on, because the next entry cannot be applied alone. */
 void replica_pull_snapshot(struct replica *replica, struct log *log, struct span cursor);
 
+/* Raises `have` after the module has obtained the log up to `head` in another way. */
+void replica_skip_to(struct replica *replica, struct log *log, uint64_t head);
+
 /* Reports that the checked data was malformed or did not fit in memory. A snapshot restarts. */
 void replica_not_applied(struct replica *replica, struct log *log);
 

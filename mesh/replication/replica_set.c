@@ -7,8 +7,6 @@
 #include "proto/hash.h"
 #include "proto/kind.h"
 
-enum { GROUP_BYTES_MAX = 4 + 3 * 10 };
-
 static uint64_t hash_head(struct log_head head)
 {
     return hash_mix(hash_mix(head.writer) ^ head.have);
@@ -22,12 +20,11 @@ static void send_heads(struct log *log, uint64_t peer, uint64_t hash, struct spa
     log_send(log, peer, &message);
 }
 
-/* Encodes heads as groups in the scratch arena. Returns false without memory. */
-static bool encode_heads(struct log *log, const struct log_head *heads, uint32_t count,
-                         struct span *encoded)
+bool replica_set_heads_encode(struct log *log, const struct log_head *heads, uint32_t count,
+                              struct span *encoded)
 {
     require(count <= HEADS_MAX);
-    size_t capacity = (size_t)count * GROUP_BYTES_MAX;
+    size_t capacity = (size_t)count * LOG_HEAD_BYTES_MAX;
     uint8_t *body = arena_new(&log->context->scratch, capacity);
     if (body == NULL)
         return false;
@@ -48,13 +45,23 @@ void replica_set_heads_send_collected(struct log *log, uint64_t peer, uint64_t c
                                .correlation = correlation,
                                .schema = &log_collected_schema,
                                .fields = fields};
-    if (encode_heads(log, heads, count, &message.body)) /* otherwise the peer retries */
+    if (replica_set_heads_encode(log, heads, count, &message.body)) /* otherwise the peer retries */
         log_send(log, peer, &message);
 }
 
 bool replica_set_heads_next(struct span *body, struct log_head *head, enum error *error)
 {
     return schema_group_next(&log_head_schema, body, head, error);
+}
+
+bool replica_set_heads_are_valid(struct span body)
+{
+    struct log_head head;
+    enum error error;
+    uint32_t count = 0;
+    while (replica_set_heads_next(&body, &head, &error))
+        count++;
+    return error == ERROR_OK && count <= HEADS_MAX;
 }
 
 void replica_set_init(struct replica_set *replicas, struct log *log, uint64_t salt)
@@ -194,7 +201,7 @@ static void heads_answer(const struct replica_set *replicas, uint64_t peer, uint
         return;
     uint32_t count = replica_set_heads(replicas, false, &heads);
     struct span body;
-    if (count > 0 && encode_heads(replicas->log, heads, count, &body))
+    if (count > 0 && replica_set_heads_encode(replicas->log, heads, count, &body))
         send_heads(replicas->log, peer, hash, body);
 }
 

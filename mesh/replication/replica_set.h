@@ -14,6 +14,13 @@ struct replica;
 
 enum { HEADS_MAX = 4096 }; /* in one message */
 
+/* Encodes heads as groups in the scratch arena. Returns false without memory. */
+bool replica_set_heads_encode(struct log *log, const struct log_head *heads, uint32_t count,
+                              struct span *encoded);
+
+/* Returns whether the body consists of at most HEADS_MAX well-formed heads. */
+bool replica_set_heads_are_valid(struct span body);
+
 /* Sends LOG_COLLECTED with these fields and heads. */
 void replica_set_heads_send_collected(struct log *log, uint64_t peer, uint64_t correlation,
                                       const struct log_collected *fields,

@@ -31,6 +31,29 @@ enum collect_state {
     COLLECT_ANSWERED,
 };
 
+/* What a member has reported in LOG_VIEW, and the confirmations exchanged with it. */
+struct view_peer {
+    uint64_t known, installed, installed_by; /* as in struct log_view */
+    uint64_t supported_ns;      /* when it last accepted this node as coordinator; 0: it does not */
+    uint64_t queried, answered; /* positions of its log */
+    uint64_t confirmed;         /* position of this node's log, in the view that served last */
+    uint32_t min_members;       /* 0: unknown */
+};
+
+/* A node's part in this node's last proposal. */
+struct view_promise {
+    uint64_t cut, holder; /* the highest promised position of its log, and who has that */
+    bool is_listed, is_given, is_newcomer, sees_more;
+};
+
+/* Positions of one log in the transfers of full_snapshot.c. */
+struct snapshot_positions {
+    uint64_t received;  /* the cursor of the incoming one */
+    uint64_t requested; /* the cursor of the pull that is being served */
+    uint64_t sent;      /* the highest in any outgoing one */
+    bool is_backfilled; /* something was inserted below that since */
+};
+
 /* The local view of one node's log, with the entries of it that are still current. There is one for
  * each live member and for each dead node that still has current entries. */
 struct log_writer {
@@ -46,6 +69,7 @@ struct log_writer {
     uint64_t returned_ns;  /* when it, or this node, last came back from the dead; 0: never */
     uint64_t pushed_ns;    /* when a push was last applied, other than just after a return */
     uint64_t file_term;    /* the highest term of the provisional file that this log is; 0: none */
+    bool is_file;          /* a peer has restored this log from its file */
     bool has_offered_file; /* this member has reported a file while ours were provisional */
     enum collect_state collect;
     bool is_retired;     /* is leaving and no longer sequences: sequencer_handover.h */
@@ -66,6 +90,11 @@ struct log_writer {
     struct list receipts;         /* of the writes in its log, by position */
     struct receipt *next_receipt; /* as next_chunk */
     struct operations_queue waiting; /* operations that wait for its log */
+    /* Without views, a successor may have continued its paths without this range of its log. */
+    uint64_t doubted_after, doubted_until;
+    struct view_peer view;
+    struct view_promise promise;
+    struct snapshot_positions snapshot;
 };
 
 /* A session whose topics are removed when it ends. */
@@ -118,7 +147,7 @@ struct sequencers {
     uint64_t horizon_ms;   /* the longest one of its responses: receipts.h */
     uint64_t cut_off_ns;   /* when this joiner lost a member in the middle of its log; 0: never */
     uint64_t half_ns;      /* from then on, responses from half of the members suffice */
-    uint64_t ends_ns;      /* hard deadline of the collection */
+    uint64_t ends_ns;      /* the collection ends or starts over then */
     struct deadline deadline;
     struct deadline sweep;
     bool is_sweeping;
@@ -135,6 +164,49 @@ struct prefix_usage {
     struct slots counters;
     struct hashmap by_prefix;
     struct log_limiter logged;
+};
+
+/* This node's last proposal; see view_coordinator.h. */
+struct view_proposal {
+    uint64_t era, previous;
+    uint64_t began_ns;
+    uint64_t batch; /* of disk_sync.h, with this node's own promise */
+    uint32_t quorum, horizon_ms;
+    uint32_t failures; /* proposals in a row that did not serve in time */
+    bool is_open;      /* it has no cut yet */
+    bool is_outdated, has_served;
+};
+
+enum { VIEWS_MAX = 256 }; /* enough to restart 100 nodes within the lifetime of a receipt */
+
+/* State of views.c, view_change.c and view_coordinator.c. */
+struct views {
+    bool is_enabled;
+    bool has_work; /* for view_change_advance */
+    uint32_t count;
+    uint64_t term_limit;              /* `served` serves while topics.term is below it */
+    const struct view_record *served; /* the last one that did; NULL: none */
+    uint64_t promised_era, promised_to;
+    uint64_t reached_era, batch; /* that view's cut is here, and on disk with this batch */
+    uint64_t rejoined_era; /* of the last installed view whose predecessor this node had missed */
+    uint64_t fetch_ns, pull_ns; /* no record or snapshot is requested earlier */
+    uint64_t coordinator, polled_ns;
+    uint64_t candidate_ns;   /* this node's turn to replace the coordinator; 0: not determined */
+    uint64_t supporters_era; /* the highest */
+    uint64_t members_hash, noticed_era; /* to detect changes */
+    uint64_t poll_ns, poll_ms;          /* this node's next poll, and the interval after it */
+    struct view_proposal proposal;
+    struct deadline timer;
+    struct view_record *records[VIEWS_MAX];
+};
+
+/* State of full_snapshot.c. */
+struct full_snapshot {
+    uint64_t source, generation; /* for which the cursors are valid; 0: none */
+    uint64_t correlation;        /* of the pull in flight; 0: none */
+    uint64_t covered_era; /* the source of the last complete transfer had installed this view */
+    uint64_t own_generation;
+    struct deadline timer;
 };
 
 /* State of topic_quota.c. */
@@ -285,6 +357,8 @@ struct topics {
     struct deadline owners_deadline;
     deadline_fn *on_write_timer; /* of each pending write */
     struct sequencers sequencers;
+    struct views views;
+    struct full_snapshot snapshot;
     struct subscription_index subscriptions;
     struct subscribers *subscribers;
     struct operations *operations;

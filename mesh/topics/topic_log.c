@@ -5,16 +5,15 @@
  * (A3) An adopted entry is in two logs but in only one list per node, and nodes may choose
  *      different lists. A chunk of a live writer's log that would omit such an entry is therefore
  *      served only by that writer. Otherwise a peer could pull each of the two logs from a node
- *      that lists the entry under the other, and never receive it.
- * (A4) A chunk has the entries and the receipts of one range of positions, so a node that has a log
- *      up to a position also has its receipts. Entries in a chunk leave no receipt. */
+ *      that lists the entry under the other, and never receive it. */
 #include "mesh/topics/topic_log.h"
 
 #include "mesh/replication/replica_set.h"
+#include "mesh/topics/full_snapshot.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
-#include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/log_chunk.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/dedup.h"
@@ -22,7 +21,7 @@
 #include "mesh/topics/write/write_acks.h"
 #include "mesh/topics/write/writes.h"
 
-enum { CURSOR_BYTES = 8, GROUP_LENGTH_BYTES = 4 };
+enum { CURSOR_BYTES = 8 };
 
 static bool is_valid_at(const struct topic_entry *entry, uint64_t position)
 {
@@ -64,31 +63,6 @@ static uint64_t run_merge(struct topics *topics, struct log_writer *log_writer, 
     return merged;
 }
 
-/* Returns whether entries may date from a time when this node was apart from their publisher's.
- * Pushed ones are new, but the members do not all learn of a return at once. A later push follows
- * on all that was missed. */
-static bool is_catching_up(const struct topics *topics, const struct log_writer *log_writer,
-                           bool is_pulled)
-{
-    enum { PULLED_MS = 30000, PUSHED_MS = 2000 };
-    uint64_t own_ns = topics->own.returned_ns;
-    uint64_t returned_ns = log_writer->returned_ns > own_ns ? log_writer->returned_ns : own_ns;
-    return returned_ns != 0 && returned_ns >= log_writer->pushed_ns &&
-           topics->context->now_ns - returned_ns < (is_pulled ? PULLED_MS : PUSHED_MS) * MS_NS;
-}
-
-/* Notifies the modules that wait for `replica.have` to advance. */
-static void log_writer_advanced(struct topics *topics, struct log_writer *log_writer,
-                                uint64_t before)
-{
-    if (before == 0 && log_writer->replica.have > 0) {
-        sequencer_map_members_changed(topics);
-        topic_quota_members_changed(topics);
-        write_acks_update(topics);
-    }
-    writes_log_advanced(topics, log_writer);
-}
-
 static struct span set_cursor(struct log_writer *log_writer, uint64_t position)
 {
     struct writer writer;
@@ -115,7 +89,7 @@ static void run_apply(struct topics *topics, struct log_writer *log_writer, stru
         replica_not_applied(replica, &topics->log); /* out of memory: pulled again */
         count(topics->context, COUNTER_log_rejected);
     }
-    log_writer_advanced(topics, log_writer, before);
+    writes_log_advanced(topics, log_writer, before);
 }
 
 enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
@@ -143,52 +117,14 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
         return ERROR_INVALID_MESSAGE;
     }
     topics->is_catching_up =
-        is_catching_up(topics, log_writers_of(replica), message->correlation != 0);
+        log_writers_is_catching_up(topics, log_writers_of(replica), message->correlation != 0);
     if (message->correlation == 0 && !topics->is_catching_up)
         log_writers_of(replica)->pushed_ns = topics->context->now_ns;
+    if (entries.horizon_ms != 0)
+        receipts_note_gap(topics, entries.horizon_ms - 1);
     run_apply(topics, log_writers_of(replica), message->body, &entries, skip);
     topics->is_catching_up = false;
     return ERROR_OK;
-}
-
-/* Returns whether a chunk is well-formed: its entries ascend from the cursor on. */
-static bool chunk_is_valid(struct span body, uint64_t after)
-{
-    struct topic_entry entry;
-    enum error error;
-    while (topic_entry_next(&body, &entry, &error)) {
-        if (entry.position <= after || entry.type == TOPIC_ENTRY_SERVING ||
-            entry.type == TOPIC_ENTRY_PIECE || entry.term > TOPICS_TERM_MAX)
-            return false;
-        after = entry.position;
-    }
-    return error == ERROR_OK;
-}
-
-static bool receipts_are_valid(struct span groups, uint64_t after)
-{
-    struct topic_receipt receipt;
-    enum error error;
-    uint64_t least = after + 1;
-    while (schema_group_next(&topic_receipt_schema, &groups, &receipt, &error)) {
-        if (receipt.position < least)
-            return false;
-        least = receipt.position;
-    }
-    return error == ERROR_OK;
-}
-
-/* Records a chunk's receipts, and raises *last to the position of the last one. */
-static void record_receipts(struct topics *topics, struct log_writer *log_writer,
-                            struct span groups, uint64_t *last)
-{
-    struct topic_receipt receipt;
-    enum error error;
-    while (schema_group_next(&topic_receipt_schema, &groups, &receipt, &error)) {
-        if (receipt.age_ms < RECEIPT_TTL_MS)
-            receipts_add(topics, log_writer, &receipt, ERROR_OK);
-        *last = receipt.position > *last ? receipt.position : *last;
-    }
 }
 
 static uint64_t position_read(struct span encoded)
@@ -198,23 +134,6 @@ static uint64_t position_read(struct span encoded)
     return reader_u64(&reader);
 }
 
-/* Merges a well-formed chunk; *last becomes the position of its last entry. */
-static enum error chunk_merge(struct topics *topics, struct log_writer *log_writer,
-                              struct span body, uint64_t *last)
-{
-    struct topic_entry entry;
-    enum error error;
-    while (topic_entry_next(&body, &entry, &error)) {
-        topics->is_catching_up = is_catching_up(topics, log_writer, true);
-        error = topic_merge_entry(topics, log_writer, &entry);
-        topics->is_catching_up = false;
-        if (error != ERROR_OK)
-            return error;
-        *last = entry.position;
-    }
-    return ERROR_OK;
-}
-
 enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
                                     const struct message *message)
 {
@@ -222,6 +141,8 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
     if (schema_decode(&log_snapshot_schema, message->fields, &snapshot) != ERROR_OK ||
         snapshot.receipts_bytes > message->body.bytes)
         return ERROR_INVALID_MESSAGE;
+    if (snapshot.scope == LOG_SCOPE_ALL)
+        return full_snapshot_chunk_received(topics, peer, &snapshot, message);
     struct replica *replica = replica_set_find(&topics->replicas, snapshot.writer);
     enum replica_verdict verdict = replica_check_chunk(
         replica, &topics->log, peer, message->correlation, &snapshot, message->body.bytes);
@@ -230,139 +151,53 @@ enum error topic_log_chunk_received(struct topics *topics, uint64_t peer,
     require(replica != NULL);
     struct log_writer *log_writer = log_writers_of(replica);
     sequencer_takeover_head_received(topics, log_writer);
+    if (snapshot.scope == LOG_SCOPE_OFFER) {
+        replica_not_applied(replica, &topics->log);
+        full_snapshot_begin(topics, peer);
+        return ERROR_OK;
+    }
     uint64_t before = replica->have;
     uint64_t after = replica->in_snapshot ? position_read(replica->cursor) : before;
     struct reader body;
     reader_init(&body, message->body);
     struct span entries = reader_span(&body, message->body.bytes - snapshot.receipts_bytes);
     struct span receipts = reader_rest(&body);
-    bool is_valid = chunk_is_valid(entries, after) && receipts_are_valid(receipts, after);
-    if (!is_valid || chunk_merge(topics, log_writer, entries, &after) != ERROR_OK) {
+    bool is_valid = log_chunk_is_valid(entries, receipts, after);
+    if (!is_valid || log_chunk_merge(topics, log_writer, entries, receipts, &after) != ERROR_OK) {
         replica_not_applied(replica, &topics->log);
         count(topics->context, COUNTER_log_rejected);
         return is_valid ? ERROR_OK : ERROR_INVALID_MESSAGE;
     }
     if (!snapshot.is_last)
         sequencer_takeover_chunk_received(topics, log_writer);
-    record_receipts(topics, log_writer, receipts, &after);
     receipts_note_gap(topics, snapshot.horizon_ms);
     replica_chunk_applied(replica, &topics->log, &snapshot, set_cursor(log_writer, after));
-    log_writer_advanced(topics, log_writer, before);
+    writes_log_advanced(topics, log_writer, before);
     return ERROR_OK;
 }
 
-static bool is_first_above(const struct topic *topic, uint64_t position)
-{
-    return topic->position > position &&
-           (topic->older == NULL || topic->older->position <= position);
-}
-
-/* Returns the writer's first entry above the position. A chunk usually begins where the last one
- * ended. Otherwise the search starts at the newest entry: a peer has most of a log, or none. */
-static struct topic *first_above(const struct log_writer *log_writer, uint64_t position)
-{
-    struct topic *topic = log_writer->newest;
-    if (topic == NULL || topic->position <= position)
-        return NULL;
-    if (log_writer->next_chunk != NULL && is_first_above(log_writer->next_chunk, position))
-        return log_writer->next_chunk;
-    if (log_writer->oldest->position > position)
-        return log_writer->oldest;
-    while (!is_first_above(topic, position))
-        topic = topic->older;
-    return topic;
-}
-
-/* A place in the two lists of a log. */
-struct chunk_cursor {
-    struct topic *topic;
-    struct receipt *receipt;
-    bool with_ttls; /* the peer supports them */
-};
-
-static struct topic_entry entry_at(const struct topics *topics, const struct chunk_cursor *at,
-                                   uint8_t parts[TOPIC_MERGE_TTL_BYTES])
-{
-    return at->with_ttls ? topic_merge_entry_with_ttl(topics, at->topic, parts)
-                         : topic_merge_entry_of(at->topic);
-}
-
-/* Moves the cursor to the end of a chunk, which has at least one position. Returns the chunk's
- * size, of which *receipts_bytes are receipts. */
-static size_t chunk_measure(const struct topics *topics, struct chunk_cursor *at,
-                            uint32_t *receipts_bytes)
-{
-    size_t bytes = 0;
-    uint64_t last = 0;
-    while (at->topic != NULL || at->receipt != NULL) {
-        bool is_entry = at->receipt == NULL ||
-                        (at->topic != NULL && at->topic->position <= at->receipt->position);
-        uint64_t position = is_entry ? at->topic->position : at->receipt->position;
-        size_t more;
-        if (is_entry) {
-            uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
-            struct topic_entry entry = entry_at(topics, at, parts);
-            more = topic_entry_measure(&entry);
-        } else {
-            struct topic_receipt fields = receipts_fields_of(topics, at->receipt);
-            more = GROUP_LENGTH_BYTES + schema_measure(&topic_receipt_schema, &fields);
-        }
-        if (bytes > 0 && bytes + more > LOG_CHUNK_BYTES && position != last)
-            break;
-        bytes += more;
-        last = position;
-        if (is_entry) {
-            at->topic = at->topic->newer;
-        } else {
-            at->receipt = receipts_next_in_log(at->receipt);
-            *receipts_bytes += (uint32_t)more;
-        }
-    }
-    return bytes;
-}
-
 static void chunk_send(struct topics *topics, uint64_t peer, uint64_t correlation,
-                       struct log_writer *log_writer, uint64_t head, struct chunk_cursor at)
+                       struct log_snapshot *snapshot, struct log_chunk chunk)
 {
-    struct log *log = &topics->log;
-    struct chunk_cursor end = at;
-    struct log_snapshot snapshot = {.writer = log_writer->instance,
-                                    .stream = LOG_TOPICS,
-                                    .head = head,
-                                    .horizon_ms = receipts_gapless_ms(topics)};
-    if (!log_can_respond(log, peer))
-        return; /* the peer pulls again later, or elsewhere */
-    size_t bytes = chunk_measure(topics, &end, &snapshot.receipts_bytes);
-    uint8_t *chunk = arena_new(&topics->context->scratch, bytes);
-    if (chunk == NULL)
-        return;
     struct writer writer;
-    writer_init(&writer, chunk, bytes);
-    for (; at.topic != end.topic; at.topic = at.topic->newer) {
-        uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
-        struct topic_entry entry = entry_at(topics, &at, parts);
-        topic_entry_encode(&entry, &writer);
-    }
-    for (; at.receipt != end.receipt; at.receipt = receipts_next_in_log(at.receipt)) {
-        struct topic_receipt fields = receipts_fields_of(topics, at.receipt);
-        schema_group_encode(&topic_receipt_schema, &fields, &writer);
-    }
-    require(!writer.is_bad);
-    log_writer->next_chunk = end.topic;
-    log_writer->next_receipt = end.receipt;
-    snapshot.is_last = end.topic == NULL && end.receipt == NULL;
-    log_respond_chunk(log, peer, correlation, &snapshot, span_of(chunk, bytes));
+    uint8_t *bytes = arena_new(&topics->context->scratch, chunk.bytes);
+    if (bytes == NULL)
+        return;
+    writer_init(&writer, bytes, chunk.bytes);
+    log_chunk_encode(topics, &chunk, &writer);
+    snapshot->horizon_ms = receipts_gapless_ms(topics);
+    snapshot->receipts_bytes = chunk.receipts_bytes;
+    snapshot->is_last = chunk.is_last;
+    log_respond_chunk(&topics->log, peer, correlation, snapshot, span_of(bytes, chunk.bytes));
 }
 
 /* The ring of a quiet log can outlast a tombstone in another log. A joiner that replayed it would
  * receive the value without its removal, so it gets a snapshot of the current entries instead. */
 static bool must_skip_ring(const struct topics *topics, const struct message *message,
-                           struct log_pull *pull)
+                           const struct log_pull *pull)
 {
     return topics->persist.forgotten != 0 && log_head(&topics->log) > 1 &&
-           message->correlation != 0 &&
-           schema_decode(&log_pull_schema, message->fields, pull) == ERROR_OK &&
-           pull->writer == topics->own.instance && pull->have == 0;
+           message->correlation != 0 && pull->writer == topics->own.instance && pull->have == 0;
 }
 
 enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
@@ -370,6 +205,10 @@ enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
 {
     struct log_pull pull;
     struct replica *replica = NULL;
+    if (schema_decode(&log_pull_schema, message->fields, &pull) != ERROR_OK)
+        return ERROR_INVALID_MESSAGE;
+    if (pull.scope == LOG_SCOPE_ALL)
+        return full_snapshot_pull_received(topics, peer, &pull, message);
     topic_quota_pull_received(topics, peer);
     enum pull_verdict verdict =
         must_skip_ring(topics, message, &pull)
@@ -382,14 +221,19 @@ enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
     struct log_writer *log_writer = replica == NULL ? &topics->own : log_writers_of(replica);
     uint64_t head = replica == NULL ? log_head(&topics->log) : replica->have;
     uint64_t after = pull.cursor.bytes == 0 ? pull.have : position_read(pull.cursor);
+    struct log_snapshot snapshot = {.writer = pull.writer, .stream = LOG_TOPICS, .head = head};
+    if (pull.scope == LOG_SCOPE_OFFER &&
+        features_of_peer(&topics->context->features, peer, FEATURE_VIEWS)) {
+        snapshot.scope = LOG_SCOPE_OFFER;
+        log_respond_chunk(&topics->log, peer, message->correlation, &snapshot, (struct span){0});
+        return ERROR_OK;
+    }
     if (replica != NULL && log_writer->is_live && after < log_writer->elsewhere) {
         log_respond_head(&topics->log, peer, message->correlation, pull.writer, 0);
         return ERROR_OK;
     }
-    struct chunk_cursor at = {.topic = first_above(log_writer, after),
-                              .with_ttls = pull.reads >= TOPIC_ENTRY_AMENDMENT};
-    if (pull.reads >= TOPIC_ENTRY_STUB)
-        at.receipt = receipts_first_above(log_writer, after);
-    chunk_send(topics, peer, message->correlation, log_writer, head, at);
+    if (log_can_respond(&topics->log, peer)) /* otherwise it pulls again later, or elsewhere */
+        chunk_send(topics, peer, message->correlation, &snapshot,
+                   log_chunk_plan(topics, log_writer, after, pull.reads, LOG_CHUNK_BYTES));
     return ERROR_OK;
 }

@@ -423,7 +423,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (15, "shared_is_refused", "bool", False, False, 0),
         (16, "wall_ms", "uint", False, False, 18446744073709551615),
         (17, "everyone", "text", False, False, 1024),
-        (18, "named_due", "uint", False, False, 4294967295)],
+        (18, "named_due", "uint", False, False, 4294967295),
+        (19, "min_members", "uint", False, False, 4294967295)],
     "counter_row": [
         (1, "name", "text", True, False, 128),
         (2, "value", "uint", False, False, 18446744073709551615)],

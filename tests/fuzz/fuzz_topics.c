@@ -19,10 +19,11 @@ static struct topics *topics;
 static uint64_t asked[PEERS]; /* the correlation of the last pull sent to each */
 static uint8_t fields[512], body[BODY_BYTES];
 
-static void start(struct sessions **sessions)
+static void start(struct sessions **sessions, uint32_t min_members)
 {
     mesh_config_defaults(&config);
     config.cluster = config.name = "fuzz";
+    config.min_members = min_members;
     config.sessions_max = 2;
     config.gossip.members_max = 8;
     config.topic_memory_max = 64 * 1024;
@@ -155,11 +156,58 @@ static void set_say(struct reader *input, uint64_t peer)
     say(peer, KIND_SET, 1 + reader_u8(input), &topic_set_schema, &set, span_text("value"));
 }
 
+static void send_view(struct reader *input, uint64_t peer)
+{
+    uint8_t shape = reader_u8(input), eras = reader_u8(input);
+    struct log_view view = {.op = shape % 8,
+                            .min_members = shape < 8 ? 1 : 2,
+                            .quorum = 2,
+                            .view = eras % 8,
+                            .installed = eras / 8 % 8,
+                            .previous = eras / 64,
+                            .position = shape / 8,
+                            .supports = true};
+    struct writer writer;
+    writer_init(&writer, body, sizeof body);
+    for (uint64_t i = 0; i <= PEERS; i++) {
+        uint8_t log = reader_u8(input);
+        struct log_head head = {
+            .writer = i == 0 ? context.instance : i, .have = log % 8, .is_member = log < 128};
+        schema_group_encode(&log_head_schema, &head, &writer);
+    }
+    say(peer, KIND_LOG_VIEW, 0, &log_view_schema, &view, span_of(body, sizeof body - writer.left));
+}
+
+/* A chunk of all logs with one section, or a pull of them. */
+static void send_full_snapshot(struct reader *input, uint64_t peer)
+{
+    static uint8_t section[BODY_BYTES + LOG_HEAD_BYTES_MAX];
+    uint8_t shape = reader_u8(input);
+    uint64_t last;
+    struct span entries = entries_draw(input, 2 + shape / 16, &last);
+    struct log_head head = {
+        .writer = reader_u8(input) % 8, .have = last, .entries_bytes = (uint32_t)entries.bytes};
+    struct log_snapshot chunk = {.stream = LOG_TOPICS,
+                                 .scope = LOG_SCOPE_ALL,
+                                 .generation = shape % 4,
+                                 .is_last = shape % 8 < 4};
+    struct log_pull request = {.stream = LOG_TOPICS, .scope = LOG_SCOPE_ALL};
+    struct writer writer;
+    writer_init(&writer, section, sizeof section);
+    schema_group_encode(&log_head_schema, &head, &writer);
+    writer_span(&writer, entries);
+    struct span bytes = span_of(section, sizeof section - writer.left);
+    if (shape % 16 < 8)
+        say(peer, KIND_LOG_SNAPSHOT, asked[peer - 1], &log_snapshot_schema, &chunk, bytes);
+    else
+        say(peer, KIND_LOG_PULL, 1, &log_pull_schema, &request, bytes);
+}
+
 static void raw_say(struct reader *input, uint64_t peer)
 {
-    static const uint8_t kinds[] = {KIND_LOG_ENTRIES, KIND_LOG_PULL,    KIND_LOG_SNAPSHOT,
-                                    KIND_LOG_HEADS,   KIND_LOG_COLLECT, KIND_LOG_COLLECTED,
-                                    KIND_SET,         KIND_REMOVE,      KIND_TOPIC};
+    static const uint8_t kinds[] = {
+        KIND_LOG_ENTRIES,   KIND_LOG_PULL, KIND_LOG_SNAPSHOT, KIND_LOG_HEADS, KIND_LOG_COLLECT,
+        KIND_LOG_COLLECTED, KIND_SET,      KIND_REMOVE,       KIND_TOPIC,     KIND_LOG_VIEW};
     struct message message = {.kind = kinds[reader_u8(input) % sizeof kinds],
                               .correlation = reader_u8(input)};
     message.fields = reader_span(input, reader_u8(input));
@@ -195,13 +243,13 @@ static void step(struct reader *input)
         topics_member_lost(topics, peer, what >= 128);
         break;
     case 2:
-        chunk_say(input, peer);
+        (what < 128 ? chunk_say : send_full_snapshot)(input, peer);
         break;
     case 3:
         set_say(input, peer);
         break;
     case 4:
-        raw_say(input, peer);
+        (what < 128 ? raw_say : send_view)(input, peer);
         break;
     case 5:
         time_pass(reader_u8(input));
@@ -219,7 +267,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct sessions *sessions;
     struct reader input;
-    start(&sessions);
+    start(&sessions, 1 + (uint32_t)(size % 2));
     reader_init(&input, span_of(data, size));
     for (int i = 0; i < STEPS_MAX && input.left > 0 && !input.is_bad; i++)
         step(&input);

@@ -56,6 +56,7 @@ static const struct schema *const frame_schemas[] = {
     [KIND_LOG_HEADS] = &log_heads_schema,
     [KIND_LOG_COLLECT] = &log_collect_schema,
     [KIND_LOG_COLLECTED] = &log_collected_schema,
+    [KIND_LOG_VIEW] = &log_view_schema,
     [KIND_TAKE] = &record_take_schema,
     [KIND_RECORD] = &record_answer_schema,
     [KIND_COPY] = &record_copy_schema,
@@ -106,7 +107,8 @@ static inline const struct schema *frame_body_schema(unsigned kind)
     if (kind == KIND_HELLO || kind == KIND_AUTHENTICATE || kind == KIND_DECISION ||
         kind == KIND_MISSING_TOPIC)
         return &property_schema;
-    if (kind == KIND_LOG_HEADS || kind == KIND_LOG_COLLECTED || kind == KIND_BARRIER_DONE)
+    if (kind == KIND_LOG_HEADS || kind == KIND_LOG_COLLECTED || kind == KIND_LOG_VIEW ||
+        kind == KIND_BARRIER_DONE)
         return &log_head_schema;
     if (kind == KIND_EMIT_ACK)
         return &emit_exception_schema;

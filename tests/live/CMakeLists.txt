@@ -13,6 +13,7 @@ set(heavy allocations attack authentication browser browser_tokens chaos dashboa
   weftbench_emit)
 # Those that mix programs of earlier releases with today's (tests/release/).
 set(released control_released_commands control_released_logins_and_pages
+  safety_released_views
   released_append released_expiry released_files released_grants released_hooks
   released_http released_library released_logins released_mesh released_restarts released_rooms
   released_ctl_emit released_durable released_emit released_scripts released_tools shared_released

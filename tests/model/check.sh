@@ -91,4 +91,4 @@ bounded() {
 for group in "${@:?name rules, walks or bounded}"; do
     "$group"
 done
-exit $status
+[ "$status" = 0 ]

@@ -148,7 +148,7 @@ static void pump_producer(struct check_retries *check, struct world *world, uint
         if (write->producer != index || write->is_over)
             continue;
         write->is_over = write->first_ns != 0 && world->now_ns - write->first_ns > DEADLINE_MS * MS;
-        if (write->is_over && check->kind != RETRIES_STORM)
+        if (write->is_over && check->kind != RETRIES_STORM && check->kind != RETRIES_MAJORITY)
             world_fail(world, "retries", "write %u has not succeeded after one failure", number);
         if (write->is_over)
             continue;
@@ -182,6 +182,11 @@ static void answered(struct check_retries *check, struct world *world,
                result.text.bytes == 0 ? "" : (const char *)result.text.data);
     if (generation == producer->generation)
         producer->heard_ns = world->now_ns;
+    /* An append that a returning sequencer has executed too late is lost, and must not succeed. */
+    bool is_at_risk = check->kind == RETRIES_RETURNS &&
+                      (mode_of(write->path) == TOPIC_SET_APPEND || world->min_members > 1);
+    if (result.is_final && (check->kind == RETRIES_MAJORITY || is_at_risk))
+        write->is_over = true;
     if (result.code == ERROR_CLUSTER_REPARTITION || result.code == ERROR_OUTCOME_UNKNOWN) {
         producer->must_resend |= generation == producer->generation && !write->is_over;
         return;
@@ -222,12 +227,13 @@ static void see_write(struct check_retries *check, struct world *world, uint32_t
                       uint32_t number, uint32_t last[CHECK_RETRIES_PRODUCERS])
 {
     bool is_message = mode_of(path) == TOPIC_SET_MESSAGE;
+    bool is_partitioned = check->kind == RETRIES_STORM || check->kind == RETRIES_MAJORITY;
     if (number <= check->first || number > check->count || check->writes[number - 1].path != path) {
         world_fail(world, "retries", "path %u has write %u, which nobody sent there", path, number);
         return;
     }
     struct retried_write *write = &check->writes[number - 1];
-    if (write->seen == check->fetches && !(is_message && check->kind == RETRIES_STORM))
+    if (write->seen == check->fetches && !(is_message && is_partitioned))
         world_fail(world, "retries", "write %u is on path %u twice", number, path);
     else if (number < last[write->producer] && (!is_message || check->kind == RETRIES_LOSS))
         world_fail(world, "retries", "write %u is on path %u after write %u", number, path,
@@ -274,7 +280,7 @@ static void fetched(struct check_retries *check, struct world *world, uint32_t c
             see_write(check, world, path, number, last);
         }
     }
-    if (check->kind == RETRIES_LOSS ||
+    if (check->kind == RETRIES_LOSS || (check->kind != RETRIES_STORM && world->min_members > 1) ||
         (check->kind == RETRIES_RETURNS && mode_of(path) == TOPIC_SET_MESSAGE))
         find_lost(check, world, client, path, last);
 }

@@ -1,5 +1,6 @@
 /* check_retries.h - checks that retried writes are executed once and in order, and that an
- * acknowledged write survives the loss of any one node (I55, I56).
+ * acknowledged write survives the loss of any one node (I55, I56). With a majority as
+ * `writes.min_members`, it also survives any partitions and pauses (I104 to I106).
  * Producers do what client libraries do: they pipeline identified writes through any observer's
  * session, and resend the unanswered ones in order after an error, a lost session or a timeout.
  * Each round has paths of its own. A write's value is its number.
@@ -15,10 +16,11 @@ enum { CHECK_RETRIES_PRODUCERS = 3, CHECK_RETRIES_PATHS = 6 };
 
 /* What a round may suffer, and so what is checked. */
 enum retries_round {
-    RETRIES_STORM,   /* anything: appends are still never duplicated or reordered */
-    RETRIES_RETURNS, /* one node may be declared dead and return, which is a partition: no write
-                        fails or is duplicated, and no message is lost */
-    RETRIES_LOSS,    /* one node ends: nothing is lost or reordered either */
+    RETRIES_STORM,    /* anything: appends are still never duplicated or reordered */
+    RETRIES_RETURNS,  /* one node may be declared dead and return, which is a partition: no write
+                        is duplicated, no message is lost, and only a lost write may fail */
+    RETRIES_LOSS,     /* one node ends: nothing is lost or reordered either */
+    RETRIES_MAJORITY, /* any partitions and pauses: writes may fail, but none is lost */
 };
 
 struct retried_write {

@@ -60,6 +60,11 @@ uint32_t check_sets_find(struct span path)
 /* Whether some node was, or is, in such a state that others may take it for lost. */
 static bool may_be_lost(const struct check_sets *check, const struct world *world)
 {
+    uint32_t running = 0;
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        running += world_is_running(world, node);
+    if (running < world->min_members)
+        return true;
     for (uint32_t by = 0; by < world->nodes_count; by++)
         for (uint32_t of = 0; of < world->nodes_count; of++)
             if (by != of && faults_excuse(check->faults, world, by, of))
@@ -289,6 +294,8 @@ static uint32_t node_of(const struct world *world, uint64_t instance)
 static void note_isolation(const struct check_sets *check, const struct world *world,
                            struct set *set, uint64_t instance)
 {
+    if (world->min_members > 1 && world->older == NULL)
+        return; /* with views, neither a partition nor a stopped clock excuses anything */
     for (uint32_t node = 0; node < world->nodes_count; node++) {
         if (world->nodes[node].instance != instance)
             continue;

@@ -39,6 +39,7 @@ enum option_key {
     KEY_CONTROL,
     KEY_TOPIC_MEMORY,
     KEY_OLDER,
+    KEY_MAJORITY,
     KEY_FLAP,
     KEY_FSYNC,
     KEY_SUBJECT, /* and an enum world_subject */
@@ -88,6 +89,7 @@ static const struct argp_option options[] = {
      "clients pipeline writes and retry them, while one node after another fails", 0},
     {"grants", KEY_SUBJECT + SUBJECT_GRANTS, NULL, 0,
      "a backend grants and revokes channels, and publishes to users at changing nodes", 0},
+    {"majority", KEY_MAJORITY, NULL, 0, "sets writes.min_members to a majority of the nodes", 0},
     {"flap", KEY_FLAP, NULL, 0, "with --grants: an isolated node reaches one peer for a moment", 0},
     {"fsync", KEY_FSYNC, NULL, 0, "topics.fsync is always, and power cuts strike during writes", 0},
     {"expiry", KEY_SUBJECT + SUBJECT_EXPIRY, NULL, 0,
@@ -239,6 +241,9 @@ static error_t parse_switch(int key, struct arguments *arguments)
     case KEY_FSYNC:
         arguments->run.syncs_always = true;
         return 0;
+    case KEY_MAJORITY:
+        arguments->run.has_majority = true;
+        return 0;
     case KEY_FLAP:
         arguments->run.flaps = true;
         return 0;
@@ -327,6 +332,7 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
 {
     char bug[64] = "", asks[32] = "", memory[32] = "", subject[32] = "", older[32] = "";
     const char *flap = arguments->run.flaps ? " --flap" : "";
+    const char *majority = arguments->run.has_majority ? " --majority" : "";
     const char *syncs = arguments->run.syncs_always ? " --fsync" : "";
     if (arguments->run.older != NULL)
         snprintf(older, sizeof older, " --older %s", arguments->run.older);
@@ -341,9 +347,9 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
                  arguments->run.has_controllers ? "control" : subject_name(arguments->run.subject));
     snprintf(line, bytes,
              "replay: weftsim --seed %" PRIu64 " --nodes %" PRIu32
-             " --minutes %g --faults %s%s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
+             " --minutes %g --faults %s%s%s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
              arguments->run.seed, arguments->run.nodes, (double)arguments->run.ms / 60000,
-             arguments->faults, asks, memory, subject, flap, syncs, older, bug);
+             arguments->faults, asks, memory, subject, majority, flap, syncs, older, bug);
 }
 
 static void prepare_last_words(const struct arguments *arguments)

@@ -45,6 +45,7 @@ struct run {
     struct run_result *result;
     uint64_t end_ns;
     bool has_stormed;
+    bool has_majority; /* all nodes return in quiet, because a minority would refuse writes */
 };
 
 static double wall_now_s(void)
@@ -138,7 +139,10 @@ static void storm(struct run *run)
     }
     /* With disks, all nodes lose their power in quiet, and those that were apart would be alone. */
     faults_end(run->faults, world,
-               world->nodes_count > 2 && world->disk_topics == NULL && !world_has_devices(world));
+               world->nodes_count > 2 && world->disk_topics == NULL && !world_has_devices(world) &&
+                   !run->has_majority);
+    if (run->has_majority)
+        start_all(run);
     converge(run);
 }
 
@@ -217,7 +221,7 @@ static struct world *world_of(const struct run_options *options)
 static void run_storms(struct world *world, const struct run_options *options,
                        struct run_result *result)
 {
-    struct run run = {.world = world, .result = result};
+    struct run run = {.world = world, .result = result, .has_majority = options->has_majority};
     run.end_ns = run.world->now_ns + options->ms * MS;
     run.faults = faults_new(run.world, options->faults, options->is_swarm);
     check_members_init(&run.members, run.world, run.faults);
@@ -250,6 +254,8 @@ void run_world(const struct run_options *options, struct run_result *result)
     if (options->trace != NULL && trace == NULL)
         fprintf(stderr, "weftsim: cannot write the trace to %s\n", options->trace);
     world->trace = trace;
+    if (options->has_majority)
+        world->min_members = options->nodes / 2 + 1;
     *result = (struct run_result){0};
     if (is_churn)
         autoscaler_run(world);

@@ -24,6 +24,7 @@ struct run_options {
     bool has_controllers;
     enum world_subject subject;
     bool is_swarm;     /* the seed draws which are */
+    bool has_majority; /* as writes.min_members */
     bool ignores_wall; /* wall clocks never jump: for the comparison with a run in which they do */
     const char *trace; /* a file to write, or NULL */
 };

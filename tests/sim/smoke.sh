@@ -22,6 +22,7 @@ simulate --seed 3001 --runs 10 --minutes 0.5 --mqtt --nodes 3
 simulate --seed 3001 --runs 5 --minutes 0.5 --control --nodes 3
 simulate --seed 3001 --runs 2 --logins --nodes 3
 simulate --seed 3001 --runs 3 --churn --nodes 3
+simulate --seed 3001 --runs 10 --minutes 0.5 --retries --majority
 for workload in messages disks; do
     simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload" --faults none
 done

@@ -1,7 +1,8 @@
 #include "tests/sim/concern.h"
 
 /* With --retries, producers pipeline sets, appends and messages, and retry them. Nobody does
- * anything else. In quiet, one node after another fails while they write. */
+ * anything else. In quiet, one node after another fails while they write. With --majority, a series
+ * of partitions and pauses follows, too fast for the cluster to settle in between. */
 
 #include <stdlib.h>
 
@@ -19,6 +20,8 @@ enum {
     FROZEN_MS_MOST = 9000,
     SETTLE_MS = 4000, /* a lost node's entries are adopted by then */
     ROUNDS = 3,
+    PARTITIONS = 6,
+    PARTITION_MS_MOST = 9000,
 };
 
 enum failure {
@@ -174,6 +177,51 @@ static void lose_node(struct retries_work *work, struct world *world)
     verify(work, world);
 }
 
+/* Separates a random set of nodes from the others, by losing or delaying frames, perhaps in one
+ * direction only, and perhaps with one node that reaches both sides. */
+static void partition(struct retries_work *work, struct world *world, uint32_t ms)
+{
+    uint32_t nodes = world->nodes_count, side = movers_draw(world, UINT32_MAX);
+    uint32_t bridge = movers_draw(world, 3 * nodes);
+    bool is_one_way = movers_draw(world, 4) == 0, is_delay = movers_draw(world, 2) == 0;
+    world_note(world, "partition %#x for %u ms, bridge %u, one way %d, delay %d", side, ms, bridge,
+               is_one_way, is_delay);
+    for (int is_healing = 0; is_healing < 2; is_healing++) {
+        for (uint32_t pair = 0; pair < nodes * nodes; pair++) {
+            uint32_t from = pair / nodes, to = pair % nodes;
+            bool is_inside = (side >> from % 32 & 1) != 0;
+            if (is_inside == ((side >> to % 32 & 1) != 0) || (is_one_way && is_inside) ||
+                from == bridge || to == bridge)
+                continue;
+            if (is_delay)
+                (is_healing ? world_release : world_hold)(world, from, to);
+            else
+                (is_healing ? world_mend : world_cut)(world, from, to);
+        }
+        be_busy(work, world, is_healing ? movers_draw(world, 1 + ms / 2) : ms);
+    }
+}
+
+static void partition_repeatedly(struct retries_work *work, struct world *world)
+{
+    check_retries_begin_round(&work->check, RETRIES_MAJORITY);
+    be_busy(work, world, BUSY_STEPS * STEP_MS);
+    faults_disturb(world, true);
+    for (int i = 0; i < PARTITIONS && !world_has_failed(world); i++) {
+        uint32_t ms = 1 + movers_draw(world, PARTITION_MS_MOST);
+        uint32_t node = movers_draw_node(world, UINT32_MAX);
+        if (movers_draw(world, 3) == 0 && node != UINT32_MAX && !world_is_paused(world, node))
+            world_pause(world, node, ms, movers_draw(world, 2) == 0);
+        partition(work, world, ms);
+    }
+    if (!world_run_until(world, world_agrees, 3 * MOVERS_HOME_MS) && !world_has_failed(world))
+        world_fail(world, "retries", "the members do not agree after the partitions");
+    be_busy(work, world, SETTLE_MS); /* a version that lacks a write now supersedes it */
+    await_replies(work, world);
+    faults_disturb(world, false);
+    verify(work, world);
+}
+
 static void probe(void *state, struct world *world)
 {
     struct retries_work *work = state;
@@ -185,6 +233,8 @@ static void probe(void *state, struct world *world)
     world_run_ms(world, SETTLE_MS);
     if (!work->check.has_rule && !world_has_failed(world))
         world_fail(world, "retries", "in quiet, KEEP has no answer");
+    if (world->min_members > 1 && !world_has_failed(world))
+        partition_repeatedly(work, world);
     for (int i = 0; i < ROUNDS && !world_has_failed(world); i++)
         lose_node(work, world);
     check_retries_begin_round(&work->check, RETRIES_STORM);

@@ -514,6 +514,7 @@ export const TABLES = {
         '16 wall_ms uint',
         '17 everyone text 1024',
         '18 named_due uint 4294967295',
+        '19 min_members uint 4294967295',
     ],
     counter_row: [
         '1 name! text 128',

@@ -7,19 +7,24 @@
  * continues in the next era. There are 2^43 eras and 2^23 ages. */
 enum { ERA_BITS = 20, AGE_BITS = 40 };
 
-static uint64_t era_of(uint64_t term)
+uint64_t eras_of_term(uint64_t term)
 {
     return 1 + (term >> ERA_BITS);
 }
 
+uint64_t eras_first_term(uint64_t era)
+{
+    return era == 0 ? 0 : (era - 1) << ERA_BITS;
+}
+
 uint64_t eras_current(const struct topics *topics)
 {
-    return era_of(topics->term);
+    return eras_of_term(topics->term);
 }
 
 bool eras_has_begun_since(const struct topics *topics, uint64_t term)
 {
-    return era_of(term) < era_of(topics->term + 1);
+    return eras_of_term(term) < eras_of_term(topics->term + 1);
 }
 
 void eras_begin(struct topics *topics)
@@ -29,7 +34,7 @@ void eras_begin(struct topics *topics)
 
 void eras_learn(struct topics *topics, uint64_t era)
 {
-    uint64_t first = era == 0 ? 0 : (era - 1) << ERA_BITS;
+    uint64_t first = eras_first_term(era);
     if (first > topics->term && first <= TOPICS_TERM_MAX)
         topics->term = first;
 }
@@ -88,8 +93,10 @@ bool eras_is_superseded(struct topics *topics, uint64_t sender, struct span path
         eras_learn(topics, era);
     if (era != 0 && topic != NULL && fence_lost_sender(topics, sender, topic, era))
         return true;
-    if (era == 0 || topic == NULL || era_of(topic->version.term) <= era)
+    if (era == 0 || topic == NULL || eras_of_term(topic->version.term) <= era)
         return false;
+    if (topics->views.is_enabled) /* every join begins an era, and must not fail writes */
+        return era < topics->views.rejoined_era;
     bool is_own = topic->version.instance == topics->own.instance;
     return !is_own || !topics->sequencers.stayed_connected;
 }

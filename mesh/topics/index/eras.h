@@ -22,6 +22,9 @@
 /* The highest valid term. Counting never reaches it, so a higher one from a peer is invalid. */
 #define TOPICS_TERM_MAX (UINT64_MAX / 2)
 
+uint64_t eras_of_term(uint64_t term);
+uint64_t eras_first_term(uint64_t era);
+
 /* Returns the era of the highest known term. It is at least 1; on the wire, 0 means "absent". */
 uint64_t eras_current(const struct topics *topics);
 

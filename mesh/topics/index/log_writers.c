@@ -2,6 +2,7 @@
 #include "mesh/topics/index/log_writers.h"
 
 #include "mesh/replication/replica_set.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/write_timeouts.h"
 
 struct log_writer *log_writers_find(struct topics *topics, uint64_t instance)
@@ -31,6 +32,38 @@ struct log_writer *log_writers_get(struct topics *topics, uint64_t instance)
     return log_writer;
 }
 
+bool log_writers_is_needless(const struct topics *topics, const struct log_head *head)
+{
+    return head->writer == 0 || head->have == 0 ||
+           log_writers_is_outdated(head, topics->persist.forgotten);
+}
+
+struct log_writer *log_writers_learn(struct topics *topics, const struct log_head *head)
+{
+    bool is_new = log_writers_find(topics, head->writer) == NULL;
+    struct log_writer *log_writer = log_writers_get(topics, head->writer);
+    if (log_writer == NULL)
+        return NULL;
+    if (is_new) /* retained for a while even without entries, since peers may pull it */
+        log_writer->lost_ns = topics->context->now_ns;
+    if (is_new && !topics->persist.is_confirmed)
+        log_writer->file_term = head->file_term;
+    log_writer->is_file |= head->is_file;
+    return log_writer;
+}
+
+/* Pushed entries are new, but the members do not all learn of a return at once. A later push
+ * follows on all that was missed. */
+bool log_writers_is_catching_up(const struct topics *topics, const struct log_writer *log_writer,
+                                bool is_pulled)
+{
+    enum { PULLED_MS = 30000, PUSHED_MS = 2000 };
+    uint64_t own_ns = topics->own.returned_ns;
+    uint64_t returned_ns = log_writer->returned_ns > own_ns ? log_writer->returned_ns : own_ns;
+    return returned_ns != 0 && returned_ns >= log_writer->pushed_ns &&
+           topics->context->now_ns - returned_ns < (is_pulled ? PULLED_MS : PUSHED_MS) * MS_NS;
+}
+
 struct log_writer *log_writers_next(const struct topics *topics, uint32_t *number)
 {
     struct replica *replica = replica_set_next(&topics->replicas, number);
@@ -56,10 +89,26 @@ static bool is_expired(const struct topics *topics, const struct log_writer *log
             topics->context->now_ns - log_writer->lost_ns >= LOST_WRITER_TTL_NS);
 }
 
+/* An empty log can be forgotten, because what replaced its entries is in other logs. But a cut
+ * consists of heads, and would miss a replacement that an unfinished snapshot has brought. */
+static bool must_keep_empty_logs(const struct topics *topics)
+{
+    const struct log_writer *log_writer;
+    uint32_t number = 0;
+    while (topics->views.is_enabled && (log_writer = log_writers_next(topics, &number)) != NULL) {
+        if (log_writer->newest != NULL && log_writer->newest->position > log_writer->replica.have)
+            return true;
+    }
+    return false;
+}
+
 void log_writers_prune(struct topics *topics)
 {
     struct log_writer *log_writer;
     uint32_t number = 0;
+    if (views_is_changing(topics) || topics->snapshot.correlation != 0 ||
+        must_keep_empty_logs(topics))
+        return;
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         if (is_expired(topics, log_writer) && log_writer->count == 0 &&
             log_writer->receipts.count == 0 && log_writer->waiting.first == OPERATION_NONE &&
@@ -104,12 +153,14 @@ static bool is_worth_reporting(const struct log_writer *log_writer)
 uint32_t log_writers_heads(struct topics *topics, struct log_head **heads)
 {
     uint32_t count = replica_set_heads(&topics->replicas, true, heads), kept = 0;
+    bool keeps_all = must_keep_empty_logs(topics);
     for (uint32_t i = 0; i < count; i++) {
         struct log_head head = (*heads)[i];
         const struct log_writer *log_writer = log_writers_find(topics, head.writer);
-        if (log_writer == NULL || !is_worth_reporting(log_writer))
+        if (log_writer == NULL || !(keeps_all || is_worth_reporting(log_writer)))
             continue;
         head.file_term = log_writer->file_term;
+        head.is_file = log_writers_is_file(topics, log_writer);
         (*heads)[kept++] = head;
     }
     return kept;

@@ -10,6 +10,41 @@ static inline struct log_writer *log_writers_of(const struct replica *replica)
     return (struct log_writer *)(uintptr_t)replica;
 }
 
+/* Returns whether a peer is alive and has begun to sequence. */
+static inline bool log_writers_is_serving(const struct log_writer *peer)
+{
+    return peer->is_live && peer->replica.have > 0;
+}
+
+static inline bool log_writers_is_file(const struct topics *topics,
+                                       const struct log_writer *log_writer)
+{
+    return log_writer->is_file || log_writer->instance == topics->persist.writer;
+}
+
+/* Records that an entry or a receipt is listed at that position; see full_snapshot.c. */
+static inline void log_writers_note_insertion(struct log_writer *log_writer, uint64_t position)
+{
+    if (position <= log_writer->snapshot.sent)
+        log_writer->snapshot.is_backfilled = true;
+}
+
+/* Returns whether the log is a provisional file that predates a forgotten removal. */
+static inline bool log_writers_is_outdated(const struct log_head *head, uint64_t forgotten)
+{
+    return head->file_term != 0 && head->file_term < forgotten;
+}
+
+/* Returns whether a reported log is empty, or outdated although its reporter does not know yet. */
+bool log_writers_is_needless(const struct topics *topics, const struct log_head *head);
+
+/* Finds or creates the writer of a log that a peer has reported. Returns NULL without memory. */
+struct log_writer *log_writers_learn(struct topics *topics, const struct log_head *head);
+
+/* Returns whether entries may date from a time when this node was apart from their writer. */
+bool log_writers_is_catching_up(const struct topics *topics, const struct log_writer *log_writer,
+                                bool is_pulled);
+
 /* Returns the log writer of an instance, including this node's own, or NULL. O(1). */
 struct log_writer *log_writers_find(struct topics *topics, uint64_t instance);
 

@@ -5,6 +5,8 @@
  * (R2) A log's receipts are listed by position. */
 #include "mesh/topics/index/receipts.h"
 
+#include "mesh/topics/index/log_writers.h"
+
 enum { LATER_SCAN_MAX = 8192 }; /* twice the writes that a session may have in flight */
 
 struct producer {
@@ -183,9 +185,11 @@ static void create_receipt(struct topics *topics, struct producer *producer,
     };
     list_append(&producer->receipts, &receipt->of_producer);
     list_append(age_list_of(topics, producer), &receipt->by_age);
-    if (log_writer != NULL)
-        list_insert_after(&log_writer->receipts, last_until(log_writer, fields->position),
-                          &receipt->in_log);
+    if (log_writer == NULL)
+        return;
+    log_writers_note_insertion(log_writer, fields->position);
+    list_insert_after(&log_writer->receipts, last_until(log_writer, fields->position),
+                      &receipt->in_log);
 }
 
 static struct producer *get_producer(struct topics *topics, const struct topic_receipt *fields)
@@ -212,9 +216,11 @@ void receipts_add(struct topics *topics, struct log_writer *log_writer,
     }
     struct receipt *known =
         find_record(topics, &topics->receipts.by_write, write_key(producer, fields->seq));
-    /* A key may have expired earlier at its sequencer, and a refused write may have succeeded at
-     * another one. */
-    bool is_replaced = known != NULL && (producer->is_keyed || known->log_writer == NULL);
+    /* A refused write may have succeeded at another sequencer. A write can also have run twice, if
+     * its key had expired or its first sequencer was deposed. The higher version then survives. */
+    const struct topic_version version = {fields->term, fields->instance, fields->n};
+    bool is_replaced = known != NULL && (known->log_writer == NULL ||
+                                         topic_version_compare(&version, &known->version) > 0);
     if (is_replaced)
         free_receipt(topics, known);
     if ((known == NULL || is_replaced) && fields->seq >= producer->settled)

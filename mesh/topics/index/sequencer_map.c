@@ -3,6 +3,7 @@
 #include "mesh/topics/index/sequencer_map.h"
 
 #include "mesh/topics/index/log_writers.h"
+#include "mesh/topics/index/views.h"
 
 enum { MEMBERS_AT_FIRST = 16 };
 
@@ -29,10 +30,10 @@ void sequencer_map_members_changed(struct topics *topics)
     const struct log_writer *log_writer;
     uint32_t number = 0;
     all->count = 0;
-    all->has_changed = all->has_moved = true;
+    all->has_changed = all->has_moved = topics->views.has_work = true;
     bool is_complete = all->state == SEQUENCING_IDLE || add_member(topics, topics->own.instance);
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
-        if (log_writer->is_live && log_writer->replica.have > 0)
+        if (log_writers_is_serving(log_writer))
             is_complete = add_member(topics, log_writer->instance) && is_complete;
     }
     if (!is_complete)
@@ -52,17 +53,31 @@ static uint64_t highest_weight(const uint64_t *members, uint32_t count, uint64_t
     return best;
 }
 
+/* Returns the path's sequencer in the serving view, or 0 if none serves. */
+static uint64_t find_in_view(const struct topics *topics, uint64_t path_hash)
+{
+    const struct view_record *view = topics->views.served;
+    uint64_t weight = 0;
+    return views_is_serving(topics)
+               ? highest_weight(view->members, view->member_count, path_hash, 0, &weight)
+               : 0;
+}
+
 uint64_t sequencer_map_find(const struct topics *topics, uint64_t path_hash)
 {
     const struct sequencers *all = &topics->sequencers;
     uint64_t weight = 0;
-    return highest_weight(all->members, all->count, path_hash, 0, &weight);
+    if (!topics->views.is_enabled)
+        return highest_weight(all->members, all->count, path_hash, 0, &weight);
+    const struct replica *peer =
+        replica_set_find(&topics->replicas, find_in_view(topics, path_hash));
+    return peer != NULL && log_writers_of(peer)->is_live ? peer->writer : topics->own.instance;
 }
 
 bool sequencer_map_has_regained(const struct topics *topics, struct span path, uint64_t term)
 {
     const struct former_sequencer *former = topics->sequencers.former;
-    if (term > former->term)
+    if (term > former->term || topics->views.is_enabled) /* each view has terms of its own */
         return false;
     uint64_t hash = topic_path_hash(path), own = topic_weight(hash, topics->own.instance);
     for (uint32_t i = 0; i < FORMER_SEQUENCERS_MAX && term <= former[i].term; i++) {
@@ -76,6 +91,8 @@ bool sequencer_map_must_wait(const struct topics *topics, uint64_t path_hash)
 {
     const struct sequencers *all = &topics->sequencers;
     uint64_t weight = 0;
+    if (topics->views.is_enabled && find_in_view(topics, path_hash) != topics->own.instance)
+        return true;
     if (!sequencer_map_is_collecting(topics) || all->gained_all)
         return sequencer_map_is_collecting(topics);
     uint64_t best = highest_weight(all->members, all->count, path_hash, 0, &weight);

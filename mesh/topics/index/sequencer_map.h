@@ -1,5 +1,6 @@
 /* sequencer_map.h - maps a path to its sequencer by rendezvous hashing over the serving members.
  * (S1) The members are the live nodes whose first log entry is here, this node included.
+ *      While views apply, paths are hashed over the list of the serving view instead.
  * Memory: MEMORY_DIRECTORY. */
 #ifndef WEFT_MESH_TOPICS_INDEX_SEQUENCER_MAP_H
 #define WEFT_MESH_TOPICS_INDEX_SEQUENCER_MAP_H
@@ -29,7 +30,8 @@ static inline bool sequencer_map_has_min_members(const struct topics *topics)
 /* Rebuilds the member list after a node joined, left or began to serve. */
 void sequencer_map_members_changed(struct topics *topics);
 
-/* Returns the path's sequencer in this node's view, or 0 if there is none. O(members). */
+/* Returns the path's sequencer, or 0 if there is none. A path that waits for the next view maps to
+ * this node, so that its writes are parked here. O(members). */
 uint64_t sequencer_map_find(const struct topics *topics, uint64_t path_hash);
 
 /* Returns whether a member that outranked this node for the path was lost after `term` (> 0) had
@@ -37,7 +39,7 @@ uint64_t sequencer_map_find(const struct topics *topics, uint64_t path_hash);
 bool sequencer_map_has_regained(const struct topics *topics, struct span path, uint64_t term);
 
 /* Returns whether a write to a path of this node must wait for the collection to end, because the
- * path may have had another sequencer before. */
+ * path may have had another sequencer before, or for the next view. */
 bool sequencer_map_must_wait(const struct topics *topics, uint64_t path_hash);
 
 #endif

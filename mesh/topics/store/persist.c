@@ -316,6 +316,8 @@ bool persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
     }
     if (has_discarded)
         rewind_dead_logs(topics);
+    if (has_discarded) /* the cursors of a snapshot may have passed what is now gone */
+        topics->snapshot.source = topics->snapshot.covered_era = 0;
     if (is_own_stale || entries[0] > 0) /* a peer's entries are in this node's file by now */
         outbox_notice(topics->context->outbox, NOTICE_TOPICS_OUTDATED, entries, NULL);
     return has_discarded;

@@ -16,6 +16,7 @@
 #include "mesh/topics/index/history.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/topic_owners.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/topics/store/amendments.h"
 #include "mesh/topics/store/grant_store.h"
 #include "mesh/topics/store/history_merge.h"
@@ -96,6 +97,7 @@ static void list_enter(struct topic *topic, struct log_writer *log_writer)
     if (log_writer->unpersisted == NULL || (topic->newer != NULL && is_persisted(topic)))
         log_writer->unpersisted = topic;
     log_writer->count++;
+    log_writers_note_insertion(log_writer, topic->position);
 }
 
 /* Removes the entry's current state from all counters and lists. */
@@ -174,10 +176,17 @@ uint64_t topic_merge_new_term(struct topics *topics)
 void topic_merge_next_version(struct topics *topics, const struct topic *topic,
                               struct topic_entry *entry)
 {
+    entry->instance = topics->own.instance;
+    if (topic != NULL && views_is_inherited(topics, topic)) {
+        /* Clients identify a message by its version, so histories do not share a term. */
+        entry->term = is_message(entry) ? topic_merge_new_term(topics)
+                                        : eras_first_term(eras_current(topics));
+        entry->n = 1;
+        return;
+    }
     bool is_same_term = topic != NULL && topic->version.instance == topics->own.instance;
     uint64_t before = is_same_term ? topic->version.n : 0;
     entry->term = is_same_term ? topic->version.term : topic_merge_new_term(topics);
-    entry->instance = topics->own.instance;
     entry->n = before + 1;
 }
 
@@ -623,7 +632,7 @@ enum error topic_merge_write_parts(struct topics *topics, struct topic_entry *en
     return topic_merge_write(topics, entry);
 }
 
-enum error topic_merge_write_copy(struct topics *topics, const struct topic *topic)
+static enum error write_again(struct topics *topics, const struct topic *topic, bool is_renewed)
 {
     uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
     bool has_ttl =
@@ -632,5 +641,18 @@ enum error topic_merge_write_copy(struct topics *topics, const struct topic *top
     struct topic_entry entry =
         has_ttl ? topic_merge_entry_with_ttl(topics, topic, parts) : topic_merge_entry_of(topic);
     topics->has_logged_parts = topics->has_logged_parts || has_ttl;
+    views_prepare_use(topics, topic);
+    if (is_renewed)
+        topic_merge_next_version(topics, topic, &entry);
     return topic_merge_write(topics, &entry);
+}
+
+enum error topic_merge_write_copy(struct topics *topics, const struct topic *topic)
+{
+    return write_again(topics, topic, false);
+}
+
+enum error topic_merge_reaffirm(struct topics *topics, const struct topic *topic)
+{
+    return write_again(topics, topic, views_is_inherited(topics, topic));
 }

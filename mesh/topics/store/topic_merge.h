@@ -26,7 +26,8 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
 uint64_t topic_merge_new_term(struct topics *topics);
 
 /* Assigns the next version of a topic (NULL: a new one) that this node sequences: the next `n` if
- * this node wrote the current version, otherwise the first of a new term. */
+ * this node wrote the current version, otherwise the first of a new term. A view continues all
+ * values of earlier eras in its first term, so that millions of them do not use up its terms. */
 void topic_merge_next_version(struct topics *topics, const struct topic *topic,
                               struct topic_entry *entry);
 
@@ -67,5 +68,10 @@ enum error topic_merge_write_parts(struct topics *topics, struct topic_entry *en
 
 /* Writes a current entry into this node's log, with the version that it has. */
 enum error topic_merge_write_copy(struct topics *topics, const struct topic *topic);
+
+/* Logs the value or tombstone on which a call in a view has succeeded without a change, so that a
+ * quorum confirms that this node still sequenced it. A version of an earlier era gets a new one,
+ * or an unacknowledged entry from a view in between could supersede it. */
+enum error topic_merge_reaffirm(struct topics *topics, const struct topic *topic);
 
 #endif

@@ -8,10 +8,13 @@
  *                                                     sessions would otherwise be closed
  *
  * A SET also waits while its session is at its limit of pending writes, because a long frame of
- * SETs is processed faster than other nodes reply. */
+ * SETs is processed faster than other nodes reply. For the same reason, it waits while a view
+ * change has parked many. */
 #include "mesh/topics/write/backpressure.h"
 
 #include "mesh/node/peer_clock.h"
+#include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/topics/write/pending_writes.h"
 #include "mesh/write_timeouts.h"
 #include "proto/path.h"
@@ -32,6 +35,8 @@ bool backpressure_delays_set(struct topics *topics, const struct session *sessio
 {
     struct topic_set set;
     bool has_many = session != NULL && session->operations >= OPERATIONS_OF_ONE_MAX;
+    has_many = has_many || (views_is_changing(topics) && sequencer_map_has_min_members(topics) &&
+                            pending_writes_has_many_parked(topics));
     bool is_behind = outbox_batches(topics->context->outbox)->is_behind;
     if ((!has_many && !is_behind) ||
         schema_decode(&topic_set_schema, message->fields, &set) != ERROR_OK ||

@@ -3,7 +3,9 @@
 #include "mesh/topics/write/dedup.h"
 
 #include "mesh/base/blake2b.h"
+#include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/receipts.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/write_timeouts.h"
 
 enum {
@@ -123,9 +125,33 @@ static bool is_predecessor_done(const struct topics *topics, const struct topic_
            receipts_is_settled(topics, set->producer, set->after);
 }
 
+/* Returns whether another sequencer may have continued the path without this write. Without
+ * views, that is known only for what a node wrote around the time it was declared dead. A plain
+ * value has then simply been overwritten, and histories merge. */
+static bool may_be_lost(const struct topics *topics, const struct topic_set *set,
+                        const struct receipt *receipt)
+{
+    const struct log_writer *writer = receipt->log_writer;
+    if (writer == NULL)
+        return false;
+    if (topics->views.is_enabled)
+        return !views_has_kept(topics, eras_of_term(receipt->version.term), writer->instance,
+                               receipt->position);
+    if ((set->mode != TOPIC_SET_APPEND && set->constraint == TOPIC_CONSTRAINT_NONE) ||
+        receipt->position <= writer->doubted_after || receipt->position > writer->doubted_until)
+        return false;
+    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path);
+    return topic == NULL || topic->version.term != receipt->version.term ||
+           topic->version.instance != receipt->version.instance;
+}
+
 bool dedup_admit(struct topics *topics, struct topic_set *set, struct topic_result *result)
 {
     const struct receipt *receipt = receipts_find(topics, set->producer, set->seq);
+    if (receipt != NULL && may_be_lost(topics, set, receipt))
+        return refuse(
+            result, ERROR_OUTCOME_UNKNOWN,
+            "the write was executed by a sequencer that has been replaced, and may be lost");
     if (receipt != NULL) {
         count(topics->context, COUNTER_writes_deduplicated);
         replay_result(receipt, result);

@@ -4,7 +4,8 @@
  * principal. An idempotency key becomes a producer of its own, with the write's fingerprint as
  * `seq`. The sequencer then decides by its receipts (receipts.h):
  *
- *     the write has a receipt                  the original result
+ *     the write has a receipt                  the original result, or OUTCOME_UNKNOWN if another
+ *                                              sequencer may have continued without its entry
  *     a member is older than 0.4.0             executed without identity; a retry or a write with a
  *                                              key gets VERSION_MISMATCH
  *     its key has another fingerprint          INVALID_ARGUMENT

@@ -13,6 +13,7 @@
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/index/topic_owners.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/write/sequencer.h"
 #include "mesh/write_timeouts.h"
@@ -84,7 +85,8 @@ static bool take_over_or_remove(struct topics *topics, struct topic *topic, enum
         return false;
     uint64_t hash =
         topic->type == TOPIC_ENTRY_MESSAGE ? topic->history->head->path_hash : topic->path_hash;
-    bool is_ours = sequencer_map_find(topics, hash) == topics->own.instance;
+    bool is_ours = sequencer_map_find(topics, hash) == topics->own.instance &&
+                   !sequencer_map_must_wait(topics, hash);
     if (!is_ours && !is_abandoned)
         return false;
     *error = is_ours && is_owner_gone && topic_tree_has_value(topic)
@@ -127,8 +129,8 @@ void orphans_on_timer(struct deadline *due)
 {
     struct topics *topics = due->owner;
     struct sequencers *all = &topics->sequencers;
-    if (!all->is_sweeping || sequencer_map_is_collecting(topics))
-        return;                                   /* the sweep restarts when the collection ends */
+    if (!all->is_sweeping || sequencer_map_is_collecting(topics) || views_is_changing(topics))
+        return; /* the sweep restarts when the collection ends, and when a view serves */
     if (!sequencer_map_has_min_members(topics)) { /* the owners may be on the other side */
         timer_wheel_set(topics->context->deadlines, &all->sweep,
                         topics->context->now_ns + SET_ORPHANS_MS * MS_NS);
@@ -139,7 +141,7 @@ void orphans_on_timer(struct deadline *due)
     uint32_t writes = 0;
     enum error error = ERROR_OK;
     for (uint32_t i = 0; i < SLICE_TOPICS && topic != NULL; i++) {
-        if (writes >= SLICE_WRITES || bytes >= SLICE_BYTES)
+        if (writes >= SLICE_WRITES || bytes >= SLICE_BYTES || views_is_changing(topics))
             break;
         struct topic *next = topic_tree_next(&topics->tree, topic);
         uint32_t rest_bytes = topic->rest_bytes;

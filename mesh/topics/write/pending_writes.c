@@ -1,4 +1,5 @@
-/* pending_writes.c - every operation in use has a timer, unless it is parked for a collection. */
+/* pending_writes.c - every operation in use has a timer, unless it is parked for a collection or a
+ * view, whose timers then expire it. */
 #include "mesh/topics/write/pending_writes.h"
 
 #include "mesh/node/links.h"
@@ -279,11 +280,30 @@ void pending_writes_reply(struct topics *topics, struct session *session, uint64
     sessions_send(topics->sessions, session, &message);
 }
 
+void pending_writes_reply_to_node(struct topics *topics, uint64_t instance, uint64_t correlation,
+                                  struct topic_result *result, bool awaits_disk)
+{
+    struct outgoing outgoing = {.kind = KIND_TOPIC,
+                                .correlation = correlation,
+                                .schema = &topic_result_schema,
+                                .fields = result};
+    result->position = log_head(&topics->log);
+    log_push_to(&topics->log, instance); /* the sender replies only once it has that position */
+    /* If it can't be sent, the sender's own deadline ends the operation. */
+    if (awaits_disk)
+        disk_sync_send(topics->context, instance, &outgoing);
+    else
+        (void)links_send(topics->context->links, instance, &outgoing);
+}
+
 static void send_result(struct topics *topics, struct pending_write *operation)
 {
     struct session *session = pending_writes_session(topics, operation);
     const struct topic_result *result = &operation->result;
-    if (!operation->is_keep)
+    if (operation->from != 0)
+        pending_writes_reply_to_node(topics, operation->from, operation->correlation,
+                                     &operation->result, false);
+    else if (!operation->is_keep)
         pending_writes_reply(topics, session, operation->correlation, result);
     else if (result->code == ERROR_OK)
         sessions_send_done(topics->sessions, session, operation->correlation);
@@ -297,7 +317,7 @@ void pending_writes_finish_unconfirmed(struct topics *topics, struct pending_wri
 {
     operation->result = (struct topic_result){
         .code = ERROR_OUTCOME_UNKNOWN,
-        .text = span_text("this node executed the write, but no other member confirmed it; "
+        .text = span_text("the write was executed, but too few other members confirmed it; "
                           "it may be lost"),
         .count = operation->result.count};
     pending_writes_finish(topics, operation);
@@ -547,6 +567,12 @@ uint32_t pending_writes_parked_count(const struct topics *topics)
     return topics->operations->parked;
 }
 
+bool pending_writes_has_many_parked(const struct topics *topics)
+{
+    const struct operations *all = topics->operations;
+    return all->parked >= PARKED_MAX / 2 || all->parked_bytes >= PARKED_BYTES_MAX / 2;
+}
+
 uint32_t pending_writes_count(const struct topics *topics)
 {
     return topics->operations->count;
@@ -637,6 +663,6 @@ void pending_writes_check(const struct topics *topics)
                 sessions_at(topics->sessions, operation->session)->operations > 0);
     }
     require(count == all->count && parked == all->parked && bytes == all->parked_bytes);
-    require(collecting == 0 || sequencer_map_is_collecting(topics));
+    require(collecting == 0 || topics->views.is_enabled || sequencer_map_is_collecting(topics));
     require(walking == all->walking);
 }

@@ -40,12 +40,14 @@ struct pending_write {
     uint32_t slot;
     /* correlation when forwarded: ascends, with the slot in its low bits */
     uint64_t number;
-    uint64_t from;        /* PARKED: the node that sent it; 0: a session here */
+    uint64_t from;        /* the node that sent it; 0: a session here */
     uint32_t session;     /* its slot */
     uint64_t correlation; /* of the message that it answers */
     uint64_t target;      /* the node that it was forwarded to */
     uint64_t position;    /* position in the target's log that includes the write */
     uint64_t batch;       /* of disk_sync.h, which includes the write; 0: none is requested */
+    uint64_t era,
+        written;          /* the view in which this node executed it (0: none), and its head then */
     uint64_t term;        /* REMOVE: a topic with a higher term was created since */
     uint64_t ends_ns;     /* AWAITS_OTHERS: ends then with OUTCOME_UNKNOWN */
     uint64_t reach_by_ns; /* PARKED: the target must be reached by then; 0: it is reached */
@@ -117,6 +119,10 @@ struct session *pending_writes_session(const struct topics *topics,
 void pending_writes_reply(struct topics *topics, struct session *session, uint64_t correlation,
                           const struct topic_result *result);
 
+/* Sends TOPIC to the node that forwarded a write. With awaits_disk, it waits for an fsync. */
+void pending_writes_reply_to_node(struct topics *topics, uint64_t instance, uint64_t correlation,
+                                  struct topic_result *result, bool awaits_disk);
+
 /* Sends the message to `target` and stores `forwarded`. On failure the operation stays ACTIVE. */
 bool pending_writes_forward(struct topics *topics, struct pending_write *operation, uint64_t target,
                             const struct outgoing *message, struct span forwarded);
@@ -175,6 +181,9 @@ bool pending_writes_may_await(struct topics *topics, uint64_t target);
 void pending_writes_put_in_order(struct topics *topics, struct pending_write *operation);
 
 uint32_t pending_writes_parked_count(const struct topics *topics);
+
+/* Returns whether parked operations take half of either limit. */
+bool pending_writes_has_many_parked(const struct topics *topics);
 
 /* Activates and returns the oldest parked operation, or NULL. */
 struct pending_write *pending_writes_first_parked(struct topics *topics);

@@ -222,6 +222,17 @@ static void round_forward(struct topics *topics, struct pending_write *operation
         pending_writes_finish_unsent(topics, operation, round->target);
 }
 
+/* A view change pauses all paths, so any REMOVE waits for it, and continues from its cursor. */
+static bool park_removal(struct topics *topics, struct pending_write *operation)
+{
+    if (!topics->views.is_enabled &&
+        !(sequencer_map_is_collecting(topics) && removals_restart(operation)))
+        return false;
+    if (operation->begin_by_ns == 0)
+        operation->begin_by_ns = topics->context->now_ns + SET_UNBEGUN_MS * MS_NS;
+    return pending_writes_park(topics, operation);
+}
+
 void removals_continue(struct topics *topics, struct pending_write *operation)
 {
     struct round round = {0};
@@ -231,11 +242,16 @@ void removals_continue(struct topics *topics, struct pending_write *operation)
         finish(topics, operation, ERROR_CLUSTER_REPARTITION);
         return;
     }
+    if (write_acks_is_superseded(topics, operation)) {
+        pending_writes_finish_unconfirmed(topics, operation);
+        return;
+    }
+    uint64_t head = log_head(&topics->log);
     round_gather(topics, operation, &round);
+    if (log_head(&topics->log) > head)
+        write_acks_note_executed(topics, operation);
     if (round.target == 0) {
-        bool may_wait = round.code == ERROR_CLUSTER_REPARTITION &&
-                        sequencer_map_is_collecting(topics) && removals_restart(operation);
-        if (may_wait && pending_writes_park(topics, operation))
+        if (round.code == ERROR_CLUSTER_REPARTITION && park_removal(topics, operation))
             return;
         if (round.is_over)
             finish(topics, operation, round.code);

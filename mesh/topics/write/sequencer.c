@@ -6,6 +6,7 @@
 #include "mesh/topics/index/expiry_index.h"
 #include "mesh/topics/index/history.h"
 #include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/topics/store/history_merge.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/topics/store/topic_quota.h"
@@ -339,6 +340,17 @@ static void write_value(struct topics *topics, const struct topic *topic,
     count(topics->context, COUNTER_topic_updates);
 }
 
+/* Completes a SET that has changed nothing, because it was refused or its topic exists already. */
+static void keep_value(struct topics *topics, const struct topic *topic,
+                       struct topic_result *result)
+{
+    if (result->code != ERROR_OK || !views_is_serving(topics))
+        return;
+    if (topic_merge_reaffirm(topics, topic) != ERROR_OK)
+        refuse(result, ERROR_LIMIT_REACHED, "the node has no memory for the topic");
+    report_version(topic, result);
+}
+
 static void execute_set(struct topics *topics, const struct topic_set *set, struct span body,
                         struct topic_result *result)
 {
@@ -365,18 +377,24 @@ static void execute_set(struct topics *topics, const struct topic_set *set, stru
         return;
     }
     report_version(topic, result);
-    if (exists ? !may_update(topics, topic, set, result) : !may_create(topics, set, result))
+    if (exists ? !may_update(topics, topic, set, result) : !may_create(topics, set, result)) {
+        keep_value(topics, topic, result);
         return;
+    }
     if (!is_satisfied(topic, set, body))
         refuse(result, ERROR_UNSATISFIED_CONSTRAINT,
                error_description(ERROR_UNSATISFIED_CONSTRAINT));
     else if (!exists || set->mode != TOPIC_SET_CREATE)
         write_value(topics, topic, set, body, result);
+    else
+        keep_value(topics, topic, result);
 }
 
 void sequencer_set(struct topics *topics, const struct topic_set *set, struct span body,
                    struct topic_result *result)
 {
+    if (views_is_serving(topics))
+        views_prepare_use(topics, topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path));
     if (!dedup_is_identified(set)) {
         execute_set(topics, set, body, result);
         return;
@@ -409,7 +427,8 @@ void sequencer_clear_owner(struct topics *topics, const struct topic *topic)
     };
     struct topic_result result;
     if (target == topics->own.instance) {
-        sequencer_set(topics, &set, topic_tree_value(topic), &result);
+        if (!sequencer_map_must_wait(topics, topic->path_hash))
+            sequencer_set(topics, &set, topic_tree_value(topic), &result);
         return;
     }
     struct pending_write *operation = pending_writes_take(topics, NULL, 0);
@@ -434,6 +453,10 @@ enum error sequencer_remove(struct topics *topics, struct span path)
     struct history *history = history_at(topic);
     if (history != NULL && history_exists(history))
         return history_merge_remove(topics, history);
+    views_prepare_use(topics, topic);
+    if (topic != NULL && topic->type == TOPIC_ENTRY_REMOVED && views_is_serving(topics) &&
+        topic_merge_reaffirm(topics, topic) != ERROR_OK)
+        return ERROR_LIMIT_REACHED;
     if (!topic_tree_has_value(topic))
         return ERROR_NO_SUCH_TOPIC;
     struct topic_entry entry = {.type = TOPIC_ENTRY_REMOVED, .path = topic_tree_path(topic)};

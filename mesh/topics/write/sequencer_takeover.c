@@ -7,7 +7,7 @@
  *
  * (S2) While this node is not collecting, it has every version that any live member had when this
  *      node's share of paths last grew. If some did not respond within SET_COLLECT_HALF_MS, this
- *      holds for half of the other members. If SET_COLLECT_ALONE_MS expired, nothing is guaranteed.
+ *      holds for half of the other members. No timeout ends a collection with fewer.
  *
  * A node that stalled needs (S2) to order its writes above those made in the meantime. Its links
  * may take seconds to recover, so time alone does not end a collection early, and half of the
@@ -247,8 +247,18 @@ void sequencer_takeover_member_back(struct topics *topics)
     collect_begin(topics);
 }
 
+void sequencer_takeover_views_ended(struct topics *topics)
+{
+    sequencer_takeover_member_back(topics);
+    topics->sequencers.stayed_connected = true;
+}
+
 void sequencer_takeover_declared_dead(struct topics *topics)
 {
+    if (topics->confirmed < log_head(&topics->log)) {
+        topics->own.doubted_after = topics->confirmed;
+        topics->own.doubted_until = log_head(&topics->log);
+    }
     topics->sequencers.needs_answer = topics->sequencers.count > 1;
     grant_store_suspend(topics);
     sequencer_takeover_member_back(topics);
@@ -285,6 +295,36 @@ static bool has_collected_half(const struct topics *topics)
     return 2 * answered >= others && (answered > 0 || !topics->sequencers.needs_answer);
 }
 
+/* Returns whether a collection may end when its time is up. With fewer responses, this node could
+ * acknowledge a write below a version that its peers have, and the write would be lost as soon as
+ * their logs arrive. Members that do not serve have no such version. */
+static bool may_time_out(const struct topics *topics)
+{
+    const struct sequencers *all = &topics->sequencers;
+    const struct log_writer *log_writer;
+    uint32_t answered = 0;
+    if (all->is_tentative || all->count <= 1)
+        return true;
+    for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
+        if (log_writer->replica.have < log_writer->wanted)
+            return false;
+        answered += log_writers_is_serving(log_writer) && log_writer->collect == COLLECT_ANSWERED;
+    }
+    return 2 * answered >= all->count - 1;
+}
+
+/* The range begins where a takeover found a lost node's log to end, and closes after its return. */
+static void update_doubted_range(struct log_writer *log_writer)
+{
+    bool is_open = log_writer->doubted_until == UINT64_MAX;
+    if (log_writer->is_live && is_open && log_writer->collect == COLLECT_ANSWERED) {
+        log_writer->doubted_until = log_writer->replica.have;
+    } else if (!log_writer->is_live && !is_open) {
+        log_writer->doubted_after = log_writer->replica.have;
+        log_writer->doubted_until = UINT64_MAX;
+    }
+}
+
 static void collect_end(struct topics *topics)
 {
     struct sequencers *all = &topics->sequencers;
@@ -293,14 +333,15 @@ static void collect_end(struct topics *topics)
     grant_store_collected(topics);
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         log_writer->wanted = 0;
+        update_doubted_range(log_writer);
         if (!log_writer->is_live)
             replica_unfollow(&log_writer->replica, &topics->log);
     }
     all->gained_all = all->needs_answer = false;
     all->founded = topics->term;
     if (all->state == SEQUENCING_JOINING)
-        persist_joined(topics);
-    else if (!all->is_tentative) /* a joiner needs no new era: live nodes know of it */
+        persist_joined(topics); /* a joiner needs no new era: live nodes know of it */
+    else if (!all->is_tentative && !topics->views.is_enabled)
         eras_begin(topics);
     all->is_tentative = false;
     all->state = SEQUENCING_SERVING;
@@ -353,12 +394,17 @@ static void wake_collection(struct deadline *due)
     if (!sequencer_map_is_collecting(topics))
         return;
     uint64_t now_ns = topics->context->now_ns;
+    all->has_changed = true; /* parked writes may have expired */
     if (now_ns < all->half_ns || (now_ns < all->ends_ns && !has_collected_half(topics))) {
         collect_send(topics);
         return;
     }
     if (now_ns < all->ends_ns && all->state == SEQUENCING_FAILOVER) {
         collect_confirm(topics);
+        return;
+    }
+    if (now_ns >= all->ends_ns && !may_time_out(topics)) {
+        collect_begin(topics);
         return;
     }
     count(topics->context, COUNTER_topic_collects_cut);
@@ -416,18 +462,11 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
 /* Follows a log, even a dead node's, of which the peer has more than this node. */
 static void follow_head(struct topics *topics, uint64_t peer, struct log_head head)
 {
-    if (head.writer == topics->own.instance || head.writer == 0 || head.have == 0)
+    if (head.writer == topics->own.instance || log_writers_is_needless(topics, &head))
         return;
-    if (head.file_term != 0 && head.file_term < topics->persist.forgotten)
-        return; /* the peer has yet to learn that this file is outdated */
-    bool is_new = log_writers_find(topics, head.writer) == NULL;
-    struct log_writer *log_writer = log_writers_get(topics, head.writer);
+    struct log_writer *log_writer = log_writers_learn(topics, &head);
     if (log_writer == NULL)
         return;
-    if (is_new) /* retained for a while even without entries, since peers may pull it */
-        log_writer->lost_ns = topics->context->now_ns;
-    if (is_new && !topics->persist.is_confirmed)
-        log_writer->file_term = head.file_term;
     if (head.have > log_writer->wanted)
         log_writer->wanted = head.have;
     if (log_writer->is_live && head.writer == peer)
@@ -446,11 +485,7 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
     struct span body = message->body;
     enum error error;
     if (schema_decode(&log_collected_schema, message->fields, &fields) != ERROR_OK ||
-        fields.stream != LOG_TOPICS)
-        return ERROR_INVALID_MESSAGE;
-    while (replica_set_heads_next(&body, &head, &error))
-        ;
-    if (error != ERROR_OK)
+        fields.stream != LOG_TOPICS || !replica_set_heads_are_valid(body))
         return ERROR_INVALID_MESSAGE;
     struct log_writer *log_writer = log_writers_find(topics, peer);
     if (!sequencer_map_is_collecting(topics) || message->correlation != topics->sequencers.epoch ||
@@ -478,7 +513,6 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
     topics->sequencers.has_crashed_peer |= fields.has_crashed;
     if (fields.horizon_ms > topics->sequencers.horizon_ms)
         topics->sequencers.horizon_ms = fields.horizon_ms;
-    body = message->body;
     while (replica_set_heads_next(&body, &head, &error))
         follow_head(topics, peer, head);
     return ERROR_OK;

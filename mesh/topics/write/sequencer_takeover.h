@@ -3,22 +3,24 @@
  *
  *     state       next        when
  *     IDLE        JOINING     it has joined and has all logs; it writes its first entry
- *     JOINING     SERVING     it has reached the heads of every live member, or after
- *                             SET_COLLECT_JOIN_MS without progress
+ *     JOINING     SERVING     it has reached the heads of every live member, or of half of them
+ *                             after SET_COLLECT_JOIN_MS without progress
  *     SERVING     JOINING     a member appears before any is known to admit clients
  *     SERVING     FAILOVER    a serving member is lost, a lost one returns, a new one has served
  *                             without this node, or this node was declared dead; tentatively, for
  *                             up to SET_COLLECT_HALF_MS, when a node without peers meets one;
  *                             also tentatively, to end a suspension of grants
- *     FAILOVER    SERVING     as from JOINING, or after SET_COLLECT_ALONE_MS
+ *     FAILOVER    SERVING     as from JOINING, or after SET_COLLECT_ALONE_MS if no peer serves
  *     FAILOVER    CONFIRMING  after SET_COLLECT_HALF_MS, if half of the members have responded
  *     CONFIRMING  SERVING     those have responded again, or half of the members have after the
- *                             same time; or SET_COLLECT_ALONE_MS after FAILOVER began
+ *                             same time
  *     CONFIRMING  FAILOVER    as from SERVING
  *
- * JOINING and FAILOVER restart when a member is lost or returns. Each member begins as AWAITED and
- * becomes ANSWERED with its response. On entering CONFIRMING, AWAITED members become UNRESPONSIVE
- * and ANSWERED ones AWAITED again. */
+ * A collection restarts when a member is lost or returns, and when it times out. Each member begins
+ * as AWAITED and becomes ANSWERED with its response. On entering CONFIRMING, AWAITED members become
+ * UNRESPONSIVE and ANSWERED ones AWAITED again.
+ *
+ * While views apply, collections still exchange limits, files and grants, but begin no era. */
 #ifndef WEFT_MESH_TOPICS_WRITE_SEQUENCER_TAKEOVER_H
 #define WEFT_MESH_TOPICS_WRITE_SEQUENCER_TAKEOVER_H
 
@@ -33,6 +35,7 @@ void sequencer_takeover_clear(struct topics *topics);
 void sequencer_takeover_member_lost(struct topics *topics, const struct log_writer *log_writer);
 void sequencer_takeover_member_back(struct topics *topics);
 void sequencer_takeover_declared_dead(struct topics *topics);
+void sequencer_takeover_views_ended(struct topics *topics);
 
 /* Handle a new member, and then each report of its log's head, before the entries are applied. If
  * it has served without this node, a collection begins. */

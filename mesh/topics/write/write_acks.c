@@ -6,7 +6,9 @@
 
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/topics/store/history_merge.h"
+#include "mesh/topics/write/quorum.h"
 #include "mesh/write_timeouts.h"
 #include "proto/kind.h"
 
@@ -21,6 +23,19 @@ void write_acks_init(struct topics *topics)
 void write_acks_clear(struct topics *topics)
 {
     timer_wheel_cancel(topics->context->deadlines, &topics->acks.deadline);
+}
+
+void write_acks_note_executed(struct topics *topics, struct pending_write *operation)
+{
+    const struct views *views = &topics->views;
+    operation->era = views->is_enabled && views->served != NULL ? views->served->fields.view : 0;
+    operation->written = log_head(&topics->log);
+}
+
+bool write_acks_is_superseded(const struct topics *topics, const struct pending_write *operation)
+{
+    return operation->era != 0 &&
+           !views_has_kept(topics, operation->era, topics->own.instance, operation->written);
 }
 
 void write_acks_finish(struct topics *topics, struct pending_write *operation)
@@ -42,10 +57,12 @@ static void retry_in(struct topics *topics, uint64_t ms)
     timer_wheel_set(context->deadlines, &topics->acks.deadline, context->now_ns + ms * MS_NS);
 }
 
-static void advance_confirmed(struct topics *topics, uint64_t position)
+void write_acks_confirm(struct topics *topics, uint64_t position)
 {
     struct pending_write *operation;
     uint64_t before = topics->confirmed;
+    if (position <= before)
+        return;
     topics->confirmed = position;
     topics->acks.progress_ns = topics->context->now_ns;
     if (position >= topics->acks.wanted)
@@ -56,7 +73,10 @@ static void advance_confirmed(struct topics *topics, uint64_t position)
     while ((operation = pending_writes_next_confirmed(topics, position)) != NULL) {
         if (position == UINT64_MAX)
             count(topics->context, COUNTER_writes_unreplicated);
-        pending_writes_finish(topics, operation);
+        if (write_acks_is_superseded(topics, operation))
+            pending_writes_finish_unconfirmed(topics, operation);
+        else
+            pending_writes_finish(topics, operation);
     }
 }
 
@@ -74,7 +94,7 @@ void write_acks_update(struct topics *topics)
         topics->confirmed = log_head(&topics->log);
     /* A node that stalled has no live members either, until its collection finds them. */
     if (!is_needed && write_acks_is_needed(topics) && !sequencer_map_is_collecting(topics))
-        advance_confirmed(topics, UINT64_MAX);
+        write_acks_confirm(topics, UINT64_MAX);
     if (!sequencer_map_has_min_members(topics))
         write_acks_abandon(topics);
 }
@@ -114,6 +134,10 @@ static void query(struct topics *topics, bool is_for_all)
     const struct log_writer *log_writer;
     uint32_t number = 0;
     acks->queried = log_head(&topics->log);
+    if (topics->views.is_enabled) {
+        quorum_query(topics);
+        return;
+    }
     if (!is_for_all && query_peer(topics, log_writers_find(topics, acks->peer)))
         return;
     while ((log_writer = log_writers_next(topics, &number)) != NULL)
@@ -141,11 +165,13 @@ void write_acks_received(struct topics *topics, uint64_t peer, uint64_t correlat
                          uint64_t position)
 {
     struct write_acks *acks = &topics->acks;
+    if (topics->views.is_enabled)
+        return; /* a pull proves nothing about the peer's view */
     if (position > log_head(&topics->log) || !can_confirm(topics, log_writers_find(topics, peer)))
         return;
     if (position > topics->confirmed) {
         acks->peer = peer;
-        advance_confirmed(topics, position);
+        write_acks_confirm(topics, position);
     }
     /* The query has overtaken entries that the peer holds back for its slow subscribers. */
     bool was_early = correlation == acks->queried && position < correlation;

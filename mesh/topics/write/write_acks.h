@@ -5,7 +5,9 @@
  * a pull with its position, which confirms all earlier entries.
  *
  * Without a serving peer, no confirmation is needed and writes count as unreplicated. With fewer
- * than `writes.min_members`, they are refused instead. */
+ * than `writes.min_members`, they are refused instead.
+ *
+ * While views apply, a quorum must have that position (quorum.h), and peers' writes wait too. */
 #ifndef WEFT_MESH_TOPICS_WRITE_WRITE_ACKS_H
 #define WEFT_MESH_TOPICS_WRITE_WRITE_ACKS_H
 
@@ -18,6 +20,15 @@ static inline bool write_acks_is_needed(const struct topics *topics)
 {
     return topics->confirmed != UINT64_MAX;
 }
+
+/* Records the view in which this node has just sequenced the operation, or a part of it. */
+void write_acks_note_executed(struct topics *topics, struct pending_write *operation);
+
+/* Returns whether a later view has begun to serve without that part. */
+bool write_acks_is_superseded(const struct topics *topics, const struct pending_write *operation);
+
+/* Raises `topics.confirmed`, and answers the operations up to that position. */
+void write_acks_confirm(struct topics *topics, uint64_t position);
 
 /* Sends an executed operation's result: an error at once, success when a peer has this node's log
  * up to its current head. */

@@ -5,7 +5,8 @@
  *      has seen it or will see it, or one refused it. A write that may have left this node is never
  *      rerouted unless the sequencer returned it; in doubt the reply is OUTCOME_UNKNOWN.
  * (W3) OK means that this node's tree has the write or a later version. So does a second node's:
- *      the sequencer's if it was forwarded, and otherwise a peer's, see write_acks.h. */
+ *      the sequencer's if it was forwarded, and otherwise a peer's, see write_acks.h.
+ *      While views apply, a quorum has it, and every later view builds on it. */
 #include "mesh/topics/write/writes.h"
 
 #include "mesh/node/peer_clock.h"
@@ -15,7 +16,9 @@
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/store/retention.h"
+#include "mesh/topics/store/topic_quota.h"
 #include "mesh/topics/write/dedup.h"
+#include "mesh/topics/write/quorum.h"
 #include "mesh/topics/write/removals.h"
 #include "mesh/topics/write/sequencer.h"
 #include "mesh/topics/write/sequencer_handover.h"
@@ -151,6 +154,7 @@ static void route_set(struct topics *topics, struct session *session, const stru
         reply_error(topics, session, message->correlation, ERROR_LIMIT_REACHED, too_many_wait);
     } else if (can_execute) {
         sequencer_set(topics, set, message->body, &operation->result);
+        write_acks_note_executed(topics, operation);
         write_acks_finish(topics, operation);
     } else if (target != topics->own.instance && !is_behind) {
         forward_set(topics, operation, target, set, message->body);
@@ -306,7 +310,7 @@ static enum error result_from_node(struct topics *topics, struct log_writer *log
         return ERROR_OK; /* late */
     if (result.code == ERROR_OK)
         result.text = span_of(NULL, 0); /* the frame has the text, and may be gone soon */
-    if (result.code != ERROR_OK)
+    if (result.code != ERROR_OK && !topics->views.is_enabled) /* it could not promise that era */
         eras_learn(topics, result.era);
     pending_writes_activate(topics, operation);
     if (message->body.bytes > 0 && !operation->is_remove &&
@@ -331,20 +335,22 @@ static enum error result_from_node(struct topics *topics, struct log_writer *log
 /* A peer's write is parked while this node collects, or while the sequencer in this node's view is
  * unreachable: the sender may already know that it is lost and that this node succeeds it. */
 
+/* The sender's own copy is enough for a success, unless views apply. */
 static void reply_to_node(struct topics *topics, uint64_t instance, uint64_t correlation,
                           struct topic_result *result)
 {
-    struct outgoing outgoing = {.kind = KIND_TOPIC,
-                                .correlation = correlation,
-                                .schema = &topic_result_schema,
-                                .fields = result};
-    result->position = log_head(&topics->log);
-    log_push_to(&topics->log, instance); /* the sender replies only once it has that position */
-    /* If it can't be sent, the sender's own deadline ends the operation. */
-    if (result->code == ERROR_OK)
-        disk_sync_send(topics->context, instance, &outgoing);
-    else
-        (void)links_send(topics->context->links, instance, &outgoing);
+    if (result->code != ERROR_OK || !topics->views.is_enabled) {
+        pending_writes_reply_to_node(topics, instance, correlation, result,
+                                     result->code == ERROR_OK);
+        return;
+    }
+    struct pending_write *operation = pending_writes_take(topics, NULL, correlation);
+    if (operation == NULL)
+        return; /* a REMOVE without paths; refusal_reason has refused anything else */
+    operation->from = instance;
+    operation->result = *result;
+    write_acks_note_executed(topics, operation);
+    write_acks_finish(topics, operation);
 }
 
 static void refuse_node(struct topics *topics, uint64_t instance, uint64_t correlation,
@@ -365,6 +371,8 @@ static const char *refusal_reason(struct topics *topics, uint64_t sender, struct
         return too_few_members;
     if (disk_sync_is_failing(topics->context))
         return disk_fails;
+    if (topics->views.is_enabled && pending_writes_count(topics) == OPERATIONS_MAX)
+        return too_many_wait;
     return eras_is_superseded(topics, sender, path, era) ? pending_was_superseded : NULL;
 }
 
@@ -440,6 +448,8 @@ static enum error set_received(struct topics *topics, uint64_t instance,
         path_parse(set.path, &set.path) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
     set.until_ms = pending_writes_until_ms(topics, set.until_ms);
+    if (topics->views.is_enabled || !topics->sequencers.is_open)
+        eras_learn(topics, set.era); /* the sender may serve a view that is not here yet */
     uint64_t awaited = awaited_for(topics, topic_path_hash(set.path));
     if (awaited != 0 && refusal_reason(topics, instance, set.path, set.until_ms, set.era) == NULL)
         park_from_node(topics, instance, awaited, &topic_set_schema, &set, message);
@@ -511,8 +521,8 @@ static void refuse_peer_write(struct topics *topics, struct pending_write *opera
 
 static void unpark_peer_write(struct topics *topics, struct pending_write *operation)
 {
-    struct topic_set set;
-    struct topic_remove fields;
+    struct topic_set set = {0};
+    struct topic_remove fields = {0};
     struct span body;
     enum error error;
     uint64_t awaited;
@@ -523,7 +533,9 @@ static void unpark_peer_write(struct topics *topics, struct pending_write *opera
         pending_writes_load_message(operation, &topic_set_schema, &set, &body);
         awaited = awaited_for(topics, topic_path_hash(set.path));
     }
-    if (awaited != 0 && park_for(topics, operation, awaited))
+    uint64_t until_ms = operation->is_remove ? fields.until_ms : set.until_ms;
+    if (awaited != 0 && until_ms > topics->context->now_ns / MS_NS &&
+        park_for(topics, operation, awaited))
         return;
     if (operation->is_remove)
         remove_for_node(topics, operation->from, operation->correlation, &fields, body);
@@ -575,6 +587,7 @@ static void unpark_set(struct topics *topics, struct pending_write *operation)
         finish_code(topics, operation, ERROR_CLUSTER_REPARTITION, pending_was_superseded);
     } else {
         sequencer_set(topics, &set, body, &operation->result);
+        write_acks_note_executed(topics, operation);
         write_acks_finish(topics, operation);
     }
 }
@@ -595,9 +608,15 @@ void writes_unpark(struct topics *topics)
     }
 }
 
-void writes_log_advanced(struct topics *topics, struct log_writer *log_writer)
+void writes_log_advanced(struct topics *topics, struct log_writer *log_writer, uint64_t before)
 {
     struct pending_write *operation;
+    if (before == 0 && log_writer->replica.have > 0) {
+        sequencer_map_members_changed(topics);
+        topic_quota_members_changed(topics);
+        write_acks_update(topics);
+    }
+    quorum_answer(topics, log_writer);
     while ((operation = pending_writes_next_applied(topics, log_writer)) != NULL)
         complete_or_await(topics, operation);
 }

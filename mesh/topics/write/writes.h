@@ -33,8 +33,8 @@ enum error writes_from_node(struct topics *topics, struct log_writer *log_writer
 /* Retries the parked operations in order, after a collection or a change of members or links. */
 void writes_unpark(struct topics *topics);
 
-/* Completes the operations that waited for this log to advance. */
-void writes_log_advanced(struct topics *topics, struct log_writer *log_writer);
+/* Continues all that waited for this log to advance beyond `before`. */
+void writes_log_advanced(struct topics *topics, struct log_writer *log_writer, uint64_t before);
 
 /* Handle the loss of a node, or of its link, before the link's queue is dropped. `is_permanent`:
  * the node left or was replaced by a new instance; otherwise it may be alive behind a partition. */

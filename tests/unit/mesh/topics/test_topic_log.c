@@ -199,6 +199,15 @@ static void time_pass_ms(uint64_t ms)
     }
 }
 
+/* Ends the first collection, which no timeout does while the peer is silent. */
+static void answer_collection(void)
+{
+    time_pass_ms(15000);
+    cr_assert(!topics_are_synced(topics));
+    log_writers_find(topics, PEER)->collect = COLLECT_ANSWERED;
+    time_pass_ms(10);
+}
+
 /* Pushes the message with that number, and nothing between it and the one before. */
 static void push_message(uint64_t position, const char *path, uint64_t number)
 {
@@ -222,7 +231,7 @@ Test(topic_log, whose_messages_lack_many_numbers_delay_the_others_once)
     topics_configure_retention(topics, NULL, 0);
     topics_joined(topics);
     cr_assert_eq(push_entry(1, entry(1, "", 0, 0)), ERROR_OK);
-    time_pass_ms(15000); /* the peer does not answer */
+    answer_collection();
     for (uint64_t i = 0; i < MESSAGES; i++)
         push_message(2 + i, "chat", 1 + 2 * i);
     const struct history *board = history_find(topics, span_text("chat"));
@@ -329,7 +338,7 @@ Test(topic_log, that_died_are_taken_over_by_whoever_has_what_they_wrote)
     char path[] = "a";
     topics_joined(topics);
     cr_assert_eq(push_entry(1, entry(1, "", 0, 0)), ERROR_OK);
-    time_pass_ms(15000); /* the peer does not answer, and is not waited for for ever */
+    answer_collection();
     cr_assert(topics_are_synced(topics));
     while (sequencer_map_find(topics, topic_path_hash(span_text(path))) != PEER)
         path[0]++;
@@ -590,6 +599,6 @@ Test(topic_log, are_asked_before_a_topic_is_said_to_be_none)
         path[0]++;
     cr_assert(sequencer_map_must_wait(topics, topic_path_hash(span_text(path))));
     cr_assert_eq(sequencer_remove(topics, span_text(path)), ERROR_CLUSTER_REPARTITION);
-    time_pass_ms(15000);
+    answer_collection();
     cr_assert_eq(sequencer_remove(topics, span_text(path)), ERROR_NO_SUCH_TOPIC);
 }

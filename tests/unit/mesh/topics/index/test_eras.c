@@ -317,7 +317,7 @@ Test(eras, a_sequencer_that_slept_for_hours_is_not_alone)
     must_be_everywhere(code == ERROR_OK ? "newest" : "while it slept");
 }
 
-Test(eras, a_sequencer_that_nobody_answers_goes_on_after_5_s)
+Test(eras, a_sequencer_that_nobody_answers_executes_nothing)
 {
     wake_without_answers();
     cluster_wait_ms(100);
@@ -326,9 +326,14 @@ Test(eras, a_sequencer_that_nobody_answers_goes_on_after_5_s)
     cr_assert_eq(code_of(clients[1], 1), NOT_YET);
     uint64_t executed = cluster_count(1, COUNTER_topic_updates);
     cluster_wait_ms(1000);
-    cr_assert_eq(cluster_count(1, COUNTER_topic_updates), executed + 1);
-    cluster_wait_ms(10000); /* its peers are alive, and confirm nothing */
-    cr_assert_eq(code_of(clients[1], 1), ERROR_OUTCOME_UNKNOWN);
+    cr_assert_eq(cluster_count(1, COUNTER_topic_updates), executed);
+    cr_assert_eq(code_of(clients[1], 1), ERROR_CLUSTER_REPARTITION);
+    set_later(clients[1], "after the timeout", 2);
+    cluster_wait_ms(1000);
+    cr_assert_eq(cluster_count(1, COUNTER_topic_updates), executed);
+    heal();
+    cr_assert_eq(pubsub_set(clients[1], path, "newest").code, ERROR_OK);
+    must_be_everywhere("newest");
 }
 
 Test(eras, order_18_an_asker_behind_by_an_era_is_refused_once)

@@ -1,0 +1,298 @@
+/* full_snapshot.c - each pull has a cursor per log, so the sender keeps no state per receiver.
+ *
+ * The sender continues to merge between two chunks. It usually appends to a log's list, ahead of
+ * the cursor. But if a snapshot of its own broke off, it has entries above its heads, and may later
+ * insert others below them. It then starts a new generation, and its receivers start over. */
+#include "mesh/topics/full_snapshot.h"
+
+#include "mesh/topics/index/log_writers.h"
+#include "mesh/topics/index/receipts.h"
+#include "mesh/topics/log_chunk.h"
+#include "mesh/topics/write/sequencer_takeover.h"
+#include "mesh/topics/write/writes.h"
+#include "proto/kind.h"
+
+enum {
+    /* A transfer ends only when one chunk holds all that the cluster wrote during a round trip. */
+    CHUNK_BYTES = 4 * LOG_CHUNK_BYTES,
+    TIMEOUT_MS = 2000, /* as for the pull of one log */
+};
+
+/* ---- receiving ---- */
+
+/* Whoever needed the transfer starts the next. At the same peer, it continues from the cursors. */
+static void end_transfer(struct topics *topics)
+{
+    full_snapshot_clear(topics);
+    topics->snapshot.correlation = 0;
+    log_hold(&topics->log, false);
+}
+
+static void time_out(struct deadline *due)
+{
+    end_transfer(due->owner);
+}
+
+void full_snapshot_init(struct topics *topics)
+{
+    topics->snapshot.timer = deadline_make(time_out, topics);
+    topics->snapshot.own_generation = 1;
+}
+
+void full_snapshot_clear(struct topics *topics)
+{
+    timer_wheel_cancel(topics->context->deadlines, &topics->snapshot.timer);
+}
+
+void full_snapshot_peer_lost(struct topics *topics, uint64_t peer)
+{
+    if (topics->snapshot.correlation != 0 && topics->snapshot.source == peer)
+        end_transfer(topics);
+}
+
+static void reset_cursors(struct topics *topics)
+{
+    struct log_writer *log;
+    topics->snapshot.generation = 0;
+    for (uint32_t number = 0; (log = log_writers_next(topics, &number)) != NULL;)
+        log->snapshot.received = 0;
+}
+
+static void pull_next(struct topics *topics)
+{
+    struct full_snapshot *transfer = &topics->snapshot;
+    struct log_head *cursors;
+    const struct log_pull pull = {.stream = LOG_TOPICS,
+                                  .scope = LOG_SCOPE_ALL,
+                                  .generation = transfer->generation,
+                                  .forgotten = topics->persist.forgotten};
+    struct outgoing message = {.kind = KIND_LOG_PULL,
+                               .correlation = ++topics->log.correlation,
+                               .schema = &log_pull_schema,
+                               .fields = &pull};
+    uint32_t count = replica_set_heads(&topics->replicas, true, &cursors);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct log_writer *log = log_writers_find(topics, cursors[i].writer);
+        if (log != NULL && log->snapshot.received > cursors[i].have)
+            cursors[i].have = log->snapshot.received;
+    }
+    if (count == 0 || !replica_set_heads_encode(&topics->log, cursors, count, &message.body) ||
+        !log_send(&topics->log, transfer->source, &message)) {
+        end_transfer(topics);
+        return;
+    }
+    transfer->correlation = message.correlation;
+    log_hold(&topics->log, true);
+    timer_wheel_set(topics->context->deadlines, &transfer->timer,
+                    topics->context->now_ns + TIMEOUT_MS * MS_NS);
+}
+
+void full_snapshot_begin(struct topics *topics, uint64_t peer)
+{
+    if (topics->log.is_held || peer == 0)
+        return;
+    if (peer != topics->snapshot.source)
+        reset_cursors(topics);
+    topics->snapshot.source = peer;
+    pull_next(topics);
+}
+
+/* One log's part of a chunk. */
+struct section {
+    struct log_head head;
+    struct span entries, receipts;
+};
+
+static bool read_section(struct span *body, struct section *section, enum error *error)
+{
+    struct reader reader;
+    if (!replica_set_heads_next(body, &section->head, error))
+        return false;
+    reader_init(&reader, *body);
+    section->entries = reader_span(&reader, section->head.entries_bytes);
+    section->receipts = reader_span(&reader, section->head.receipts_bytes);
+    *body = reader_rest(&reader);
+    if (reader.is_bad)
+        *error = ERROR_INVALID_MESSAGE;
+    return !reader.is_bad;
+}
+
+static bool are_sections_valid(struct span body)
+{
+    struct section section;
+    enum error error;
+    for (uint32_t count = 0; read_section(&body, &section, &error); count++) {
+        if (count == HEADS_MAX || section.head.writer == 0 ||
+            !log_chunk_is_valid(section.entries, section.receipts, 0))
+            return false;
+    }
+    return error == ERROR_OK;
+}
+
+static bool is_wanted(const struct topics *topics, const struct log_head *head)
+{
+    return head->writer != topics->own.instance &&
+           !log_writers_is_outdated(head, topics->persist.forgotten);
+}
+
+/* Returns false without memory. */
+static bool merge_sections(struct topics *topics, struct span body)
+{
+    struct section section;
+    enum error error;
+    while (read_section(&body, &section, &error)) {
+        if (!is_wanted(topics, &section.head))
+            continue;
+        struct log_writer *log = log_writers_learn(topics, &section.head);
+        if (log == NULL)
+            return false;
+        uint64_t last = log->snapshot.received;
+        replica_witnessed(&log->replica, &topics->log, topics->snapshot.source, section.head.have);
+        sequencer_takeover_head_received(topics, log);
+        if (log_chunk_merge(topics, log, section.entries, section.receipts, &last) != ERROR_OK)
+            return false;
+        log->snapshot.received = last;
+    }
+    return true;
+}
+
+static void advance_heads(struct topics *topics, struct span body)
+{
+    struct section section;
+    enum error error;
+    while (read_section(&body, &section, &error)) {
+        struct log_writer *log = log_writers_find(topics, section.head.writer);
+        if (log == NULL || !is_wanted(topics, &section.head))
+            continue;
+        uint64_t before = log->replica.have;
+        replica_skip_to(&log->replica, &topics->log, section.head.have);
+        writes_log_advanced(topics, log, before);
+    }
+}
+
+enum error full_snapshot_chunk_received(struct topics *topics, uint64_t peer,
+                                        const struct log_snapshot *snapshot,
+                                        const struct message *message)
+{
+    struct full_snapshot *transfer = &topics->snapshot;
+    const struct log_writer *log;
+    if (message->correlation == 0 || !are_sections_valid(message->body))
+        return ERROR_INVALID_MESSAGE;
+    if (message->correlation != transfer->correlation || peer != transfer->source)
+        return ERROR_OK; /* late */
+    if (transfer->generation != 0 && transfer->generation != snapshot->generation) {
+        reset_cursors(topics);
+        pull_next(topics);
+        return ERROR_OK;
+    }
+    transfer->generation = snapshot->generation;
+    receipts_note_gap(topics, snapshot->horizon_ms);
+    if (!merge_sections(topics, message->body)) {
+        count(topics->context, COUNTER_log_rejected); /* the timeout delays the next attempt */
+    } else if (!snapshot->is_last) {
+        for (uint32_t number = 0; (log = log_writers_next(topics, &number)) != NULL;)
+            sequencer_takeover_chunk_received(topics, log);
+        pull_next(topics);
+    } else {
+        count(topics->context, COUNTER_log_snapshots_in);
+        transfer->covered_era = snapshot->installed;
+        transfer->source = 0;
+        end_transfer(topics);
+        advance_heads(topics, message->body);
+    }
+    return ERROR_OK;
+}
+
+/* ---- sending ---- */
+
+/* Stores the pull's cursors in the logs, and starts a new generation if one is due. */
+static void load_cursors(struct topics *topics, struct span cursors)
+{
+    struct log_writer *log = &topics->own;
+    struct log_head cursor;
+    enum error error;
+    uint32_t number = 0;
+    do {
+        log->snapshot.requested = 0;
+        if (log->snapshot.is_backfilled) {
+            topics->snapshot.own_generation++;
+            log->snapshot.is_backfilled = false;
+            log->snapshot.sent = 0;
+        }
+    } while ((log = log_writers_next(topics, &number)) != NULL);
+    while (replica_set_heads_next(&cursors, &cursor, &error)) {
+        log = log_writers_find(topics, cursor.writer);
+        if (log != NULL)
+            log->snapshot.requested = cursor.have;
+    }
+}
+
+/* Chooses each log's part of the chunk, and sets *is_last. Returns their total size. */
+static size_t plan_sections(struct topics *topics, uint64_t forgotten, const struct log_head *heads,
+                            struct log_chunk *chunks, uint32_t count, bool *is_last)
+{
+    size_t bytes = 0;
+    *is_last = true;
+    for (uint32_t i = 0; i < count; i++) {
+        struct log_writer *log = log_writers_find(topics, heads[i].writer);
+        chunks[i] = (struct log_chunk){0};
+        if (log == NULL || !*is_last || log_writers_is_outdated(&heads[i], forgotten))
+            continue;
+        chunks[i] = log_chunk_plan(topics, log, log->snapshot.requested, topics->log.reads,
+                                   bytes < CHUNK_BYTES ? CHUNK_BYTES - bytes : 0);
+        bytes += chunks[i].bytes;
+        *is_last = chunks[i].is_last;
+        if (chunks[i].last > log->snapshot.sent)
+            log->snapshot.sent = chunks[i].last;
+    }
+    return bytes;
+}
+
+/* Builds the body in the scratch arena. Returns false without memory. */
+static bool encode_sections(struct topics *topics, uint64_t forgotten, struct span *body,
+                            bool *is_last)
+{
+    struct arena *scratch = &topics->context->scratch;
+    struct log_head *heads;
+    struct writer writer;
+    uint32_t count = log_writers_heads(topics, &heads);
+    struct log_chunk *chunks = count == 0 ? NULL : arena_new(scratch, count * sizeof *chunks);
+    if (chunks == NULL)
+        return false;
+    size_t capacity = plan_sections(topics, forgotten, heads, chunks, count, is_last) +
+                      (size_t)count * LOG_HEAD_BYTES_MAX;
+    uint8_t *bytes = arena_new(scratch, capacity);
+    if (bytes == NULL)
+        return false;
+    writer_init(&writer, bytes, capacity);
+    for (uint32_t i = 0; i < count; i++) {
+        if (chunks[i].bytes == 0 && (!*is_last || heads[i].have == 0))
+            continue;
+        heads[i].entries_bytes = chunks[i].bytes - chunks[i].receipts_bytes;
+        heads[i].receipts_bytes = chunks[i].receipts_bytes;
+        schema_group_encode(&log_head_schema, &heads[i], &writer);
+        log_chunk_encode(topics, &chunks[i], &writer);
+    }
+    *body = span_of(bytes, capacity - writer.left);
+    return true;
+}
+
+enum error full_snapshot_pull_received(struct topics *topics, uint64_t peer,
+                                       const struct log_pull *pull, const struct message *message)
+{
+    struct span body = {0};
+    if (message->correlation == 0 || !replica_set_heads_are_valid(message->body))
+        return ERROR_INVALID_MESSAGE;
+    if (!log_can_respond(&topics->log, peer))
+        return ERROR_OK; /* the peer pulls again later, or elsewhere */
+    load_cursors(topics, message->body);
+    struct log_snapshot snapshot = {.stream = LOG_TOPICS,
+                                    .scope = LOG_SCOPE_ALL,
+                                    .generation = topics->snapshot.own_generation,
+                                    .installed = topics->own.view.installed,
+                                    .horizon_ms = receipts_gapless_ms(topics)};
+    bool must_restart = pull->generation != 0 && pull->generation != snapshot.generation;
+    if (must_restart || encode_sections(topics, pull->forgotten, &body, &snapshot.is_last))
+        log_respond_chunk(&topics->log, peer, message->correlation, &snapshot, body);
+    return ERROR_OK;
+}

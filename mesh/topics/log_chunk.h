@@ -1,0 +1,40 @@
+/* log_chunk.h - encodes and merges the current entries and receipts in a range of one topic log.
+ * Both cover the same positions, so a node that has a log up to a position also has its receipts.
+ * The entries of a chunk leave no receipt themselves. */
+#ifndef WEFT_MESH_TOPICS_LOG_CHUNK_H
+#define WEFT_MESH_TOPICS_LOG_CHUNK_H
+
+#include "mesh/topics/internal.h"
+
+/* A place in the two lists of a log. */
+struct chunk_cursor {
+    struct topic *topic;
+    struct receipt *receipt;
+};
+
+/* Valid until the next merge. */
+struct log_chunk {
+    struct chunk_cursor begin, end;
+    uint64_t last;                  /* its highest position; 0: it is empty */
+    uint32_t bytes, receipts_bytes; /* in total, and of the receipts at its end */
+    bool with_ttls;                 /* the peer supports them */
+    bool is_last;
+};
+
+/* Selects what follows `after`, for a peer that `reads` as in struct log_pull. Unless bytes_max is
+ * 0, the first position is included even if it is larger. */
+struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *log_writer,
+                                uint64_t after, uint8_t reads, size_t bytes_max);
+
+/* Appends the chunk. The writer must have space for it. */
+void log_chunk_encode(const struct topics *topics, const struct log_chunk *chunk,
+                      struct writer *writer);
+
+/* Returns whether both parts are well-formed, and their positions ascend from `after` on. */
+bool log_chunk_is_valid(struct span entries, struct span receipts, uint64_t after);
+
+/* Merges a valid chunk, and sets *last to its highest position. Fails only without memory. */
+enum error log_chunk_merge(struct topics *topics, struct log_writer *log_writer,
+                           struct span entries, struct span receipts, uint64_t *last);
+
+#endif
