@@ -92,6 +92,7 @@ nav:
       - internals/views.md
       - internals/topics.md
       - internals/emit.md
+      - internals/hints.md
       - internals/named-sessions.md
       - internals/sessions.md
       - internals/queues.md

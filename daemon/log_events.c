@@ -75,6 +75,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_INBOX_FULL                                                                         \
     .texts = {"principal", "limit"}, .values = {NULL, NULL, "messages"}, .is_rate_limited = true
 #define NOTICES_LINK_CONGESTED .texts = {"name"}, .values = {"dropped"}
+#define NOTICES_HINTS_DROPPED .texts = {"reason"}, .values = {NULL, NULL, "messages"}
+#define NOTICES_MINORITY .values = {"clients", "min_members"}
 #define NOTICES_TOPICS_OUTDATED .values = {"entries"}
 #define NOTICES_GRANTS_SUSPENDED .values = {"members", "min_members"}
 #define NOTICES_GRANTS_RESUMED .values = {"members", "min_members"}
@@ -170,6 +172,7 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
     case NOTICE_LIMIT_REACHED:
     case NOTICE_RETAIN_FAILED:
     case NOTICE_COMMAND_FORGOTTEN:
+    case NOTICE_HINTS_DROPPED:
     case NOTICE_COMMAND_REFUSED:
     case NOTICE_OVER_LIMIT:
     case NOTICE_SESSION_OPENED:

@@ -8,6 +8,7 @@
 #include "mesh/lifecycle.h"
 #include "mesh/membership/membership.h"
 #include "mesh/mesh.h"
+#include "mesh/minority.h"
 #include "mesh/node/admission.h"
 #include "mesh/node/context.h"
 #include "mesh/services.h"
@@ -33,6 +34,7 @@ struct mesh {
     struct cluster_backup *backup; /* NULL: none is running */
     struct shared_config *shared;
     struct announcement announcement;
+    struct minority minority;
     struct backlog backlog;
     struct drain drain;
     enum mesh_stage stage;

@@ -1,9 +1,11 @@
 /* event_pump.c - the order in which modules receive member and session events. */
 #include "mesh/event_pump.h"
 
+#include "mesh/emit/window.h"
 #include "mesh/report.h"
 #include "mesh/requests/missing_topics.h"
 #include "mesh/sessions/session_capacity.h"
+#include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
@@ -86,6 +88,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
         break;
     case MEMBER_EVENT_HELD_DEAD:
         topics_declared_dead(mesh->topics);
+        window_withdraw_abandoned(mesh->services->emitter);
         failover_held_dead(&mesh->services->failover);
         durable_held_dead(mesh->services->durable);
         break;
@@ -178,6 +181,9 @@ static void dispatch_session_event(struct mesh *mesh, const struct session_event
     case SESSION_EVENT_OPENING:
         if (session->terms != NULL)
             durable_login(mesh->services->durable, session);
+        else if (session_grants_refusal(mesh->sessions, session) != NULL)
+            sessions_reject(mesh->sessions, session, ERROR_NOT_READY,
+                            span_text(session_grants_refusal(mesh->sessions, session)));
         else
             open_session(mesh, session);
         break;
@@ -260,6 +266,8 @@ void event_pump_run(struct mesh *mesh)
         emitter_update(mesh->services->emitter);
     } while (dispatch_if_pending(mesh)); /* a session may have ended because of what it was sent */
     lifecycle_ready_update(mesh);
+    if (mesh->context.config->min_members > 1)
+        minority_update(mesh);
     membership_publish(mesh->membership, sessions_open(mesh->sessions), mesh->lag_us,
                        directory_log_version(mesh->directory));
     lifecycle_stop_update(mesh);

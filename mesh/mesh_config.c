@@ -57,6 +57,8 @@ void mesh_config_defaults(struct mesh_config *config)
         .session_reconnect_ms = 60000,
         .session_expiry_max_ms = UINT32_C(30) * 24 * 3600 * 1000,
         .will_grace_ms = 15000,
+        .hint_window_ms = 3600000,
+        .hint_memory_max = UINT64_C(256) * 1024 * 1024,
         .copies_number =
             1, /* a second one costs as much again, and helps if two nodes die at once */
         .session_queue_messages = 10000,

@@ -94,6 +94,8 @@ struct mesh_config {
     uint32_t session_reconnect_ms;  /* upper limit; 0: no session outlives its connection */
     uint32_t session_expiry_max_ms; /* upper limit of a durable session's expiry */
     uint32_t will_grace_ms;      /* how long wills wait after their node was lost or has stopped */
+    uint32_t hint_window_ms;     /* how long messages wait for an unreachable durable session */
+    uint64_t hint_memory_max;    /* for those messages */
     uint32_t copies_number;      /* replicas of each session: 0 to 3 */
     uint32_t request_timeout_ms; /* when the caller names none */
     uint32_t emit_window;        /* emitted messages that await acknowledgement */

@@ -256,6 +256,16 @@ enum mesh_denial {
       "the start. At most once per minute.",                                                       \
       "the largest paths lose messages before their retention rule allows it; raise "              \
       "memory.history or narrow the rules")                                                        \
+    /* texts: reason; values: id, messages */                                                      \
+    X(HINTS_DROPPED, warn, "hints-dropped", "reason messages session",                             \
+      "Messages for an unreachable durable session were dropped, or its hint window has ended, "   \
+      "after which losses are not counted. At most once per session and minute.",                  \
+      "restore the session's node sooner, or raise sessions.hint_window or memory.hints")          \
+    /* values: clients, min_members */                                                             \
+    X(MINORITY, warn, "minority", "clients min_members",                                           \
+      "The node has seen fewer members than writes.min_members for 10 s. It disconnects and "      \
+      "refuses named sessions, and users of grants without view_mesh.",                            \
+      "clients continue on other nodes; restore the network or the missing members")               \
     /* texts: principal, address, why; values: id */                                               \
     X(LIMIT_REACHED, warn, "limit-reached", "principal address why session",                       \
       "A call or login was refused at the limit or quota that `why` names. At most once per "      \

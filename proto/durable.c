@@ -51,6 +51,7 @@ FIELDS(durable_op) = {
     FIELD(durable_op, 22, offset, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_op, 23, total, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_op, 27, kept_bytes, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 30, gaps, BYTES, OPTIONAL, UINT32_MAX),
 };
 SCHEMA_COMPILED(durable_op);
 
@@ -74,6 +75,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 17, nodes, BYTES, OPTIONAL, DURABLE_NODES_MAX * sizeof(uint64_t)),
     FIELD(durable_record, 18, placement, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 19, overrides, BYTES, OPTIONAL, UINT16_MAX),
+    FIELD(durable_record, 30, absent_copy, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_record);
 

@@ -8,7 +8,9 @@
 
 enum {
     DURABLE_KEY_BYTES = 17, /* a directory path of OWNERSHIP_KIND_NAME: a letter and a digest */
-    DURABLE_NODES_MAX = 8,  /* that share a session: its host, and present and former replicas */
+    DURABLE_LETTER_NAME = 'n',
+    DURABLE_LETTER_QUEUE = 'q', /* in the record of a hint queue, which is not in the directory */
+    DURABLE_NODES_MAX = 8, /* that share a session: its host, and present and former replicas */
     DURABLE_OP_BYTES_MAX = 1100 * 1024, /* fits the largest message; more is sent in pieces */
     DURABLE_BLOCK_HEAD_BYTES = 17,
     DURABLE_KEPT_BYTES_MAX = 1 << 28, /* far above the subscriptions that a session may have */
@@ -16,6 +18,7 @@ enum {
     DURABLE_ENTRY_BYTES = 42,
     DURABLE_RANGE_BYTES = 13,
     DURABLE_MARK_BYTES = 16,
+    DURABLE_GAP_BYTES = 24,
     DURABLE_INTENT_BYTES = 25,
 };
 
@@ -91,8 +94,11 @@ struct durable_op {
     uint64_t last, sent; /* the highest position, and the highest that was sent to the client */
     struct span marks;   /* changed ones: origin u64, seq u64 */
     struct span retries; /* likewise: messages that arrived as a retry from another node */
+    struct span gaps;    /* all, or none if unchanged: origin u64, from u64, to u64 */
     bool has_intents;    /* `intents` replace the previous ones */
-    struct span intents; /* key u64, origin u64 (0: answered), seq u64, has_served_groups u8 */
+    /* key u64, origin u64 (0: answered), seq u64, has_served_groups u8. Each may be followed by
+     * 0 u64, 0 u64, the digest of its message u64, may_be_released u8 */
+    struct span intents;
     /* TAKE, GONE and OUSTED: */
     uint64_t number;
     bool is_fresh;
@@ -116,7 +122,8 @@ struct durable_record {
     struct span properties;                       /* groups of struct property */
     struct span subscriptions;                    /* groups of struct subscription */
     struct span nodes;                            /* u64 instances: its host and its replicas */
-    uint64_t placement; /* counts the changes of its host's replica targets */
+    uint64_t absent_copy; /* a node that was lost while it had the session */
+    uint64_t placement;   /* counts the changes of its host's replica targets */
     /* what controllers have changed: stamp u64, kind u8, is_removed u8, is_granted u8, length u8,
      * and a key of that length */
     struct span overrides;

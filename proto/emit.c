@@ -12,6 +12,7 @@ FIELDS(emit) = {
     FIELD(emit, 6, ttl_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(emit, 7, retain, BOOL, OPTIONAL, 0),
     FIELD(emit, 8, clears, BOOL, OPTIONAL, 0),
+    FIELD(emit, 9, is_first, BOOL, OPTIONAL, 0),
 };
 SCHEMA_COMPILED(emit); /* each emitted message */
 

@@ -28,6 +28,7 @@ struct emit {
     uint64_t ttl_ms;     /* discarded if undelivered after this time; 0: never */
     bool retain;         /* also stores the value as the path's topic value */
     bool clears;         /* with retain: removes the topic instead; the body is empty */
+    bool is_first;       /* with a key: it is no retry, even if a crash has left that key behind */
 };
 
 /* A group: one header of an emitted message. */

@@ -11,7 +11,7 @@
 struct emit_forward {
     uint64_t link_seq;   /* counts the acknowledged messages of the link; 0: at most once */
     uint64_t link_floor; /* the sender's lowest unacknowledged link_seq */
-    uint64_t seq;        /* position in the sender's window; compared with high-water marks */
+    uint64_t seq;        /* in the sender's window, for high-water marks; 0: a hint out of order */
     uint64_t age_ms;     /* how much of the message's TTL has passed */
     uint8_t delivery;    /* enum emit_level */
     bool is_addressed;   /* only for `targets`; otherwise also for ordinary subscriptions */
@@ -25,6 +25,7 @@ struct emit_target {
     uint8_t delivery;  /* enum emit_level */
     uint64_t group;    /* id of the group that chose the session; 0: none */
     bool is_continued; /* the previous target with this seq was the same session */
+    bool is_inherited; /* from an earlier session with its name, so it needs no subscription */
 };
 
 /* KIND_EMIT_ACK: the receiver has the messages above `after`, up to link_seq. Body: groups of

@@ -512,19 +512,25 @@ static void warn_without_majority(const struct weft_result *result)
 }
 
 /* Appends a note if named sessions would be lost with the next node failure, although the cluster
- * could replicate them. Returns whether there are any. */
+ * could replicate them, and one if messages wait for unreachable ones. Returns whether it did. */
 static bool append_named_note(const struct weft_result *result, char *text, size_t bytes)
 {
     struct weft_rows nodes = result->nodes;
     struct weft_node_answer answer;
-    uint64_t due = 0;
+    uint64_t due = 0, hints = 0;
     size_t used = strlen(text);
-    while (weft_next_node(&nodes, &answer))
+    while (weft_next_node(&nodes, &answer)) {
         due += answer.error == WEFT_OK ? row_of(answer.rows).named_due : 0;
+        hints += answer.error == WEFT_OK ? row_of(answer.rows).hints : 0;
+    }
     if (due > 0)
         (void)snprintf(text + used, bytes - used, "; %llu named sessions unreplicated",
                        (unsigned long long)due);
-    return due > 0;
+    used = strlen(text);
+    if (hints > 0)
+        (void)snprintf(text + used, bytes - used, "; %llu hints for unreachable sessions",
+                       (unsigned long long)hints);
+    return due > 0 || hints > 0;
 }
 
 /* Writes notes about the replication backlog, and about nodes whose permissions differ from the

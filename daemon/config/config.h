@@ -193,6 +193,9 @@ enum config_type {
     X(EXPIRY_MAX, "sessions.expiry_max", DURATION, mesh.session_expiry_max_ms, 0, 4233600000,      \
       "Longest time that a durable session may outlive its connection. With 0, no session is "     \
       "durable.")                                                                                  \
+    X(HINT_WINDOW, "sessions.hint_window", DURATION, mesh.hint_window_ms, 0, 86400000,             \
+      "How long messages are kept for a durable session that cannot be reached; 0 disables "       \
+      "hinted handoff.")                                                                           \
     X(WILL_GRACE, "sessions.will_grace", DURATION, mesh.will_grace_ms, 0, 3600000,                 \
       "How long clients may take to reconnect after their node was lost or has stopped, before "   \
       "their wills are emitted.")                                                                  \
@@ -223,6 +226,9 @@ enum config_type {
     X(QUEUES, "memory.queues", SIZE64, mesh.queue_memory_max, 16777216, 1099511627776,             \
       "Memory for all queues of the node. At the limit the largest queues are conflated, and "     \
       "then their sessions are closed.")                                                           \
+    X(HINTS, "memory.hints", SIZE64, mesh.hint_memory_max, 65536, 1099511627776,                   \
+      "Memory for the messages that this node keeps for unreachable durable sessions. At the "     \
+      "limit, new ones are dropped.")                                                              \
     X(INBOXES, "memory.inboxes", SIZE64, mesh.inbox_memory_max, 1048576, 1099511627776,            \
       "Memory for all inboxes of the node, including replicas. At the limit, the largest inboxes " \
       "of the largest tenants count as full. At 125%, they also lose stored messages.")            \

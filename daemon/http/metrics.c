@@ -92,6 +92,7 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_inbox_bytes] = "inbox_bytes",
     [COUNTER_inbox_bytes_max] = "inbox_limit_bytes",
     [COUNTER_grant_records] = "grant_records",
+    [COUNTER_hints] = "hints",
     [COUNTER_grant_bytes] = "grant_bytes",
     [COUNTER_grant_bytes_max] = "grant_limit_bytes",
     [COUNTER_grants_suspended] = "grants_suspended",

@@ -114,6 +114,7 @@ enum mqtt_reason mqtt_message_to_emit(const struct mqtt_publish *publish, bool d
     enum mqtt_reason reason = MQTT_SUCCESS;
     bool is_binary = !detects_type;
     *emit = (struct emit){.delivery = publish->qos,
+                          .is_first = publish->qos == 2 && !publish->is_duplicate,
                           .retain = publish->retain,
                           .clears = publish->retain && publish->payload.bytes == 0};
     if (publish->properties.present != 0)

@@ -147,6 +147,12 @@ void mqtt_subscribe_on_answer(struct mqtt_session *session, uint64_t serial, enu
         request = request->next;
     if (request == NULL || (request->codes[serial - request->first_serial] & PENDING) == 0)
         return;
+    /* Many devices never retry a refused SUBSCRIBE, but all of them reconnect. */
+    if (code == ERROR_CLUSTER_ROUTING || code == ERROR_NOT_READY) {
+        mqtt_output_end(session, MQTT_SERVER_BUSY,
+                        span_text("this node cannot confirm the subscription now; connect again"));
+        return;
+    }
     uint8_t *result = &request->codes[serial - request->first_serial];
     *result = code == ERROR_OK ? *result & (uint8_t)~PENDING : code_of_error(request, code);
     if (code != ERROR_OK)

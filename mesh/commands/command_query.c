@@ -244,6 +244,7 @@ static void query_status(struct commands *commands, struct command_result *reply
         .min_members = config->min_members,
         .copies_due = session_replicator_waiting(commands->failover),
         .named_due = durable_sessions_due(commands->durable),
+        .hints = commands->env.context->counters[COUNTER_hints],
         .wall_ms = commands->env.context->wall_ms,
         .everyone = span_text(config->rooms_everyone),
     };

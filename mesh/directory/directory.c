@@ -427,6 +427,38 @@ bool directory_has_lost_interest(const struct directory *directory, uint64_t ins
     return host != NULL && host->shard->lost_ns != 0 && host->shard->pseudo > 0;
 }
 
+const struct handler *directory_first_of_session(const struct directory *directory,
+                                                 struct session_id session)
+{
+    return handler_index_first(&directory->index.handlers, session);
+}
+
+uint64_t directory_keep_lost(struct directory *directory, uint64_t instance, bool keeps)
+{
+    struct host *host = host_find(directory, instance);
+    if (host == NULL)
+        return 0;
+    host->is_kept = keeps;
+    return host->replica.have;
+}
+
+bool directory_pull_lost(struct directory *directory, uint64_t instance, uint64_t member,
+                         uint64_t head)
+{
+    struct host *host = host_find(directory, instance);
+    if (host == NULL && head != 0)
+        host = directory_host_new(&directory->index, &directory->replicas, instance);
+    if (host == NULL || host->shard->visibility == SHARD_LIVE)
+        return true;
+    if (host->replica.have < head) {
+        replica_follow_dead(&host->replica, &directory->log, member, head);
+        return false;
+    }
+    host->shard->lost_ns = directory->context->now_ns;
+    directory_host_gone(host, &directory->log);
+    return true;
+}
+
 void directory_push(struct directory *directory)
 {
     if (directory->log.pushed < log_head(&directory->log))

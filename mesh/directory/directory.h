@@ -86,6 +86,18 @@ bool directory_is_incomplete(struct directory *directory);
  * pseudo-sessions. */
 bool directory_has_lost_interest(const struct directory *directory, uint64_t instance);
 
+/* Returns a registration of the session on any node; see handler_index_next_of_session. */
+const struct handler *directory_first_of_session(const struct directory *directory,
+                                                 struct session_id session);
+
+/* Postpones the removal of a lost node's shard, or allows it again. Returns the version up to which
+ * its log is here; 0: the shard is gone. */
+uint64_t directory_keep_lost(struct directory *directory, uint64_t instance, bool keeps);
+
+/* Pulls a lost node's log from a member. Call it until it returns true; a head of 0 gives up. */
+bool directory_pull_lost(struct directory *directory, uint64_t instance, uint64_t member,
+                         uint64_t head);
+
 /* Returns whether this node has another's log up to that version. */
 bool directory_has_log(const struct directory *directory, uint64_t instance, uint64_t version);
 

@@ -29,7 +29,12 @@ static deadline_fn end_grace;
 static void drop_host(struct deadline *due)
 {
     struct host *host = CONTAINER_OF(due, struct host, drop);
-    directory_host_destroy(&host, due->owner);
+    struct replica_set *replicas = due->owner;
+    const struct context *context = replicas->log->context;
+    if (host->is_kept)
+        timer_wheel_set(context->deadlines, due, context->now_ns + late_log_ns);
+    else
+        directory_host_destroy(&host, replicas);
 }
 
 struct host *directory_host_new(struct directory_index *directory, struct replica_set *replicas,

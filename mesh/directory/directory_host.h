@@ -19,6 +19,7 @@ struct host {
     struct ring ring;               /* the newest entries, for peers that can't reach the writer */
     uint64_t unstored_version;      /* of its log: there was no memory to get this far */
     struct deadline drop;
+    bool is_kept; /* beyond `drop`, for the hints of its durable sessions */
     /* When a lost host's sessions leave their rooms. If it returns after that, when they are
      * present again, unless its log has caught up earlier. */
     struct deadline grace;

@@ -201,7 +201,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     sessions_note_arrival(durable->env.sessions, session);
     struct recipient *recipient = recipient_find(durable->emitter, session);
     const struct durable_peer *source = named->replica.source;
-    state_codec_restore_intents(durable, recipient, named->replica.intents);
+    state_codec_restore_intents(durable, recipient, named->replica.intents, is_handover);
     bool is_member = has_group(record.subscriptions);
     uint64_t number = is_handover ? number_after_handover(durable, named, &record) : record.number;
     if (!named_promote(durable, named, session)) { /* the record's spans are invalid after it */
@@ -222,6 +222,13 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     start_timers(durable, host, &record, is_handover);
     mark_sent(&recipient->inbox, &record);
     marks_open_gaps(&recipient->inbox.marks);
+    if (!is_handover)
+        marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
+    host->absent_copy = host->adopted_from;
+    named_note_absent_copy(durable, named,
+                           name_index_find(durable, &named->key, named->id).lost.instance);
+    if (record.absent_copy != 0)
+        named_note_absent_copy(durable, named, record.absent_copy);
     (void)name_index_register(durable, named,
                               &named->host.name); /* without memory, logins open another session */
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
@@ -273,8 +280,9 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
         const struct emit_message *message = entry == NULL ? NULL : entry->message;
         if (message == NULL || entry->is_replay)
             continue;
-        /* The marks don't cover a message that has come from another member of its group. */
-        if (!marks_lack(&recipient->inbox.marks, message->origin, message->seq) &&
+        /* At level 1, the marks don't cover a message from another member of its group. */
+        if (!marks_lack_of(&recipient->inbox.marks, &from->marks, message->origin, message->seq,
+                           entry->group) &&
             (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE))
             continue;
         if (inbox_limits_admit(emitter, recipient, message->bytes))

@@ -3,6 +3,7 @@
 
 #include "mesh/durable/adoption.h"
 #include "mesh/durable/handover.h"
+#include "mesh/durable/hint_queues.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
@@ -18,8 +19,8 @@
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emitter.h"
+#include "mesh/emit/lost_hosts.h"
 #include "mesh/emit/recipient.h"
-#include "mesh/emit/session_routes.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
@@ -121,8 +122,8 @@ static void on_name_registered(void *self, const struct handler *handler)
     if (!name_index_parse(handler_index_path(handler), &key) ||
         schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
         return;
-    if (!entry.name.is_served && handler->shard->visibility == SHARD_LIVE)
-        session_routes_note_continued(durable->emitter, entry.session, entry.name.base_epoch);
+    if (handler->shard->visibility == SHARD_LOST) /* a joiner is pulling it for hints */
+        return;
     adoption_name_seen(durable, &key, &entry);
     if (entry.instance == durable->env.context->instance)
         return;
@@ -187,6 +188,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
         op_stream_reader_init(&durable->file.readers[channel], &emitter->store, salt);
     }
     mark_expiry_init(durable);
+    hint_queues_init(durable);
     emitter->owner = durable;
     emitter->on_changed = on_changed;
     emitter->on_finished = on_finished;
@@ -205,6 +207,7 @@ void durable_destroy(struct durable **durable)
         return;
     struct context *context = self->env.context;
     self->emitter->on_name_registered = NULL;
+    hint_queues_clear(self);
     for (uint32_t slot = 0; (item = slots_next(&self->logins, &slot)) != NULL;)
         named_login_destroy(self, item);
     for (uint32_t slot = 0; (item = slots_next(&self->named, &slot)) != NULL;)
@@ -469,6 +472,7 @@ void durable_link_refused(struct durable *durable)
 
 void durable_held_dead(struct durable *durable)
 {
+    lost_hosts_await_rejoin(durable->emitter, durable_now_ns(durable));
     if (durable->stage != DURABLE_STARTING)
         peer_sync_begin(durable, true);
 }
@@ -547,6 +551,7 @@ static void update_node(struct durable *durable)
         limit_lost_peers(durable);
         replicator_continue_scan(durable);
         adoption_continue_scan(durable);
+        hint_queues_update(durable);
         if (durable->status.next_ns == 0)
             member_status_publish(durable);
     }
@@ -616,6 +621,7 @@ void durable_flush(struct durable *durable)
         return;
     bool has_waiters =
         durable->urgent.count + durable->placing.count > 0 || durable->awaited == durable->ticket;
+    hint_queues_flush(durable);
     replicator_flush(durable);
     track_saved_tickets(durable);
     peer_stream_flush(durable);
@@ -696,7 +702,7 @@ bool durable_is_flushed(const struct durable *durable)
 {
     const struct named *named;
     if (durable_is_placing(durable) || !chain_is_empty(&durable->committing) ||
-        durable->emitter->window.left_behind > 0 ||
+        durable->emitter->window.left_behind > 0 || !hint_queues_are_flushed(durable) ||
         (durable->by_key.count > 0 && peer_stream_committed(durable) < durable->stop_ticket))
         return false;
     /* Replicas would repeat what is still on its way to other nodes. */

@@ -84,6 +84,7 @@ struct hosted_part {
     uint32_t arriving;     /* the transfers among them */
     uint64_t adopted_from; /* the node that was considered dead, until a client or a merge comes */
     uint64_t expires_ns;   /* without a connection; with is_ending, when it may close */
+    uint64_t absent_copy;  /* a node that was lost or fell silent while it had the session */
     uint64_t will_ns, grace_ns;
     uint64_t outlast_ns;   /* until then, it keeps its name against a session that it replaced */
     uint64_t connected_ns; /* when its last login completed */
@@ -123,6 +124,10 @@ struct replica_part {
     struct list_node in_orphans;
     struct named *next_orphan; /* with the same name */
     struct list_node in_returning;
+    /* Of a hint queue, which is never among the orphans; see hint_queues.h: */
+    struct list_node in_queues;
+    uint64_t adopted_ticket; /* covers its hints in this node's queues; 0: they are not there */
+    uint64_t queue_bytes;    /* an estimate; 0: it has changed since */
 };
 
 struct named {
@@ -323,8 +328,9 @@ struct durable {
         enum sync_phase phase;
         uint64_t probe;
         uint64_t began_ns;
-        uint64_t seen_ns;  /* of the last input */
-        uint64_t stale_ns; /* logins that began earlier may have waited out a long stall */
+        uint64_t seen_ns;     /* of the last input */
+        uint64_t stale_ns;    /* logins that began earlier may have waited out a long stall */
+        uint64_t rejoined_ns; /* when it last reached writes.min_members again */
         bool may_be_dead;
         bool has_joined_established; /* the cluster was serving before this node started */
         bool lacks_members;          /* of writes.min_members */
@@ -339,6 +345,14 @@ struct durable {
     struct migration migration;
     struct departure departure;
     struct rebalance rebalance;
+
+    struct {
+        struct list queues, dirty; /* this node's */
+        struct list replicas;      /* of other nodes' queues, and those from the file */
+        struct hashmap adopted;    /* the hints in its queues that other nodes have made */
+        uint64_t ticket, placed;   /* of the last change, and of the last queue for a new holder */
+        uint64_t review_ns;
+    } hints;
 
     struct isolation isolation;
     struct mark_expiry mark_expiry;

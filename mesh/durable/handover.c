@@ -177,8 +177,9 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
     struct hosted_part *host = &named->host;
     bool is_same = session_id_equal(winner->session, named->id);
     will_drop(durable, named); /* it would come after the winner's "online" */
-    if (host->is_will_out && winner->name.number > host->name.number)
-        window_withdraw(durable->emitter, named->id); /* so would the retry of its write */
+    if ((host->is_will_out || named_recipient(durable, named)->emitting > 0) &&
+        winner->name.number > host->name.number)
+        window_withdraw(durable->emitter, named->id); /* so would the retries of its writes */
     if (winner->name.number > host->name.number)
         will_oust_former_host(durable, named);
     if (host->is_connected) {

@@ -6,6 +6,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
+#include "mesh/durable/peer_sync.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/will.h"
@@ -14,16 +15,18 @@
 #include "mesh/emit/following.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
 enum {
-    REQUEST_MS = 1000, /* a waiting login repeats its request several times within it */
-    INPUT_MS = 1000,   /* a takeover waits for what the old connection has sent .. */
-    EMITS_MS = 2000,   /* .. for the answers to its messages .. */
-    WILL_MS = 7000,    /* .. and for that to its will, whose write may outwait a lost sequencer */
-    ENDING_MS = 30000, /* other members of its groups may take this long to acknowledge */
+    REQUEST_MS = 1000,  /* a waiting login repeats its request several times within it */
+    INPUT_MS = 1000,    /* a takeover waits for what the old connection has sent .. */
+    EMITS_MS = 2000,    /* .. for the answers to its messages .. */
+    WILL_MS = 7000,     /* .. and for that to its will, whose write may outwait a lost sequencer */
+    ENDING_MS = 30000,  /* other members of its groups may take this long to acknowledge */
+    REPRIEVE_MS = 2000, /* between attempts to expire a session that may be in use elsewhere */
     REPORTED_BYTES_MAX = 32 * 1024 * 1024, /* for all absent nodes, which may never return */
 };
 
@@ -308,6 +311,34 @@ static bool enforce_tombstone(struct durable *durable, struct named *named)
            tombstones_enforce(&durable->env, named->session);
 }
 
+/* Returns whether the client may be using another copy of the session, behind a partition. If this
+ * one expired, the messages that it has accepted meanwhile would be lost without a sign. */
+static bool may_be_in_use(const struct durable *durable, const struct named *named)
+{
+    const struct recipient *recipient = named_recipient(durable, named);
+    const struct durable_peer *peer = durable_peer_of(durable, named->host.absent_copy);
+    bool has_messages = recipient->inbox.count > 0;
+    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next)
+        has_messages |= CONTAINER_OF(at, struct emit_subscription, of_recipient)->level > 0;
+    if (!has_messages || named->host.is_ending || named->host.absent_copy == 0 ||
+        durable->env.context->config->hint_window_ms == 0)
+        return false;
+    if (peer == NULL || !peer->is_member)
+        return lost_nodes_may_return(&durable->env, named->host.absent_copy);
+    return !peer_sync_is_current(durable, peer) || named->host.contested_ns != 0;
+}
+
+static void expire_session(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    if (!may_be_in_use(durable, named)) {
+        hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
+        return;
+    }
+    host->will_ns = host->will_ns < host->expires_ns ? host->will_ns : host->expires_ns;
+    host->expires_ns = durable_now_ns(durable) + REPRIEVE_MS * MS_NS;
+}
+
 void hosting_advance(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -336,7 +367,7 @@ void hosting_advance(struct durable *durable, struct named *named)
     if (host->taker.instance != 0 && host->taker.is_fresh)
         hosting_end(durable, named, CLOSE_REASON_REPLACED);
     else if (host->taker.instance == 0 && now_ns >= host->expires_ns)
-        hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
+        expire_session(durable, named);
     will_update(durable, named);
     if (host->is_ending)
         advance_ending(durable, named);

@@ -2,7 +2,7 @@
  * origin. Sweeps run only while there are pins, or marks of nodes that are not members. */
 #include "mesh/durable/mark_expiry.h"
 
-#include "mesh/durable/durable_state.h"
+#include "mesh/durable/name_index.h"
 #include "mesh/emit/window.h"
 
 enum {
@@ -143,7 +143,15 @@ static void keep_queued_origins(struct durable *durable, struct inbox *inbox)
     durable->mark_expiry.work += inbox->next - inbox->first;
     for (uint64_t at = inbox->first; at < inbox->next; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
-        if (entry == NULL || entry->message == NULL || entry->message->origin == last)
+        if (entry == NULL || entry->message == NULL)
+            continue;
+        struct mark *of_group =
+            entry->group == 0 ? NULL
+                              : marks_find(&inbox->marks, marks_group_origin(entry->message->origin,
+                                                                             entry->group));
+        if (of_group != NULL)
+            of_group->expires_s = now_s(durable) + RETRIES_S;
+        if (entry->message->origin == last)
             continue;
         last = entry->message->origin;
         struct mark *mark = marks_find(&inbox->marks, last);
@@ -182,6 +190,18 @@ static void sweep_recipient(struct durable *durable, struct recipient *recipient
     sweep_marks(durable, &recipient->inbox.marks);
 }
 
+/* An adopter repeats hints with their original identity. */
+static void pin_hints(struct durable *durable, const struct inbox *inbox)
+{
+    uint64_t last = 0;
+    durable->mark_expiry.work += inbox->next - inbox->first;
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry != NULL && entry->message != NULL && entry->message->origin != last)
+            pin_intent(durable, last = entry->message->origin);
+    }
+}
+
 static void sweep_replica(struct durable *durable, struct replica_part *replica)
 {
     struct reader intents, intent;
@@ -206,7 +226,9 @@ static bool sweep_next(struct durable *durable)
         return true;
     }
     struct named *named = slots_next(&durable->named, &expiry->named_slot);
-    if (named != NULL && named->session == NULL)
+    if (named != NULL && name_index_is_queue(&named->key))
+        pin_hints(durable, &named->replica.inbox);
+    else if (named != NULL && named->session == NULL)
         sweep_replica(durable, &named->replica);
     return named != NULL;
 }

@@ -5,7 +5,7 @@
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
-enum { LETTER_NAME = 'n', LETTER_WILL = 'w', LETTER_GRACE = 'g', VALUE_BYTES_MAX = 64 };
+enum { LETTER_WILL = 'w', LETTER_GRACE = 'g', VALUE_BYTES_MAX = 64 };
 
 /* A principal is text, so the zero byte ends it. A will begins with its length. */
 static struct name_key digest(uint8_t letter, const struct session *session, struct span first,
@@ -30,7 +30,7 @@ static struct name_key digest(uint8_t letter, const struct session *session, str
 
 struct name_key name_index_key(const struct session *session)
 {
-    return digest(LETTER_NAME, session, session_terms_name(session), (struct span){0});
+    return digest(DURABLE_LETTER_NAME, session, session_terms_name(session), (struct span){0});
 }
 
 static struct name_key will_key(const struct session *session)
@@ -40,10 +40,21 @@ static struct name_key will_key(const struct session *session)
 
 bool name_index_parse(struct span path, struct name_key *key)
 {
-    if (path.bytes != sizeof key->bytes || path.data[0] != LETTER_NAME)
+    if (path.bytes != sizeof key->bytes || path.data[0] != DURABLE_LETTER_NAME)
         return false;
     memcpy(key->bytes, path.data, path.bytes);
     return true;
+}
+
+struct name_key name_index_queue_key(struct session_id id)
+{
+    struct name_key key = {0};
+    struct writer writer;
+    writer_init(&writer, key.bytes, sizeof key.bytes);
+    writer_u8(&writer, DURABLE_LETTER_QUEUE);
+    writer_u64(&writer, id.instance);
+    writer_u64(&writer, id.serial);
+    return key;
 }
 
 struct hashmap_key name_index_hash(const struct name_key *key)

@@ -4,6 +4,7 @@
 
 #include "mesh/durable/name_index.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/service_base/lost_nodes.h"
 
 enum { LAZY_MS = 50 }; /* after a crash, deliveries acknowledged within this time are repeated */
 
@@ -106,6 +107,7 @@ static void clear_replica(struct durable *durable, struct named *named)
     struct replica_part *replica = &named->replica;
     named_set_orphan(durable, named, false, 0);
     list_remove(&durable->returning, &replica->in_returning);
+    list_remove(&durable->hints.replicas, &replica->in_queues);
     named_keep(durable, &replica->record, (struct span){0});
     named_keep(durable, &replica->intents, (struct span){0});
     hashmap_remove(&durable->by_handle, replica_key(replica->source, replica->source_handle));
@@ -272,6 +274,12 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
     }
 }
 
+void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance)
+{
+    if (!lost_nodes_may_return(&durable->env, named->host.absent_copy))
+        named->host.absent_copy = instance;
+}
+
 void named_store(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -325,6 +333,8 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
                       uint64_t seen_at)
 {
     struct replica_part *replica = &named->replica;
+    if (is_orphan && name_index_is_queue(&named->key))
+        return;
     bool was_orphan = list_has(&durable->orphans, &replica->in_orphans);
     durable->unhosted -= was_orphan && replica->seen_at == 0;
     if (!is_orphan || seen_at != 0)

@@ -14,6 +14,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/session_routes.h"
 #include "mesh/node/peer_clock.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_lifecycle.h"
@@ -169,6 +170,10 @@ static void open_new(struct durable *durable, struct named_login *login,
             .is_durable = session->is_durable,
             .is_fresh = discards(login, highest)};
     if (is_listed && name_index_register(durable, named, &named->host.name)) {
+        /* The inbox of an unreachable session with this name may merge much later. */
+        if (!named->host.name.is_fresh &&
+            (holders->number != 0 || lost_nodes_any_may_return(&durable->env, 0)))
+            marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
         /* Only this name tells the old session, or its adopter, that it has been replaced. */
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
             named->host.outlast_ns = durable_now_ns(durable) + ADOPTION_MS * MS_NS;

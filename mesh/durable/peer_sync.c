@@ -39,6 +39,7 @@ void peer_sync_rejoin(struct durable *durable)
 {
     struct durable_peer *peer;
     peer_sync_begin(durable, true);
+    durable->sync.rejoined_ns = durable_now_ns(durable);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (!peer->is_member && peer->has_streams && durable->by_key.count > 0)
             peer->sync.is_awaited = true; /* it is probed when it joins */

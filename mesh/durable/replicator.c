@@ -35,6 +35,7 @@ static uint32_t find_holder(const struct named *named, const struct durable_peer
 struct eligibility {
     const struct durable *durable;
     const struct named *named; /* a full member must hold it already; NULL: none counts as full */
+    enum feature feature;
     bool may_be_leaving;
 };
 
@@ -43,24 +44,39 @@ static bool is_eligible(const void *self, uint64_t instance)
     const struct eligibility *rule = self;
     const struct durable_peer *peer = durable_peer_of(rule->durable, instance);
     return peer != NULL && is_usable(peer) &&
+           features_of_peer(&rule->durable->env.context->features, instance, rule->feature) &&
            (rule->may_be_leaving || member_status_is_staying(peer)) &&
            (rule->named == NULL || peer->out.full_until_ns == 0 ||
             find_holder(rule->named, peer) < rule->named->host.holder_count);
 }
 
 /* Ranks the staying members. A leaving one is still better than none. */
+static uint32_t rank_eligible(struct eligibility rule, uint8_t bucket, uint64_t *instances,
+                              uint32_t limit)
+{
+    uint32_t count = 0;
+    require(limit <= TARGETS_OF_BUCKET_MAX);
+    for (int pass = 0; pass < 2 && count == 0; pass++) {
+        rule.may_be_leaving = pass > 0;
+        count = placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit);
+    }
+    return count;
+}
+
+uint32_t replicator_rank_peers(const struct durable *durable, uint8_t bucket, enum feature feature,
+                               uint64_t *instances, uint32_t limit)
+{
+    const struct eligibility rule = {.durable = durable, .feature = feature};
+    return rank_eligible(rule, bucket, instances, limit);
+}
+
 static struct replica_targets rank_members(const struct durable *durable, uint32_t bucket,
                                            const struct named *named)
 {
-    struct replica_targets targets = {.count = 0};
+    const struct eligibility rule = {.durable = durable, .named = named, .feature = FEATURE_EMIT};
     uint64_t instances[TARGETS_OF_BUCKET_MAX];
-    uint32_t limit = durable->env.context->config->copies_number;
-    require(limit <= TARGETS_OF_BUCKET_MAX);
-    for (int pass = 0; pass < 2 && targets.count == 0; pass++) {
-        const struct eligibility rule = {durable, named, pass > 0};
-        targets.count = placement_spread(durable->env.peers, (uint8_t)bucket, is_eligible, &rule,
-                                         instances, limit);
-    }
+    struct replica_targets targets = {
+        .count = rank_eligible(rule, (uint8_t)bucket, instances, durable->env.context->config->copies_number)};
     for (uint32_t i = 0; i < targets.count; i++)
         targets.peers[i] = durable_peer_of(durable, instances[i]);
     return targets;
@@ -159,8 +175,10 @@ static void prune_holders(struct durable *durable, struct named *named)
 {
     for (uint32_t at = named->host.holder_count; at-- > 0;) {
         const struct holder *holder = &named->host.holders[at];
-        if (holder->ticket != 0 && holder->ticket < holder->peer->out.first_ticket)
-            lose_holder(durable, named, at);
+        if (holder->ticket == 0 || holder->ticket >= holder->peer->out.first_ticket)
+            continue;
+        named_note_absent_copy(durable, named, holder->peer->instance);
+        lose_holder(durable, named, at);
     }
 }
 

@@ -61,6 +61,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .will_in_ms = left_ms(durable, host->will_ns),
         .grace_ms = left_ms(durable, host->grace_ns),
         .placement = durable->placement,
+        .absent_copy = host->absent_copy,
         .overrides = named->session->overrides,
     };
 }
@@ -119,6 +120,30 @@ static struct span write_intents(const struct recipient *recipient, struct write
         writer_u64(writer, key->origin);
         writer_u64(writer, key->seq);
         writer_u8(writer, key->has_served_groups);
+        /* A row without key and origin, which 0.4.0 stores and skips, continues the one before. */
+        writer_u64(writer, 0);
+        writer_u64(writer, 0);
+        writer_u64(writer, key->digest);
+        writer_u8(writer, key->may_be_released);
+    }
+    return written(writer, &before);
+}
+
+static bool has_new_gaps(const struct marks *marks, uint64_t since)
+{
+    return marks->gaps != NULL && marks->gaps->changed > since;
+}
+
+/* A row of zeros ends the list, so that an empty one differs from none. */
+static struct span write_gaps(const struct mark_gaps *gaps, struct writer *writer)
+{
+    static const struct mark_gap end;
+    const struct writer before = *writer;
+    for (uint32_t i = 0; i <= gaps->count; i++) {
+        const struct mark_gap *gap = i < gaps->count ? &gaps->all[i] : &end;
+        writer_u64(writer, gap->origin);
+        writer_u64(writer, gap->from);
+        writer_u64(writer, gap->to);
     }
     return written(writer, &before);
 }
@@ -140,6 +165,8 @@ static void write_marks(const struct marks *marks, uint64_t since, struct writer
         writer_u64(writer, marks->retries[i].seq);
     }
     op->retries = written(writer, &before);
+    if (has_new_gaps(marks, since))
+        op->gaps = write_gaps(marks->gaps, writer);
 }
 
 static struct span write_entries(struct durable *durable, const struct inbox *inbox, uint64_t from,
@@ -236,7 +263,9 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
     if (named->session != NULL && since->record != named->record_count)
         bytes += measure_record(durable, named, since->kept_bytes);
     if (named->session != NULL && op.has_intents)
-        bytes += (size_t)named_recipient(durable, named)->keys.count * DURABLE_INTENT_BYTES;
+        bytes += (size_t)named_recipient(durable, named)->keys.count * 2 * DURABLE_INTENT_BYTES;
+    if (has_new_gaps(&inbox->marks, since->marks))
+        bytes += ((size_t)inbox->marks.gaps->count + 1) * DURABLE_GAP_BYTES;
 
     struct memory *memory = &durable->env.context->memory;
     uint8_t small[SMALL_BYTES] MEMORY_UNINITIALIZED;
@@ -253,11 +282,19 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
 
 /* ---- reading ---- */
 
+static bool parse_key(struct span bytes, struct name_key *key)
+{
+    if (bytes.bytes != sizeof key->bytes)
+        return false;
+    memcpy(key->bytes, bytes.data, bytes.bytes);
+    return key->bytes[0] == DURABLE_LETTER_NAME || name_index_is_queue(key);
+}
+
 static bool decode_record(struct span group, struct durable_record *record, struct name_key *key)
 {
     enum error error;
     return schema_group_next(&durable_record_schema, &group, record, &error) && group.bytes == 0 &&
-           name_index_parse(record->key, key) && !session_id_is_none(record->session) &&
+           parse_key(record->key, key) && !session_id_is_none(record->session) &&
            record->epoch < UINT32_MAX && record->number < POSITION_MAX &&
            record->nodes.bytes % sizeof(uint64_t) == 0;
 }
@@ -284,7 +321,7 @@ bool state_codec_is_valid(const struct durable_op *op)
     return op->last < POSITION_MAX && op->age_ms < POSITION_MAX && op->version < POSITION_MAX &&
            op->entries.bytes % DURABLE_ENTRY_BYTES == 0 &&
            op->marks.bytes % DURABLE_MARK_BYTES == 0 &&
-           op->retries.bytes % DURABLE_MARK_BYTES == 0 &&
+           op->retries.bytes % DURABLE_MARK_BYTES == 0 && op->gaps.bytes % DURABLE_GAP_BYTES == 0 &&
            op->intents.bytes % DURABLE_INTENT_BYTES == 0 && are_ranges_valid(op) &&
            (op->record.bytes == 0 ? !op->is_whole : decode_record(op->record, &record, &key));
 }
@@ -326,10 +363,11 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
     const struct named *named =
         (const void *)((const char *)inbox - offsetof(struct named, replica.inbox));
     const struct context *context = durable->env.context;
+    uint64_t hints = durable->emitter->hints.bytes + durable->emitter->hints.replica_bytes;
     uint64_t limit = context->config->inbox_memory_max;
     uint64_t used = context->memory.used[MEMORY_INBOXES] - durable->emitter->store.pool.spare_bytes;
     bool is_awaited = used > limit && named_find_login(durable, &named->key) != NULL;
-    return used < limit + (is_awaited ? limit : limit / 4 * 3) + durable->emitter->window.bytes &&
+    return used < limit + (is_awaited ? limit : limit / 4 * 3) + durable->emitter->window.bytes + hints &&
            (inbox->count == 0 || position - inbox->first < SPAN_MAX);
 }
 
@@ -364,9 +402,25 @@ static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
     return omitted;
 }
 
+static void apply_gaps(struct memory *memory, struct marks *marks, struct span rows)
+{
+    struct mark_gap gaps[MARKS_GAPS_MAX] MEMORY_UNINITIALIZED;
+    struct reader reader;
+    uint32_t count = 0;
+    reader_init(&reader, rows);
+    do {
+        gaps[count].origin = reader_u64(&reader);
+        gaps[count].from = reader_u64(&reader);
+        gaps[count].to = reader_u64(&reader);
+    } while (gaps[count].origin != 0 && ++count < MARKS_GAPS_MAX);
+    marks_set_gaps(marks, memory, gaps, count);
+}
+
 static void apply_marks(struct memory *memory, struct marks *marks, const struct durable_op *op)
 {
     struct reader reader;
+    if (op->gaps.bytes > 0)
+        apply_gaps(memory, marks, op->gaps);
     for (reader_init(&reader, op->marks); reader.left > 0;) {
         uint64_t origin = reader_u64(&reader);
         marks_raise(marks, memory, origin, reader_u64(&reader));
@@ -403,6 +457,10 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
         named->keys_count++;
         named_keep(durable, &replica->intents, op->intents);
     }
+    if (name_index_is_queue(&named->key) &&
+        !list_has(&durable->hints.replicas, &replica->in_queues))
+        list_append(&durable->hints.replicas, &replica->in_queues);
+    replica->adopted_ticket = replica->queue_bytes = 0;
     named->version = op->version;
     replica->inbox.sent = op->sent;
     apply_ranges(store, &replica->inbox, op);
@@ -434,20 +492,26 @@ struct durable_record state_codec_record(const struct durable *durable, const st
 }
 
 void state_codec_restore_intents(struct durable *durable, struct recipient *recipient,
-                                 struct span intents)
+                                 struct span intents, bool is_handover)
 {
+    struct window_key *added = NULL;
     struct reader reader;
     for (reader_init(&reader, intents); reader.left > 0;) {
         uint64_t key = reader_u64(&reader), origin = reader_u64(&reader), seq = reader_u64(&reader);
-        bool has_served_groups = reader_u8(&reader) != 0;
-        struct window_key *added =
-            key == 0 || window_find_key(durable->emitter, recipient, key) != NULL
-                ? NULL
-                : window_add_key(durable->emitter, recipient, key);
+        bool flag = reader_u8(&reader) != 0;
+        if (key == 0 && added != NULL) {
+            added->digest = seq;
+            added->may_be_released = added->may_be_released || flag;
+        }
+        added = key == 0 || window_find_key(durable->emitter, recipient, key) != NULL
+                    ? NULL
+                    : window_add_key(durable->emitter, recipient, key);
         if (added == NULL)
             continue;
         added->origin = origin;
         added->seq = seq;
-        added->has_served_groups = has_served_groups;
+        added->has_served_groups = flag;
+        added->may_be_released = !is_handover;
+        added->connection = recipient->connection - 1;
     }
 }

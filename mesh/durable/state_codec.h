@@ -29,8 +29,8 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
 /* Decodes a replica's record, with the times that are left now. */
 struct durable_record state_codec_record(const struct durable *durable, const struct named *named);
 
-/* Gives a session the keys of its replica. */
+/* Gives a session the keys of its replica. Unless it was handed over, they may be outdated. */
 void state_codec_restore_intents(struct durable *durable, struct recipient *recipient,
-                                 struct span intents);
+                                 struct span intents, bool is_handover);
 
 #endif

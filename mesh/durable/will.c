@@ -153,11 +153,16 @@ static void allow_for_connect_timeout(struct durable *durable, struct named *nam
 
 void will_update(struct durable *durable, struct named *named)
 {
-    const struct hosted_part *host = &named->host;
+    struct hosted_part *host = &named->host;
     uint64_t now_ns = durable_now_ns(durable);
     if (!named->session->terms->has_will || host->is_will_out)
         return;
     allow_for_connect_timeout(durable, named);
+    /* While members were lacking, the client may have had no node to return to. */
+    uint64_t rejoin_grace_ns =
+        durable->sync.rejoined_ns + durable->env.context->config->will_grace_ms * MS_NS;
+    if (host->grace_ns != 0 && durable->sync.rejoined_ns != 0 && host->grace_ns < rejoin_grace_ns)
+        host->grace_ns = rejoin_grace_ns;
     uint64_t due_ns =
         host->is_ending && host->expires_ns < host->will_ns ? host->expires_ns : host->will_ns;
     due_ns = due_ns > host->grace_ns ? due_ns : host->grace_ns;

@@ -180,11 +180,14 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
     if (target->group != 0) {
         const struct emit_subscription *member =
             emit_subscription_of(arrival->emitter, recipient, target->group);
-        if (member == NULL || member->is_suspended)
-            return ERROR_UNHANDLED;
-        return deliver(arrival, recipient, emit_lower_level(target->delivery, member->level),
-                       member);
+        if (member != NULL && !member->is_suspended)
+            return deliver(arrival, recipient, emit_lower_level(target->delivery, member->level),
+                           member);
     }
+    if (target->is_inherited)
+        return deliver(arrival, recipient, target->delivery, NULL);
+    if (target->group != 0)
+        return ERROR_UNHANDLED;
     int level = find_level(arrival, recipient);
     if (level < 0)
         return ERROR_UNHANDLED;
@@ -198,6 +201,21 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
     return deliver(arrival, recipient, emit_lower_level(target->delivery, (uint8_t)level), NULL);
 }
 
+/* Checks a hint that arrives out of order. Its origin's mark shows whether that node has delivered
+ * it too, unless the message was addressed to an earlier session. */
+static bool is_repeated_hint(const struct arrival *arrival, struct marks *marks,
+                             const struct emit_target *target)
+{
+    uint64_t origin = arrival->fields->origin, seq = arrival->fields->seq;
+    if (target->is_inherited ? marks_have_retry(marks, origin, seq)
+                             : !marks_lack(marks, origin, seq)) {
+        count(arrival->emitter->env.context, COUNTER_emit_deduplicated);
+        return true;
+    }
+    marks_add_retry(marks, &arrival->emitter->env.context->memory, origin, seq);
+    return false;
+}
+
 /* The sender repeats a target at the session's next host if it lacks the acknowledgement. It must
  * get a group's refusal again, or no other member would receive the message. */
 static enum error deliver_once(struct arrival *arrival, struct recipient *recipient,
@@ -206,6 +224,8 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
     struct emitter *emitter = arrival->emitter;
     struct marks *marks = &recipient->inbox.marks;
     uint64_t group = target->group;
+    if (arrival->seq == 0 && group == 0 && is_repeated_hint(arrival, marks, target))
+        return ERROR_OK;
     if (is_duplicate(arrival, marks, target->is_continued, group != 0)) {
         if (group == 0 || !marks_have_refusal(marks, arrival->origin, arrival->seq, group))
             return ERROR_OK;
@@ -214,6 +234,10 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
     }
     enum error code =
         is_expired(arrival) ? ERROR_OK : deliver_addressed(arrival, recipient, target);
+    if (code == ERROR_OK && group != 0 && target->delivery == EMIT_EXACTLY_ONCE &&
+        recipient->session->is_durable && is_retry(arrival))
+        marks_add_retry(marks, &emitter->env.context->memory,
+                        marks_group_origin(arrival->fields->origin, group), arrival->fields->seq);
     if (code != ERROR_OK && group != 0 && arrival->seq != 0 && recipient->is_tracked)
         marks_add_refusal(marks, &emitter->env.context->memory, arrival->origin, arrival->seq,
                           group);

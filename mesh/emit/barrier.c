@@ -7,13 +7,6 @@
 #include "mesh/topics/topics.h"
 #include "proto/log.h"
 
-enum { RETRY_MS = 100 }; /* in case a link was reset or its queue was full */
-
-uint64_t barrier_request(struct emitter *emitter)
-{
-    return emitter->barrier.wanted = emitter->barrier.started + 1;
-}
-
 static void send_request(struct emitter *emitter, const struct emit_peer *peer)
 {
     const struct emit_barrier fields = {.head = emitter->barrier.head};
@@ -137,7 +130,7 @@ void barrier_update(struct emitter *emitter)
         if (emitter->barrier.started == emitter->barrier.passed)
             start_barrier(emitter);
         if (!advance_barrier(emitter)) {
-            emit_wake_in(emitter, EMIT_TIMER_BARRIER, retry_barrier, RETRY_MS);
+            emit_wake_in(emitter, EMIT_TIMER_BARRIER, retry_barrier, BARRIER_RETRY_MS);
             return;
         }
         emitter->barrier.passed = emitter->barrier.started;
@@ -152,6 +145,9 @@ static enum error receive_answer(struct emitter *emitter, struct emit_peer *peer
     struct log_head log;
     enum error error;
     peer->barrier.is_silent = false;
+    if (message->correlation > peer->barrier.confirmed &&
+        message->correlation <= emitter->barrier.started)
+        peer->barrier.confirmed = message->correlation;
     peer->barrier.is_busy = message->correlation == 0;
     if (message->correlation != emitter->barrier.started || peer->barrier.has_answered ||
         emitter->barrier.passed == emitter->barrier.started)

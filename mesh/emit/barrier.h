@@ -11,18 +11,9 @@
 #ifndef WEFT_MESH_EMIT_BARRIER_H
 #define WEFT_MESH_EMIT_BARRIER_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/barrier_requests.h"
 
 enum { BARRIER_WAIT_MS = 1000 };
-
-/* Returns the number of a barrier that covers everything so far. The next barrier_update starts
- * it, unless one is running. */
-uint64_t barrier_request(struct emitter *emitter);
-
-static inline bool barrier_has_passed(const struct emitter *emitter, uint64_t number)
-{
-    return number <= emitter->barrier.passed;
-}
 
 static inline bool barrier_is_idle(const struct emitter *emitter)
 {

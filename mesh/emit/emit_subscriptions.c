@@ -305,7 +305,7 @@ static bool subscribe(struct emitter *emitter, struct session *session,
         subscription = new_subscription(emitter, recipient, fields->group, fields->selector, id);
     bool is_applied = subscription != NULL && apply_options(emitter, subscription, fields, is_new);
     if (is_applied) {
-        recipient->subscribes++;
+        subscription->serial = ++recipient->subscribes;
         recipient->skips_level_0 = false;
         if (replays)
             replay_expect(emitter, subscription);
@@ -317,6 +317,8 @@ static bool subscribe(struct emitter *emitter, struct session *session,
         if (is_new && !reply.is_silent)
             subscription->unknown_until = reply.barrier;
         reply.subscription = id;
+        reply.is_new = is_new;
+        reply.needs_members = fields->delivery > 0 && !reply.is_silent;
         replies_add(emitter, recipient, reply);
     } else if (is_new && subscription != NULL) {
         free_subscription(emitter, subscription);
@@ -364,6 +366,18 @@ void emit_subscriptions_reset(struct emitter *emitter, struct recipient *recipie
     emit_subscriptions_remove_all(emitter, recipient, false);
 }
 
+void emit_subscriptions_undo(struct emitter *emitter, struct emit_subscription *subscription)
+{
+    struct recipient *recipient = subscription->recipient;
+    uint64_t group = subscription->group_bytes > 0 ? subscription->id : 0;
+    remove_subscription(emitter, subscription, false);
+    if (group != 0)
+        recipient_reassign(emitter, recipient, group, REASSIGN_ALL);
+    following_update(emitter, recipient);
+    sessions_changed(emitter->env.sessions, recipient->session, SESSION_CHANGED_RECORD);
+    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
+}
+
 /* Returns false if the session has no such subscription. */
 static bool unsubscribe(struct emitter *emitter, struct session *session,
                         const struct subscription *fields, uint64_t correlation)
@@ -375,12 +389,7 @@ static bool unsubscribe(struct emitter *emitter, struct session *session,
     if (subscription == NULL)
         return false;
     uint8_t former_level = subscription->level;
-    remove_subscription(emitter, subscription, false);
-    if (fields->group.bytes > 0)
-        recipient_reassign(emitter, recipient, id, REASSIGN_ALL);
-    following_update(emitter, recipient);
-    sessions_changed(emitter->env.sessions, session, SESSION_CHANGED_RECORD);
-    emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
+    emit_subscriptions_undo(emitter, subscription);
     if (fields->group.bytes == 0)
         downgrades_add(emitter, recipient, fields->selector, former_level);
     /* It follows the replies to earlier SUBSCRIBEs, but needs no barrier of its own. */
@@ -472,9 +481,9 @@ void emit_subscriptions_from_session(struct emitter *emitter, struct session *se
                                 span_text("the session is not subscribed to that selector"));
     } else if (!is_permitted(emitter, session, &parsed)) {
         struct strbuf denied;
-        sessions_format_denied(sessions, session, PERMISSION_READ_TOPIC, parsed.selector, &denied);
-        sessions_send_error(sessions, session, correlation, ERROR_ACCESS_DENIED,
-                            strbuf_span(&denied));
+        code = sessions_format_denied(sessions, session, PERMISSION_READ_TOPIC, parsed.selector,
+                                      &denied);
+        sessions_send_error(sessions, session, correlation, code, strbuf_span(&denied));
     } else {
         subscribe_or_refuse(emitter, session, &parsed, correlation);
     }

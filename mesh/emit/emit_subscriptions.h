@@ -52,4 +52,7 @@ void emit_subscriptions_reset(struct emitter *emitter, struct recipient *recipie
 /* Suspends and resumes the session's memberships in groups, after its permissions have changed. */
 void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recipient);
 
+/* Removes a subscription that could not be confirmed. */
+void emit_subscriptions_undo(struct emitter *emitter, struct emit_subscription *subscription);
+
 #endif

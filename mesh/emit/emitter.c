@@ -4,7 +4,9 @@
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/following.h"
+#include "mesh/emit/hints.h"
 #include "mesh/emit/link_receiver.h"
+#include "mesh/emit/lost_hosts.h"
 #include "mesh/emit/publish.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
@@ -22,6 +24,8 @@ static bool on_registered(void *self, struct handler *handler)
 {
     struct emitter *emitter = self;
     uint8_t kind = handler->kind;
+    if (kind == OWNERSHIP_KIND_NAME)
+        session_routes_wake(emitter, lost_hosts_note_name(emitter, handler));
     if (kind == OWNERSHIP_KIND_NAME && emitter->on_name_registered != NULL)
         emitter->on_name_registered(emitter->owner, handler);
     return (kind != OWNERSHIP_KIND_NODE_INTEREST && kind != OWNERSHIP_KIND_SESSION_INTEREST) ||
@@ -48,6 +52,12 @@ static void on_topic_changed(void *self, const struct topic_change *change)
 static void on_topic_written(void *self, uint64_t token, enum error code)
 {
     retained_written(self, token, code);
+}
+
+static bool is_login_replaced(void *self, struct session_id session, uint64_t instance)
+{
+    const struct emitter *emitter = self;
+    return session_names_is_replaced(emitter->env.directory, session, instance);
 }
 
 static void on_dropped(void *self, uint32_t slot, const struct shared_message *dropped)
@@ -93,6 +103,8 @@ struct emitter *emitter_new(const struct service_env *env)
     emit_subscriptions_init(emitter);
     window_init(emitter);
     session_routes_init(emitter);
+    hints_init(emitter);
+    lost_hosts_init(emitter);
     retained_init(emitter);
     emitter->recipients = memory_new(memory, MEMORY_TABLES, recipients_bytes(emitter));
     emitter->peers = memory_new(memory, MEMORY_TABLES, peers_bytes(emitter));
@@ -109,7 +121,8 @@ struct emitter *emitter_new(const struct service_env *env)
                                                           .removed = on_unregistered,
                                                           .activated = on_activated});
     retained_values_set_observer(
-        env->topics, (struct topic_observer){emitter, on_topic_changed, on_topic_written});
+        env->topics,
+        (struct topic_observer){emitter, on_topic_changed, on_topic_written, is_login_replaced});
     outbox_set_drop_observer(context->outbox, on_dropped, emitter);
     return emitter;
 }
@@ -117,6 +130,8 @@ struct emitter *emitter_new(const struct service_env *env)
 static void clear_tables(struct emitter *emitter)
 {
     session_routes_clear(emitter);
+    hints_clear(emitter);
+    lost_hosts_clear(emitter);
     for (uint32_t slot = 0; emitter->peers != NULL && slot < emitter->env.peers->used; slot++) {
         struct emit_peer *peer = &emitter->peers[slot];
         while (transfers_first(peer) != NULL)
@@ -150,8 +165,8 @@ void emitter_destroy(struct emitter **emitter)
     for (uint32_t timer = 0; timer < EMIT_TIMERS; timer++)
         timer_wheel_cancel(context->deadlines, &self->timers[timer]);
     marks_clear(&self->marks, memory);
-    chain_clear(&self->chains, &self->replies[0]);
-    chain_clear(&self->chains, &self->replies[1]);
+    for (size_t i = 0; i < sizeof self->replies / sizeof self->replies[0]; i++)
+        chain_clear(&self->chains, &self->replies[i]);
     chain_pool_trim(&self->chains);
     shared_message_pool_trim(&self->store.pool);
     memory_free(memory, MEMORY_TABLES, self->scratch, EMIT_SCRATCH_BYTES);
@@ -262,7 +277,7 @@ __attribute__((noinline)) static void run_work(struct emitter *emitter)
         if (!barrier_is_idle(emitter))
             barrier_update(emitter);
         if (!replies_are_empty(emitter))
-            replies_update(emitter);
+            replies_update(emitter, emit_subscriptions_undo);
         if (emitter->replays.ready.first != NULL)
             replay_update(emitter);
         if (ready->first != NULL)
@@ -290,16 +305,30 @@ void emitter_committed(struct emitter *emitter, uint64_t ticket)
         return;
     emitter->committed = ticket;
     link_receiver_committed(emitter);
+    hints_committed(emitter);
     recipient_wake_all(emitter, RECIPIENT_COMMITTING);
+}
+
+static void repeat_barrier(struct deadline *due)
+{
+    barrier_repeat(due->owner);
 }
 
 bool emitter_is_synced(struct emitter *emitter)
 {
-    if (emitter->barrier.started == 0) {
-        (void)barrier_request(emitter);
+    enum { SYNC_POLL_MS = 20 };
+    if (emitter->sync_barrier == 0) {
+        emitter->sync_barrier = barrier_request(emitter);
         barrier_update(emitter);
     }
-    return barrier_has_passed(emitter, 1);
+    if (!barrier_is_confirmed(emitter, emitter->sync_barrier)) {
+        emit_wake_in(emitter, EMIT_TIMER_SYNC, repeat_barrier, SYNC_POLL_MS);
+        return false;
+    }
+    if (!lost_hosts_are_pulled(emitter))
+        return false;
+    emitter->synced_ns = emit_now_ns(emitter);
+    return true;
 }
 
 /* -- members and sessions -- */
@@ -320,6 +349,7 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
         return;
     *peer = (struct emit_peer){.instance = node->instance};
     transfers_init_peer(emitter, peer);
+    lost_hosts_remove(emitter, node->instance);
     set_pacing(emitter, emitter->env.peers->count);
     peer->barrier.was_absent = directory_has_lost_interest(emitter->env.directory, node->instance);
     if (peer->barrier.was_absent)
@@ -332,6 +362,7 @@ void emitter_node_gone(struct emitter *emitter, const struct node *node)
 {
     struct emit_peer *peer = &emitter->peers[node->slot];
     emitter->retained.recipients_at_loss = emitter->recipients_made;
+    lost_hosts_add(emitter, node->instance);
     routing_peer_lost(emitter, peer);
     link_receiver_clear(emitter, peer);
     barrier_peer_lost(emitter, peer);
@@ -411,7 +442,7 @@ void emitter_report(const struct emitter *emitter)
         emitter->env.context->config->subscription_memory_max;
     counters[COUNTER_emit_interests] = emitter->index.count;
     counters[COUNTER_emit_window_messages] = emitter->window.entries.count;
-    counters[COUNTER_inbox_messages] = emitter->store.entries;
+    counters[COUNTER_inbox_messages] = emitter->store.entries - 2 * counters[COUNTER_hints];
     counters[COUNTER_inbox_bytes] =
         emitter->env.context->memory.used[MEMORY_INBOXES] - emitter->store.pool.spare_bytes;
     counters[COUNTER_inbox_bytes_max] = emitter->env.context->config->inbox_memory_max;

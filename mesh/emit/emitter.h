@@ -42,8 +42,8 @@ void emitter_flush(struct emitter *emitter);
 /* Opens the commit gate (state.h) up to this ticket. */
 void emitter_committed(struct emitter *emitter, uint64_t ticket);
 
-/* Returns whether this node has passed its first barrier, which it starts if necessary. From then
- * on it knows every subscription that was acknowledged without it. */
+/* Returns whether all members have answered a barrier, which it starts if necessary. From then on
+ * this node knows every subscription that was acknowledged without it. */
 bool emitter_is_synced(struct emitter *emitter);
 
 void emitter_node_joined(struct emitter *emitter, const struct node *node);

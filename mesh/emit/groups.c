@@ -1,14 +1,15 @@
 /* groups.c - the members rotate, so each publisher's node spreads its messages evenly. */
 #include "mesh/emit/groups.h"
 
-#define ORPHANED_NS (30000 * MS_NS) /* as long as replicas try to adopt a session */
-#define AVOIDED_NS (100 * MS_NS)    /* many round trips, in which an inbox may have drained */
+#include "mesh/emit/lost_hosts.h"
+
+#define AVOIDED_NS (100 * MS_NS) /* many round trips, in which an inbox may have drained */
 
 bool groups_is_orphaned(const struct emitter *emitter, const struct interest *interest)
 {
     const struct directory_shard *shard = interest->shard;
     return interest->is_durable && shard->visibility == SHARD_LOST && shard->lost_ns != 0 &&
-           emit_now_ns(emitter) - shard->lost_ns < ORPHANED_NS;
+           lost_hosts_is_awaited(emitter, interest);
 }
 
 static enum member_rank rank_member(const struct emitter *emitter,

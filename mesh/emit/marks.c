@@ -33,6 +33,143 @@ static uint32_t add_origin(struct marks *marks, struct memory *memory, uint64_t 
     return marks->count - 1;
 }
 
+/* ---- listed gaps ---- */
+
+/* Each adoption adds one. Older ones belong to copies that are not coming back. */
+enum { GAPS_OF_ORIGIN_MAX = 4 };
+
+struct gap_list {
+    uint32_t count;
+    struct mark_gap all[MARKS_GAPS_MAX];
+};
+
+static size_t gaps_bytes(uint32_t count)
+{
+    return sizeof(struct mark_gaps) + count * sizeof(struct mark_gap);
+}
+
+static uint32_t count_gaps(const struct marks *marks)
+{
+    return marks->gaps == NULL ? 0 : marks->gaps->count;
+}
+
+void marks_set_gaps(struct marks *marks, struct memory *memory, const struct mark_gap *gaps,
+                    uint32_t count)
+{
+    memory_free(memory, MEMORY_INBOXES, marks->gaps, gaps_bytes(count_gaps(marks)));
+    marks->gaps = memory_new(memory, MEMORY_INBOXES, gaps_bytes(count));
+    require_memory(marks->gaps);
+    marks->gaps->changed = ++marks->changes;
+    marks->gaps->count = count;
+    memcpy(marks->gaps->all, gaps, count * sizeof *gaps);
+}
+
+/* Appends a gap unless it is empty. At a limit, the oldest gives way. */
+static void add_gap(struct gap_list *list, struct mark_gap gap)
+{
+    uint32_t oldest = 0, others = 0;
+    if (gap.from >= gap.to || gap.from + 1 == gap.to)
+        return;
+    for (uint32_t at = 0; at < list->count; at++) {
+        if (list->all[at].origin == gap.origin && others++ == 0)
+            oldest = at;
+    }
+    if (others >= GAPS_OF_ORIGIN_MAX || list->count == MARKS_GAPS_MAX)
+        memmove(&list->all[oldest], &list->all[oldest + 1], (--list->count - oldest) * sizeof gap);
+    list->all[list->count++] = gap;
+}
+
+/* Copies the gaps that have an end, or with `all` every one, of the origins that have a mark. */
+static void copy_gaps(const struct marks *marks, bool all, struct gap_list *list)
+{
+    list->count = 0;
+    for (uint32_t at = 0; at < count_gaps(marks); at++) {
+        const struct mark_gap *gap = &marks->gaps->all[at];
+        if ((all || gap->to != UINT64_MAX) && find_origin(marks, gap->origin) < marks->count)
+            list->all[list->count++] = *gap;
+    }
+}
+
+void marks_list_gaps(struct marks *marks, struct memory *memory)
+{
+    struct gap_list list MEMORY_UNINITIALIZED;
+    copy_gaps(marks, false, &list);
+    for (uint32_t at = 0; at < marks->count; at++) {
+        if (marks->all[at].seq != 0)
+            add_gap(&list,
+                    (struct mark_gap){marks->all[at].origin, marks->all[at].seq, UINT64_MAX});
+    }
+    marks_set_gaps(marks, memory, list.all, list.count);
+}
+
+/* Ends a listed gap at the first message after it. Not inlined, because of its stack frame. */
+__attribute__((noinline)) static void close_gap(struct marks *marks, struct memory *memory,
+                                                const struct mark *mark, uint64_t seq)
+{
+    struct gap_list list MEMORY_UNINITIALIZED;
+    for (uint32_t at = 0; at < marks->gaps->count; at++) {
+        struct mark_gap *gap = &marks->gaps->all[at];
+        if (gap->origin == mark->origin && gap->to == UINT64_MAX) {
+            gap->to = seq;
+            marks->gaps->changed = ++marks->changes;
+            return;
+        }
+    }
+    if (mark->seq != 0)
+        return;
+    copy_gaps(marks, true, &list);
+    add_gap(&list, (struct mark_gap){mark->origin, 0, seq});
+    marks_set_gaps(marks, memory, list.all, list.count);
+}
+
+static bool is_in_listed_gap(const struct marks *marks, uint64_t origin, uint64_t seq)
+{
+    for (uint32_t at = 0; at < count_gaps(marks); at++) {
+        const struct mark_gap *gap = &marks->gaps->all[at];
+        if (gap->origin == origin && seq > gap->from && seq < gap->to)
+            return true;
+    }
+    return false;
+}
+
+static uint64_t seq_of(const struct marks *marks, uint64_t origin)
+{
+    uint32_t at = find_origin(marks, origin);
+    return at == marks->count ? 0 : marks->all[at].seq;
+}
+
+static void add_overlap(struct gap_list *list, struct mark_gap gap, uint64_t from, uint64_t to)
+{
+    gap.from = from > gap.from ? from : gap.from;
+    gap.to = to < gap.to ? to : gap.to;
+    add_gap(list, gap);
+}
+
+/* Keeps what both copies lack, which a third one may still bring. */
+static void intersect_gaps(struct marks *into, struct memory *memory, const struct marks *from)
+{
+    struct gap_list list MEMORY_UNINITIALIZED;
+    list.count = 0;
+    for (uint32_t i = 0; i < count_gaps(from); i++) {
+        const struct mark_gap other = from->gaps->all[i];
+        if (other.to == UINT64_MAX)
+            continue;
+        for (uint32_t at = 0; at < count_gaps(into); at++) {
+            const struct mark_gap *own = &into->gaps->all[at];
+            if (own->origin == other.origin && own->to != UINT64_MAX)
+                add_overlap(&list, other, own->from, own->to);
+        }
+        add_overlap(&list, other, seq_of(into, other.origin), UINT64_MAX);
+    }
+    for (uint32_t at = 0; at < count_gaps(into); at++) {
+        const struct mark_gap own = into->gaps->all[at];
+        add_overlap(&list, own, seq_of(from, own.origin), UINT64_MAX);
+    }
+    marks_set_gaps(into, memory, list.all, list.count);
+}
+
+/* ---- marks ---- */
+
 bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, uint64_t seq,
                  bool is_continued)
 {
@@ -42,6 +179,8 @@ bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, ui
     struct mark mark = marks->all[at];
     mark.is_new = seq > mark.seq || (is_continued && seq == mark.seq && mark.is_new);
     if (seq > mark.seq) {
+        if (mark.gap_to == 0 && marks->gaps != NULL)
+            close_gap(marks, memory, &marks->all[at], seq);
         mark.seq = seq;
         mark.expires_s = 0;
         mark.gap_to = mark.gap_to == 0 ? seq : mark.gap_to;
@@ -119,8 +258,18 @@ bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq)
     if (at == marks->count)
         return true;
     const struct mark *mark = &marks->all[at];
-    return (seq > mark->seq || (seq > mark->gap_from && seq < mark->gap_to)) &&
+    return (seq > mark->seq || (seq > mark->gap_from && seq < mark->gap_to) ||
+            is_in_listed_gap(marks, origin, seq)) &&
            !marks_have_retry(marks, origin, seq);
+}
+
+/* The mark may have passed a group's message while that was with another member. */
+bool marks_lack_of(const struct marks *marks, const struct marks *other, uint64_t origin,
+                   uint64_t seq, uint64_t group)
+{
+    if (group != 0 && marks_have_retry(other, marks_group_origin(origin, group), seq))
+        return !marks_have_retry(marks, marks_group_origin(origin, group), seq);
+    return marks_lack(marks, origin, seq);
 }
 
 static void open_gap(struct mark *mark)
@@ -144,6 +293,8 @@ void marks_open_gaps(struct marks *marks)
 
 void marks_merge(struct marks *into, struct memory *memory, const struct marks *from)
 {
+    if (into->gaps != NULL || from->gaps != NULL)
+        intersect_gaps(into, memory, from);
     for (uint32_t at = 0; at < from->count; at++)
         marks_raise(into, memory, from->all[at].origin, from->all[at].seq);
     for (uint32_t at = 0; at < from->retry_count; at++)
@@ -193,6 +344,11 @@ void marks_expire(struct marks *marks, struct memory *memory, uint32_t now_s)
             marks->retries[kept++] = marks->retries[at];
     }
     marks->retry_count = kept;
+    if (marks->gaps != NULL) {
+        struct gap_list list MEMORY_UNINITIALIZED;
+        copy_gaps(marks, true, &list);
+        marks_set_gaps(marks, memory, list.all, list.count);
+    }
     marks->all =
         shrink_array(memory, marks->all, sizeof *marks->all, marks->count, &marks->capacity);
     marks->retries = shrink_array(memory, marks->retries, sizeof *marks->retries,
@@ -204,5 +360,6 @@ void marks_clear(struct marks *marks, struct memory *memory)
     memory_free(memory, MEMORY_INBOXES, marks->all, marks->capacity * sizeof *marks->all);
     memory_free(memory, MEMORY_INBOXES, marks->retries,
                 marks->retry_capacity * sizeof *marks->retries);
+    memory_free(memory, MEMORY_INBOXES, marks->gaps, gaps_bytes(count_gaps(marks)));
     *marks = (struct marks){0};
 }

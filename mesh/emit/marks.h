@@ -1,7 +1,12 @@
 /* marks.h - duplicate detection by high-water marks: the highest `seq` seen from each origin node.
  * A message that its publisher has retried through another node comes out of order, and is
  * remembered individually.
- * Memory: two arrays in MEMORY_INBOXES. Zeroed, there are no marks. */
+ *
+ * A mark passes the messages that went to another copy of the session. Their range is a *gap*,
+ * through which they are admitted when the copies merge. Each mark has the gap of the session's
+ * last move. After a failure, the merge may be many moves away, so those gaps are *listed* and
+ * replicated.
+ * Memory: three arrays in MEMORY_INBOXES. Zeroed, there are no marks. */
 #ifndef WEFT_MESH_EMIT_MARKS_H
 #define WEFT_MESH_EMIT_MARKS_H
 
@@ -21,7 +26,21 @@ struct mark_retry {
     uint64_t origin, seq, changed;
 };
 
+/* The messages above `from` and below `to` never came here; UINT64_MAX: the next one sets it. */
+struct mark_gap {
+    uint64_t origin, from, to;
+};
+
+enum { MARKS_GAPS_MAX = 256 };
+
+struct mark_gaps {
+    uint64_t changed; /* marks.changes when they last did */
+    uint32_t count;
+    struct mark_gap all[]; /* oldest first */
+};
+
 struct marks {
+    struct mark_gaps *gaps;     /* NULL: none are listed, not even those of new origins */
     struct mark *all;           /* most recently used first */
     struct mark_retry *retries; /* oldest first */
     uint32_t count, capacity;
@@ -56,6 +75,17 @@ static inline bool marks_have_refusal(const struct marks *marks, uint64_t origin
     return marks_have_retry(marks, origin ^ group, seq);
 }
 
+/* Returns the origin under which a retry records that a group's level 2 message has come out of
+ * order, for example from another member. */
+static inline uint64_t marks_group_origin(uint64_t origin, uint64_t group)
+{
+    return group == 0 ? origin : ~(origin ^ group);
+}
+
+/* Returns whether a message in the inbox of another copy of the session has never come here. */
+bool marks_lack_of(const struct marks *marks, const struct marks *other, uint64_t origin,
+                   uint64_t seq, uint64_t group);
+
 /* Returns whether a message has come neither in order nor as a retry. */
 bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq);
 
@@ -64,6 +94,13 @@ void marks_open_gap(struct marks *marks, uint64_t origin);
 
 /* Records that another host of the same session may receive the next messages of each origin. */
 void marks_open_gaps(struct marks *marks);
+
+/* Lists those gaps, and from now on the one before each new origin's first message. */
+void marks_list_gaps(struct marks *marks, struct memory *memory);
+
+/* Replaces the listed gaps by at most MARKS_GAPS_MAX others. */
+void marks_set_gaps(struct marks *marks, struct memory *memory, const struct mark_gap *gaps,
+                    uint32_t count);
 
 /* Adds what that host has received. */
 void marks_merge(struct marks *into, struct memory *memory, const struct marks *from);

@@ -78,8 +78,7 @@ static bool is_permitted(const struct emitter *emitter, const struct session *se
 static enum error deny(const struct emitter *emitter, const struct session *session,
                        enum permission permission, struct span path, struct strbuf *text)
 {
-    sessions_format_denied(emitter->env.sessions, session, permission, path, text);
-    return ERROR_ACCESS_DENIED;
+    return sessions_format_denied(emitter->env.sessions, session, permission, path, text);
 }
 
 /* Checks a retained message against this node's copy of the topic. */
@@ -250,6 +249,29 @@ static void record_intent(struct emitter *emitter, struct recipient *recipient,
     entry->ticket = recipient->session->is_durable ? recipient->ticket : 0;
 }
 
+static uint64_t digest_message(struct span path, struct span value)
+{
+    return hashmap_digest(hashmap_digest(0, path).low, value).low | 1;
+}
+
+/* Returns the key of an earlier attempt of this message, or NULL. A key from another connection may
+ * have been released on a node that has crashed or is cut off. The client would never release it
+ * again, and its next message with that key would be taken for a retry. */
+static struct window_key *find_attempt(struct emitter *emitter, struct recipient *recipient,
+                                       const struct emit *emit, struct span value)
+{
+    struct window_key *key = window_find_key(emitter, recipient, emit->key);
+    struct span path;
+    if (key == NULL || key->connection == recipient->connection)
+        return key;
+    bool differs = key->digest != 0 && (path_parse(emit->path, &path) != ERROR_OK ||
+                                        key->digest != digest_message(path, value));
+    if (!differs && !(key->may_be_released && emit->is_first))
+        return key;
+    window_remove_key(emitter, recipient, key);
+    return NULL;
+}
+
 /* `key` is set if an earlier attempt has had an unknown outcome. */
 static enum error publish_in_window(struct emitter *emitter, struct session *session,
                                     const struct message *message, const struct emit *emit,
@@ -277,8 +299,11 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
     struct window_entry *entry = add_entry(emitter, session, emit, &fields, message->body);
     window_set_owner(entry, recipient, message->correlation, is_awaited(message, emit));
     entry->key = emit->key;
-    if (key != NULL)
+    if (key != NULL) {
+        key->connection = recipient->connection;
+        key->digest = session->is_durable ? digest_message(emit->path, message->body) : 0;
         record_intent(emitter, recipient, key, entry);
+    }
     if (emit->delivery > 0) {
         window_enqueue(emitter, entry);
         return ERROR_OK;
@@ -308,7 +333,7 @@ static enum error publish(struct emitter *emitter, struct session *session,
     struct recipient *recipient = recipient_find(emitter, session);
     struct window_key *key = recipient == NULL || emit->delivery != EMIT_EXACTLY_ONCE
                                  ? NULL
-                                 : window_find_key(emitter, recipient, emit->key);
+                                 : find_attempt(emitter, recipient, emit, message->body);
     if (key != NULL && (key->entry != NULL || key->origin == 0))
         return answer_retry(emitter, recipient, key, message->correlation, text);
     if (recipient != NULL && recipient->fence != ERROR_OK && is_fenced(emitter, recipient, emit))
@@ -317,7 +342,8 @@ static enum error publish(struct emitter *emitter, struct session *session,
     enum error code = check_message(emitter, session, emit, message->body, text);
     if (code == ERROR_OK && emit->retain)
         code = check_storage(emitter, session, emit, message->body, text);
-    if (key != NULL && code != ERROR_OK && code != ERROR_CLUSTER_REPARTITION)
+    if (key != NULL && code != ERROR_OK && code != ERROR_CLUSTER_REPARTITION &&
+        code != ERROR_NOT_READY)
         window_remove_key(emitter, recipient, key);
     if (code != ERROR_OK)
         return code;
@@ -336,8 +362,8 @@ static bool may_be_resent(const struct session *session, enum error code)
 {
     if (transport_traits_of(session->transport)->closes_after_refusal)
         return emit_refusal_closes(code, session->closes_at_limit);
-    return session->is_durable &&
-           (code == ERROR_CLUSTER_ROUTING || code == ERROR_CLUSTER_REPARTITION);
+    return session->is_durable && (code == ERROR_CLUSTER_ROUTING ||
+                                   code == ERROR_CLUSTER_REPARTITION || code == ERROR_NOT_READY);
 }
 
 void publish_fence(struct emitter *emitter, struct session *session, const struct emit *refused,

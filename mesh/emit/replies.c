@@ -1,11 +1,13 @@
-/* replies.c - two FIFOs, so that the release of a key never waits behind a barrier. */
+/* replies.c - separate FIFOs, so that the release of a key never waits behind a barrier. */
 #include "mesh/emit/replies.h"
 
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/downgrades.h"
 #include "mesh/emit/replay.h"
+#include "mesh/topics/topics.h"
 
-enum { AWAITS_BARRIER, AWAITS_COMMIT };
+enum { AWAITS_BARRIER, AWAITS_MEMBERS, AWAITS_COMMIT };
+enum { POLL_MS = 100 };
 
 static void push_reply(struct emitter *emitter, struct chain *chain, const struct reply *reply)
 {
@@ -51,6 +53,8 @@ void replies_add(struct emitter *emitter, struct recipient *recipient, struct re
     reply.recipient = emit_ref_of(recipient);
     reply.serial = recipient->subscribes;
     reply.ticket = recipient->ticket;
+    reply.deadline_ns =
+        emit_now_ns(emitter) + emitter->env.context->config->emit_timeout_ms * MS_NS;
     recipient->unanswered += !reply.is_silent;
     if (reply.barrier != 0)
         push_reply(emitter, &emitter->replies[AWAITS_BARRIER], &reply);
@@ -58,14 +62,75 @@ void replies_add(struct emitter *emitter, struct recipient *recipient, struct re
         pass_reply(emitter, &reply);
 }
 
-void replies_update(struct emitter *emitter)
+static bool is_confirmed(const struct emitter *emitter, const struct reply *reply)
+{
+    return !reply->needs_members || (barrier_is_confirmed(emitter, reply->barrier) &&
+                                     topics_has_min_members(emitter->env.topics));
+}
+
+/* A subscription that had existed stays, and so does one that the client has requested again. */
+static void fail_reply(struct emitter *emitter, struct recipient *recipient, struct reply reply,
+                       replies_undo_fn *undo)
+{
+    struct emit_subscription *subscription =
+        emit_subscription_of(emitter, recipient, reply.subscription);
+    count(emitter->env.context, COUNTER_emit_subscriptions_refused);
+    if (reply.is_new && subscription != NULL && subscription->serial == reply.serial &&
+        !recipient->is_frozen)
+        undo(emitter, subscription);
+    if (recipient->connection == reply.recipient.connection) {
+        recipient->unanswered--;
+        sessions_send_error(emitter->env.sessions, recipient->session, reply.correlation,
+                            ERROR_CLUSTER_ROUTING,
+                            span_text("not all members have confirmed the subscription within "
+                                      "emit.timeout; subscribe again, or try another node"));
+    }
+    reply.is_silent = true;
+    pass_reply(emitter, &reply);
+}
+
+static void repeat_barrier(struct deadline *due)
+{
+    struct emitter *emitter = due->owner;
+    if (!chain_is_empty(&emitter->replies[AWAITS_MEMBERS]))
+        barrier_repeat(emitter);
+}
+
+static void await_members(struct emitter *emitter, replies_undo_fn *undo)
+{
+    const struct reply *reply;
+    while ((reply = chain_front(&emitter->replies[AWAITS_MEMBERS])) != NULL) {
+        struct recipient *recipient = emit_deref(emitter, reply->recipient);
+        bool passes = recipient == NULL || is_confirmed(emitter, reply);
+        if (!passes && emit_now_ns(emitter) < reply->deadline_ns) {
+            emit_wake_in(emitter, EMIT_TIMER_MEMBERS, repeat_barrier, POLL_MS);
+            return;
+        }
+        if (recipient != NULL)
+            recipient->unconfirmed--;
+        if (passes)
+            pass_reply(emitter, reply);
+        else
+            fail_reply(emitter, recipient, *reply, undo);
+        chain_pop(&emitter->chains, &emitter->replies[AWAITS_MEMBERS]);
+    }
+}
+
+void replies_update(struct emitter *emitter, replies_undo_fn *undo)
 {
     const struct reply *reply;
     while ((reply = chain_front(&emitter->replies[AWAITS_BARRIER])) != NULL &&
            barrier_has_passed(emitter, reply->barrier)) {
-        pass_reply(emitter, reply);
+        struct recipient *recipient = emit_deref(emitter, reply->recipient);
+        if (recipient == NULL || (recipient->unconfirmed == 0 && is_confirmed(emitter, reply))) {
+            pass_reply(emitter, reply);
+        } else {
+            recipient->unconfirmed++;
+            push_reply(emitter, &emitter->replies[AWAITS_MEMBERS], reply);
+        }
         chain_pop(&emitter->chains, &emitter->replies[AWAITS_BARRIER]);
     }
+    await_members(emitter, undo);
     while ((reply = chain_front(&emitter->replies[AWAITS_COMMIT])) != NULL &&
            reply->ticket <= emitter->committed) {
         send_reply(emitter, reply);

@@ -3,6 +3,7 @@
 #include "mesh/emit/retained.h"
 
 #include "mesh/emit/routing.h"
+#include "mesh/emit/session_names.h"
 #include "mesh/emit/window.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/topics/retained_values.h"
@@ -164,11 +165,13 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
     value.type = fields.type;
     value.headers = fields.headers;
     value.level = message->level;
+    value.sender = entry->sender;
     value.ttl_ms = message->ttl_ms - emit_message_age_ms(message, emit_now_ns(emitter));
     if (message->ttl_ms != 0 && value.ttl_ms == 0)
         value.ttl_ms = 1; /* it still replaces the previous value */
     path->written = entry;
-    if (entry->is_withdrawn) {
+    if (entry->is_withdrawn || session_names_is_replaced(emitter->env.directory, entry->sender,
+                                                         emitter->env.context->instance)) {
         path->code = ERROR_OUTCOME_UNKNOWN;
         list_append(&emitter->retained.due, &path->link);
     } else if (fields.clears) {

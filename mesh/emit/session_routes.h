@@ -2,7 +2,9 @@
  * and follows the session through the directory:
  *
  *     flowing --refused, or the host is lost--> parked --another host or epoch--> flowing, resent
- *                                                      --ended, or no host for 10 s--> given up
+ *                                                      --the session has ended--> dropped
+ *
+ * After 10 s without progress, in either state, its targets become hints (hints.h).
  *
  * Memory: the pool of emit_message.h; targets count toward the bytes of the window. */
 #ifndef WEFT_MESH_EMIT_SESSION_ROUTES_H
@@ -31,10 +33,14 @@ void session_routes_refuse(struct emitter *emitter, const struct transfer *trans
 void session_routes_acknowledged(struct emitter *emitter, struct transfer *transfer);
 void session_routes_lost(struct emitter *emitter, struct transfer *transfer);
 
-/* Records that another node has continued a session from that epoch. If the host of that epoch is
- * lost by then, and later only that lists the session, it has ended and needs no adoption. */
-void session_routes_note_continued(struct emitter *emitter, struct session_id session,
-                                   uint32_t epoch);
+/* Adds a hint of a lost node to its route. The entries are those of hint_queues.c. */
+void session_routes_adopt(struct emitter *emitter, const struct inbox_entry *address,
+                          const struct inbox_entry *hint);
+
+/* Makes the next session_routes_dispatch review the session's route, if it has one. */
+void session_routes_wake(struct emitter *emitter, struct session_id session);
+
+/* Returns whether no node lists the session, or only a lost one that another has succeeded. */
 bool session_routes_has_ended(const struct emitter *emitter, struct session_id session);
 
 #endif

@@ -19,10 +19,14 @@
 /* Indexes of `emitter.timers`. */
 enum emit_timer {
     EMIT_TIMER_BARRIER,
+    EMIT_TIMER_SYNC,      /* repeats the barrier of a starting node */
     EMIT_TIMER_LINGER,    /* withdraws unused node interest */
     EMIT_TIMER_TRANSFERS, /* sends what waited for a link, and retransmits */
     EMIT_TIMER_ROUTES,    /* looks for the new hosts of sessions */
     EMIT_TIMER_ROUTING,   /* ends the pause between two slices */
+    EMIT_TIMER_SWEEP,     /* reviews the routes that are stalled or have hints */
+    EMIT_TIMER_LOST_HOSTS,
+    EMIT_TIMER_MEMBERS,   /* repeats the barrier of subscriptions that a member may lack */
     EMIT_TIMER_WINDOW,    /* emit.timeout */
     EMIT_TIMER_RETAINED,  /* retries writes */
     EMIT_TIMER_CONGESTED, /* retries recipients whose queue was full */
@@ -65,7 +69,8 @@ struct emit_subscription {
     uint64_t unknown_until; /* peers may lack it until this barrier passes */
     uint32_t number;
     uint32_t record_at;     /* its offset in the replicas' record; UINT32_MAX: it is new */
-    uint32_t replay_serial; /* recipient->subscribes at the SUBSCRIBE that asked for the replay */
+    uint32_t serial;        /* recipient->subscribes at its last SUBSCRIBE .. */
+    uint32_t replay_serial; /* .. and at the one that asked for the replay */
     uint8_t replay_state;   /* enum replay_state */
     uint8_t level;
     bool wants_replay; /* its option `replay` is not `never` */
@@ -122,6 +127,7 @@ struct recipient {
     struct list keys;
     uint32_t connection;    /* counts its connections; replies belong to one */
     uint32_t unanswered;    /* replies that this connection awaits */
+    uint32_t unconfirmed;   /* its replies that wait for all members; see replies.h */
     uint32_t emitting;      /* its entries in the window */
     uint16_t fence;         /* enum error for the EMITs behind one that was refused .. */
     uint64_t fenced_ns;     /* .. at this time .. */
@@ -200,29 +206,41 @@ struct transfer {
     bool was_sent;
 };
 
-/* An addressed delivery of a window entry. */
+/* An addressed delivery of a window entry, or a hint (hints.h). */
 struct target {
     struct list_node of_route, of_transfer;
-    struct window_entry *entry;
+    struct window_entry *entry;   /* NULL: it is a hint .. */
+    struct hint_queue *queue;     /* .. in this queue, at `position` */
+    struct emit_message *message; /* the entry or the queue holds it */
+    uint64_t seq;                 /* of the entry; 0: a hint that is out of order */
     struct route *route;
     struct transfer *transfer; /* NULL: not on its way */
     uint64_t group;
+    uint16_t position;
     uint16_t refusal; /* enum error, as in struct emit_exception */
     uint8_t level;
-    bool may_have_arrived; /* in an earlier transfer, to a node that was lost */
-    bool is_continued;
+    bool may_have_arrived;           /* in an earlier transfer, to a node that was lost */
+    bool is_continued, is_inherited; /* as in struct emit_target */
 };
 
 /* The pending targets of one session, in order. */
 struct route {
     struct session_id session;
     struct list targets;
-    struct list_node link; /* in routes.touched or routes.parked */
-    uint64_t instance;     /* where they were last sent .. */
-    uint32_t epoch;        /* .. and for which epoch */
+    struct target *unsent; /* the first that is not on its way */
+    struct list *list;     /* routes.touched, routes.polled or NULL */
+    struct list_node link;
+    uint64_t instance; /* where they were last sent .. */
+    uint32_t epoch;    /* .. and for which epoch */
     uint32_t number;
-    uint64_t parked_ns; /* since when they have had no host; 0: they have one */
-    bool is_touched;
+    uint64_t parked_ns;           /* since when they have had no host; 0: they have one */
+    uint32_t idle_ms;             /* for how long sweeps have seen no progress */
+    uint32_t hints;               /* among its targets */
+    struct emit_message *address; /* for its next hint; NULL: it has had none */
+    uint64_t expires_ns;          /* the end of its hint window */
+    bool has_group_hints;
+    bool was_resumed; /* a live node has listed its session since its host was last lost */
+    bool is_swept;    /* it was touched by a sweep */
 };
 
 /* Sessions that another node has continued: from which epoch, and when this node learned that. */
@@ -266,6 +284,7 @@ struct emit_peer {
         bool was_absent; /* it was declared dead, and has not been notified of that */
         bool is_silent;  /* it missed a barrier, and is not awaited until it answers */
         bool is_busy;    /* it has the interest for the running barrier, but a write is pending */
+        uint64_t confirmed;      /* the last barrier that it has answered, even if late */
         uint64_t directory_head; /* of its log, as needed here */
         uint64_t topics_head;
         uint64_t correlation, head, write_number; /* of its own request */
@@ -282,9 +301,11 @@ struct emitter {
     struct emit_peer *peers;       /* by the slot in env.peers; the first is this node */
     uint8_t *scratch;              /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     uint64_t recipients_made;
-    uint64_t seq;       /* of the last message that was accepted here */
-    uint64_t stamp;     /* counts walks over matches */
-    struct marks marks; /* of the messages for ordinary subscriptions */
+    uint64_t seq;          /* of the last message that was accepted here */
+    uint64_t sync_barrier; /* that emitter_is_synced awaits .. */
+    uint64_t synced_ns;    /* .. and when it last returned true; 0: not yet */
+    uint64_t stamp;        /* counts walks over matches */
+    struct marks marks;    /* of the messages for ordinary subscriptions */
 
     /* The commit gate. Whoever replicates a session gives its recipient ascending tickets.
      * Deliveries, acknowledgements and replies wait until emitter_committed has passed them. */
@@ -298,6 +319,10 @@ struct emitter {
     void (*on_changed)(void *owner, struct recipient *recipient, unsigned change);
     /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */
     void (*on_name_registered)(void *owner, const struct handler *handler);
+    /* Adds a target to a hint queue, and returns the ticket that covers it; 0 without memory. */
+    uint64_t (*on_hint_added)(void *owner, struct target *target, struct emit_message *address,
+                              uint64_t serial);
+    void (*on_hint_removed)(void *owner, const struct target *target); /* may be NULL */
     void *owner;
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
@@ -323,7 +348,7 @@ struct emitter {
         struct list lingering;
     } subscriptions;
 
-    struct chain replies[2]; /* DONEs that wait for a barrier, and then for a ticket */
+    struct chain replies[3]; /* DONEs that wait for a barrier, for all members, and for a ticket */
 
     struct {
         struct list entries, unrouted;
@@ -338,11 +363,28 @@ struct emitter {
     struct {
         struct slots slots;
         struct hashmap by_session;
-        struct list touched, parked;
-        uint64_t directory_hash, scanned_ns;    /* at the last scan of the parked ones */
+        struct list touched;
+        struct list polled; /* parked ones without hints, and those with a backlog */
+        uint64_t directory_hash, scanned_ns; /* when the last poll began */
+        uint32_t poll_left, sweep_cursor;
+    } routes;
+
+    struct {
+        uint64_t bytes;          /* of MEMORY_INBOXES, for this node's hints .. */
+        uint64_t replica_bytes;  /* .. and about this much for those of others */
+        struct chain committing; /* window entries */
+        struct hashmap logged;   /* the sessions whose losses were logged, until log_ns */
+        uint64_t log_ns;
+    } hints;
+
+    struct {
+        struct list hosts;
         struct continued_sessions continued[2]; /* the newer one first */
         uint64_t continued_ns;                  /* when the older is dropped */
-    } routes;
+        uint64_t rejoin_ns;  /* nothing is routed until then (0: it is), unless .. */
+        uint64_t divided_ns; /* .. the nodes that were lost since then have returned .. */
+        uint64_t barrier;    /* .. and answered this */
+    } lost;
 
     struct {
         uint64_t started, passed, wanted; /* numbers of barriers */

@@ -5,7 +5,7 @@
 #include "mesh/emit/transfers.h"
 
 enum {
-    TARGETS_MAX = 1024, /* of at most 48 bytes each, in fields of at most 64 KiB */
+    TARGETS_MAX = 1024, /* of at most 52 bytes each, in fields of at most 64 KiB */
     PROBE_MS = 250,
     /* Above the limit of level 0, which therefore cannot starve the other levels. */
     LINK_BYTES_MAX = EMIT_LINK_BYTES_MAX + 1024 * 1024,
@@ -22,14 +22,20 @@ bool transfers_is_full(const struct emitter *emitter, const struct emit_peer *pe
            peer->out.bytes >= EMIT_WINDOW_BYTES_MAX / 2;
 }
 
+bool transfers_is_busy(const struct emitter *emitter, const struct emit_peer *peer)
+{
+    return peer->out.transfers.count > emitter->env.context->config->emit_window / 16 ||
+           peer->out.bytes > EMIT_WINDOW_BYTES_MAX / 16;
+}
+
 static deadline_fn retry_transfers;
 
-struct transfer *transfers_open(struct emitter *emitter, struct emit_peer *peer,
-                                const struct window_entry *entry)
+static struct transfer *open_transfer(struct emitter *emitter, struct emit_peer *peer,
+                                      struct emit_message *message, uint64_t seq, uint8_t level)
 {
     struct transfer *transfer = EMIT_ITEM(peer->out.transfers.last, transfer, of_peer);
-    if (transfer != NULL && transfer->seq == entry->seq && !transfer->was_sent &&
-        transfer->targets.count < TARGETS_MAX)
+    if (transfer != NULL && transfer->seq == seq && transfer->message == message &&
+        !transfer->was_sent && transfer->targets.count < TARGETS_MAX)
         return transfer;
     if (transfer == NULL && peer != emitter->peers) {
         peer->out.progress_ns = emit_now_ns(emitter);
@@ -37,18 +43,31 @@ struct transfer *transfers_open(struct emitter *emitter, struct emit_peer *peer,
         emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, retry_transfers, PROBE_MS);
     }
     transfer = emit_message_pool_take(&emitter->store.pool, sizeof *transfer);
-    transfer->message = emit_message_hold(entry->message);
-    transfer->seq = entry->seq;
-    transfer->level = entry->level;
+    transfer->message = emit_message_hold(message);
+    transfer->seq = seq;
+    transfer->level = level;
     transfer->link_seq = ++peer->out.link_seq;
     emitter->transfers_made++;
     list_append(&peer->out.transfers, &transfer->of_peer);
-    peer->out.bytes += entry->message->bytes;
+    peer->out.bytes += message->bytes;
     if (peer->out.unsent == NULL)
         peer->out.unsent = transfer;
     if (transfers_is_full(emitter, peer))
         emitter->is_congested = true;
     return transfer;
+}
+
+struct transfer *transfers_open(struct emitter *emitter, struct emit_peer *peer,
+                                const struct window_entry *entry)
+{
+    return open_transfer(emitter, peer, entry->message, entry->seq, entry->level);
+}
+
+struct transfer *transfers_open_for(struct emitter *emitter, struct emit_peer *peer,
+                                    const struct target *target)
+{
+    return open_transfer(emitter, peer, target->message, target->seq,
+                         target->entry != NULL ? target->entry->level : target->message->level);
 }
 
 void transfers_pop(struct emitter *emitter, struct emit_peer *peer)
@@ -72,7 +91,8 @@ struct emit_target transfers_describe(const struct target *target)
                                 .epoch = target->route->epoch,
                                 .delivery = target->level,
                                 .group = target->group,
-                                .is_continued = target->is_continued};
+                                .is_continued = target->is_continued,
+                                .is_inherited = target->is_inherited};
 }
 
 static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer, struct link *link,

@@ -13,6 +13,10 @@ void transfers_init_peer(const struct emitter *emitter, struct emit_peer *peer);
 struct transfer *transfers_open(struct emitter *emitter, struct emit_peer *peer,
                                 const struct window_entry *entry);
 
+/* Does the same for the message of a target, which may be a hint. */
+struct transfer *transfers_open_for(struct emitter *emitter, struct emit_peer *peer,
+                                    const struct target *target);
+
 /* Frees the oldest transfer of a peer, whose targets have been detached. */
 void transfers_pop(struct emitter *emitter, struct emit_peer *peer);
 
@@ -30,6 +34,9 @@ void transfers_probe(struct emitter *emitter, struct emit_peer *peer);
 
 /* Returns whether the member holds its whole share of the window, which is half. */
 bool transfers_is_full(const struct emitter *emitter, const struct emit_peer *peer);
+
+/* Returns whether it holds an eighth of that share, beyond which no hints are sent. */
+bool transfers_is_busy(const struct emitter *emitter, const struct emit_peer *peer);
 
 static inline struct transfer *transfers_first(const struct emit_peer *peer)
 {

@@ -305,6 +305,17 @@ void window_withdraw(struct emitter *emitter, struct session_id sender)
     }
 }
 
+void window_withdraw_abandoned(struct emitter *emitter)
+{
+    for (struct list_node *at = emitter->retained.pending.first; at != NULL; at = at->next) {
+        struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_write);
+        const struct recipient *recipient = emit_deref(emitter, entry->owner);
+        if (entry->owner.number != 0 &&
+            (recipient == NULL || recipient->connection != entry->owner.connection))
+            entry->is_withdrawn = true;
+    }
+}
+
 /* Answers the entries that have reached emit.timeout with OUTCOME_UNKNOWN. They stay. */
 static void expire_entries(struct deadline *due)
 {

@@ -18,8 +18,11 @@ struct window_key {
     struct window_entry *entry; /* the newest EMIT with the key; NULL: it has ended */
     uint64_t origin, seq;       /* of its message; origin 0: it has succeeded */
     uint64_t version;           /* of the recipient when it was added */
+    uint64_t digest;            /* of its message's path and value; 0: unknown */
+    uint32_t connection;        /* of the recipient, that has used it last */
     uint32_t dropped;
     uint32_t number;
+    bool may_be_released;   /* it was restored after a crash, which may have lost its release */
     bool has_served_groups; /* the attempt at `origin` has, or will unless that node fails */
 };
 
@@ -75,11 +78,17 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient);
  * later ones. O(pending writes). */
 void window_withdraw(struct emitter *emitter, struct session_id sender);
 
-/* Returns the oldest unrouted entry, or NULL if there is none or its intent must wait. */
+/* Does that for all connections that have ended, after a stall in which their clients may have
+ * written newer values through other nodes. */
+void window_withdraw_abandoned(struct emitter *emitter);
+
+/* Returns the oldest unrouted entry, or NULL if there is none or it must wait. */
 static inline struct window_entry *window_next_routable(const struct emitter *emitter)
 {
     struct window_entry *entry = EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
-    if (entry == NULL || entry->ticket == 0)
+    if (entry == NULL || emitter->lost.rejoin_ns != 0)
+        return NULL;
+    if (entry->ticket == 0)
         return entry;
     return entry->ticket <= emitter->committed && entry->seq > emitter->held_seq ? entry : NULL;
 }

@@ -21,6 +21,7 @@ enum feature {
     FEATURE_RECORD_DELTAS = 1 << 27,    /* reads `kept_bytes` of a durable session's STATE */
     FEATURE_SHARED_MERGE = 1 << 9,      /* merges concurrent shared documents */
     FEATURE_MIGRATION = 1 << 20,        /* member status, DURABLE_REFUSED and DURABLE_CONFIRM */
+    FEATURE_HINTS = 1 << 24,            /* stores and adopts hint queues */
     FEATURE_PAGES = 1 << 10,            /* lists sessions after a cursor */
     FEATURE_RETURNED_NOTICES = 1 << 11, /* repeats a missing-topic notice that is returned */
 };

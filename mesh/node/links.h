@@ -18,6 +18,7 @@ struct peer_clock {
     uint64_t rtt_ms;       /* from ping to ack; bounds the error */
     int64_t offset_min_ms; /* lower bound of peer time minus local time */
     bool has_offset_min;   /* offset_min_ms is valid */
+    bool is_outdated;      /* offset_max_ms was valid until a clock jumped */
 };
 
 struct link {

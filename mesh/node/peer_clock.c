@@ -9,6 +9,7 @@ enum {
      * samples. */
     RTT_MAX_MS = 500,
     DRIFT_ONE_IN = 10000, /* 100 ppm: twice what two quartz clocks drift apart */
+    STEP_MS = 50,         /* more than clocks drift apart between two pings */
     ROUNDED_MS = 2,       /* both clocks are truncated to milliseconds */
 };
 
@@ -71,6 +72,21 @@ void peer_clock_observe(const struct context *context, struct link *link, uint64
     clock->has_offset_min = true;
     uint64_t further_ms = peer_ms - now_ms(context) - (uint64_t)clock->offset_max_ms;
     uint64_t drift_ms = 1 + (now_ms(context) - clock->measured_ms) / DRIFT_ONE_IN;
-    if ((int64_t)further_ms > (int64_t)drift_ms)
+    if (clock->measured_ms != 0 && (int64_t)further_ms > (int64_t)drift_ms) {
         clock->measured_ms = 0;
+        clock->is_outdated = true;
+    }
+}
+
+/* The pings that have queued up in a pause reveal it step by step, so the last measurement counts
+ * even if it is outdated, but only for a timestamp that is well ahead of all earlier ones. */
+uint64_t peer_clock_jump_ms(const struct context *context, const struct link *link,
+                            uint64_t peer_ms)
+{
+    if (link == NULL || peer_ms == 0 || (link->clock.measured_ms == 0 && !link->clock.is_outdated))
+        return 0;
+    uint64_t offset_ms = peer_ms - now_ms(context);
+    int64_t step_ms = (int64_t)(offset_ms - (uint64_t)link->clock.offset_min_ms);
+    int64_t jump_ms = (int64_t)(offset_ms - (uint64_t)link->clock.offset_max_ms);
+    return step_ms >= STEP_MS && jump_ms > 0 ? (uint64_t)jump_ms : 0;
 }

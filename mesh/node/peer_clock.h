@@ -33,4 +33,9 @@ void peer_clock_on_ack(const struct context *context, struct link *link, uint64_
  * the two clocks was suspended, and earlier acks are discarded. */
 void peer_clock_observe(const struct context *context, struct link *link, uint64_t peer_ms);
 
+/* Returns how far the timestamp is beyond the peer's measured clock. This node's own clock has
+ * then stood still for that long, as in a paused virtual machine. Call it before the others. */
+uint64_t peer_clock_jump_ms(const struct context *context, const struct link *link,
+                            uint64_t peer_ms);
+
 #endif

@@ -135,9 +135,8 @@ void room_listings_query(struct presence *presence, const struct session *reques
         list_users(presence, requester, path, command->limit, reply);
     } else {
         struct strbuf errmsg;
-        sessions_format_denied(presence->env.sessions, requester, PERMISSION_VIEW_ROOM, path,
-                               &errmsg);
-        reply->result.code = ERROR_ACCESS_DENIED;
+        reply->result.code = (uint16_t)sessions_format_denied(presence->env.sessions, requester,
+                                                              PERMISSION_VIEW_ROOM, path, &errmsg);
         reply->result.text = arena_copy(&presence->env.context->scratch, strbuf_span(&errmsg));
     }
 }

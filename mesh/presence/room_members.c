@@ -255,9 +255,8 @@ static enum error enter_room(struct presence *presence, struct session *session,
     }
     if (!sessions_is_permitted(presence->env.sessions, session, PERMISSION_ENTER_ROOM,
                                entry->room)) {
-        sessions_format_denied(presence->env.sessions, session, PERMISSION_ENTER_ROOM, entry->room,
-                               text);
-        return ERROR_ACCESS_DENIED;
+        return sessions_format_denied(presence->env.sessions, session, PERMISSION_ENTER_ROOM,
+                                      entry->room, text);
     }
     entry->principal = session_table_principal(session);
     if (presence_entries_has(directory_entries(presence->env.directory), session->id, entry))
@@ -388,7 +387,9 @@ void room_members_permissions_changed(struct presence *presence, struct session 
     while (session->phase == SESSION_PHASE_OPEN && attendance_of(presence, session)->is_in &&
            next_entry(presence, session, &cursor, &entry)) {
         if (!sessions_is_permitted(presence->env.sessions, session, PERMISSION_ENTER_ROOM,
-                                   entry.room)) {
+                                   entry.room) &&
+            !sessions_awaits_grants(presence->env.sessions, session, PERMISSION_ENTER_ROOM,
+                                    entry.room)) {
             evict_from_room(presence, session, entry.room);
             cursor = 0;
         }

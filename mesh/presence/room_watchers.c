@@ -51,6 +51,7 @@ struct watcher {
     uint32_t session; /* slot */
     enum watcher_state state;
     uint64_t correlation; /* LISTEN's */
+    bool is_paused;       /* it keeps waiting, because grants are suspended */
 };
 
 struct feed {
@@ -315,7 +316,7 @@ static void begin_lists(struct presence *presence, struct feed *feed)
     for (struct watcher *watcher = watcher_of(feed->watchers.first); watcher != NULL;
          watcher = watcher_of(watcher->of_feed.next)) {
         struct session *session = session_of(presence, watcher);
-        if (watcher->state != WATCHER_WAITING || !has_capacity(session))
+        if (watcher->state != WATCHER_WAITING || watcher->is_paused || !has_capacity(session))
             continue;
         if (gets_names(presence, watcher)) {
             state_set(watcher, WATCHER_LISTING);
@@ -487,9 +488,9 @@ static void deny_watch(struct presence *presence, struct session *session, uint6
                        struct span path)
 {
     struct strbuf text;
-    sessions_format_denied(presence->env.sessions, session, PERMISSION_VIEW_ROOM, path, &text);
-    sessions_send_error(presence->env.sessions, session, correlation, ERROR_ACCESS_DENIED,
-                        strbuf_span(&text));
+    enum error code =
+        sessions_format_denied(presence->env.sessions, session, PERMISSION_VIEW_ROOM, path, &text);
+    sessions_send_error(presence->env.sessions, session, correlation, code, strbuf_span(&text));
 }
 
 static void watch_room(struct presence *presence, struct session *session, uint64_t correlation,
@@ -547,12 +548,17 @@ void room_watchers_permissions_changed(struct presence *presence, struct session
     while (*link != NULL) {
         struct watcher *watcher = *link;
         struct span path = presence_index_room_path(watcher->feed->room);
-        if (!sessions_is_permitted(presence->env.sessions, session, PERMISSION_VIEW_ROOM, path)) {
+        bool was_paused = watcher->is_paused;
+        watcher->is_paused =
+            sessions_awaits_grants(presence->env.sessions, session, PERMISSION_VIEW_ROOM, path);
+        if (!watcher->is_paused &&
+            !sessions_is_permitted(presence->env.sessions, session, PERMISSION_VIEW_ROOM, path)) {
             deny_watch(presence, session, watcher->correlation, path);
             watcher_end(presence, link);
             continue;
         }
-        if (gets_names(presence, watcher) == (watcher->state == WATCHER_COUNTED)) {
+        if (watcher->is_paused != was_paused ||
+            gets_names(presence, watcher) == (watcher->state == WATCHER_COUNTED)) {
             state_set(watcher, WATCHER_WAITING);
             schedule_list(presence, watcher->feed);
         }

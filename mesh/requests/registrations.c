@@ -100,10 +100,8 @@ static enum error authorize_registration(struct requests *requests, const struct
                                          struct strbuf *text)
 {
     enum permission permission = authorize_of_handler((uint8_t)kind);
-    if (!sessions_is_permitted(requests->env.sessions, session, permission, path)) {
-        sessions_format_denied(requests->env.sessions, session, permission, path, text);
-        return ERROR_ACCESS_DENIED;
-    }
+    if (!sessions_is_permitted(requests->env.sessions, session, permission, path))
+        return sessions_format_denied(requests->env.sessions, session, permission, path, text);
     if (kind == HANDLER_AUTHENTICATION &&
         !auth_chain_has_handler(sessions_chain(requests->env.sessions), path)) {
         strbuf_start(text, "no step of this node's auth.chain is handler:");

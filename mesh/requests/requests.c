@@ -123,8 +123,10 @@ bool requests_end_denied(struct requests *requests, struct inflight *inflight, s
         inflight->is_to_session ? PERMISSION_SEND_TO_SESSION : PERMISSION_SEND_TO_HANDLER;
     if (sessions_is_permitted(requests->env.sessions, caller, permission, path))
         return false;
-    sessions_format_denied(requests->env.sessions, caller, permission, path, &text);
-    end_unserved(requests, inflight, ERROR_DENIED, strbuf_span(&text));
+    enum error code =
+        sessions_format_denied(requests->env.sessions, caller, permission, path, &text);
+    end_unserved(requests, inflight, code == ERROR_NOT_READY ? code : ERROR_DENIED,
+                 strbuf_span(&text));
     return true;
 }
 
@@ -182,9 +184,10 @@ static struct refusal refusal_denied(struct requests *requests, const struct ses
                                      enum permission permission, struct span path)
 {
     struct strbuf text;
-    sessions_format_denied(requests->env.sessions, caller, permission, path, &text);
+    enum error code =
+        sessions_format_denied(requests->env.sessions, caller, permission, path, &text);
     return (struct refusal){
-        .outcome = ERROR_DENIED,
+        .outcome = code == ERROR_NOT_READY ? code : ERROR_DENIED,
         .text = arena_copy(&requests->env.context->scratch, strbuf_span(&text)),
     };
 }

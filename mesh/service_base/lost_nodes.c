@@ -31,8 +31,9 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_p
     *lost = (struct lost_node){
         .node = *node,
         .lost_ns = now_ns,
-        .is_vacated = node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS,
+        .has_ended = node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS,
     };
+    lost->is_vacated = lost->has_ended;
 }
 
 void lost_nodes_returned(const struct service_env *env, uint64_t instance)
@@ -51,7 +52,7 @@ void lost_nodes_refused(const struct service_env *env, uint64_t instance)
     if (node != NULL)
         node->refused_ns = env->context->now_ns;
     if (lost != NULL)
-        lost->is_vacated = true;
+        lost->is_vacated = lost->has_ended = true;
 }
 
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns)
@@ -61,4 +62,25 @@ bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint6
             return true;
     }
     return env->lost_nodes->returned_ns > returned_ns;
+}
+
+static bool may_return(const struct service_env *env, const struct lost_node *lost)
+{
+    return lost != NULL && lost->node.instance != 0 && !lost->has_ended &&
+           env->context->now_ns - lost->lost_ns < env->context->config->hint_window_ms * MS_NS;
+}
+
+bool lost_nodes_may_return(const struct service_env *env, uint64_t instance)
+{
+    return may_return(env, find_lost(env, instance));
+}
+
+bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
+{
+    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+        if (env->lost_nodes->all[i].lost_ns >= since_ns &&
+            may_return(env, &env->lost_nodes->all[i]))
+            return true;
+    }
+    return false;
 }

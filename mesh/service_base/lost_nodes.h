@@ -12,7 +12,8 @@ struct lost_node {
     struct node node; /* as it was in peers.h; instance 0: the entry is free */
     uint64_t lost_ns;
     struct session_id stranded; /* the session of it that was last found to be nowhere else */
-    bool is_vacated; /* its process has ended, or all its sessions have moved or were closed */
+    bool has_ended;             /* its process has */
+    bool is_vacated;            /* that, or all its sessions have moved or were closed */
 };
 
 struct lost_nodes {
@@ -29,5 +30,10 @@ void lost_nodes_refused(const struct service_env *env, uint64_t instance);
 
 /* Returns whether a node is lost, or has returned, since that time. */
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns);
+
+/* Return whether that node, or any that was lost since then, may still be running behind a
+ * partition. After sessions.hint_window, none is expected back. */
+bool lost_nodes_may_return(const struct service_env *env, uint64_t instance);
+bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns);
 
 #endif

@@ -12,9 +12,9 @@ void session_grants_set_source(struct sessions *sessions, struct grant_source so
 }
 
 static void replace_grants(struct sessions *sessions, struct session *session,
-                           struct value_set *grants)
+                           struct value_set *grants, bool is_forced)
 {
-    if (!session->permissions.uses_grants || session->permissions.grants == grants)
+    if (!session->permissions.uses_grants || (session->permissions.grants == grants && !is_forced))
         return;
     value_set_release(&session->permissions.grants);
     session->permissions.grants = value_set_retain(grants);
@@ -22,7 +22,7 @@ static void replace_grants(struct sessions *sessions, struct session *session,
     sessions->grant_source.changed(sessions->grant_source.self, session);
 }
 
-void session_grants_changed(struct sessions *sessions, struct span principal)
+static void update_principal(struct sessions *sessions, struct span principal, bool is_forced)
 {
     struct session *session = session_table_principals_next(sessions, principal, NULL);
     while (session != NULL && !session->permissions.uses_grants)
@@ -32,12 +32,18 @@ void session_grants_changed(struct sessions *sessions, struct span principal)
     struct value_set *grants = session_table_read_grants(sessions, principal);
     while (session != NULL) {
         struct session *next = session_table_principals_next(sessions, principal, session);
-        replace_grants(sessions, session, grants);
+        replace_grants(sessions, session, grants, is_forced);
         session = next;
     }
     value_set_release(&grants);
 }
 
+void session_grants_changed(struct sessions *sessions, struct span principal)
+{
+    update_principal(sessions, principal, false);
+}
+
+/* A resumption is reported even if the record is now empty, because subscriptions have paused. */
 void session_grants_suspend(struct sessions *sessions, bool is_suspended)
 {
     if (sessions->are_grants_suspended == is_suspended)
@@ -48,8 +54,22 @@ void session_grants_suspend(struct sessions *sessions, bool is_suspended)
         next = sessions_next(sessions, session);
         struct span principal = session_table_principal(session);
         if (session_table_principals_next(sessions, principal, NULL) == session)
-            session_grants_changed(sessions, principal);
+            update_principal(sessions, principal, !is_suspended);
     }
+}
+
+void session_grants_set_minority(struct sessions *sessions, bool is_minority)
+{
+    sessions->is_minority = is_minority;
+}
+
+const char *session_grants_refusal(const struct sessions *sessions, const struct session *session)
+{
+    bool is_operator = permissions_allow_somewhere(&session->permissions, PERMISSION_VIEW_MESH);
+    if (!sessions->is_minority ||
+        (session->terms == NULL && (!session->permissions.uses_grants || is_operator)))
+        return NULL;
+    return "this node sees fewer members than writes.min_members; try another node";
 }
 
 static void ignore_value(void *sink, struct span name, struct span value)

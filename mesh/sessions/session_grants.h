@@ -28,4 +28,11 @@ void session_grants_suspend(struct sessions *sessions, bool is_suspended);
 void session_grants_describe(const struct sessions *sessions, struct span principal,
                              struct strbuf *text);
 
+/* Records whether the node has lacked members for long enough to refuse clients
+ * (mesh/minority.h). */
+void session_grants_set_minority(struct sessions *sessions, bool is_minority);
+
+/* Returns why such a node does not serve the session, or NULL if it does. */
+const char *session_grants_refusal(const struct sessions *sessions, const struct session *session);
+
 #endif

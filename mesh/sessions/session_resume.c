@@ -19,6 +19,7 @@
 
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/keepalive.h"
+#include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/session_table.h"
 
 /* Stream number of the generator whose seed is a token; the number spells "resume". */
@@ -131,6 +132,8 @@ enum error session_resume_hello(struct sessions *sessions, uint32_t connection,
                   "open a new session";
         return ERROR_NO_SUCH_SESSION;
     }
+    if ((*errmsg = session_grants_refusal(sessions, session)) != NULL)
+        return ERROR_NOT_READY;
     if (is_outdated(sessions, session, connection)) {
         *errmsg = "the client resumed this session over a newer connection";
         return ERROR_NOT_READY;

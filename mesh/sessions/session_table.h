@@ -66,6 +66,7 @@ struct sessions {
     struct quotas quotas;
     struct grant_source grant_source;
     bool are_grants_suspended;
+    bool is_minority;             /* see session_grants_refusal */
     struct log_limiter congested; /* for sessions_log_congested */
     struct auth_chain chain;
     struct span anonymous_roles; /* as roles_print writes them */

@@ -244,9 +244,17 @@ struct span sessions_anonymous_roles(const struct sessions *sessions);
 bool sessions_is_permitted(const struct sessions *sessions, const struct session *session,
                            enum permission permission, struct span path);
 
-/* Formats the error text for a permission that the session lacks at a path or selector. */
-void sessions_format_denied(const struct sessions *sessions, const struct session *session,
-                            enum permission permission, struct span path, struct strbuf *message);
+/* Returns whether grants are suspended, and one might give the session that permission at a path
+ * that the parsed selector matches. A denial would then look like a revocation. */
+bool sessions_awaits_grants(const struct sessions *sessions, const struct session *session,
+                            enum permission permission, struct span selector);
+extern const char sessions_grants_suspended[]; /* the text of NOT_READY in that case */
+
+/* Formats the error text for a permission that the session lacks at a path or selector. Returns
+ * ERROR_ACCESS_DENIED, or ERROR_NOT_READY if it awaits grants. */
+enum error sessions_format_denied(const struct sessions *sessions, const struct session *session,
+                                  enum permission permission, struct span path,
+                                  struct strbuf *message);
 
 /* Returns the text of a denial by a node that does not host the session, in scratch memory: the
  * lead, such as "creating it requires", then the permission and the path. Empty without memory. */

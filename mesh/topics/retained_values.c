@@ -97,6 +97,7 @@ void retained_values_write(struct topics *topics, const struct retained_value *v
         .ttl_ms = value->ttl_ms,
         .is_emitted = true,
         .delivery = value->level,
+        .asker = value->sender,
         .headers = value->headers,
     };
     writes_set_own(topics, &set, value->value, token);

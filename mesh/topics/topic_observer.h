@@ -7,9 +7,10 @@
 /* A topic's value, with the options of the EMIT that stored it. */
 struct retained_value {
     struct span path, value, headers;
-    uint64_t ttl_ms; /* the time left; 0: it does not expire */
-    uint8_t type;    /* enum value_type */
-    uint8_t level;   /* enum emit_level */
+    struct session_id sender; /* of a value that is being written */
+    uint64_t ttl_ms;          /* the time left; 0: it does not expire */
+    uint8_t type;             /* enum value_type */
+    uint8_t level;            /* enum emit_level */
     bool is_emitted;
 };
 
@@ -27,6 +28,8 @@ struct topic_observer {
     void (*changed)(void *self, const struct topic_change *change);
     /* Must not call into mesh/topics. */
     void (*written)(void *self, uint64_t token, enum error code);
+    /* Returns whether a later login elsewhere has replaced that node's session. */
+    bool (*is_replaced)(void *self, struct session_id session, uint64_t instance);
 };
 
 #endif

@@ -257,7 +257,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (5, "key", "uint", False, False, 18446744073709551615),
         (6, "ttl_ms", "uint", False, False, 18446744073709551615),
         (7, "retain", "bool", False, False, 0),
-        (8, "clears", "bool", False, False, 0)],
+        (8, "clears", "bool", False, False, 0),
+        (9, "is_first", "bool", False, False, 0)],
     "emit_header": [
         (1, "name", "text", False, False, 32768),
         (2, "value", "bytes", False, False, 32768)],
@@ -424,7 +425,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (16, "wall_ms", "uint", False, False, 18446744073709551615),
         (17, "everyone", "text", False, False, 1024),
         (18, "named_due", "uint", False, False, 4294967295),
-        (19, "min_members", "uint", False, False, 4294967295)],
+        (19, "min_members", "uint", False, False, 4294967295),
+        (24, "hints", "uint", False, False, 18446744073709551615)],
     "counter_row": [
         (1, "name", "text", True, False, 128),
         (2, "value", "uint", False, False, 18446744073709551615)],

@@ -37,6 +37,7 @@ enum option_key {
     KEY_ALONE,
     KEY_ASKS,
     KEY_CONTROL,
+    KEY_SPLITS,
     KEY_TOPIC_MEMORY,
     KEY_OLDER,
     KEY_MAJORITY,
@@ -113,6 +114,8 @@ static const struct argp_option options[] = {
     {"mqtt", KEY_SUBJECT + SUBJECT_MQTT, NULL, 0,
      "the same with MQTT clients, durable sessions, takeovers and wills", 0},
     {"control", KEY_CONTROL, NULL, 0, "as --mqtt, and controllers change and close sessions", 0},
+    {"splits", KEY_SPLITS, NULL, 0, "as --mqtt, with long partitions instead of single failures",
+     0},
     {"trace", KEY_TRACE, "FILE", 0, "write what happens, a line each, to FILE", 0},
     {"bug", KEY_BUG, "NAME", 0,
      "weftsim_bugs only: switch on this bug of tests/sim/planted_bugs.txt", 0},
@@ -287,6 +290,10 @@ static error_t parse(int key, char *text, struct argp_state *state)
     case KEY_MINUTES:
         arguments->run.ms = minutes(state, text);
         return 0;
+    case KEY_SPLITS:
+        arguments->run.subject = SUBJECT_MQTT;
+        arguments->run.has_splits = true;
+        return 0;
     case KEY_CONTROL:
         return choose_control(&arguments->run);
     case KEY_ASKS:
@@ -344,7 +351,9 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
         snprintf(memory, sizeof memory, " --topic-memory %" PRIu32, arguments->run.topic_kib);
     if (arguments->run.subject != SUBJECT_MIXTURE)
         snprintf(subject, sizeof subject, " --%s",
-                 arguments->run.has_controllers ? "control" : subject_name(arguments->run.subject));
+                 arguments->run.has_controllers ? "control"
+                 : arguments->run.has_splits    ? "splits"
+                                                : subject_name(arguments->run.subject));
     snprintf(line, bytes,
              "replay: weftsim --seed %" PRIu64 " --nodes %" PRIu32
              " --minutes %g --faults %s%s%s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",

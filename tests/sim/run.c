@@ -208,6 +208,7 @@ static struct world *world_of(const struct run_options *options)
     if (options->subject == SUBJECT_DISKS ||
         (options->subject == SUBJECT_EXPIRY && options->seed % 2 == 1))
         world->disk_topics = disk_topics_new(world->nodes_count);
+    world->has_splits = options->has_splits;
     world->ignores_wall = options->ignores_wall;
     world->has_controllers = options->has_controllers;
     world->asks_in_a_row = options->asks;

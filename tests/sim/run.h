@@ -23,6 +23,7 @@ struct run_options {
     uint32_t faults;    /* a bit for each kind that may be on */
     bool has_controllers;
     enum world_subject subject;
+    bool has_splits;
     bool is_swarm;     /* the seed draws which are */
     bool has_majority; /* as writes.min_members */
     bool ignores_wall; /* wall clocks never jump: for the comparison with a run in which they do */

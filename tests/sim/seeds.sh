@@ -53,5 +53,6 @@ for older in 0.3.0 0.4.0; do
     done
 done
 simulate --seed 1 --runs 3 --minutes 0.5 --older 0.4.0 --mqtt
+simulate --seed 1 --runs 30 --minutes 0.5 --splits
 simulate --seed 1 --runs 5 --nodes 20 --minutes 1
 exit "$failed"

@@ -251,7 +251,7 @@ static void configure(struct world *world, struct world_node *n)
         n->config.session_queue_messages = world->queue_messages;
     if (world->queue_bytes > 0)
         n->config.session_queue_bytes = world->queue_bytes;
-    if (world->copies > 0)
+    if (world->copies > 0 || world->has_splits)
         n->config.copies_number = world->copies;
     if (world->seed % 4 == 3) /* three subscribers then make a broadcast */
         n->config.emit_slice = 4;

@@ -333,6 +333,7 @@ export const TABLES = {
         '6 ttl_ms uint',
         '7 retain bool',
         '8 clears bool',
+        '9 is_first bool',
     ],
     emit_header: [
         '1 name text 32768',
@@ -515,6 +516,7 @@ export const TABLES = {
         '17 everyone text 1024',
         '18 named_due uint 4294967295',
         '19 min_members uint 4294967295',
+        '24 hints uint',
     ],
     counter_row: [
         '1 name! text 128',

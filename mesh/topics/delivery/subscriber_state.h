@@ -37,6 +37,7 @@ struct subscriber {
     struct past_permissions *past;
     struct permission_set past_permissions; /* the session's permissions at that time */
     bool needs_resend;                      /* they changed again since: resend all snapshots */
+    bool is_paused; /* grants are suspended, and `permissions` has the last ones */
     /* Used by snapshot_delivery.c: */
     struct subscriber *next_queued;
     /* last path sent for `in_snapshot`, in PATH_BYTES_MAX bytes; NULL: none */

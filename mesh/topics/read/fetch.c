@@ -337,6 +337,11 @@ enum error fetch_from_session(struct topics *topics, struct session *session,
                "segment, a final `**` the path and everything below it");
         return ERROR_OK;
     }
+    if (sessions_awaits_grants(topics->sessions, session, PERMISSION_READ_TOPIC, selector)) {
+        refuse(topics, session->slot, message->correlation, ERROR_NOT_READY,
+               sessions_grants_suspended);
+        return ERROR_OK;
+    }
     if (!permissions_allow_somewhere(&session->permissions, PERMISSION_READ_TOPIC)) {
         refuse(topics, session->slot, message->correlation, ERROR_OK, ""); /* no rows, no search */
         return ERROR_OK;

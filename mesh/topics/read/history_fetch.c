@@ -214,8 +214,9 @@ void history_fetch(struct topics *topics, struct session *session, uint64_t corr
                                           : "invalid selector"));
     } else if (request->history &&
                !sessions_is_permitted(topics->sessions, session, PERMISSION_READ_TOPIC, selector)) {
-        sessions_format_denied(topics->sessions, session, PERMISSION_READ_TOPIC, selector, &denied);
-        refuse(topics, session, correlation, ERROR_ACCESS_DENIED, strbuf_span(&denied));
+        enum error code = sessions_format_denied(topics->sessions, session, PERMISSION_READ_TOPIC,
+                                                 selector, &denied);
+        refuse(topics, session, correlation, code, strbuf_span(&denied));
     } else if (request->history) {
         fetch_messages(topics, session, correlation, request, selector);
     } else if (!permissions_allow_somewhere(&session->permissions, PERMISSION_READ_TOPIC)) {

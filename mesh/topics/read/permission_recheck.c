@@ -18,6 +18,17 @@ void permission_recheck_init(struct topics *topics)
     topics->subscribers->past->permissions = *sessions_permissions(topics->sessions);
 }
 
+/* Suspended grants revoke nothing: updates stop, because the session lacks the permission, and the
+ * recheck after the suspension compares with the values from before it. */
+static void pause_subscriber(struct subscriber *subscriber, const struct session *session)
+{
+    const struct permission_set before = subscriber->permissions;
+    subscriber->permissions = session->permissions;
+    subscriber->permissions.claims = before.claims;
+    subscriber->permissions.grants = before.grants;
+    subscriber->is_paused = true;
+}
+
 void permission_recheck_schedule(struct topics *topics, struct session *session)
 {
     struct subscriber *subscriber = subscriber_state_of(topics, session->slot);
@@ -26,10 +37,17 @@ void permission_recheck_schedule(struct topics *topics, struct session *session)
         return;
     subscriber_state_unfollow(subscriber);
     /* Most changes concern other permissions, and a recheck may scan every selected topic. */
-    bool is_same =
-        permissions_compare(&past->permissions, &subscriber->permissions,
-                            sessions_permissions(topics->sessions), &session->permissions,
-                            PERMISSION_READ_TOPIC) == PERMISSIONS_SAME;
+    enum permission_difference difference = permissions_compare(
+        &past->permissions, &subscriber->permissions, sessions_permissions(topics->sessions),
+        &session->permissions, PERMISSION_READ_TOPIC);
+    if (difference == PERMISSIONS_OTHER_VALUES && topics->grants.is_suspended &&
+        session->permissions.uses_grants) {
+        pause_subscriber(subscriber, session);
+        return;
+    }
+    bool is_same = difference == PERMISSIONS_SAME && !subscriber->is_paused;
+    subscriber->needs_resend = subscriber->needs_resend || subscriber->is_paused;
+    subscriber->is_paused = false;
     if (!is_same && subscriber->past == NULL) {
         subscriber->past = past;
         permissions_set_copy(&subscriber->past_permissions, &subscriber->permissions);

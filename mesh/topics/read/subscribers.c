@@ -93,6 +93,7 @@ static void remove_subscription(struct topics *topics, struct subscriber *subscr
     catch_up_forget_all(topics, subscriber);
     permission_recheck_cancel(subscriber);
     permissions_set_clear(&subscriber->permissions);
+    subscriber->is_paused = false;
 }
 
 void subscribers_session_ended(struct topics *topics, struct session *session)

@@ -120,9 +120,9 @@ enum error retention_from_session(struct topics *topics, struct session *session
                  "the path and everything below it";
     } else if (!permissions_cover(sessions_permissions(topics->sessions), &session->permissions,
                                   PERMISSION_MODIFY_TOPIC, rule.selector)) {
-        sessions_format_denied(topics->sessions, session, PERMISSION_MODIFY_TOPIC, rule.selector,
-                               &denied);
-        sessions_send_error(topics->sessions, session, message->correlation, ERROR_ACCESS_DENIED,
+        error = sessions_format_denied(topics->sessions, session, PERMISSION_MODIFY_TOPIC,
+                                       rule.selector, &denied);
+        sessions_send_error(topics->sessions, session, message->correlation, error,
                             strbuf_span(&denied));
         return ERROR_OK;
     } else {

@@ -289,6 +289,10 @@ enum error removals_from_session(struct topics *topics, struct session *session,
             .code = ERROR_INVALID_PATH,
             .text = span_text(
                 "a selector is a path in which a segment may be `+`, and the last one `**`")};
+    else if (sessions_awaits_grants(topics->sessions, session, PERMISSION_MODIFY_TOPIC,
+                                    remove.selector))
+        refused = (struct topic_result){.code = ERROR_NOT_READY,
+                                        .text = span_text(sessions_grants_suspended)};
     else if (permissions_allow_somewhere(&session->permissions, PERMISSION_MODIFY_TOPIC) &&
              (operation = pending_writes_take_removal(topics, session, message->correlation,
                                                       remove.selector)) == NULL)

@@ -76,6 +76,14 @@ static uint8_t write_permissions(const struct topics *topics, const struct sessi
                      (may_modify ? TOPIC_PERMISSION_MODIFY : 0));
 }
 
+static bool awaits_grants(const struct topics *topics, const struct session *session,
+                          const struct topic_set *set)
+{
+    return topics->grants.is_suspended && session != NULL &&
+           (sessions_awaits_grants(topics->sessions, session, PERMISSION_UPDATE_TOPIC, set->path) ||
+            sessions_awaits_grants(topics->sessions, session, PERMISSION_MODIFY_TOPIC, set->path));
+}
+
 static void reply_error(struct topics *topics, struct session *session, uint64_t correlation,
                         enum error code, const char *text)
 {
@@ -223,6 +231,9 @@ enum error writes_set_from_session(struct topics *topics, struct session *sessio
     }
     if (errmsg != NULL)
         reply_error(topics, session, message->correlation, error, errmsg);
+    else if (awaits_grants(topics, session, &set))
+        reply_error(topics, session, message->correlation, ERROR_NOT_READY,
+                    sessions_grants_suspended);
     else if (set.rights == 0)
         deny(topics, session, message->correlation, &set);
     else {
@@ -426,6 +437,10 @@ static void set_for_node(struct topics *topics, uint64_t instance, uint64_t corr
 {
     struct topic_result result;
     const char *reason = refusal_reason(topics, instance, set->path, set->until_ms, set->era);
+    /* A node whose clock stood still in a pause reads old input without knowing its age. */
+    if (reason == NULL && topics->observer.is_replaced != NULL &&
+        topics->observer.is_replaced(topics->observer.self, set->asker, instance))
+        reason = "the client has logged in with this session's name on another node";
     if (reason == NULL &&
         (topics->is_retired ||
          sequencer_map_find(topics, topic_path_hash(set->path)) != topics->own.instance)) {
@@ -573,6 +588,8 @@ static void unpark_set(struct topics *topics, struct pending_write *operation)
         finish_code(topics, operation, ERROR_CLUSTER_REPARTITION, too_few_members);
     } else if (target == 0) {
         finish_code(topics, operation, ERROR_CLUSTER_REPARTITION, no_sequencer);
+    } else if (awaits_grants(topics, pending_writes_session(topics, operation), &set)) {
+        finish_code(topics, operation, ERROR_NOT_READY, sessions_grants_suspended);
     } else if (pending_writes_has_misrouted(topics, hash)) {
         require(pending_writes_park_behind(topics, operation, set.until_ms)); /* as below */
     } else if (!is_own) {

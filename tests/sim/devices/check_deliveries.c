@@ -9,6 +9,7 @@
 enum {
     WILL_MARGIN_MS = 100, /* a node may publish a will before its client notices the end */
     TTL_MARGIN_MS = 500,
+    LOGIN_MS = 3500,  /* from a new session to its WELCOME: a barrier, and a silent replica */
     MERGE_MS = 30000, /* after a partition, nodes deliver the retained values that they pull */
 };
 
@@ -32,6 +33,7 @@ static void record_debt(struct fleet *fleet, const struct device *device, struct
         receipt->is_owed = receipt->was_owed = true;
         receipt->slot = (uint8_t)i;
         receipt->level = level;
+        receipt->confirmed_ns = slot->confirmed_ns;
     }
 }
 
@@ -46,8 +48,9 @@ void check_deliveries_sent(struct fleet *fleet, struct entry *entry, uint32_t no
         struct receipt *receipt = &entry->receipts[i];
         if (entry->sends == 1)
             record_debt(fleet, &fleet->devices[i], entry);
-        uint32_t skipped = fleet->devices[i].slots[receipt->slot].skipped;
-        receipt->is_skipped |= ((skipped | fleet->incidents.unsynced) & nodes) != 0;
+        const struct slot *slot = &fleet->devices[i].slots[receipt->slot];
+        receipt->is_skipped |= slot->level == 0 && (slot->skipped & nodes) != 0;
+        receipt->is_unlearned |= (slot->unaware & nodes) != 0;
     }
     check_groups_sent(fleet, entry, node);
 }
@@ -104,8 +107,7 @@ static void verify_wanted(struct fleet *fleet, const struct device *device,
                      entry->number);
     if (receipt->is_owed && device->slots[receipt->slot].withdrawn_ns < entry->sent_ns)
         fleet_verify(fleet, PROMISE_WANTED, delivery->level >= receipt->level,
-                     receipt->is_skipped ? WAIVER_BARRIER
-                                         : fleet_split_since(fleet, entry->sent_ns),
+                     fleet_split_since(fleet, entry->sent_ns),
                      "d%u receives m%u at level %u instead of %u", device->index, entry->number,
                      delivery->level, receipt->level);
     if (entry->ttl_ms != 0 && entry->acked_ns != 0 && !delivery->is_redelivery &&
@@ -122,7 +124,7 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
                                 const struct entry *entry)
 {
     const struct receipt *receipt = &entry->receipts[device->index];
-    bool may_have_missed = !receipt->was_owed || receipt->is_skipped || receipt->level == 0 ||
+    bool may_have_missed = !receipt->was_owed || receipt->is_unlearned || receipt->level == 0 ||
                            entry->ttl_ms != 0 || fleet->drop_ns >= entry->sent_ns ||
                            device->slots[receipt->slot].withdrawn_ns >= entry->sent_ns ||
                            check_access_may_deny(fleet, device, entry);
@@ -275,27 +277,18 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
     uint64_t since_ns = entry->sent_ns;
     uint32_t nodes = entry->will != 0 ? UINT32_MAX : entry->nodes;
     bool is_cut_off = incidents_any_apart(incidents, nodes, device->node, since_ns);
-    const struct device *publisher = &fleet->devices[entry->device];
-    /* A copy of the publisher's session may still have the identifier of an earlier message. */
-    if (entry->level == 2 && publisher->reuses_ids && publisher->expiry_s > 0 &&
-        incidents->divided_ns >= since_ns && publisher->opened_ns >= incidents->onset_ns &&
-        entry->acked_ns >= incidents->onset_ns)
-        return WAIVER_PARTITION;
+    const struct receipt *receipt = &entry->receipts[device->index];
     if (!device->is_durable)
         return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;
-    if (incidents->beyond_ns >= since_ns)
+    if (incidents->damaged_ns >= since_ns)
         return WAIVER_BEYOND;
-    bool is_short_lived = device->expiry_s < MERGE_MS / 1000; /* the copy without a client */
-    if ((is_short_lived ? incidents->partition_ns : incidents->divided_ns) < since_ns)
+    if (incidents->partition_ns < since_ns)
         return WAIVER_NONE;
-    /* The publisher's side may have no copy, or a copy that lacks recent changes may prevail. */
-    bool has_stayed = device->opened_ns < since_ns && !is_cut_off;
-    bool is_waived =
-        is_short_lived ||
-        (!has_stayed && incidents_any_without_copy(incidents, fleet->world, nodes, since_ns)) ||
-        fleet_is_unsettled(fleet, device) || device->forfeited_ns >= since_ns ||
-        device->collided_ns >= since_ns;
-    return is_waived ? WAIVER_PARTITION : WAIVER_NONE;
+    /* If its client changes sides, it may resume a copy that lacks the subscription. */
+    if (receipt->is_unlearned || (receipt->confirmed_ns >= incidents->onset_ns &&
+                                  device->attempt_ns >= receipt->confirmed_ns))
+        return WAIVER_UNLEARNED;
+    return receipt->has_collided ? WAIVER_PARTITION : WAIVER_NONE;
 }
 
 static enum waiver loss_waiver(const struct fleet *fleet, const struct device *device,
@@ -313,8 +306,13 @@ static enum waiver loss_waiver(const struct fleet *fleet, const struct device *d
     enum waiver waiver = partition_waiver(fleet, device, entry);
     if (waiver != WAIVER_NONE)
         return waiver;
-    if (receipt->is_skipped || device->forfeited_ns >= entry->sent_ns)
+    if (receipt->is_skipped)
         return WAIVER_BARRIER;
+    /* A new session inherits what was acknowledged before its login, but no subscription. */
+    if (device->forfeited_ns >= entry->sent_ns &&
+        (entry->will != 0 || entry->acked_ns + LOGIN_MS * MS_NS >= device->forfeited_ns ||
+         device->stale_ns >= entry->sent_ns))
+        return WAIVER_FORFEITED;
     /* The answer cannot count what is dropped when two inboxes are merged. */
     if (fleet->drop_ns >= entry->sent_ns &&
         (entry->may_be_dropped || fleet->incidents.disturbed_ns >= entry->sent_ns))
@@ -329,10 +327,10 @@ static bool settle_receipt(struct fleet *fleet, const struct device *device,
                            const struct entry *entry)
 {
     const struct receipt *receipt = &entry->receipts[device->index];
-    bool is_gone = device->slots[receipt->slot].withdrawn_ns >= entry->sent_ns ||
+    bool is_gone = device->slots[receipt->slot].renounced_ns >= entry->sent_ns ||
                    (receipt->level == 0 && device->ended_ns >= entry->sent_ns);
     bool has_it = receipt->count > 0 || receipt->is_merged;
-    if (!has_it && is_gone && device->forfeited_ns < entry->sent_ns)
+    if (!has_it && is_gone)
         return true;
     if (!has_it && device->state != DEVICE_OPEN)
         return false;

@@ -23,12 +23,12 @@ void check_groups_sent(struct fleet *fleet, struct entry *entry, uint32_t node)
             if (!is_member(&fleet->devices[i], slot))
                 continue;
             has_member = true;
-            is_known |= ((membership->skipped | fleet->incidents.unsynced) & NODE_BIT(node)) == 0;
+            is_known |= (membership->unaware & NODE_BIT(node)) == 0;
             receipt->level = membership->level < entry->level ? membership->level : entry->level;
         }
         if (entry->sends == 1)
             receipt->is_owed = has_member && receipt->level > 0;
-        receipt->is_skipped |= !is_known;
+        receipt->is_unlearned |= !is_known;
     }
 }
 
@@ -96,18 +96,19 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
 }
 
 struct roll {
-    bool has_anchor, has_absent, has_laggard, may_deny, has_forfeited;
+    bool has_anchor, has_absent, has_laggard, may_deny, has_forfeited, are_durable;
 };
 
 static struct roll call_roll(const struct fleet *fleet, uint32_t slot, const struct entry *entry)
 {
-    struct roll roll = {0};
+    struct roll roll = {.are_durable = true};
     uint64_t since_ns = entry->sent_ns;
     for (uint32_t i = 0; i < fleet->count; i++) {
         const struct device *device = &fleet->devices[i];
         if (!device->slots[slot].is_wanted)
             continue;
         bool may_deny = check_access_may_deny(fleet, device, entry);
+        roll.are_durable &= device->is_durable && !entry->receipts[i].has_collided;
         roll.may_deny |= may_deny;
         roll.has_forfeited |= device->forfeited_ns >= since_ns;
         roll.has_absent |= device->state != DEVICE_OPEN && device->slots[slot].state != SLOT_NONE;
@@ -116,7 +117,7 @@ static struct roll call_roll(const struct fleet *fleet, uint32_t slot, const str
         roll.has_anchor |=
             is_member(device, slot) && device->state == DEVICE_OPEN && !may_deny &&
             device->opened_ns < since_ns && device->slots[slot].confirmed_ns < since_ns &&
-            device->slots[slot].skipped == 0 &&
+            device->slots[slot].unaware == 0 &&
             !incidents_any_apart(&fleet->incidents, UINT32_MAX, device->node, since_ns);
     }
     return roll;
@@ -128,10 +129,15 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
     const struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
     const struct group *group = &fleet->groups[slot - SLOT_GROUP];
     uint64_t since_ns = entry->sent_ns;
-    if (fleet_split_since(fleet, since_ns) != WAIVER_NONE)
+    /* In a partition, only durable members keep messages, and only if their sessions last. */
+    bool is_kept = roll.are_durable && group->ghost_ns < fleet->incidents.onset_ns &&
+                   fleet->incidents.damaged_ns < since_ns;
+    if (fleet_split_since(fleet, since_ns) != WAIVER_NONE && !is_kept)
         return fleet_split_since(fleet, since_ns);
-    if (receipt->is_skipped || roll.has_forfeited)
-        return WAIVER_BARRIER;
+    if (receipt->is_unlearned)
+        return WAIVER_UNLEARNED;
+    if (roll.has_forfeited)
+        return WAIVER_FORFEITED;
     if (fleet->world->subject == SUBJECT_EMIT && group->left_ns >= since_ns &&
         fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
         return WAIVER_NODE_LOST; /* a member without a name has no replica */

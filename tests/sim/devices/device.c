@@ -190,6 +190,7 @@ void device_unsubscribe(struct fleet *fleet, struct device *device, uint32_t slo
 {
     world_note(fleet->world, "d%u unsubscribes slot %u", device->index, slot);
     device->slots[slot].state = SLOT_LEAVING;
+    device->slots[slot].renounced_ns = fleet->world->now_ns;
     device->slots[slot].withdrawn_ns = device->changed_ns = fleet->world->now_ns;
     dialect_of(device)->subscribe(fleet, device, slot, true);
 }
@@ -223,6 +224,7 @@ static void handle_subscribed(struct fleet *fleet, struct device *device, const 
     slot->state = SLOT_CONFIRMED;
     slot->confirmed_ns = fleet->world->now_ns;
     slot->visit = device->visit;
+    slot->unaware = incidents_unaware_of(&fleet->incidents, device->node);
     slot->skipped = incidents_skipped_by(&fleet->incidents, device->node);
 }
 
@@ -298,8 +300,8 @@ static bool admit(struct fleet *fleet, struct device *device, const struct deliv
                  fleet_split_since(fleet, device->session_ns),
                  "d%u receives m%u at position %" PRIu64 ", where m%u awaits its release",
                  device->index, number, delivery->position, known->number);
-    if (known->number != number)
-        device->collided_ns = fleet->world->now_ns;
+    if (known->number != number && number != 0)
+        fleet_entry(fleet, number)->receipts[device->index].has_collided = true;
     return false;
 }
 
@@ -341,6 +343,8 @@ static void end_session(struct fleet *fleet, struct device *device)
         struct slot *slot = &device->slots[i];
         if (slot->state != SLOT_NONE)
             slot->withdrawn_ns = slot->ended_ns = now_ns;
+        if (device->forfeited_ns != now_ns)
+            slot->renounced_ns = now_ns;
         slot->state = SLOT_NONE;
     }
     device->inflight_count = device->unreleased_count = 0;

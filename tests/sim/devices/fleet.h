@@ -50,7 +50,9 @@ struct slot {
     enum slot_state state;
     uint32_t visit;   /* in which it was confirmed */
     uint32_t skipped; /* nodes that its barrier may have skipped */
+    uint32_t unaware; /* those that its node considered dead, which no level waits for */
     uint64_t asked_ns, confirmed_ns;
+    uint64_t renounced_ns; /* the same as the next, unless the session was forfeited */
     uint64_t withdrawn_ns; /* the client gave it up */
     uint64_t ended_ns;     /* the node confirmed that */
 };
@@ -135,7 +137,6 @@ struct device {
     struct unreleased unreleased[FLEET_HELD_MAX];
     uint32_t held_count, unreleased_count;
     struct newest newest[DEVICES_MAX];
-    uint64_t collided_ns; /* a position was reused before its release */
 
     /* its retained messages */
     uint32_t latest[PATHS];

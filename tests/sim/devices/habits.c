@@ -102,11 +102,16 @@ static void draw_settings(struct fleet *fleet)
     world->permissions_count = fleet->has_grants ? sizeof restricted / sizeof restricted[0] : 1;
     world->copies = fleet_chance(fleet, 20) ? 2 : 1;
     world->inbox_messages = fleet_chance(fleet, 10) ? 16 + fleet_draw(fleet, 32) : 0;
+    if (world->has_splits)
+        world->copies = fleet_draw(fleet, 3);
+    if (world->has_splits && fleet_chance(fleet, 50))
+        world->min_members = (world->nodes_count - (world->spare != UINT32_MAX)) / 2 + 1;
     world->queue_messages = 0;
     if (world->subject == SUBJECT_EMIT && fleet_chance(fleet, 30))
         world->queue_messages = 200;
-    world_note(world, "settings: copies %u, inbox %u, queue %u, grants %d", world->copies,
-               world->inbox_messages, world->queue_messages, fleet->has_grants);
+    world_note(world, "settings: copies %u, inbox %u, queue %u, grants %d, min_members %u",
+               world->copies, world->inbox_messages, world->queue_messages, fleet->has_grants,
+               world->min_members);
 }
 
 void habits_draw(struct fleet *fleet)

@@ -42,7 +42,7 @@ static void note_loss(struct incidents *incidents, struct world *world, uint32_t
         incidents->disturbed_ns = UINT64_MAX;
         incidents->has_loss = true;
     }
-    if (has_ended && incidents->is_exposed && !incidents->is_scripted)
+    if (has_ended && (world->copies == 0 || (incidents->is_exposed && !incidents->is_scripted)))
         incidents->beyond_ns = UINT64_MAX;
     incidents->is_exposed |= has_ended;
     incidents->lives[node] = n->core != NULL ? n->life : 0;
@@ -104,7 +104,7 @@ bool incidents_are_repaired(struct world *world)
         const struct world_node *n = &world->nodes[node];
         if (n->core != NULL &&
             (!n->is_ready || n->was_told_to_stop || core_counter(n->core, COUNTER_copies_due) > 0 ||
-             core_counter(n->core, COUNTER_sessions_unreplicated) > 0))
+             (world->copies > 0 && core_counter(n->core, COUNTER_sessions_unreplicated) > 0)))
             return false;
         ready += n->core != NULL;
     }
@@ -123,6 +123,10 @@ void incidents_update(struct incidents *incidents, struct world *world)
     if (!incidents->is_scripted && (incidents->partition_ns == UINT64_MAX ||
                                     (incidents->has_loss && incidents->impaired != 0)))
         incidents->beyond_ns = UINT64_MAX;
+    /* A node that joins in a storm may form a cluster of its own, like one that has lost all. */
+    if (incidents->beyond_ns == UINT64_MAX && (!incidents->is_scripted || world->copies == 0) &&
+        (incidents->has_loss || incidents->unsynced != 0))
+        incidents->damaged_ns = UINT64_MAX;
 }
 
 static void close_record(uint64_t *record, uint64_t now_ns)
@@ -139,6 +143,7 @@ void incidents_end_period(struct incidents *incidents, struct world *world)
     close_record(&incidents->partition_ns, end_ns);
     close_record(&incidents->divided_ns, end_ns);
     close_record(&incidents->beyond_ns, end_ns);
+    close_record(&incidents->damaged_ns, end_ns);
     for (uint32_t node = 0; node < INCIDENTS_NODES_MAX; node++) {
         close_record(&incidents->impaired_ns[node], end_ns);
         for (uint32_t other = 0; other < INCIDENTS_NODES_MAX; other++)
@@ -191,4 +196,9 @@ bool incidents_any_without_copy(const struct incidents *incidents, const struct 
 uint32_t incidents_skipped_by(const struct incidents *incidents, uint32_t node)
 {
     return (incidents->impaired & NODE_BIT(node)) != 0 ? UINT32_MAX : incidents->impaired;
+}
+
+uint32_t incidents_unaware_of(const struct incidents *incidents, uint32_t node)
+{
+    return nodes_since(incidents->apart_ns[node], UINT64_MAX);
 }

@@ -28,6 +28,7 @@ struct incidents {
     uint64_t joining_ns;    /* when a node was last not ready yet; exact */
     uint64_t split_seen_ns; /* when views last showed a partition; exact */
     uint64_t beyond_ns;     /* more than one failure before replicas were rebuilt */
+    uint64_t damaged_ns;    /* the same, and one of them may have destroyed all copies */
     uint32_t impaired;      /* a bit for each node, in this period */
     uint32_t unsynced;      /* nodes that joined while others were impaired */
     uint32_t unplugged;     /* the node that was cut off from its clients too, as a bit */
@@ -68,5 +69,8 @@ bool incidents_any_without_copy(const struct incidents *incidents, const struct 
 
 /* Returns the nodes that a barrier at this node may skip now. */
 uint32_t incidents_skipped_by(const struct incidents *incidents, uint32_t node);
+
+/* Returns those that may not know a subscription of level 1 or 2 that it has confirmed now. */
+uint32_t incidents_unaware_of(const struct incidents *incidents, uint32_t node);
 
 #endif

@@ -39,16 +39,19 @@ enum { GROUPS = SLOTS - SLOT_GROUP };
 
 /* What one device or group is owed of a message, and has received. */
 struct receipt {
-    bool is_owed;     /* it was subscribed when the message was sent; reset by the verdict */
-    bool was_owed;    /* the same, never reset */
-    bool is_skipped;  /* the subscription's barrier may have skipped the publisher's node */
-    bool is_replayed; /* it has received the message as a stored value */
-    bool is_merged;   /* the same after a partition, when that looks like a live delivery */
+    bool is_owed;      /* it was subscribed when the message was sent; reset by the verdict */
+    bool was_owed;     /* the same, never reset */
+    bool is_skipped;   /* the subscription's barrier may have skipped the publisher's node */
+    bool is_unlearned; /* that node was on the other side of a partition */
+    bool has_collided; /* it came at a position whose release the device still awaited */
+    bool is_replayed;  /* it has received the message as a stored value */
+    bool is_merged;    /* the same after a partition, when that looks like a live delivery */
     uint8_t slot, level;
     uint8_t device;          /* of the latest delivery */
     uint32_t count;          /* live deliveries */
     uint32_t session, visit; /* of the latest delivery */
     uint64_t position;
+    uint64_t confirmed_ns; /* of the subscription */
 };
 
 enum entry_state { ENTRY_PENDING, ENTRY_ACCEPTED, ENTRY_ABANDONED };

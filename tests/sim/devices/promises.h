@@ -35,6 +35,8 @@
     X(NONE, "")                                                                                    \
     X(BEYOND, "several failures")                                                                  \
     X(PARTITION, "partition")                                                                      \
+    X(UNLEARNED, "subscribed across a partition")                                                  \
+    X(FORFEITED, "session not present")                                                            \
     X(BARRIER, "skipped by a barrier")                                                             \
     X(IMPAIRED, "impaired node or link")                                                           \
     X(NODE_LOST, "node lost meanwhile")                                                            \

@@ -10,6 +10,7 @@ enum {
     SILENT_MS_MOST = 1200, /* below the time in which others declare a node dead */
     SAVED_MS = 2500,       /* a power cut loses the last 2 s */
     UNPLUGGED_MS_MOST = 25000,
+    SPLIT_MS = 22000, /* detection and the wait for an adoption are over by then */
     RECOVER_MS = 60000,
     STEP_MS = 20,
 };
@@ -211,6 +212,37 @@ static void isolate(struct fleet *fleet, uint32_t node)
     cut_for(fleet, node, UINT32_MAX, ms);
 }
 
+static void cut_sides(struct fleet *fleet, uint32_t side,
+                      void (*change)(struct world *, uint32_t, uint32_t))
+{
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
+        if ((side & NODE_BIT(node)) != 0)
+            cut_from(fleet, node, ~side, true, change);
+}
+
+/* Cuts off up to half of the nodes, for long enough that messages become hints. Meanwhile a node of
+ * the other side may crash with its hints. */
+static void split(struct fleet *fleet, uint32_t node)
+{
+    struct world *world = fleet->world;
+    uint32_t side = NODE_BIT(node), running = count_running(world);
+    while ((uint32_t)__builtin_popcount(side) < running / 2)
+        side |= NODE_BIT(movers_draw_node(world, node));
+    world_note(world, "the smaller side is 0x%x", side);
+    incidents_impair(&fleet->incidents, world, UINT32_MAX);
+    cut_sides(fleet, side, world_cut);
+    run(fleet, SPLIT_MS + fleet_draw(fleet, SPLIT_MS));
+    uint32_t victim = movers_draw_node(world, node);
+    if ((side & NODE_BIT(victim)) == 0 && running > 2 && world->copies > 0 &&
+        running - running / 2 >= world->min_members) {
+        world_crash(world, victim);
+        fleet->incidents.beyond_ns = UINT64_MAX;
+        run(fleet, fleet_draw(fleet, SPLIT_MS));
+    }
+    cut_sides(fleet, side, world_mend);
+    run(fleet, 1000);
+}
+
 /* ---- the whole cluster -----------------------------------------------------------------------*/
 
 static void black_out(struct fleet *fleet, uint32_t node)
@@ -261,13 +293,14 @@ static const struct {
     {"calm", stay_calm},  {"crash", crash},        {"crash", crash},       {"restart", restart},
     {"vanish", vanish},   {"fade", fade},          {"twice", crash_twice}, {"stop", stop},
     {"roll", roll},       {"freeze", freeze},      {"reset", reset_links}, {"link", cut_link},
-    {"isolate", isolate}, {"blackout", black_out},
+    {"isolate", isolate}, {"blackout", black_out}, {"split", split}, /* only with --splits */
 };
 
 static void play_round(struct fleet *fleet)
 {
     struct world *world = fleet->world;
-    uint32_t choice = fleet_draw(fleet, sizeof failures / sizeof failures[0]);
+    const uint32_t last = sizeof failures / sizeof failures[0] - 1;
+    uint32_t choice = world->has_splits ? last : fleet_draw(fleet, last);
     if (count_running(world) < 2)
         choice = 0;
     if (world->syncs_always && world->disk_topics != NULL && fleet_chance(fleet, 60))
@@ -303,7 +336,7 @@ void rounds_play(struct fleet *fleet)
     faults_disturb(world, false);
     settle_period(fleet, false);
     fleet->incidents.is_scripted = true;
-    for (int i = 0; i < ROUNDS && !world_has_failed(world); i++)
+    for (int i = 0; i < (world->has_splits ? 1 : ROUNDS) && !world_has_failed(world); i++)
         play_round(fleet);
     if (world->subject == SUBJECT_MQTT) /* a will that should have been dropped shows by then */
         run(fleet, FLEET_GRACE_MS + 1000);

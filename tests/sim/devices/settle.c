@@ -86,12 +86,6 @@ static void await_calm(struct fleet *fleet, uint32_t calm_ms)
     (void)is_complete(fleet);
 }
 
-static bool may_have_stale_keys(const struct fleet *fleet, const struct device *device)
-{
-    return fleet->incidents.partition_ns == UINT64_MAX && device->reuses_ids &&
-           device->is_publisher && device->opened_ns >= fleet->incidents.onset_ns;
-}
-
 /* A session that may have lost changes is replaced, so that the next period is strict again. */
 static bool refresh_damaged(struct fleet *fleet)
 {
@@ -103,7 +97,6 @@ static bool refresh_damaged(struct fleet *fleet)
             check_access_write(fleet, device, device->is_granted);
         if (device->name[0] == '\0' || device->is_twin ||
             !(is_beyond || fleet_is_unsettled(fleet, device) ||
-              may_have_stale_keys(fleet, device) ||
               device->forfeited_ns >= fleet->incidents.period_ns))
             continue;
         habits_refresh(fleet, device);
@@ -142,7 +135,7 @@ void settle_period(struct fleet *fleet, bool wakes_all)
         if (device->stale_ns == UINT64_MAX)
             device->stale_ns = world->now_ns - 1;
         for (uint32_t slot = 0; slot < SLOTS; slot++)
-            device->slots[slot].skipped = 0;
+            device->slots[slot].skipped = device->slots[slot].unaware = 0;
     }
     incidents_end_period(&fleet->incidents, world);
     world_note(world, "the period ends");

@@ -263,7 +263,7 @@ Test(adoption, an_isolated_minority_does_not_repeat_what_its_publisher_has_retri
     EXPECT_VALUES(device, "1");
 }
 
-Test(adoption, a_side_without_any_replica_acknowledges_and_counts_the_loss)
+Test(adoption, a_side_without_any_replica_acknowledges_and_keeps_a_hint)
 {
     cluster_nodes[1].config.copies_number = 0;
     devices_start(2);
@@ -272,7 +272,7 @@ Test(adoption, a_side_without_any_replica_acknowledges_and_counts_the_loss)
     cluster_cut_off(1);
     cluster_wait_ms(4000);
     devices_emit(publisher, 1, "1");
-    cr_assert_eq(cluster_count(0, COUNTER_emit_unreached), 1);
+    cr_assert_eq(cluster_count(0, COUNTER_hints), 1);
 }
 
 Test(adoption, a_drain_loses_nothing_and_causes_no_will)
@@ -312,6 +312,8 @@ Test(adoption, an_unnamed_session_keeps_its_subscriptions_when_it_fails_over)
 /* Ranks depend on the session's id, so each of the two replicas is the older one in one test. */
 static void adopt_with_an_older_replica_at(uint32_t node)
 {
+    /* Crashed nodes refuse no connections here, so the session would await its host's return. */
+    cluster_nodes[0].config.hint_window_ms = cluster_nodes[2].config.hint_window_ms = 0;
     const struct device terms = {.expiry_s = 1};
     cluster_nodes[1].config.copies_number = 2;
     devices_start(3);

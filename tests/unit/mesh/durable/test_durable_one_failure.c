@@ -136,10 +136,10 @@ Test(one_failure, a_side_with_neither_host_nor_replica_acknowledges_10_s_after_t
     await_answers(publisher, 1);
     EXPECT(publisher, "ok");
     cr_assert_leq(ms_since(dead_ns), 10000 + 300); /* parked routes are checked every 250 ms */
-    cr_assert_eq(cluster_count(alone, COUNTER_emit_unreached), 1);
+    cr_assert_eq(cluster_count(alone, COUNTER_hints), 1);
 }
 
-/* Returns how long a clean login and 200 subscriptions take, one after the other. */
+/* Returns how long a clean login and 200 level 0 subscriptions take, one after the other. */
 static uint64_t subscribe_200_times(const char *name)
 {
     uint64_t began_ns = cluster_now_ns;
@@ -147,7 +147,7 @@ static uint64_t subscribe_200_times(const char *name)
     for (int i = 0; i < 200; i++) {
         char selector[32];
         (void)snprintf(selector, sizeof selector, "%s/%d", name, i);
-        SUBSCRIBE(device, selector, .delivery = 1);
+        SUBSCRIBE(device, selector, .delivery = 0);
         cluster_forget(device);
     }
     return ms_since(began_ns);

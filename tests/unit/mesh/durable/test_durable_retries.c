@@ -55,3 +55,42 @@ Test(retries, bring_a_retained_value_to_sessions_that_opened_after_the_first_att
     EXPECT_VALUES(early, "retried");
     EXPECT_VALUES(late, "retried");
 }
+
+static void pause_with_stopped_clock(uint32_t pause_ms, bool hangs_up)
+{
+    static const char *const paths[] = {"v/a", "v/b", "v/c", "v/d", "v/e", "v/f"};
+    const struct device valve = {.is_fresh = true};
+    devices_start(3);
+    cluster_wait_ms(5000);
+    uint32_t first = devices_open(2, valve);
+    cluster_stop(2);
+    for (int i = 0; i < 6; i++)
+        EMIT(first, paths[i], "old", .delivery = 1, .retain = true);
+    if (hangs_up)
+        cluster_disconnect(first);
+    while (cluster_count(0, COUNTER_deaths) == 0)
+        cluster_wait_ms(100);
+    uint32_t second = devices_open(0, valve), reader = emitters_open(1);
+    for (int i = 0; i < 6; i++)
+        EMIT(second, paths[i], "new", .delivery = 1, .retain = true);
+    cluster_wait_ms(pause_ms);
+    EXPECT(second, "ok ok ok ok ok ok");
+    cluster_go_on(2, false);
+    cluster_wait_ms(15000);
+    cr_assert(cluster_heard(2, NOTICE_PAUSED));
+    SUBSCRIBE(reader, "v/+", .delivery = 0);
+    cluster_wait_ms(100);
+    EXPECT_VALUES(reader, "new new new new new new");
+}
+
+TestSuite(stopped_clock, .init = devices_begin, .fini = cluster_end);
+
+Test(stopped_clock, the_input_of_a_replaced_login_overwrites_nothing)
+{
+    pause_with_stopped_clock(500, false);
+}
+
+Test(stopped_clock, nor_does_that_of_a_closed_connection)
+{
+    pause_with_stopped_clock(8000, true);
+}

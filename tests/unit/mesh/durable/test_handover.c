@@ -47,7 +47,8 @@ Test(handover, a_session_that_returns_to_its_former_host_has_its_new_subscriptio
     devices_emit(publisher, 1, "1");
     cluster_hold(2, 1, CHANNEL_FORWARD);
     uint32_t device = devices_resume(1, DURABLE(.has_will = true));
-    SUBSCRIBE(device, "other", .delivery = 1);
+    emitters_request(device, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text("other"), .delivery = 1});
     emitters_request(device, KIND_UNSUBSCRIBE,
                      (struct subscription){.selector = span_text("jobs/+")});
     cluster_wait_ms(100);

@@ -223,7 +223,7 @@ Test(names, a_frozen_member_delays_a_fresh_login_and_its_subscriptions_only_once
     uint64_t began_ns = cluster_now_ns;
     uint32_t device = devices_open(0, (struct device){.is_fresh = true});
     for (int i = 0; i < 10; i++)
-        SUBSCRIBE(device, "jobs/+", .delivery = 1);
+        SUBSCRIBE(device, "jobs/+", .delivery = 0);
     cr_assert_lt(cluster_now_ns - began_ns, 1400 * MS_NS);
 }
 

@@ -246,10 +246,12 @@ Test(grant_confirm, a_minority_suspends_grants_until_it_has_every_revocation)
     uint32_t ada = open_tab(2, "ada"), bob = open_tab(2, "bob"), other = open_tab(1, "bob");
     grantees_publish(0, "ch/7", "a");
     cluster_cut_off(2);
-    cluster_wait_ms(20000);
+    for (int i = 0; i < 200 && cluster_count(2, COUNTER_grants_suspended) == 0; i++)
+        cluster_wait_ms(100);
+    cluster_wait_ms(3000);
     cr_assert_eq(cluster_count(2, COUNTER_grants_suspended), 1);
-    cr_assert_str_eq(grantees_received(ada), "a!");
-    cr_assert_str_eq(grantees_received(bob), "a!");
+    cr_assert_str_eq(grantees_received(ada), "a");
+    cr_assert_str_eq(grantees_received(bob), "a");
     cr_assert_not(may_read(2, "bob"));
     cr_assert_eq(grantees_try(2, "eve 1").result.code, ERROR_CLUSTER_REPARTITION);
     grantees_set(0, "ada 2");
@@ -258,12 +260,25 @@ Test(grant_confirm, a_minority_suspends_grants_until_it_has_every_revocation)
     cluster_wait_ms(10000);
     cr_assert_eq(cluster_count(2, COUNTER_grants_suspended), 0);
     grantees_publish(1, "ch/7", "c");
-    cr_assert_str_eq(grantees_received(ada), "");
+    cr_assert_str_eq(grantees_received(ada), "!");
     cr_assert_not_null(strchr(grantees_received(bob), 'c'));
     cr_assert_str_eq(grantees_received(other), "abc");
     cr_assert(!cluster_heard(0, NOTICE_GRANTS_SUSPENDED) &&
               !cluster_heard(1, NOTICE_GRANTS_SUSPENDED));
     grantees_expect("ada 2; bob 1 channel=7");
+}
+
+Test(grant_confirm, a_lasting_minority_disconnects_users_but_not_operators)
+{
+    start_with_ada(2);
+    uint32_t ada = open_tab(2, "ada");
+    cluster_cut_off(2);
+    cluster_wait_ms(25000);
+    cr_assert(cluster_heard(2, NOTICE_MINORITY));
+    cr_assert(cluster_clients[ada].is_cut && !cluster_clients[grantees_backends[2]].is_cut);
+    cluster_heal(2);
+    cluster_wait_ms(10000);
+    cr_assert(may_read(2, "ada"));
 }
 
 Test(grant_confirm, a_member_that_rejoins_before_it_notices_the_partition_is_suspended)

@@ -1,0 +1,24 @@
+/* hint_queues.h - replicates, persists and adopts the hints of mesh/emit/hints.h.
+ *
+ * A hint queue has the form of a session's replica, so streams and the sessions file carry it like
+ * one. It is no session, though: it takes no slot, and is not in the directory. When its node is
+ * lost, each holder adds the hints to its own routes and queues. Copies therefore never merge.
+ * Memory: MEMORY_INBOXES, charged to memory.hints. */
+#ifndef WEFT_MESH_DURABLE_HINT_QUEUES_H
+#define WEFT_MESH_DURABLE_HINT_QUEUES_H
+
+#include "mesh/durable/durable_state.h"
+
+void hint_queues_init(struct durable *durable);
+void hint_queues_clear(struct durable *durable);
+
+/* Adopts the queues of lost nodes and of the file, and reviews the holders of this node's own. */
+void hint_queues_update(struct durable *durable);
+
+/* Writes the changed queues to their holders. Call it before replicator_flush. */
+void hint_queues_flush(struct durable *durable);
+
+/* Returns whether other nodes have all hints that this one is responsible for, if any can. */
+bool hint_queues_are_flushed(const struct durable *durable);
+
+#endif

@@ -1,0 +1,25 @@
+/* barrier_requests.h - requests a barrier and polls its state. barrier.h runs the barriers. */
+#ifndef WEFT_MESH_EMIT_BARRIER_REQUESTS_H
+#define WEFT_MESH_EMIT_BARRIER_REQUESTS_H
+
+#include "mesh/emit/state.h"
+
+enum { BARRIER_RETRY_MS = 100 }; /* in case a link was reset or its queue was full */
+
+/* Returns the number of a barrier that covers everything so far. The next barrier_update starts
+ * it, unless one is running. */
+uint64_t barrier_request(struct emitter *emitter);
+
+static inline bool barrier_has_passed(const struct emitter *emitter, uint64_t number)
+{
+    return number <= emitter->barrier.passed;
+}
+
+/* Returns whether it has passed, and all live members have answered it or a later one.
+ * O(members). */
+bool barrier_is_confirmed(const struct emitter *emitter, uint64_t number);
+
+/* Requests another barrier for a caller that polls barrier_is_confirmed, at most every 100 ms. */
+void barrier_repeat(struct emitter *emitter);
+
+#endif

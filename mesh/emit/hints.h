@@ -1,0 +1,49 @@
+/* hints.h - hinted handoff. A *hint* is a target of an unreachable durable session that has left
+ * the window. It stays in its route, and mesh/durable/hint_queues.h replicates and persists it, so
+ * that its publisher can be answered.
+ *
+ * Its *address* is an internal message that names the session, and that expires with the session's
+ * hint window. The hints of a route share it.
+ * Memory: the pool of emit_message.h, charged to memory.hints instead of memory.inboxes. */
+#ifndef WEFT_MESH_EMIT_HINTS_H
+#define WEFT_MESH_EMIT_HINTS_H
+
+#include "mesh/emit/session_names.h"
+#include "mesh/emit/state.h"
+
+enum hints_loss { HINTS_EXPIRED, HINTS_NO_MEMORY, HINTS_INBOX_FULL, HINTS_UNWANTED, HINTS_LOSSES };
+
+void hints_init(struct emitter *emitter);
+void hints_clear(struct emitter *emitter);
+
+/* Encodes an address with one reference. It keeps the instance, session, key and login number. */
+struct emit_message *hints_encode_address(struct emitter *emitter,
+                                          const struct listed_name *addressee, uint64_t expires_ns);
+
+/* Decodes an address. The session is none if it is malformed. */
+struct listed_name hints_decode_address(const struct emit_message *address);
+
+/* Returns the memory that a message takes. */
+size_t hints_measure(const struct emit_message *message);
+
+/* Count the hints that hold a message or an address, which is charged once for all of them. */
+void hints_charge(struct emitter *emitter, struct emit_message *message);
+void hints_discharge(struct emitter *emitter, struct emit_message *message);
+
+/* Stores a target as a hint. Its window entry is released when the hint has committed. Returns
+ * false, and changes nothing, if memory.hints is full.
+ *   serial  the hint's number at the node that made its address; 0: it is new */
+bool hints_store(struct emitter *emitter, struct target *target, struct emit_message *address,
+                 uint64_t serial);
+
+/* Removes a hint from its queue. */
+void hints_remove(struct emitter *emitter, const struct target *target);
+
+/* Releases the window entries whose hints have committed. */
+void hints_committed(struct emitter *emitter);
+
+/* Counts and logs messages that a session will never receive. */
+void hints_note_loss(struct emitter *emitter, struct session_id session, enum hints_loss loss,
+                     uint32_t messages);
+
+#endif

@@ -1,0 +1,438 @@
+/* lost_hosts.c - a node offers a shard that it keeps with a directory entry of the kind of names.
+ * Its path is a letter and the lost instance, and its value the head of that node's log and the
+ * Unix time at which the window ends. */
+#include "mesh/emit/lost_hosts.h"
+
+#include "mesh/emit/barrier_requests.h"
+#include "mesh/emit/hints.h"
+#include "mesh/service_base/lost_nodes.h"
+
+#define ORPHANED_NS (30000 * MS_NS)  /* as long as replicas try to adopt a session */
+#define CONTINUED_NS (10000 * MS_NS) /* a scan has recorded an adoption well within it */
+#define OFFER_NS (7000 * MS_NS)      /* the last replica has adopted a session by then */
+#define JOINING_NS (30000 * MS_NS) /* a node that has served for longer has seen the loss itself */
+#define PULL_NS (10000 * MS_NS)    /* as long as a joiner waits for the members' topics */
+#define PARTITION_NS (15000 * MS_NS) /* the nodes behind one cut are declared dead within it */
+#define REJOIN_NS (5000 * MS_NS)     /* they have all returned within it, unless they are dead */
+
+enum {
+    LETTER_LOST = 'l',
+    PATH_BYTES = 9,
+    TICK_MS = 100,    /* the unit of continued_sessions.ticks */
+    VERDICT_MS = 500, /* an adopter learns of a node's death at most this much earlier */
+    POLL_MS = 20,
+    SCANNED_AT_ONCE = 2048, /* about a millisecond */
+    PAUSE_MS = 1000,        /* between scans, plus a millisecond for every .. */
+    SCANNED_PER_PAUSE_MS = 20,
+};
+
+struct lost_host {
+    struct list_node link;
+    uint64_t instance;
+    uint64_t lost_ns, until_ns; /* its hint window */
+    uint64_t due_ns;
+    struct hashmap fates;     /* of the sessions that are not unreachable */
+    struct session_id cursor; /* of the scan */
+    uint32_t scanned, unreachable;
+    bool is_pulling, is_offered;
+    bool is_settled;  /* its shard is no longer needed */
+    bool is_expiring; /* the scan is the last one, and logs the end of the window */
+};
+
+static struct hashmap_key key_of(struct session_id session)
+{
+    return (struct hashmap_key){.high = session.instance, .low = session.serial};
+}
+
+static struct lost_host *host_at(struct list_node *node)
+{
+    return EMIT_ITEM(node, lost_host, link);
+}
+
+static struct lost_host *find_host(const struct emitter *emitter, uint64_t instance)
+{
+    struct lost_host *host = host_at(emitter->lost.hosts.last);
+    while (host != NULL && host->instance != instance)
+        host = host_at(host->link.previous);
+    return host;
+}
+
+static void init_map(const struct emitter *emitter, struct hashmap *map)
+{
+    hashmap_init_trusted(map, &emitter->env.context->memory, MEMORY_TABLES,
+                         emitter->routes.by_session.salt);
+}
+
+static deadline_fn review_hosts;
+
+/* Returns NULL without memory; the host's sessions are then awaited only for their adoption. */
+static struct lost_host *add_host(struct emitter *emitter, uint64_t instance)
+{
+    struct context *context = emitter->env.context;
+    struct lost_host *host = memory_new(&context->memory, MEMORY_TABLES, sizeof *host);
+    if (host == NULL)
+        return NULL;
+    host->instance = instance;
+    host->lost_ns = context->now_ns;
+    host->until_ns = context->now_ns + context->config->hint_window_ms * MS_NS;
+    init_map(emitter, &host->fates);
+    list_append(&emitter->lost.hosts, &host->link);
+    emit_wake_in(emitter, EMIT_TIMER_LOST_HOSTS, review_hosts, 0);
+    return host;
+}
+
+static void free_host(struct emitter *emitter, struct lost_host *host)
+{
+    hashmap_clear(&host->fates);
+    list_remove(&emitter->lost.hosts, &host->link);
+    memory_free(&emitter->env.context->memory, MEMORY_TABLES, host, sizeof *host);
+}
+
+void lost_hosts_init(struct emitter *emitter)
+{
+    for (int i = 0; i < 2; i++) {
+        init_map(emitter, &emitter->lost.continued[i].epochs);
+        init_map(emitter, &emitter->lost.continued[i].ticks);
+    }
+}
+
+static void forget_continued(struct continued_sessions *continued)
+{
+    hashmap_clear(&continued->epochs);
+    hashmap_clear(&continued->ticks);
+}
+
+void lost_hosts_clear(struct emitter *emitter)
+{
+    while (emitter->lost.hosts.first != NULL)
+        free_host(emitter, host_at(emitter->lost.hosts.first));
+    forget_continued(&emitter->lost.continued[0]);
+    forget_continued(&emitter->lost.continued[1]);
+}
+
+/* ---- fates ---- */
+
+static enum session_fate get_fate(const struct lost_host *host, struct session_id session)
+{
+    uint32_t fate = host == NULL ? HASHMAP_NONE : hashmap_get(&host->fates, key_of(session));
+    return fate == HASHMAP_NONE ? FATE_UNREACHABLE : (enum session_fate)fate;
+}
+
+static void advance_fate(struct lost_host *host, struct session_id session, enum session_fate fate)
+{
+    if (fate > get_fate(host, session)) /* without memory, its messages keep waiting */
+        (void)hashmap_put(&host->fates, key_of(session), fate);
+}
+
+/* Returns a time as a hashmap value, which wraps after 13 years. */
+static uint32_t tick_of(uint64_t ns)
+{
+    return (uint32_t)(ns / (TICK_MS * MS_NS) % HASHMAP_NONE);
+}
+
+/* Remembers an adoption for some seconds. The adopted session may end again before this node has
+ * declared its former host dead. */
+static void note_continued(struct emitter *emitter, struct session_id session, uint32_t epoch)
+{
+    struct continued_sessions *maps = emitter->lost.continued;
+    if (emit_now_ns(emitter) >= emitter->lost.continued_ns) {
+        const struct continued_sessions newer = maps[0];
+        forget_continued(&maps[1]);
+        maps[0] = maps[1];
+        maps[1] = newer;
+        emitter->lost.continued_ns = emit_now_ns(emitter) + CONTINUED_NS;
+    }
+    if (epoch != HASHMAP_NONE && hashmap_put(&maps[0].epochs, key_of(session), epoch))
+        (void)hashmap_put(&maps[0].ticks, key_of(session), tick_of(emit_now_ns(emitter)));
+}
+
+enum session_fate lost_hosts_fate(const struct emitter *emitter, struct session_id session,
+                                  const struct session_location *at)
+{
+    enum session_fate fate = get_fate(find_host(emitter, at->instance), session);
+    for (int i = 0; i < 2 && fate == FATE_UNREACHABLE; i++) {
+        const struct continued_sessions *continued = &emitter->lost.continued[i];
+        uint32_t tick = hashmap_get(&continued->ticks, key_of(session));
+        /* An adoption before this loss happened in a partition, which the host has outlived. */
+        if (tick != HASHMAP_NONE && (uint64_t)tick + VERDICT_MS / TICK_MS >= tick_of(at->lost_ns) &&
+            hashmap_get(&continued->epochs, key_of(session)) >= at->epoch)
+            fate = FATE_CONTINUED;
+    }
+    return fate;
+}
+
+/* Returns what a live node's name means for a lost node's session with the same one. */
+static enum session_fate compare_names(const struct listed_name *live,
+                                       const struct listed_name *lost)
+{
+    if (live->instance == 0 || live->name.number < lost->name.number)
+        return FATE_UNREACHABLE; /* it is an older copy, such as the sender of a handover */
+    if (session_id_equal(live->session, lost->session))
+        return FATE_CONTINUED;
+    return live->name.is_fresh ? FATE_DISCARDED : FATE_REPLACED;
+}
+
+bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest *interest)
+{
+    const struct lost_host *host = find_host(emitter, interest->shard->writer);
+    enum session_fate fate = get_fate(host, interest->session);
+    /* An adopter's subscriptions may arrive later than its name. */
+    if (emit_now_ns(emitter) - interest->shard->lost_ns < ORPHANED_NS)
+        return fate <= FATE_CONTINUED;
+    return host != NULL && !host->is_settled && fate == FATE_UNREACHABLE;
+}
+
+/* ---- offers ---- */
+
+static struct directory_entry offer_of(const struct emitter *emitter, uint64_t instance,
+                                       uint8_t path[PATH_BYTES])
+{
+    struct writer writer;
+    writer_init(&writer, path, PATH_BYTES);
+    writer_u8(&writer, LETTER_LOST);
+    writer_u64(&writer, instance);
+    return (struct directory_entry){
+        .session = {.instance = emitter->env.context->instance, .serial = instance},
+        .handler_kind = OWNERSHIP_KIND_NAME,
+        .path = span_of(path, PATH_BYTES)};
+}
+
+/* After a single loss, replicas adopt all sessions, so a restarting node need not pull a shard. */
+static bool may_lack_replicas(const struct emitter *emitter, const struct lost_host *host)
+{
+    const struct lost_host *other = host_at(emitter->lost.hosts.first);
+    while (other != NULL && (other == host || other->is_settled))
+        other = host_at(other->link.next);
+    return other != NULL || emitter->env.context->config->copies_number == 0 ||
+           emit_now_ns(emitter) - host->lost_ns >= OFFER_NS;
+}
+
+static void offer_shard(struct emitter *emitter, struct lost_host *host, uint64_t head)
+{
+    const struct context *context = emitter->env.context;
+    uint8_t path[PATH_BYTES], value[2 * sizeof(uint64_t)];
+    struct writer writer;
+    if (host->is_offered || context->now_ns >= host->until_ns || !may_lack_replicas(emitter, host))
+        return;
+    writer_init(&writer, value, sizeof value);
+    writer_u64(&writer, head);
+    writer_u64(&writer, context->wall_ms + (host->until_ns - context->now_ns) / MS_NS);
+    struct directory_entry offer = offer_of(emitter, host->instance, path);
+    offer.value = span_of(value, sizeof value);
+    host->is_offered = directory_put(emitter->env.directory, &offer) == ERROR_OK;
+}
+
+static void release_shard(struct emitter *emitter, struct lost_host *host)
+{
+    uint8_t path[PATH_BYTES];
+    const struct directory_entry offer = offer_of(emitter, host->instance, path);
+    directory_delete(emitter->env.directory, &offer);
+    (void)directory_keep_lost(emitter->env.directory, host->instance, false);
+    host->is_settled = true;
+}
+
+static void note_offer(struct emitter *emitter, struct span path)
+{
+    struct reader reader;
+    reader_init(&reader, path);
+    bool is_joining =
+        emitter->synced_ns == 0 || emit_now_ns(emitter) - emitter->synced_ns < JOINING_NS;
+    if (!is_joining || path.bytes != PATH_BYTES || reader_u8(&reader) != LETTER_LOST)
+        return;
+    uint64_t instance = reader_u64(&reader);
+    if (instance == 0 || emit_peer_of(emitter, instance) != NULL)
+        return;
+    struct lost_host *host = find_host(emitter, instance);
+    if (host == NULL && (host = add_host(emitter, instance)) != NULL)
+        host->is_pulling = true;
+}
+
+static void pull_shard(struct emitter *emitter, struct lost_host *host)
+{
+    const struct context *context = emitter->env.context;
+    struct directory *directory = emitter->env.directory;
+    uint8_t path[PATH_BYTES];
+    const struct handler *offer =
+        directory_first_name(directory, offer_of(emitter, host->instance, path).path);
+    bool is_staged = false;
+    for (; offer != NULL && offer->shard->visibility != SHARD_LIVE;
+         offer = handler_index_next_name(offer))
+        is_staged = is_staged || offer->shard->visibility == SHARD_STAGED;
+    host->due_ns = context->now_ns + POLL_MS * MS_NS;
+    if (offer == NULL) { /* unless it is still on its way, it was withdrawn */
+        host->is_pulling = is_staged || context->now_ns - host->lost_ns < VERDICT_MS * MS_NS ||
+                           !directory_pull_lost(directory, host->instance, 0, 0);
+        return;
+    }
+    struct reader reader;
+    reader_init(&reader, handler_index_value(offer));
+    uint64_t head = reader_u64(&reader), until_ms = reader_u64(&reader);
+    uint64_t left_ms = until_ms > context->wall_ms ? until_ms - context->wall_ms : 0;
+    if (left_ms < context->config->hint_window_ms)
+        host->until_ns = context->now_ns + left_ms * MS_NS;
+    host->is_pulling = !directory_pull_lost(directory, host->instance, offer->shard->writer, head);
+}
+
+bool lost_hosts_are_pulled(const struct emitter *emitter)
+{
+    const struct lost_host *host = host_at(emitter->lost.hosts.first);
+    while (host != NULL && (!host->is_pulling || emit_now_ns(emitter) - host->lost_ns >= PULL_NS))
+        host = host_at(host->link.next);
+    return host == NULL;
+}
+
+struct session_id lost_hosts_note_name(struct emitter *emitter, const struct handler *handler)
+{
+    const struct listed_name live = session_names_decode(handler);
+    struct session_id replaced = {0};
+    if (live.instance == 0)
+        note_offer(emitter, handler_index_path(handler));
+    if (live.instance == 0 || handler->shard->visibility != SHARD_LIVE)
+        return replaced;
+    if (!live.name.is_served)
+        note_continued(emitter, live.session, live.name.base_epoch);
+    if (emitter->lost.hosts.count == 0)
+        return replaced;
+    for (const struct handler *other = directory_first_name(emitter->env.directory, live.key);
+         other != NULL; other = handler_index_next_name(other)) {
+        const struct listed_name lost = session_names_decode(other);
+        struct lost_host *host = find_host(emitter, lost.instance);
+        enum session_fate fate = compare_names(&live, &lost);
+        /* A session that was continued and has ended there leaves nothing to inherit. */
+        if (host == NULL || !lost.name.is_durable ||
+            (fate == FATE_REPLACED && get_fate(host, lost.session) != FATE_UNREACHABLE))
+            continue;
+        advance_fate(host, lost.session, fate);
+        replaced = fate == FATE_REPLACED ? lost.session : replaced;
+    }
+    return replaced;
+}
+
+/* ---- scans ---- */
+
+/* Returns whether a session of the host is durable, and nothing has taken its place. */
+static bool scan_session(struct emitter *emitter, struct lost_host *host, struct session_id session)
+{
+    const struct directory *directory = emitter->env.directory;
+    if (get_fate(host, session) != FATE_UNREACHABLE)
+        return false;
+    const struct listed_name lost = session_names_find(directory, session, host->instance);
+    const struct session_location at = directory_locate(directory, session);
+    if (!lost.name.is_durable)
+        return false;
+    const struct listed_name live = session_names_find_later(directory, lost.key, 0);
+    enum session_fate fate = at.epoch == at.epoch_highest ? FATE_CONTINUED : FATE_UNREACHABLE;
+    if (at.is_host_down)
+        fate = lost_hosts_fate(emitter, session, &at);
+    if (fate == FATE_UNREACHABLE)
+        fate = compare_names(&live, &lost);
+    advance_fate(host, session, fate);
+    return fate == FATE_UNREACHABLE;
+}
+
+/* Scans a slice of the host's sessions. Returns whether that was the last. */
+static bool scan_slice(struct emitter *emitter, struct lost_host *host)
+{
+    uint64_t now_ns = emit_now_ns(emitter);
+    if (host->scanned == 0)
+        host->is_expiring = now_ns >= host->until_ns && now_ns - host->lost_ns >= ORPHANED_NS;
+    while (directory_next_session_of(emitter->env.directory, host->instance, &host->cursor)) {
+        bool is_unreachable = scan_session(emitter, host, host->cursor);
+        if (is_unreachable && host->is_expiring)
+            hints_note_loss(emitter, host->cursor, HINTS_EXPIRED, 0);
+        host->unreachable += is_unreachable;
+        if (++host->scanned % SCANNED_AT_ONCE == 0)
+            return false;
+    }
+    return true;
+}
+
+/* Returns false once the directory has dropped the host's shard. */
+static bool review_host(struct emitter *emitter, struct lost_host *host)
+{
+    if (host->is_pulling)
+        pull_shard(emitter, host);
+    if (host->is_pulling)
+        return true;
+    uint64_t head = directory_keep_lost(emitter->env.directory, host->instance, !host->is_settled);
+    host->due_ns = emit_now_ns(emitter) + (host->is_settled ? CONTINUED_NS : MS_NS);
+    if (host->is_settled)
+        return head != 0;
+    if (!scan_slice(emitter, host))
+        return true;
+    if (host->unreachable == 0 || host->is_expiring)
+        release_shard(emitter, host);
+    else
+        offer_shard(emitter, host, head);
+    host->due_ns += (PAUSE_MS + host->scanned / SCANNED_PER_PAUSE_MS) * MS_NS;
+    host->cursor = (struct session_id){0};
+    host->scanned = host->unreachable = 0;
+    return true;
+}
+
+/* ---- the end of a partition ---- */
+
+/* A session may have moved between two nodes behind the cut. If the log of the old host arrives
+ * first, the session seems to have ended. Routing therefore pauses until all of them are back. */
+static void review_rejoin(struct emitter *emitter)
+{
+    bool is_complete = !lost_nodes_any_may_return(&emitter->env, emitter->lost.divided_ns) &&
+                       barrier_is_confirmed(emitter, emitter->lost.barrier) &&
+                       directory_lag(emitter->env.directory) == 0;
+    if (is_complete || emit_now_ns(emitter) >= emitter->lost.rejoin_ns) {
+        emitter->lost.rejoin_ns = 0;
+        return;
+    }
+    barrier_repeat(emitter);
+    emit_wake_in(emitter, EMIT_TIMER_LOST_HOSTS, review_hosts, POLL_MS);
+}
+
+static void review_hosts(struct deadline *due)
+{
+    struct emitter *emitter = due->owner;
+    struct lost_host *next;
+    if (emitter->lost.rejoin_ns != 0)
+        review_rejoin(emitter);
+    for (struct lost_host *host = host_at(emitter->lost.hosts.first); host != NULL; host = next) {
+        next = host_at(host->link.next);
+        if (emit_now_ns(emitter) >= host->due_ns && !review_host(emitter, host))
+            free_host(emitter, host);
+        else
+            emit_wake_at(emitter, EMIT_TIMER_LOST_HOSTS, review_hosts, host->due_ns);
+    }
+}
+
+void lost_hosts_add(struct emitter *emitter, uint64_t instance)
+{
+    /* A joiner may never have reached that member. It then needs the shard from the others. */
+    bool lacks_shard =
+        emitter->synced_ns == 0 && !directory_has_log(emitter->env.directory, instance, 1);
+    if (emitter->index.count == 0 && !lacks_shard) /* no session has a subscription */
+        return;
+    struct lost_host *host = add_host(emitter, instance);
+    if (host != NULL)
+        host->is_pulling = lacks_shard;
+}
+
+void lost_hosts_remove(struct emitter *emitter, uint64_t instance)
+{
+    struct lost_host *host = find_host(emitter, instance);
+    if (host == NULL)
+        return;
+    if (!host->is_settled)
+        lost_hosts_await_rejoin(emitter, host->lost_ns);
+    release_shard(emitter, host);
+    free_host(emitter, host);
+}
+
+void lost_hosts_await_rejoin(struct emitter *emitter, uint64_t lost_ns)
+{
+    uint64_t divided_ns = lost_ns > PARTITION_NS ? lost_ns - PARTITION_NS : 0;
+    if (emitter->lost.rejoin_ns == 0 || divided_ns < emitter->lost.divided_ns)
+        emitter->lost.divided_ns = divided_ns;
+    if (emitter->lost.rejoin_ns != 0 || emitter->index.count == 0)
+        return;
+    emitter->lost.rejoin_ns = emit_now_ns(emitter) + REJOIN_NS;
+    emitter->lost.barrier = barrier_request(emitter);
+    emit_wake_in(emitter, EMIT_TIMER_LOST_HOSTS, review_hosts, POLL_MS);
+}

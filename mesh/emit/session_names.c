@@ -1,0 +1,48 @@
+#include "mesh/emit/session_names.h"
+
+struct listed_name session_names_decode(const struct handler *handler)
+{
+    struct listed_name listed = {.instance = handler->shard->writer,
+                                 .session = handler->session,
+                                 .key = handler_index_path(handler)};
+    if (handler->kind != OWNERSHIP_KIND_NAME || listed.key.bytes != DURABLE_KEY_BYTES ||
+        listed.key.data[0] != DURABLE_LETTER_NAME ||
+        schema_decode(&durable_name_schema, handler_index_value(handler), &listed.name) != ERROR_OK)
+        return (struct listed_name){0};
+    return listed;
+}
+
+struct listed_name session_names_find(const struct directory *directory, struct session_id session,
+                                      uint64_t instance)
+{
+    struct listed_name listed = {0};
+    for (const struct handler *handler = directory_first_of_session(directory, session);
+         handler != NULL && listed.instance == 0;
+         handler = handler_index_next_of_session(handler)) {
+        if (handler->shard->writer == instance && handler->shard->visibility != SHARD_STAGED)
+            listed = session_names_decode(handler);
+    }
+    return listed;
+}
+
+struct listed_name session_names_find_later(const struct directory *directory, struct span key,
+                                            uint64_t number)
+{
+    struct listed_name latest = {.name.number = number};
+    for (const struct handler *handler = key.bytes == 0 ? NULL
+                                                        : directory_first_name(directory, key);
+         handler != NULL; handler = handler_index_next_name(handler)) {
+        const struct listed_name listed = session_names_decode(handler);
+        if (handler->shard->visibility == SHARD_LIVE && listed.name.number > latest.name.number)
+            latest = listed;
+    }
+    return latest;
+}
+
+bool session_names_is_replaced(const struct directory *directory, struct session_id session,
+                               uint64_t instance)
+{
+    const struct listed_name own = session_names_find(directory, session, instance);
+    return own.instance != 0 &&
+           session_names_find_later(directory, own.key, own.name.number).name.is_served;
+}

@@ -1,0 +1,31 @@
+/* session_names.h - reads the names that mesh/durable registers in the directory.
+ * Memory: none. A result points into the directory, and is valid until that changes. */
+#ifndef WEFT_MESH_EMIT_SESSION_NAMES_H
+#define WEFT_MESH_EMIT_SESSION_NAMES_H
+
+#include "mesh/directory/directory.h"
+#include "proto/durable.h"
+
+struct listed_name {
+    uint64_t instance; /* of the node that lists it; 0: there is no such name */
+    struct session_id session;
+    struct span key;
+    struct durable_name name;
+};
+
+/* Decodes a registration, which need not be a session's name. */
+struct listed_name session_names_decode(const struct handler *handler);
+
+/* Returns the name under which a node, live or lost, lists the session. */
+struct listed_name session_names_find(const struct directory *directory, struct session_id session,
+                                      uint64_t instance);
+
+/* Returns the latest login with that name on a live node, if its number is above `number`. */
+struct listed_name session_names_find_later(const struct directory *directory, struct span key,
+                                            uint64_t number);
+
+/* Returns whether a node still lists a session whose client has since logged in on another one. */
+bool session_names_is_replaced(const struct directory *directory, struct session_id session,
+                               uint64_t instance);
+
+#endif

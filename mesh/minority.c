@@ -1,0 +1,66 @@
+#include "mesh/minority.h"
+
+#include "mesh/core.h"
+#include "mesh/queue/outbox.h"
+#include "mesh/sessions/session_grants.h"
+#include "mesh/sessions/session_lifecycle.h"
+#include "mesh/sessions/session_table.h"
+
+enum {
+    PATIENCE_MS = 10000, /* a restart or a short cut is over by then */
+    SWEEP_MS = 1000,     /* sessions can still arrive by failover, or change their roles */
+    SWEPT_AT_ONCE = 512,
+};
+
+/* A resumable session only loses its connection, so that its client can continue it anywhere. */
+static void disconnect_client(struct mesh *mesh, struct session *session)
+{
+    mesh->minority.disconnected++;
+    if (session->terms == NULL && session->reconnect_ms > 0) {
+        session_table_detach(mesh->sessions, session);
+        session_table_close_connection(mesh->sessions, session->connection);
+        session_lifecycle_client_lost(mesh->sessions, session);
+    } else {
+        sessions_close(mesh->sessions, session, CLOSE_REASON_NODE_STOPPING,
+                       span_text(session_grants_refusal(mesh->sessions, session)));
+    }
+}
+
+static void sweep_sessions(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    struct minority *minority = &mesh->minority;
+    struct context *context = &mesh->context;
+    uint32_t used = sessions_used(mesh->sessions);
+    session_grants_set_minority(mesh->sessions, !topics_has_min_members(mesh->topics));
+    if (topics_has_min_members(mesh->topics))
+        return; /* the setting was lowered */
+    for (uint32_t i = 0; i < SWEPT_AT_ONCE && minority->slot < used; i++) {
+        struct session *session = sessions_at(mesh->sessions, minority->slot++);
+        if (session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost &&
+            session_grants_refusal(mesh->sessions, session) != NULL)
+            disconnect_client(mesh, session);
+    }
+    timer_wheel_set(context->deadlines, due,
+                    context->now_ns + (minority->slot < used ? 1 : SWEEP_MS) * MS_NS);
+    if (minority->slot < used)
+        return;
+    const uint64_t values[4] = {minority->disconnected, context->config->min_members};
+    if (!minority->is_logged)
+        outbox_notice(context->outbox, NOTICE_MINORITY, values, NULL);
+    minority->is_logged = true;
+    minority->slot = 0;
+}
+
+void minority_update(struct mesh *mesh)
+{
+    struct deadline *timer = &mesh->minority.timer;
+    bool lacks_members = mesh->stage == MESH_READY && !topics_has_min_members(mesh->topics);
+    if (lacks_members == timer_wheel_is_set(timer))
+        return;
+    timer_wheel_cancel(mesh->context.deadlines, timer);
+    mesh->minority = (struct minority){.timer = deadline_make(sweep_sessions, mesh)};
+    session_grants_set_minority(mesh->sessions, false);
+    if (lacks_members)
+        timer_wheel_set(mesh->context.deadlines, timer, mesh->context.now_ns + PATIENCE_MS * MS_NS);
+}

@@ -1,0 +1,179 @@
+/* test_hint_queues.c - messages for a session whose only node is cut off. */
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { FAR = 2 };
+
+static uint32_t publisher;
+
+static void begin(void)
+{
+    devices_begin();
+    cluster_nodes[FAR].config.copies_number = 0;
+}
+
+TestSuite(hint_queues, .init = begin, .fini = cluster_end);
+
+/* Leaves the message "1" in the session's inbox, and cuts its node off. */
+static void lose_session(void)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(FAR, 2));
+    publisher = emitters_open(1);
+    devices_emit(publisher, 2, "1");
+    cluster_cut_off(FAR);
+    cluster_wait_ms(20000);
+}
+
+static void heal(void)
+{
+    cluster_heal(FAR);
+    cluster_wait_ms(15000);
+    cr_assert_eq(devices_total(COUNTER_hints), 0);
+}
+
+static void expect_resumed(const char *expected)
+{
+    uint32_t device = devices_resume(0, DURABLE());
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, expected);
+}
+
+Test(hint_queues, outlast_the_time_for_which_a_lost_shard_is_otherwise_kept)
+{
+    lose_session();
+    devices_emit(publisher, 2, "2");
+    cluster_wait_ms(11 * 60000);
+    devices_emit(emitters_open(1), 2, "3");
+    cr_assert_eq(devices_total(COUNTER_hints), 2);
+    heal();
+    expect_resumed("1 2 3");
+}
+
+Test(hint_queues, are_acknowledged_only_when_their_replica_has_them)
+{
+    lose_session();
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(500);
+    EXPECT(publisher, "");
+    cluster_nodes[1].waits_to[0] = 0;
+    cluster_release();
+    devices_await(publisher, KIND_EMITTED);
+}
+
+Test(hint_queues, survive_their_node_whose_successor_pulls_the_subscriptions)
+{
+    lose_session();
+    devices_emit(publisher, 2, "2");
+    devices_restart(1, 0);
+    cluster_wait_ms(1000);
+    cr_assert_eq(cluster_count(0, COUNTER_hints), 1);
+    devices_emit(emitters_open(1), 2, "2");
+    heal();
+    expect_resumed("1 2 2");
+}
+
+Test(hint_queues, do_not_multiply_when_their_node_is_declared_dead_repeatedly)
+{
+    lose_session();
+    devices_emit(publisher, 2, "2");
+    for (int i = 0; i < 3; i++) {
+        cluster_cut_off(1);
+        cluster_wait_ms(15000);
+        cluster_heal(1);
+        cluster_wait_ms(15000);
+        cr_assert_eq(devices_total(COUNTER_hints), 2);
+    }
+    heal();
+    expect_resumed("1 2");
+}
+
+Test(hint_queues, go_to_a_new_session_which_later_gets_the_old_inbox_wherever_it_is)
+{
+    lose_session();
+    devices_emit(publisher, 2, "2");
+    uint32_t device = devices_open(0, DURABLE());
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "2");
+    SUBSCRIBE(device, "jobs/+", .delivery = 2);
+    devices_emit(publisher, 2, "3");
+    cluster_disconnect(devices_resume(1, DURABLE()));
+    devices_emit(publisher, 2, "4");
+    heal();
+    expect_resumed("2 3 4 1");
+}
+
+Test(hint_queues, are_discarded_by_a_fresh_login)
+{
+    lose_session();
+    devices_emit(publisher, 2, "2");
+    cluster_disconnect(devices_open(0, DURABLE(.is_fresh = true)));
+    devices_emit(publisher, 2, "3");
+    heal();
+    expect_resumed("");
+    cr_assert_eq(devices_total(COUNTER_hints_dropped), 0);
+}
+
+Test(hint_queues, are_counted_and_logged_when_the_window_ends)
+{
+    cluster_nodes[1].config.hint_window_ms = 40000;
+    lose_session();
+    devices_emit(publisher, 2, "2");
+    cluster_wait_ms(40000);
+    cr_assert_eq(devices_total(COUNTER_hints_dropped), 1);
+    cr_assert(cluster_heard(1, NOTICE_HINTS_DROPPED));
+    heal();
+    expect_resumed("1");
+}
+
+Test(hint_queues, can_be_disabled_and_the_publisher_learns_of_the_drop)
+{
+    cluster_nodes[1].config.hint_window_ms = 0;
+    lose_session();
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    EXPECT(publisher, "ok-1");
+    cr_assert(cluster_heard(1, NOTICE_HINTS_DROPPED));
+}
+
+Test(hint_queues, of_a_group_go_to_the_next_member_that_appears)
+{
+    devices_start(3);
+    uint32_t far = devices_open(FAR, DURABLE()), near = emitters_open(0);
+    SUBSCRIBE(far, "jobs/+", .delivery = 1, .group = span_text("workers"));
+    cluster_cut_off(FAR);
+    cluster_wait_ms(45000);
+    devices_emit(emitters_open(1), 1, "1");
+    cr_assert_eq(devices_total(COUNTER_hints), 1);
+    SUBSCRIBE(near, "jobs/+", .delivery = 1, .group = span_text("workers"));
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(near, "1");
+    cr_assert_eq(devices_total(COUNTER_hints), 0);
+}
+
+Test(hint_queues, resume_in_slices_beyond_the_size_of_the_window)
+{
+    cluster_nodes[1].config.emit_window = 256;
+    lose_session();
+    for (int i = 0; i < 3000; i++) {
+        if (i % 500 == 0) /* the test's clients give no credit */
+            publisher = emitters_open(1);
+        devices_emit(publisher, 1, "2");
+    }
+    heal();
+    cr_assert_eq(cluster_count(FAR, COUNTER_inbox_messages), 3001);
+    cr_assert_eq(devices_total(COUNTER_inbox_messages), 3001);
+}
+
+Test(hint_queues, are_not_needed_for_a_copy_whose_client_is_across_the_partition)
+{
+    devices_start(2);
+    uint32_t device = devices_open(1, (struct device){.expiry_s = 5});
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_stop(1);
+    devices_await_adoption(1);
+    cluster_wait_ms(20000);
+    devices_emit(emitters_open(0), 1, "1");
+    cluster_go_on(1, true);
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(device, "1");
+}
