@@ -44,6 +44,7 @@ SCHEMA(emit_exception);
 FIELDS(emit_barrier) = {
     FIELD(emit_barrier, 1, head, UINT, OPTIONAL, UINT64_MAX),
     FIELD(emit_barrier, 2, was_absent, BOOL, OPTIONAL, 0),
+    FIELD(emit_barrier, 3, was_dead, BOOL, OPTIONAL, 0),
 };
 SCHEMA(emit_barrier);
 

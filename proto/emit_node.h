@@ -51,6 +51,7 @@ struct emit_barrier {
     /* In a BARRIER that needs no answer: the sender had declared the receiver dead, and routed
      * nothing to it meanwhile. */
     bool was_absent;
+    bool was_dead; /* the same, even if it had no interest: sessions may have moved without it */
 };
 
 /* The value of a registration of kind OWNERSHIP_KIND_SESSION_INTEREST, whose path is the group's

@@ -14,6 +14,7 @@
 #include "mesh/durable/will.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/inbox_limits.h"
+#include "mesh/emit/hints.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
 #include "mesh/sessions/session_capacity.h"
@@ -324,7 +325,7 @@ static void discard(struct durable *durable, struct named *named)
     if (named->replica.source != NULL)
         peer_stream_oust(
             durable, named->replica.source->instance,
-            &(struct oust){.key = named->key, .number = record.number, .version = named->version});
+            &(struct oust){.key = named->key, .number = record.number, .version = UINT64_MAX});
     mark_sent(inbox, &record);
     for (uint64_t at = inbox->first; at < inbox->next; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
@@ -567,6 +568,10 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     /* The receiver of a handover may have served the client before it could answer. */
     if (hosted == NULL || continues(durable, named, hosted)) {
         if (!adopt(durable, named, false)) {
+            /* Publishers keep hints only for the subscriptions in a lost node's shard. */
+            if (!named->replica.is_overflow && source == NULL &&
+                directory_locate(durable->env.directory, named->id).instance == 0)
+                hints_note_loss(durable->emitter, named->id, HINTS_UNLISTED, 0);
             named_set_overflow(durable, named, true);
             return false;
         }

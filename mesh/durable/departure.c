@@ -1,6 +1,7 @@
 /* departure.c - the caller polls, so requests are simply repeated until they are answered. */
 #include "mesh/durable/departure.h"
 
+#include "mesh/durable/hint_queues.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/node/disk_sync.h"
@@ -76,7 +77,7 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
         if (named->session != NULL && (is_resumable(named) || is_at_risk(durable, named)))
             return false;
     }
-    return !peer_stream_is_busy(durable);
+    return hint_queues_are_flushed(durable) && !peer_stream_is_busy(durable);
 }
 
 /* ---- confirmations ---- */
@@ -184,6 +185,8 @@ uint32_t departure_finish(struct durable *durable)
     bool was_draining = departure->is_draining, has_staying = count_staying(durable) > 0;
     uint32_t at_risk = durable->unhosted;
     departure->is_draining = false;
+    if (was_draining && has_staying)
+        at_risk += hint_queues_report_stranded(durable);
     for (uint32_t slot = 0; was_draining && (named = slots_next(&durable->named, &slot)) != NULL;)
         at_risk += named->session != NULL && is_at_risk(durable, named);
     durable->file.is_emptied = departure->is_saved && has_staying && at_risk == 0;

@@ -7,6 +7,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/replicator.h"
+#include "mesh/durable/session_backup.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/emit/hints.h"
@@ -17,6 +18,7 @@ enum {
     QUEUE_HINTS_MAX = 1024,
     QUEUE_BYTES_MAX = 1024 * 1024,
     REVIEW_MS = 100,
+    FULL_MS = 60000, /* all queues move when their holder changes, so a refusal lasts long */
     RECORD_BYTES_MAX = 192,
     SHARING_CELLS = 64,
 };
@@ -54,6 +56,13 @@ static struct hashmap_key identify(const struct inbox_entry *address)
 }
 
 /* ---- this node's queues ---- */
+
+/* All queues of a node share one bucket. An adopter then has them all, and sends their hints in
+ * order, while different nodes still choose different holders. */
+static uint8_t own_bucket(const struct durable *durable)
+{
+    return (uint8_t)(durable->env.context->instance % RECORD_BUCKETS);
+}
 
 /* The record lists the holders, so that a restarted node leaves the queue to those that run. */
 static void update_record(struct durable *durable, const struct hint_queue *queue)
@@ -95,8 +104,8 @@ static struct hint_queue *open_queue(struct durable *durable)
         memory_free(memory, MEMORY_TABLES, queue, sizeof *queue);
         return NULL;
     }
-    /* One bucket for all queues: an adopter then has them all, and sends their hints in order. */
-    named->id = (struct session_id){durable->env.context->instance, named->handle * RECORD_BUCKETS};
+    named->id = (struct session_id){durable->env.context->instance,
+                                    named->handle * RECORD_BUCKETS + own_bucket(durable)};
     named->key = name_index_queue_key(named->id);
     queue->named = named;
     update_record(durable, queue);
@@ -154,6 +163,7 @@ static void remove_hint(void *self, const struct target *target)
 {
     struct durable *durable = self;
     struct inbox *inbox = &target->queue->named->replica.inbox;
+    session_backup_preserve(durable, target->queue->named);
     for (uint64_t at = target->position; at < target->position + 2u; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
         require(entry != NULL);
@@ -179,7 +189,8 @@ static struct holder_choice choose_holders(const struct durable *durable)
     uint32_t copies = durable->env.context->config->copies_number;
     if (copies == 0 && durable->stage >= DURABLE_LEAVING)
         copies = 1; /* which adopts the hints when this node has left */
-    choice.count = replicator_rank_peers(durable, 0, FEATURE_HINTS, choice.instances, copies);
+    choice.count =
+        replicator_rank_for_hints(durable, own_bucket(durable), choice.instances, copies);
     return choice;
 }
 
@@ -281,6 +292,23 @@ void hint_queues_flush(struct durable *durable)
         hashmap_clear(&durable->hints.adopted);
 }
 
+bool hint_queues_refused(struct durable *durable, struct durable_peer *peer, uint64_t handle)
+{
+    struct hint_queue *queue = queue_at(durable->hints.queues.first);
+    while (queue != NULL && queue->named->handle != handle)
+        queue = queue_at(queue->link.next);
+    if (queue == NULL)
+        return false;
+    peer->out.refusals++;
+    peer->out.hints_full_ns = durable_now_ns(durable) + FULL_MS * MS_NS;
+    for (uint32_t i = queue->holder_count; i-- > 0;) {
+        if (queue->holders[i].instance == peer->instance)
+            queue->holders[i] = queue->holders[--queue->holder_count];
+    }
+    mark_dirty(durable, queue);
+    return true;
+}
+
 /* Schedules the queues that their holders lack or have in an older state. Only one is placed per
  * commit, because other commits wait behind it. Returns whether all are placed. */
 static bool review_queues(struct durable *durable)
@@ -328,6 +356,7 @@ static void adopt_queue(struct durable *durable, struct named *named)
 {
     struct replica_part *replica = &named->replica;
     const struct durable_record record = state_codec_record(durable, named);
+    session_backup_preserve(durable, named);
     if (replica->source != NULL || !survivors_exist(durable, named, &record))
         adopt_hints(durable, &replica->inbox);
     replica->adopted_ticket = durable->awaited = durable->ticket;
@@ -403,6 +432,33 @@ bool hint_queues_are_flushed(const struct durable *durable)
     while (queue != NULL && is_placed(durable, queue, &choice))
         queue = queue_at(queue->link.next);
     return queue == NULL && durable->hints.ticket <= peer_stream_committed(durable);
+}
+
+static bool has_staying_holder(const struct durable *durable, const struct hint_queue *queue)
+{
+    for (uint32_t i = 0; i < queue->holder_count; i++) {
+        const struct durable_peer *peer = peer_of(durable, &queue->holders[i]);
+        if (peer != NULL && member_status_is_staying(peer))
+            return queue->placed <= peer_stream_committed(durable);
+    }
+    return false;
+}
+
+uint32_t hint_queues_report_stranded(struct durable *durable)
+{
+    const struct route *route;
+    uint32_t sessions = 0;
+    for (uint32_t slot = 0; (route = slots_next(&durable->emitter->routes.slots, &slot)) != NULL;) {
+        uint32_t stranded = 0;
+        for (struct list_node *at = route->targets.first; at != NULL; at = at->next) {
+            const struct hint_queue *queue = CONTAINER_OF(at, struct target, of_route)->queue;
+            stranded += queue != NULL && !has_staying_holder(durable, queue);
+        }
+        if (stranded > 0)
+            hints_note_loss(durable->emitter, route->session, HINTS_STRANDED, stranded);
+        sessions += stranded > 0;
+    }
+    return sessions;
 }
 
 void hint_queues_init(struct durable *durable)

@@ -18,6 +18,13 @@ void hint_queues_update(struct durable *durable);
 /* Writes the changed queues to their holders. Call it before replicator_flush. */
 void hint_queues_flush(struct durable *durable);
 
+/* Handles a member's refusal of a replica. Returns false if the handle is not that of a queue. */
+bool hint_queues_refused(struct durable *durable, struct durable_peer *peer, uint64_t handle);
+
+/* Logs the sessions with hints that no staying member holds, at the end of a drain. Returns their
+ * number. O(hints). */
+uint32_t hint_queues_report_stranded(struct durable *durable);
+
 /* Returns whether other nodes have all hints that this one is responsible for, if any can. */
 bool hint_queues_are_flushed(const struct durable *durable);
 

@@ -26,6 +26,8 @@ enum {
     EMITS_MS = 2000,    /* .. for the answers to its messages .. */
     WILL_MS = 7000,     /* .. and for that to its will, whose write may outwait a lost sequencer */
     ENDING_MS = 30000,  /* other members of its groups may take this long to acknowledge */
+    RELAY_MS = 2500,    /* other members have relayed the log of an unresponsive one by then */
+    SILENT_MS = 500,    /* less than a fresh login on that member waits for this node */
     REPRIEVE_MS = 2000, /* between attempts to expire a session that may be in use elsewhere */
     REPORTED_BYTES_MAX = 32 * 1024 * 1024, /* for all absent nodes, which may never return */
 };
@@ -223,10 +225,10 @@ void hosting_request(struct durable *durable, struct named *named, uint64_t inst
 
 void hosting_ousted(struct durable *durable, struct named *named, uint64_t version)
 {
-    if (named->session->phase != SESSION_PHASE_OPEN)
-        return;
     /* The other node lacked these keys, so it has routed the client's retries as new messages. */
     window_cancel_unrouted(durable->emitter, named_recipient(durable, named), version);
+    if (named->session->phase != SESSION_PHASE_OPEN)
+        return;
     window_withdraw(durable->emitter, named->id);
     will_drop(durable, named);
     named_wake(durable, named);
@@ -281,6 +283,36 @@ static bool has_drained(struct durable *durable, struct named *named)
     return recipient->emitting == 0 || has_waited(durable, named, EMITS_MS);
 }
 
+static bool has_unresponsive_member(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        bool is_silent = peer->out.ops.first != NULL &&
+                         durable_now_ns(durable) - peer->out.progress_ns >= SILENT_MS * MS_NS;
+        if (peer->is_member && peer->has_streams && peer->was_linked &&
+            (is_silent || peer->out.has_failed || !durable_is_reachable(durable, peer)))
+            return true;
+    }
+    return false;
+}
+
+/* Lets a login on this node resume the session. Its client may have discarded the session a moment
+ * ago, by a fresh login on a member that cannot reach this node. The login therefore waits until
+ * that name could have arrived through other members. */
+static void release_to_login(struct durable *durable, struct named *named)
+{
+    const struct named_login *login = named_find_login(durable, &named->key);
+    if (login != NULL && login->taken_from == 0 && durable->env.peers->count > 2 &&
+        has_unresponsive_member(durable) && !has_waited(durable, named, RELAY_MS)) {
+        will_postpone(durable, named->id, 0);
+        return;
+    }
+    if (!named->host.taker.may_resume)
+        will_supersede_former_host(durable, named);
+    named->host.taker.may_resume = true;
+    named_wake_login(durable, &named->key);
+}
+
 static void advance_offline(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -294,11 +326,11 @@ static void advance_offline(struct durable *durable, struct named *named)
     if (host->taker.instance == 0 || (host->is_will_out && !has_waited(durable, named, WILL_MS)))
         return;
     if (host->taker.instance == durable->env.context->instance) {
-        host->taker.may_resume = true;
-        named_wake_login(durable, &named->key);
+        release_to_login(durable, named);
     } else if (host->settling == 0 && has_drained(durable, named)) {
         if (host->is_will_out)
             will_finished(durable, named); /* it stays in the window, and must not be repeated */
+        will_supersede_former_host(durable, named);
         handover_send(durable, named, host->taker.instance, DURABLE_HANDOVER);
     }
 }

@@ -4,6 +4,7 @@
 
 #include "mesh/durable/adoption.h"
 #include "mesh/durable/handover.h"
+#include "mesh/durable/hint_queues.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
@@ -47,7 +48,7 @@ static void refuse_state(struct durable *durable, struct durable_peer *peer, str
 static void apply_refusal(struct durable *durable, struct durable_peer *peer,
                           const struct durable_op *op)
 {
-    if (op->number != peer->out.stream)
+    if (op->number != peer->out.stream || hint_queues_refused(durable, peer, op->handle))
         return;
     if (op->transfer == DURABLE_STAYS)
         replicator_refused(durable, peer, op->handle);

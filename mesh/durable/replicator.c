@@ -35,16 +35,21 @@ static uint32_t find_holder(const struct named *named, const struct durable_peer
 struct eligibility {
     const struct durable *durable;
     const struct named *named; /* a full member must hold it already; NULL: none counts as full */
-    enum feature feature;
-    bool may_be_leaving;
+    bool is_for_hints, may_be_leaving;
 };
+
+static bool takes_hints(const struct durable *durable, const struct durable_peer *peer)
+{
+    return durable_now_ns(durable) >= peer->out.hints_full_ns &&
+           features_of_peer(&durable->env.context->features, peer->instance, FEATURE_HINTS);
+}
 
 static bool is_eligible(const void *self, uint64_t instance)
 {
     const struct eligibility *rule = self;
     const struct durable_peer *peer = durable_peer_of(rule->durable, instance);
     return peer != NULL && is_usable(peer) &&
-           features_of_peer(&rule->durable->env.context->features, instance, rule->feature) &&
+           (!rule->is_for_hints || takes_hints(rule->durable, peer)) &&
            (rule->may_be_leaving || member_status_is_staying(peer)) &&
            (rule->named == NULL || peer->out.full_until_ns == 0 ||
             find_holder(rule->named, peer) < rule->named->host.holder_count);
@@ -58,25 +63,27 @@ static uint32_t rank_eligible(struct eligibility rule, uint8_t bucket, uint64_t 
     require(limit <= TARGETS_OF_BUCKET_MAX);
     for (int pass = 0; pass < 2 && count == 0; pass++) {
         rule.may_be_leaving = pass > 0;
-        count = placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit);
+        count =
+            placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit);
     }
     return count;
 }
 
-uint32_t replicator_rank_peers(const struct durable *durable, uint8_t bucket, enum feature feature,
-                               uint64_t *instances, uint32_t limit)
+uint32_t replicator_rank_for_hints(const struct durable *durable, uint8_t bucket,
+                                   uint64_t *instances, uint32_t limit)
 {
-    const struct eligibility rule = {.durable = durable, .feature = feature};
+    const struct eligibility rule = {.durable = durable, .is_for_hints = true};
     return rank_eligible(rule, bucket, instances, limit);
 }
 
 static struct replica_targets rank_members(const struct durable *durable, uint32_t bucket,
                                            const struct named *named)
 {
-    const struct eligibility rule = {.durable = durable, .named = named, .feature = FEATURE_EMIT};
+    const struct eligibility rule = {.durable = durable, .named = named};
     uint64_t instances[TARGETS_OF_BUCKET_MAX];
     struct replica_targets targets = {
-        .count = rank_eligible(rule, (uint8_t)bucket, instances, durable->env.context->config->copies_number)};
+        .count = rank_eligible(rule, (uint8_t)bucket, instances,
+                               durable->env.context->config->copies_number)};
     for (uint32_t i = 0; i < targets.count; i++)
         targets.peers[i] = durable_peer_of(durable, instances[i]);
     return targets;

@@ -38,8 +38,8 @@ void replicator_transfer(struct durable *durable, struct named *named, struct du
 /* Writes the changes to the streams, and begins the next ticket. */
 void replicator_flush(struct durable *durable);
 
-/* Ranks the members that can take a bucket's replicas and have the feature. Returns how many. */
-uint32_t replicator_rank_peers(const struct durable *durable, uint8_t bucket, enum feature feature,
-                               uint64_t *instances, uint32_t limit);
+/* Ranks the members that can take a bucket's hint queues. Returns how many. */
+uint32_t replicator_rank_for_hints(const struct durable *durable, uint8_t bucket,
+                                   uint64_t *instances, uint32_t limit);
 
 #endif

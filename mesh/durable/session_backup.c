@@ -3,6 +3,7 @@
  * startup. */
 #include "mesh/durable/session_backup.h"
 
+#include "mesh/durable/name_index.h"
 #include "mesh/durable/state_codec.h"
 
 enum {
@@ -26,9 +27,18 @@ void session_backup_end(struct durable *durable)
     durable->backup = NULL;
 }
 
+/* Returns whether this node answers for it: it hosts the session, or no member has the queue. */
+static bool is_responsible(const struct named *named)
+{
+    if (named->session != NULL)
+        return named->host.is_stored && !named->host.is_over;
+    return name_index_is_queue(&named->key) &&
+           (named->replica.source == NULL || !named->replica.source->is_member);
+}
+
 static bool is_needed(const struct session_backup *backup, const struct named *named)
 {
-    return named->session != NULL && named->host.is_stored && !named->host.is_over &&
+    return is_responsible(named) &&
            hashmap_get(&backup->preserved, (struct hashmap_key){.low = named->handle}) ==
                HASHMAP_NONE;
 }
@@ -37,7 +47,7 @@ static void write_session(struct durable *durable, struct named *named)
 {
     state_codec_write(durable, named, &durable->backup->ops, &(struct state_cursor){0}, 0,
                       DURABLE_STAYS);
-    durable->backup->sessions++;
+    durable->backup->sessions += named->session != NULL;
 }
 
 void session_backup_preserve(struct durable *durable, struct named *named)

@@ -357,17 +357,25 @@ static void apply_ranges(struct inbox_store *store, struct inbox *inbox,
 }
 
 /* A replica may exceed memory.inboxes further than its host, so that a full host is replicated.
- * A session whose client waits here may double it, because that client will empty the inbox. */
+ * A session whose client waits here may double it, because that client will empty the inbox.
+ * Hint queues have their own budget, so that full inboxes leave none without a replica. */
 static bool has_space(const struct durable *durable, const struct inbox *inbox, uint64_t position)
 {
     const struct named *named =
         (const void *)((const char *)inbox - offsetof(struct named, replica.inbox));
     const struct context *context = durable->env.context;
+    if (name_index_is_queue(&named->key) &&
+        durable->emitter->hints.replica_bytes >=
+            context->config->hint_memory_max * (1 + context->config->copies_number))
+        return false;
     uint64_t hints = durable->emitter->hints.bytes + durable->emitter->hints.replica_bytes;
     uint64_t limit = context->config->inbox_memory_max;
     uint64_t used = context->memory.used[MEMORY_INBOXES] - durable->emitter->store.pool.spare_bytes;
+    if (name_index_is_queue(&named->key))
+        limit += context->config->hint_memory_max; /* replica_bytes lags by one review */
     bool is_awaited = used > limit && named_find_login(durable, &named->key) != NULL;
-    return used < limit + (is_awaited ? limit : limit / 4 * 3) + durable->emitter->window.bytes + hints &&
+    return used <
+               limit + (is_awaited ? limit : limit / 4 * 3) + durable->emitter->window.bytes + hints &&
            (inbox->count == 0 || position - inbox->first < SPAN_MAX);
 }
 

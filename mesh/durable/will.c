@@ -55,16 +55,25 @@ void will_finished(struct durable *durable, struct named *named)
     named_wake(durable, named);
 }
 
-void will_oust_former_host(struct durable *durable, struct named *named)
+static void send_oust(struct durable *durable, struct named *named, uint64_t version)
 {
     struct hosted_part *host = &named->host;
-    if (host->adopted_from == 0 || host->has_ousted)
-        return;
     host->has_ousted = true;
-    peer_stream_oust(durable, host->adopted_from,
-                     &(struct oust){.key = named->key,
-                                    .number = host->name.number,
-                                    .version = host->name.base_version});
+    peer_stream_oust(
+        durable, host->adopted_from,
+        &(struct oust){.key = named->key, .number = host->name.number, .version = version});
+}
+
+void will_oust_former_host(struct durable *durable, struct named *named)
+{
+    if (named->host.adopted_from != 0 && !named->host.has_ousted)
+        send_oust(durable, named, UINT64_MAX);
+}
+
+void will_supersede_former_host(struct durable *durable, struct named *named)
+{
+    if (named->host.adopted_from != 0)
+        send_oust(durable, named, named->host.name.base_version);
 }
 
 static void emit_will(struct durable *durable, struct named *named)

@@ -216,6 +216,20 @@ static bool is_repeated_hint(const struct arrival *arrival, struct marks *marks,
     return false;
 }
 
+/* A member that considered this node dead has sent the session's messages to another copy. That one
+ * may merge only after newer messages have raised the mark here, so the mark needs a gap. */
+static void note_link_breaks(struct emitter *emitter, struct recipient *recipient)
+{
+    struct marks *marks = &recipient->inbox.marks;
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        const struct emit_peer *peer = &emitter->peers[slot];
+        if (recipient->session->is_durable && peer->in.last_break > recipient->link_breaks &&
+            (peer->returned_ns != 0 || marks_find(marks, peer->instance) != NULL))
+            marks_list_gap(marks, &emitter->env.context->memory, peer->instance);
+    }
+    recipient->link_breaks = emitter->link_breaks;
+}
+
 /* The sender repeats a target at the session's next host if it lacks the acknowledgement. It must
  * get a group's refusal again, or no other member would receive the message. */
 static enum error deliver_once(struct arrival *arrival, struct recipient *recipient,
@@ -224,6 +238,8 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
     struct emitter *emitter = arrival->emitter;
     struct marks *marks = &recipient->inbox.marks;
     uint64_t group = target->group;
+    if (recipient->link_breaks != emitter->link_breaks)
+        note_link_breaks(emitter, recipient);
     if (arrival->seq == 0 && group == 0 && is_repeated_hint(arrival, marks, target))
         return ERROR_OK;
     if (is_duplicate(arrival, marks, target->is_continued, group != 0)) {

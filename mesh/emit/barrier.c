@@ -2,6 +2,7 @@
  * front of their lists, so the checks between inputs are amortized O(1). */
 #include "mesh/emit/barrier.h"
 
+#include "mesh/emit/lost_hosts.h"
 #include "mesh/emit/retained.h"
 #include "mesh/topics/retained_values.h"
 #include "mesh/topics/topics.h"
@@ -185,10 +186,13 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     struct emit_barrier fields;
     if (schema_decode(&emit_barrier_schema, message->fields, &fields) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
-    if (fields.was_absent) {
+    /* A node that refutes a mere suspicion too late never sees its own death in the gossip. */
+    if (fields.was_dead)
+        lost_hosts_await_rejoin(emitter, emit_now_ns(emitter));
+    if (fields.was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
+    if (fields.was_dead || fields.was_absent)
         return ERROR_OK;
-    }
     directory_log_head(emitter->env.directory, peer->instance, fields.head);
     if (message->kind == KIND_BARRIER_DONE)
         return receive_answer(emitter, peer, message, fields.head);
@@ -207,12 +211,13 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
 
 void barrier_report_absence(struct emitter *emitter, struct emit_peer *peer)
 {
-    const struct emit_barrier fields = {.was_absent = true};
+    const struct emit_barrier fields = {.was_absent = peer->barrier.was_absent,
+                                        .was_dead = peer->barrier.was_dead};
     const struct outgoing message = {
         .kind = KIND_BARRIER, .schema = &emit_barrier_schema, .fields = &fields};
-    struct link *link = peer->barrier.was_absent ? emit_link_of(emitter, peer) : NULL;
+    struct link *link = fields.was_absent || fields.was_dead ? emit_link_of(emitter, peer) : NULL;
     if (link != NULL && send_queue_send(&link->forward, &message) == ERROR_OK)
-        peer->barrier.was_absent = false;
+        peer->barrier.was_absent = peer->barrier.was_dead = false;
 }
 
 void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer)

@@ -17,6 +17,7 @@
 #include "mesh/emit/transfers.h"
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/service_base/lost_nodes.h"
 
 /* -- callbacks of lower layers -- */
 
@@ -354,6 +355,9 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
     peer->barrier.was_absent = directory_has_lost_interest(emitter->env.directory, node->instance);
     if (peer->barrier.was_absent)
         emitter->retained.returned_ns = peer->returned_ns = emit_now_ns(emitter);
+    peer->barrier.was_dead =
+        lost_nodes_may_return(&emitter->env, node->instance) &&
+        features_of_peer(&emitter->env.context->features, node->instance, FEATURE_HINTS);
     barrier_report_absence(emitter, peer);
     emitter->is_congested = true; /* its link may not be up yet */
 }

@@ -11,7 +11,15 @@
 #include "mesh/emit/session_names.h"
 #include "mesh/emit/state.h"
 
-enum hints_loss { HINTS_EXPIRED, HINTS_NO_MEMORY, HINTS_INBOX_FULL, HINTS_UNWANTED, HINTS_LOSSES };
+enum hints_loss {
+    HINTS_EXPIRED,
+    HINTS_NO_MEMORY,
+    HINTS_INBOX_FULL,
+    HINTS_UNWANTED,
+    HINTS_STRANDED,
+    HINTS_UNLISTED,
+    HINTS_LOSSES
+};
 
 void hints_init(struct emitter *emitter);
 void hints_clear(struct emitter *emitter);

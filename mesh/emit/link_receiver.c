@@ -52,8 +52,10 @@ static uint64_t higher(uint64_t a, uint64_t b)
 static void apply_floor(struct emitter *emitter, struct emit_peer *peer, uint64_t floor)
 {
     const struct emit_exception *exception;
-    if (floor - 1 > peer->in.received) /* their retries are no duplicates */
+    if (floor - 1 > peer->in.received) { /* their retries are no duplicates */
         marks_open_gap(&emitter->marks, peer->instance);
+        peer->in.last_break = ++emitter->link_breaks;
+    }
     peer->in.received = higher(peer->in.received, floor - 1);
     peer->in.committed = higher(peer->in.committed, floor - 1);
     peer->in.acknowledged = higher(peer->in.acknowledged, floor - 1);

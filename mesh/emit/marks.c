@@ -285,6 +285,17 @@ void marks_open_gap(struct marks *marks, uint64_t origin)
         open_gap(&marks->all[at]);
 }
 
+void marks_list_gap(struct marks *marks, struct memory *memory, uint64_t origin)
+{
+    struct gap_list list MEMORY_UNINITIALIZED;
+    uint64_t seq = seq_of(marks, origin);
+    copy_gaps(marks, true, &list);
+    if (seq != 0 && !is_in_listed_gap(marks, origin, UINT64_MAX - 1))
+        add_gap(&list, (struct mark_gap){origin, seq, UINT64_MAX});
+    marks_set_gaps(marks, memory, list.all, list.count);
+    marks_open_gap(marks, origin);
+}
+
 void marks_open_gaps(struct marks *marks)
 {
     for (uint32_t at = 0; at < marks->count; at++)

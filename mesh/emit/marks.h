@@ -98,6 +98,9 @@ void marks_open_gaps(struct marks *marks);
 /* Lists those gaps, and from now on the one before each new origin's first message. */
 void marks_list_gaps(struct marks *marks, struct memory *memory);
 
+/* Opens and lists the gap of one origin. */
+void marks_list_gap(struct marks *marks, struct memory *memory, uint64_t origin);
+
 /* Replaces the listed gaps by at most MARKS_GAPS_MAX others. */
 void marks_set_gaps(struct marks *marks, struct memory *memory, const struct mark_gap *gaps,
                     uint32_t count);

@@ -624,7 +624,7 @@ static void poll_routes(struct deadline *due)
         emitter->routes.scanned_ns = now_ns;
         *left = polled->count;
     }
-    for (uint32_t i = 0; i<REVIEWED_AT_ONCE && * left> 0; i++, --*left)
+    for (uint32_t i = 0; *left != 0 && i < REVIEWED_AT_ONCE; i++, --*left)
         touch_route(emitter, CONTAINER_OF(polled->first, struct route, link));
     emit_wake_in(emitter, EMIT_TIMER_ROUTES, poll_routes, *left > 0 ? 1 : pause_ms);
 }

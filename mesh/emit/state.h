@@ -122,6 +122,7 @@ struct recipient {
     uint64_t version;     /* set there; it counts them */
     uint64_t admitted;    /* its replicas count the entries below this position as in flight */
     uint32_t reassigning; /* entries that stay until another member has acknowledged them */
+    uint32_t link_breaks; /* of the emitter, when its marks last took them into account */
 
     /* As a publisher: */
     struct list keys;
@@ -275,15 +276,16 @@ struct emit_peer {
         struct chain exceptions;                    /* that the sender may not have yet */
         struct list_node due;                       /* in emitter->acknowledging */
         uint64_t gap_ns;                            /* when a gap was last reported */
+        uint32_t last_break;                        /* emitter->link_breaks at the link's last */
         bool has_gap;
     } in;
 
     struct {
         struct list_node awaited, lagging, requesting;
         bool has_answered;
-        bool was_absent; /* it was declared dead, and has not been notified of that */
-        bool is_silent;  /* it missed a barrier, and is not awaited until it answers */
-        bool is_busy;    /* it has the interest for the running barrier, but a write is pending */
+        bool was_absent, was_dead; /* the fields of struct emit_barrier that it has yet to get */
+        bool is_silent;            /* it missed a barrier, and is not awaited until it answers */
+        bool is_busy; /* it has the interest for the running barrier, but a write is pending */
         uint64_t confirmed;      /* the last barrier that it has answered, even if late */
         uint64_t directory_head; /* of its log, as needed here */
         uint64_t topics_head;
@@ -301,6 +303,7 @@ struct emitter {
     struct emit_peer *peers;       /* by the slot in env.peers; the first is this node */
     uint8_t *scratch;              /* EMIT_SCRATCH_BYTES, for encoding one message's fields */
     uint64_t recipients_made;
+    uint32_t link_breaks;  /* how often a member has skipped messages on its link to this node */
     uint64_t seq;          /* of the last message that was accepted here */
     uint64_t sync_barrier; /* that emitter_is_synced awaits .. */
     uint64_t synced_ns;    /* .. and when it last returned true; 0: not yet */

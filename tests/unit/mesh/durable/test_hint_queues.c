@@ -177,3 +177,19 @@ Test(hint_queues, are_not_needed_for_a_copy_whose_client_is_across_the_partition
     cluster_wait_ms(10000);
     EXPECT_VALUES(device, "1");
 }
+
+Test(hint_queues, that_no_member_has_room_for_are_reported_by_a_drain)
+{
+    cluster_nodes[0].config.hint_memory_max = 1;
+    lose_session();
+    devices_emit(publisher, 1, "2");
+    cluster_wait_ms(500);
+    devices_emit(publisher, 1, "3");
+    cr_assert_eq(cluster_count(0, COUNTER_copies_refused), 1);
+    const struct mesh_input drain = {.type = MESH_DRAIN,
+                                     .now_ns = cluster_now_ns,
+                                     .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS};
+    mesh_receive(cluster_nodes[1].mesh, &drain);
+    cluster_wait_ms(30000);
+    cr_assert(cluster_nodes[1].is_stopped && cluster_heard(1, NOTICE_HINTS_DROPPED));
+}

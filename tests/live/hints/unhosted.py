@@ -1,0 +1,59 @@
+"""unhosted.py - hints for sessions that no node hosts outlast drains, a backup and full nodes."""
+
+import os
+import signal
+import subprocess
+
+import _mqtt
+from _mesh import BIN, check, run_tests, wait_until
+from _mqtt_nodes import return_to
+from _scenarios import count, expect, park_devices, wait_delivered
+
+
+def start(mesh, name, seeds, *settings):
+    words = _mqtt.settings(f"topics.file={mesh.folder}/{name}", "topics.wait=1s", *settings)
+    node = _mqtt.start(mesh, name, *words, seeds=seeds)
+    mesh.wait_ready(node)
+    return node
+
+
+def full_nodes_keep_messages_for_the_sessions_that_do_not_fit(mesh):
+    small = start(mesh, "small", [], "sessions.max=10")
+    large = start(mesh, "large", [small])
+    mesh.wait_agreed(small, large)
+    names, writer = park_devices(large, 300), _mqtt.connect(small)
+    large.kill()
+    small.wait_log(" sessions-unhosted ")
+    writer.publish("command", b"hinted")
+    check(count(mesh, [small]) == count(mesh, [small], "sessions_unhosted") > 0, "each has a hint")
+    added = start(mesh, "added", [small])
+    wait_delivered(mesh, [small, added])
+    for name in names:
+        expect(return_to(added, name), [b"hinted"])
+
+
+def hints_outlast_simultaneous_drains_and_a_restore(mesh):
+    nodes, path = [], f"{mesh.folder}/backup"
+    for name in "abcd":
+        nodes.append(start(mesh, name, nodes[:1], "copies.number=0", "drain.limit=25s"))
+    mesh.wait_agreed(*nodes)
+    name, = park_devices(nodes[3], 1)
+    nodes[3].kill()
+    mesh.wait_agreed(*nodes[:3])
+    for node in nodes[1:3]:
+        writer = _mqtt.connect(node)
+        writer.publish("command", node.node_name.encode())
+        writer.disconnect()
+    for node in nodes[1:3]:
+        node.signal(signal.SIGTERM)
+    check([node.wait_exit() for node in nodes[1:3]] == [0, 0], "both have handed everything over")
+    wait_until(lambda: count(mesh, nodes[:1]) == 2, "the staying node has the hints")
+    mesh.ctl(nodes[0], "cluster", "backup", path, "--nodes", "1")
+    nodes[0].kill()
+    subprocess.run([os.path.join(BIN, "weftd"), "--set", f"topics.file={mesh.folder}/restored",
+                    "--restore", path], check=True)
+    expect(_mqtt.connect(start(mesh, "restored", []), name, persistent=True), [b"b", b"c"])
+
+
+run_tests([full_nodes_keep_messages_for_the_sessions_that_do_not_fit,
+           hints_outlast_simultaneous_drains_and_a_restore])
