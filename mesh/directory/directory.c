@@ -421,6 +421,16 @@ static struct host *host_find(const struct directory *directory, uint64_t instan
     return replica == NULL ? NULL : directory_host_of(replica);
 }
 
+bool directory_stay_incomplete(struct directory *directory, uint64_t instance, uint64_t version)
+{
+    struct host *host = host_find(directory, instance);
+    if (host == NULL || host->replica.have >= host->unstored_version)
+        return false;
+    if (version > host->unstored_version)
+        host->unstored_version = version;
+    return true;
+}
+
 bool directory_has_lost_interest(const struct directory *directory, uint64_t instance)
 {
     const struct host *host = host_find(directory, instance);

@@ -82,6 +82,9 @@ bool directory_take_share(const struct directory *directory, const struct sessio
  * then lack subscriptions, so it must not acknowledge messages. O(1) unless that has happened. */
 bool directory_is_incomplete(struct directory *directory);
 
+/* Returns whether that member's log is a reason, and then keeps it one up to that version. */
+bool directory_stay_incomplete(struct directory *directory, uint64_t instance, uint64_t version);
+
 /* Returns whether a member had been lost before it joined again, and has registrations under
  * pseudo-sessions. */
 bool directory_has_lost_interest(const struct directory *directory, uint64_t instance);

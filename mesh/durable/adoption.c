@@ -13,8 +13,8 @@
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/emit_subscriptions.h"
-#include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/hints.h"
+#include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
 #include "mesh/sessions/session_capacity.h"
@@ -286,7 +286,9 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
                            entry->group) &&
             (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE))
             continue;
-        if (inbox_limits_admit(emitter, recipient, message->bytes))
+        if (!inbox_limits_admit(emitter, recipient, message->bytes))
+            emit_note_refusal(emitter, entry->group == 0 ? into->session : NULL, message);
+        else
             recipient_append(emitter, recipient,
                              &(struct inbox_entry){.message = entry->message,
                                                    .tag = entry->tag,

@@ -22,8 +22,8 @@ struct session_backup {
 void session_backup_begin(struct durable *durable, struct session_backup *backup);
 void session_backup_end(struct durable *durable);
 
-/* Copies a hosted session or a hint queue if a backup still needs it. Call it before the session, or a message that
- * its client has not consumed, is left to another node or inbox. */
+/* Copies a hosted session or a hint queue if a backup still needs it. Call it before the session,
+ * or a message that its client has not consumed, is left to another node or inbox. */
 void session_backup_preserve(struct durable *durable, struct named *named);
 
 /* Encodes the next block, as in the sessions file, into MESH_PERSIST_BYTES_MAX bytes. Returns its

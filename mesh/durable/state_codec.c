@@ -374,8 +374,8 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
     if (name_index_is_queue(&named->key))
         limit += context->config->hint_memory_max; /* replica_bytes lags by one review */
     bool is_awaited = used > limit && named_find_login(durable, &named->key) != NULL;
-    return used <
-               limit + (is_awaited ? limit : limit / 4 * 3) + durable->emitter->window.bytes + hints &&
+    return used < limit + (is_awaited ? limit : limit / 4 * 3) + durable->emitter->window.bytes +
+                      hints &&
            (inbox->count == 0 || position - inbox->first < SPAN_MAX);
 }
 
@@ -466,8 +466,10 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
         named_keep(durable, &replica->intents, op->intents);
     }
     if (name_index_is_queue(&named->key) &&
-        !list_has(&durable->hints.replicas, &replica->in_queues))
+        !list_has(&durable->hints.replicas, &replica->in_queues)) {
         list_append(&durable->hints.replicas, &replica->in_queues);
+        durable_tick_in(durable, 0); /* until a review has measured it, it counts as an inbox */
+    }
     replica->adopted_ticket = replica->queue_bytes = 0;
     named->version = op->version;
     replica->inbox.sent = op->sent;

@@ -39,9 +39,9 @@ void will_finished(struct durable *durable, struct named *named);
 void will_oust_former_host(struct durable *durable, struct named *named);
 
 /* Does that for the copy that the client is about to resume. The former host then also cancels the
- * unrouted level 2 messages whose keys this copy lacks, because their retries count as new messages.
- * No other copy may cause that: if the resumed one had such a key, receivers would drop the retry as
- * a duplicate of a message that was never sent. */
+ * unrouted level 2 messages whose keys this copy lacks, because their retries count as new
+ * messages. No other copy may cause that: if the resumed one had such a key, receivers would drop
+ * the retry as a duplicate of a message that was never sent. */
 void will_supersede_former_host(struct durable *durable, struct named *named);
 
 #endif

@@ -148,8 +148,11 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
                                       .level = level};
     /* Another member of the group may take it. */
     if (member != NULL ? !inbox_limits_has_space(emitter, recipient, entry.message->bytes)
-                       : !inbox_limits_admit(emitter, recipient, entry.message->bytes))
+                       : !inbox_limits_admit(emitter, recipient, entry.message->bytes)) {
+        if (member == NULL)
+            emit_note_refusal(emitter, recipient->session, entry.message);
         return ERROR_LIMIT_REACHED;
+    }
     if (member == NULL && arrival->fields->is_retained && recipient->replay != NULL)
         replay_supersede(emitter, recipient, arrival->fields->path, false);
     recipient_append(emitter, recipient, &entry);

@@ -110,7 +110,10 @@ static void answer_requests(struct emitter *emitter)
     for (struct list_node *at = requesting->first; at != NULL; at = next) {
         struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, barrier.requesting);
         next = at->next;
-        if (!directory_has_log(emitter->env.directory, peer->instance, peer->barrier.head))
+        /* A node without memory for the peer's entries refuses messages until it has them. It
+         * answers, because it would otherwise block all subscriptions and joins in the cluster. */
+        if (!directory_has_log(emitter->env.directory, peer->instance, peer->barrier.head) &&
+            !directory_stay_incomplete(emitter->env.directory, peer->instance, peer->barrier.head))
             continue;
         /* Messages that were routed until now may have lacked the peer's interest. */
         if (peer->barrier.write_number == UINT64_MAX)

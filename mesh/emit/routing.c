@@ -196,6 +196,7 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
     } else if (entry->is_after_overflow) {
         entry->dropped++;
         count(emitter->env.context, COUNTER_emit_dropped_inbox);
+        emit_note_refusal(emitter, NULL, entry->message);
     } else if (is_reassigned) {
         count(emitter->env.context, COUNTER_emit_unreached);
     }

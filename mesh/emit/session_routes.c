@@ -212,13 +212,15 @@ static void reassign_target(struct emitter *emitter, const struct target *target
 {
     struct window_entry *entry = target->entry;
     if (entry == NULL) {
-        (void)window_reassign(emitter, target->message, target->group, target->level,
-                              target->route->session);
+        entry = window_reassign(emitter, target->message, target->group, target->level,
+                                target->route->session);
+        entry->is_after_overflow = target->refusal == ERROR_LIMIT_REACHED;
         return;
     }
     if (entry->hops >= HOPS_MAX) {
         entry->dropped++;
         count(emitter->env.context, COUNTER_emit_dropped_inbox);
+        emit_note_refusal(emitter, NULL, entry->message);
         return;
     }
     struct window_entry *reassigned = window_reassign(emitter, entry->message, target->group,

@@ -12,6 +12,7 @@
 #include "mesh/emit/interest_index.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/service_base/service_env.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/sessions/subscription_limits.h"
 #include "mesh/topics/index/subscription_index.h"
 #include "proto/emit_node.h"
@@ -328,6 +329,10 @@ struct emitter {
     void (*on_hint_removed)(void *owner, const struct target *target); /* may be NULL */
     void *owner;
 
+    /* See mesh_observe_refusals; may be NULL. */
+    void (*on_refused)(void *observer, struct span principal, struct span value);
+    void *observer;
+
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
     struct list shrinking;
     struct list sending, acknowledging; /* peers */
@@ -416,6 +421,15 @@ struct emitter {
         uint32_t budget;        /* left in the round */
     } replays;
 };
+
+static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,
+                                     const struct emit_message *message)
+{
+    if (emitter->on_refused != NULL)
+        emitter->on_refused(emitter->observer,
+                            session == NULL ? span_text("") : session_table_principal(session),
+                            emit_message_value(message));
+}
 
 static inline uint64_t emit_now_ns(const struct emitter *emitter)
 {

@@ -12,7 +12,7 @@ set(heavy allocations attack authentication browser browser_tokens chaos dashboa
   node_losses publishing oidc_login react released_mesh released_tools resume slow_reader weftbench
   weftbench_emit)
 # Those that mix programs of earlier releases with today's (tests/release/).
-set(released control_released_commands control_released_logins_and_pages
+set(released control_released_commands control_released_logins_and_pages hints_released_hints
   safety_released_views
   released_append released_expiry released_files released_grants released_hooks
   released_http released_library released_logins released_mesh released_restarts released_rooms

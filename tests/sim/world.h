@@ -176,7 +176,7 @@ struct world {
     struct disk_topics *disk_topics; /* NULL: topics end with the last node */
     struct front_ends *front_ends;   /* NULL: no client speaks MQTT */
     uint32_t copies;                 /* replicas of each session; 0: the default */
-    bool has_splits;                      /* --splits */
+    bool has_splits;                 /* --splits */
     uint32_t inbox_messages;         /* of each session at most; 0: the default */
     void (*set_limits)(void *state, struct mesh_config *config); /* at each start; may be NULL */
     void *limits_state;

@@ -125,7 +125,7 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
 {
     const struct receipt *receipt = &entry->receipts[device->index];
     bool may_have_missed = !receipt->was_owed || receipt->is_unlearned || receipt->level == 0 ||
-                           entry->ttl_ms != 0 || fleet->drop_ns >= entry->sent_ns ||
+                           entry->ttl_ms != 0 || receipt->is_dropped ||
                            device->slots[receipt->slot].withdrawn_ns >= entry->sent_ns ||
                            check_access_may_deny(fleet, device, entry);
     if (entry->sends > 1 && may_have_missed)
@@ -314,7 +314,7 @@ static enum waiver loss_waiver(const struct fleet *fleet, const struct device *d
          device->stale_ns >= entry->sent_ns))
         return WAIVER_FORFEITED;
     /* The answer cannot count what is dropped when two inboxes are merged. */
-    if (fleet->drop_ns >= entry->sent_ns &&
+    if (receipt->is_dropped &&
         (entry->may_be_dropped || fleet->incidents.disturbed_ns >= entry->sent_ns))
         return WAIVER_INBOX_FULL;
     if (check_access_may_deny(fleet, device, entry))

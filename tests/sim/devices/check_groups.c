@@ -141,7 +141,7 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
     if (fleet->world->subject == SUBJECT_EMIT && group->left_ns >= since_ns &&
         fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
         return WAIVER_NODE_LOST; /* a member without a name has no replica */
-    if (fleet->drop_ns >= since_ns)
+    if (receipt->is_dropped)
         return WAIVER_INBOX_FULL;
     if (entry->ttl_ms != 0 && (roll.has_laggard || fleet->incidents.disturbed_ns >= since_ns))
         return WAIVER_EXPIRED;

@@ -136,7 +136,7 @@ static enum waiver replay_waiver(const struct fleet *fleet, const struct device 
         return WAIVER_BARRIER;
     if (check_access_may_deny(fleet, device, value))
         return WAIVER_REVOKED;
-    if (fleet->drop_ns >= since_ns)
+    if (value->receipts[device->index].is_dropped)
         return WAIVER_INBOX_FULL;
     if (value->number != fleet->devices[value->device].latest[value->path] &&
         has_later(device, value))

@@ -247,7 +247,7 @@ static void settle_required(struct fleet *fleet, const struct will *will)
         return;
     if (waiver == WAIVER_NONE && witness->is_skipped)
         waiver = WAIVER_BARRIER;
-    if (waiver == WAIVER_NONE && fleet->drop_ns >= entry->sent_ns)
+    if (waiver == WAIVER_NONE && witness->is_dropped)
         waiver = WAIVER_INBOX_FULL;
     fleet_verify(fleet, PROMISE_WILL, will->seen_ns != 0, waiver,
                  "the will m%u of d%u is missing; its connection ended at %.3f s (ending %d, node "

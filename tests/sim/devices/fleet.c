@@ -11,12 +11,6 @@ uint32_t fleet_draw(struct fleet *fleet, uint32_t below)
 void fleet_update(struct fleet *fleet)
 {
     incidents_update(&fleet->incidents, fleet->world);
-    if (fleet->world->inbox_messages == 0)
-        return; /* the default is never reached */
-    uint64_t drops = world_counter(fleet->world, COUNTER_emit_dropped_inbox);
-    if (drops != fleet->drops)
-        fleet->drop_ns = fleet->world->now_ns;
-    fleet->drops = drops;
 }
 
 void fleet_verify(struct fleet *fleet, enum promise promise, bool is_kept, enum waiver waiver,

@@ -194,7 +194,6 @@ struct fleet {
 
     /* While `is_trial`, fleet_verify counts nothing and only sets `lacks`. */
     bool is_trial, lacks;
-    uint64_t drops, drop_ns; /* the metric of full inboxes, and when it last rose */
 
     /* answers to the observers' questions */
     uint32_t question, unanswered;

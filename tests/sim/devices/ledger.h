@@ -43,6 +43,7 @@ struct receipt {
     bool was_owed;     /* the same, never reset */
     bool is_skipped;   /* the subscription's barrier may have skipped the publisher's node */
     bool is_unlearned; /* that node was on the other side of a partition */
+    bool is_dropped;   /* a node has counted it as dropped at a full inbox */
     bool has_collided; /* it came at a position whose release the device still awaited */
     bool is_replayed;  /* it has received the message as a stored value */
     bool is_merged;    /* the same after a partition, when that looks like a live delivery */

@@ -32,12 +32,25 @@ static void on_heard(void *state, struct world *world, uint32_t client,
         check_retained_heard(state, client, message);
 }
 
+static void on_refused(void *state, struct span principal, struct span value)
+{
+    struct fleet *fleet = state;
+    struct entry *entry = ledger_find(&fleet->ledger, value);
+    if (entry == NULL || fleet->world->inbox_messages == 0) /* the default is never reached */
+        return;
+    for (uint32_t i = 0; principal.bytes == 0 && i < GROUPS; i++)
+        entry->groups[i].is_dropped = true;
+    for (uint32_t i = 0; i < fleet->count; i++)
+        entry->receipts[i].is_dropped |=
+            span_equal(principal, span_text(fleet->devices[i].principal));
+}
+
 /* A node may be held dead for only a moment. */
 static void on_notice(void *state, struct world *world, uint32_t node,
                       const struct mesh_notice *notice)
 {
-    (void)world;
-    (void)node;
+    if (world->nodes[node].core != NULL) /* it logs before it has a client or a member */
+        mesh_observe_refusals(core_mesh(world->nodes[node].core), on_refused, state);
     if (notice->code == NOTICE_MEMBER || notice->code == NOTICE_READY)
         fleet_update(state);
 }

@@ -181,6 +181,7 @@ Test(hint_queues, are_not_needed_for_a_copy_whose_client_is_across_the_partition
 Test(hint_queues, that_no_member_has_room_for_are_reported_by_a_drain)
 {
     cluster_nodes[0].config.hint_memory_max = 1;
+    cluster_nodes[1].config.drain_limit_ms = 5000;
     lose_session();
     devices_emit(publisher, 1, "2");
     cluster_wait_ms(500);
