@@ -16,6 +16,7 @@ enum {
     WEBSOCKET_KEY_BYTES = 24,
 };
 
+#define PROBE_NS (250 * CLOCK_MS_NS) /* most responses come sooner, and then in one piece */
 #define HEAD_NS (5 * CLOCK_S_NS)
 #define BODY_NS (15 * CLOCK_S_NS)
 #define RESPONSE_NS                                                                                \
@@ -26,6 +27,8 @@ struct exchange {
     const char *subprotocol; /* that selected the application */
     bool has_head, is_request_read, has_responded, is_stream;
     bool is_reused; /* the connection has completed an exchange */
+    bool is_half_closed;
+    uint8_t early_bytes; /* of the response, which were sent ahead; see on_half_closed */
 };
 
 struct http_request *http_server_request(const struct client_connection *connection)
@@ -58,7 +61,7 @@ static bool can_keep_alive(const struct client_connection *connection)
 {
     const struct exchange *exchange = connection->protocol_state;
     const struct http_request *request = http_server_request(connection);
-    if (!exchange->has_head || !request->keeps_alive ||
+    if (!exchange->has_head || !request->keeps_alive || exchange->is_half_closed ||
         http_context_of(connection)->stats->is_stopping)
         return false;
     /* After Expect it is unknown whether the body will follow. */
@@ -73,6 +76,7 @@ static void write_response(struct client_connection *connection,
     struct bytebuf *head = &http_context_of(connection)->head;
     bool is_head = http_server_request(connection)->method == METHOD_HEAD;
     struct span body = is_head || response->status == 304 ? span_of(NULL, 0) : response->body;
+    size_t sent = ((const struct exchange *)connection->protocol_state)->early_bytes;
     bool coalesces = body.bytes <= COALESCE_BYTES_MAX;
     bytebuf_reset(head);
     http_response_encode_head(head, response, keeps_alive);
@@ -80,7 +84,8 @@ static void write_response(struct client_connection *connection,
         bytebuf_append(head, body.data, body.bytes);
     if (head->has_failed)
         connection_evict(connection);
-    stream_write(&connection->stream, span_of(head->data, head->bytes));
+    else
+        stream_write(&connection->stream, span_of(head->data + sent, head->bytes - sent));
     if (!coalesces)
         stream_write(&connection->stream, body);
 }
@@ -95,7 +100,7 @@ void http_server_respond(struct client_connection *connection, const struct http
         exchange->is_stream = true;
         stream_set_timeout(&connection->stream, 0);
         stream_resume(&connection->stream); /* input is discarded, but its end must be noticed */
-        if (http_server_request(connection)->method == METHOD_HEAD)
+        if (http_server_request(connection)->method == METHOD_HEAD || exchange->is_half_closed)
             stream_close(&connection->stream);
         return;
     }
@@ -314,8 +319,15 @@ static void on_writable(struct client_connection *connection)
 
 static void on_timeout(struct client_connection *connection)
 {
-    const struct exchange *exchange = connection->protocol_state;
+    struct exchange *exchange = connection->protocol_state;
     bool has_begun = http_parser_has_begun(exchange->parser);
+    if (exchange->is_half_closed && exchange->early_bytes == 0) {
+        struct span version = span_text("HTTP/1.1 ");
+        exchange->early_bytes = (uint8_t)version.bytes;
+        stream_write(&connection->stream, version);
+        stream_set_timeout(&connection->stream, RESPONSE_NS);
+        return;
+    }
     if (has_begun || !exchange->is_reused)
         atomic_fetch_add(&connection_io(connection)->counters->evicted, 1);
     if (exchange->is_request_read)
@@ -324,6 +336,20 @@ static void on_timeout(struct client_connection *connection)
         fail_exchange(connection, 408, "a request's headers must arrive in 5 s, its body in 15 s");
     else
         stream_close(&connection->stream);
+}
+
+/* A client that has only shut down its sending side awaits the response, but the call of one that
+ * has closed its socket must be cancelled. They look alike until the latter answers data with a
+ * reset, so a response that takes long begins early, with the bytes that all of them share. */
+static bool on_half_closed(struct client_connection *connection)
+{
+    struct exchange *exchange = connection->protocol_state;
+    if (!exchange->is_request_read || exchange->has_responded)
+        return false;
+    if (!exchange->is_half_closed)
+        stream_set_timeout(&connection->stream, PROBE_NS);
+    exchange->is_half_closed = true;
+    return true;
 }
 
 static void on_open(struct client_connection *connection, struct http_request *request)
@@ -343,5 +369,6 @@ const struct frontend http_server_frontend = {
     .receive = on_receive,
     .writable = on_writable,
     .timeout = on_timeout,
+    .half_closed = on_half_closed,
     .close = on_close,
 };

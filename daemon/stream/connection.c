@@ -179,6 +179,13 @@ static void on_timeout(struct stream *stream)
     connection->protocol->timeout(connection);
 }
 
+static bool on_half_closed(struct stream *stream)
+{
+    struct client_connection *connection = connection_of(stream);
+    return connection->protocol->half_closed != NULL &&
+           connection->protocol->half_closed(connection);
+}
+
 static void on_ended(struct stream *stream)
 {
     struct client_connection *connection = connection_of(stream);
@@ -203,6 +210,7 @@ const struct stream_handler connection_stream_handler = {
     .receive = on_receive,
     .writable = on_writable,
     .timeout = on_timeout,
+    .half_closed = on_half_closed,
     .ended = on_ended,
     .released = on_released,
 };

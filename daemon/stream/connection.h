@@ -45,8 +45,9 @@ struct frontend {
                       bool is_last);
     void (*writable)(struct client_connection *connection);
     void (*timeout)(struct client_connection *connection);
-    void (*moved)(struct client_connection *connection); /* connection_move has completed */
-    void (*close)(struct client_connection *connection); /* frees its state */
+    bool (*half_closed)(struct client_connection *connection); /* as in a stream_handler */
+    void (*moved)(struct client_connection *connection);       /* connection_move has completed */
+    void (*close)(struct client_connection *connection);       /* frees its state */
 };
 
 /* A row of the table. The first match wins, and a row without a front end ends the table. */

@@ -99,6 +99,13 @@ static void reset_stall(struct stream *stream)
     update_timed(stream);
 }
 
+void stream_set_stall(struct stream *stream, uint32_t stall_s)
+{
+    stream->stall_s = stall_s;
+    if (stream_is_blocked(stream))
+        reset_stall(stream);
+}
+
 void stream_set_timeout(struct stream *stream, uint64_t timeout_ns)
 {
     if (!stream_is_open(stream))
@@ -435,6 +442,13 @@ static void advance_close(struct stream *stream)
         release_stream(stream);
 }
 
+static bool stays_half_open(struct stream *stream)
+{
+    const struct stream_handler *handler = stream->loop->handler;
+    return stream_is_open(stream) && !stream->is_write_broken && handler->half_closed != NULL &&
+           handler->half_closed(stream);
+}
+
 static void run_stream(struct stream *stream)
 {
     uint8_t *capacity = stream->loop->memory->long_read;
@@ -446,7 +460,7 @@ static void run_stream(struct stream *stream)
         ssize_t bytes = recv(stream->fd, capacity, LONG_READ_BYTES, 0);
         finish_read(stream, capacity, LONG_READ_BYTES, bytes < 0 ? -errno : bytes);
     }
-    if (stream->has_eof && !stream->is_paused && !stream->has_resumed)
+    if (stream->has_eof && !stream->is_paused && !stream->has_resumed && !stays_half_open(stream))
         stream_close(stream);
     if (!stream_is_open(stream) && stream->is_attached)
         advance_close(stream);
@@ -507,6 +521,8 @@ static void handle_events(struct stream_loop *loop, const struct epoll_event *ev
         stream->is_readable |= (happened & ~(uint32_t)EPOLLOUT) != 0 && !stream->has_eof;
         if (stream_is_blocked(stream) && (happened & (EPOLLOUT | EPOLLHUP | EPOLLERR)) != 0)
             send_output(stream);
+        if (stream->has_eof && (happened & EPOLLERR) != 0) /* a half-open stream was reset */
+            break_output(stream);
         if (!wants_input(stream))
             continue;
         batch_io_receive(&loop->reads, stream->fd, loop->memory->slots[reads], SLOT_BYTES);

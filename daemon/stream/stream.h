@@ -44,8 +44,8 @@ struct stream {
     bool has_hangup;  /* the peer has closed, perhaps behind unread input */
     bool has_eof;
     bool has_stalled;
-    uint8_t stall_s;             /* replaces STREAM_STALL_NS, unless it is 0 */
     bool has_ended;              /* the handler was notified */
+    uint32_t stall_s;            /* replaces STREAM_STALL_NS, unless it is 0 */
     struct stream_buffer *input; /* bytes that the handler has not consumed; NULL: none */
     uint64_t deadline_ns;        /* of the handler, or of lingering; 0: none */
     uint64_t stall_ns;           /* when `output` must have made progress; 0: there is none */
@@ -58,6 +58,9 @@ struct stream_handler {
     size_t (*receive)(struct stream *stream, uint8_t *data, size_t bytes);
     void (*writable)(struct stream *stream); /* stream_is_blocked has become false */
     void (*timeout)(struct stream *stream);
+    /* Optional. The input has ended; returns true to keep the stream open for writing. It is
+     * called again after stream_resume. */
+    bool (*half_closed)(struct stream *stream);
     /* The stream is no longer OPEN. If the peer closed it, all input was delivered before. */
     void (*ended)(struct stream *stream);
     void (*released)(struct stream *stream); /* the last call: the owner may free the stream */
@@ -154,6 +157,9 @@ void stream_resume(struct stream *stream);
 
 /* Calls the handler's `timeout` after so long, up to 250 ms late. 0 cancels the deadline. */
 void stream_set_timeout(struct stream *stream, uint64_t timeout_ns);
+
+/* Sets how long the peer may accept no output, counted from now. */
+void stream_set_stall(struct stream *stream, uint32_t stall_s);
 
 /* Closes in stages, after all output was sent. */
 void stream_close(struct stream *stream);

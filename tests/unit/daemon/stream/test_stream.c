@@ -61,8 +61,8 @@ static void on_released(struct stream *stream)
 
 static void begin(void)
 {
-    static const struct stream_handler handler = {on_receive, on_writable, on_timeout, on_ended,
-                                                  on_released};
+    static const struct stream_handler handler = {on_receive, on_writable, on_timeout,
+                                                  NULL,       on_ended,    on_released};
     signal(SIGPIPE, SIG_IGN);
     cr_assert(stream_loop_init(&loop, &handler));
     for (unsigned i = 0; i < STREAMS; i++) {
