@@ -49,6 +49,8 @@ static const struct notice_form forms[] = {
     .is_rate_limited = true
 #define NOTICES_COMMAND_FORGOTTEN .texts = {"why"}, .is_rate_limited = true
 #define NOTICES_COMMAND_REFUSED NOTICES_OVER_LIMIT
+#define NOTICES_MESSAGE_TOO_LARGE .texts = {"principal", "address", "why"}, .is_rate_limited = true
+#define NOTICES_VALUE_WITHHELD .texts = {"node", "path"}, .is_rate_limited = true
 #define NOTICES_QUEUE_CONGESTED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_UNRESPONSIVE .texts = {"node", "path", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_RECOVERED .texts = {"node", "path"}, .is_rate_limited = true
@@ -165,6 +167,7 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
         add_session_id(line, "asker", notice->values);
         break;
     case NOTICE_QUEUE_FULL:
+    case NOTICE_MESSAGE_TOO_LARGE:
     case NOTICE_QUEUE_CONGESTED:
     case NOTICE_HANDLER_UNRESPONSIVE:
     case NOTICE_HANDLER_RECOVERED:

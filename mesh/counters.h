@@ -289,6 +289,10 @@
     X(mqtt_evicted, "MQTT connections closed at a limit of time, memory or descriptors.")          \
     X(mqtt_packets_invalid, "Malformed, oversized or disallowed MQTT packets.")                    \
     X(mqtt_keepalive_timeouts, "MQTT connections closed because their keepalive expired.")         \
+    X(messages_too_large, "Messages above 1 MiB that the cluster or a receiver could not take.")   \
+    X(emit_ack_overdue, "Deliveries that were still unacknowledged 65,535 messages later.")        \
+    X(mqtt_bytes_received, "Bytes of packets received from MQTT clients.")                         \
+    X(mqtt_bytes_sent, "Bytes of packets sent to MQTT clients.")                                   \
     X(mqtt_messages_received, "PUBLISH packets received from MQTT clients.")                       \
     X(mqtt_messages_sent, "PUBLISH packets sent to MQTT clients.")                                 \
     X(mqtt_messages_rejected, "MQTT publishes that failed. Those at QoS 0 are sampled.")           \

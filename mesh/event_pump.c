@@ -1,6 +1,7 @@
 /* event_pump.c - the order in which modules receive member and session events. */
 #include "mesh/event_pump.h"
 
+#include "mesh/emit/system_events.h"
 #include "mesh/emit/window.h"
 #include "mesh/report.h"
 #include "mesh/requests/missing_topics.h"
@@ -16,6 +17,7 @@ static void on_named_opened(void *self, struct session *session)
 {
     const struct mesh *mesh = self;
     services_session_opened(mesh->services, session);
+    system_events_update(mesh->services->emitter, session);
 }
 
 static bool has_input(void *self, const struct session *session)
@@ -177,6 +179,7 @@ static void end_session(struct mesh *mesh, struct session *session)
 static void dispatch_session_event(struct mesh *mesh, const struct session_event *event)
 {
     struct session *session = event->session;
+    system_events_update(mesh->services->emitter, session);
     switch (event->kind) {
     case SESSION_EVENT_OPENING:
         if (session->terms != NULL)

@@ -7,6 +7,7 @@
 #include "mesh/sessions/auth_chain.h"
 #include "mesh/sessions/permissions.h"
 #include "mesh/sessions/properties.h"
+#include "proto/envelope.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -61,6 +62,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .hint_memory_max = UINT64_C(256) * 1024 * 1024,
         .copies_number =
             1, /* a second one costs as much again, and helps if two nodes die at once */
+        .message_bytes_max = CLIENT_MESSAGE_BYTES_MAX,
         .session_queue_messages = 10000,
         .session_queue_bytes = 16 * 1024 * 1024,
         .request_timeout_ms = 10000,

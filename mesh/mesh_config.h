@@ -91,6 +91,8 @@ struct mesh_config {
     struct gossip_config gossip;
     uint32_t sessions_max;
     uint32_t session_queue_messages, session_queue_bytes;
+    uint32_t mqtt_queue_messages; /* replaces session_queue_messages for MQTT, if it is higher */
+    uint32_t message_bytes_max;
     uint32_t session_reconnect_ms;  /* upper limit; 0: no session outlives its connection */
     uint32_t session_expiry_max_ms; /* upper limit of a durable session's expiry */
     uint32_t will_grace_ms;      /* how long wills wait after their node was lost or has stopped */

@@ -44,7 +44,8 @@ enum {
 
 /* Size of a block for mesh_persist_changes and mesh_persist_all. */
 enum {
-    MESH_PERSIST_BYTES_MAX = 1200 * 1024,
+    MESH_PERSIST_BYTES_MAX =
+        LARGE_FRAME_BYTES_MAX,           /* only large values touch more than 1,200 KiB */
     MESH_PERSIST_PART_BYTES = 64 * 1024, /* a smaller block is the last one */
 };
 
@@ -184,6 +185,14 @@ enum mesh_denial {
     /* texts: why */                                                                               \
     X(BACKUP_FAILED, warn, "backup-failed", "why",                                                 \
       "This node abandoned its part of a cluster backup.", "")                                     \
+    /* texts: principal, address, why; values: id */                                               \
+    X(MESSAGE_TOO_LARGE, warn, "message-too-large", "principal address why session",               \
+      "A message above 1 MiB was refused, or withheld from a client that cannot take it.",         \
+      "set messages.max_bytes alike on all nodes, and upgrade older nodes and clients")            \
+    /* texts: node, path */                                                                        \
+    X(VALUE_WITHHELD, warn, "value-withheld", "node path",                                         \
+      "A value or message above 1 MiB was not sent to a node of an older release.",                \
+      "upgrade that node; until then, its clients lack the value")                                 \
     /* texts: principal, address, why; values: id */                                               \
     X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session",                   \
       "Requests, results or notices did not fit into a session's queue; the session stays open. "  \

@@ -13,6 +13,7 @@
 #include "mesh/requests/requests.h"
 #include "mesh/requests/responses.h"
 #include "mesh/sessions/keepalive.h"
+#include "mesh/sessions/large_messages.h"
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_open.h"
 #include "mesh/shared_config/shared_push.h"
@@ -40,7 +41,7 @@ static void reject_frame(struct mesh *mesh, const struct mesh_input *input, stru
         receive_disconnect(mesh, input);
     else if (framing == FRAMING_TOO_LARGE)
         sessions_close(mesh->sessions, session, CLOSE_REASON_MESSAGE_TOO_LARGE,
-                       span_text("a message exceeds 1 MiB"));
+                       span_text("a message exceeds messages.max_bytes"));
     else
         sessions_close(mesh->sessions, session, CLOSE_REASON_INVALID_MESSAGE,
                        span_text("a frame could not be parsed"));
@@ -340,8 +341,9 @@ static bool complete_failover(struct mesh *mesh, const struct mesh_input *input,
     struct reader frame;
     struct envelope envelope;
     reader_init(&frame, input->bytes);
-    bool is_readable = envelope_decode(&frame, CHANNEL_CLIENT, &envelope) == ERROR_OK &&
-                       receive_validate(frame, CLIENT_MESSAGE_BYTES_MAX) == FRAMING_OK;
+    bool is_readable =
+        envelope_decode(&frame, CHANNEL_CLIENT, &envelope) == ERROR_OK &&
+        receive_validate(frame, mesh->context.config->message_bytes_max) == FRAMING_OK;
     if (!is_readable || !failover_frame(&mesh->services->failover, session))
         return false;
     event_pump_run(mesh);
@@ -368,7 +370,9 @@ static bool begin_frame(struct mesh *mesh, const struct mesh_input *input, struc
     bool is_hello = message_next(&first, &message, &error) && message.kind == KIND_HELLO;
     if (session == NULL && sessions_is_closing(mesh->sessions, input->connection))
         return false; /* it was in transit when the session ended */
-    enum framing framing = receive_validate(*frame, CLIENT_MESSAGE_BYTES_MAX);
+    enum framing framing =
+        receive_validate(*frame, session == NULL ? CLIENT_MESSAGE_BYTES_MAX
+                                                 : mesh->context.config->message_bytes_max);
     /* HELLO is accepted in any envelope version, because it lists the supported versions. */
     bool is_readable = verdict == ERROR_OK || (verdict == ERROR_VERSION_MISMATCH && is_hello);
     if (!is_readable || framing != FRAMING_OK || (session == NULL && !is_hello)) {
@@ -422,6 +426,50 @@ static struct session *apply_rate_limit(struct mesh *mesh, const struct mesh_inp
                                     : reject_over_limit(mesh, session, input->connection, message);
 }
 
+/* Returns the lowest messages.max_bytes among the live members. A record that came through an older
+ * release lacks the limit. Ignoring it is safe, because nodes accept any size from their peers. */
+static uint32_t find_message_limit(const struct mesh *mesh)
+{
+    uint32_t limit = mesh->context.config->message_bytes_max;
+    const struct member *member = NULL;
+    if (!features_of_all(&mesh->context.features, FEATURE_LARGE_MESSAGES))
+        return CLIENT_MESSAGE_BYTES_MAX;
+    while ((member = membership_next(mesh->membership, member)) != NULL) {
+        if (member->state < MEMBER_DEAD && member->message_bytes_max != 0 &&
+            member->message_bytes_max < limit)
+            limit = member->message_bytes_max;
+    }
+    return limit;
+}
+
+/* Checks a message above 1 MiB. Returns true if it has answered it with an error. */
+__attribute__((noinline)) static bool refuse_large(struct mesh *mesh, struct session *session,
+                                                   const struct message *message)
+{
+    const char *why =
+        large_messages_check(mesh->sessions, session, message, find_message_limit(mesh));
+    if (why == NULL)
+        return false;
+    count(&mesh->context, COUNTER_client_messages_in);
+    keepalive_acknowledge(mesh->sessions, session, message);
+    if (message->kind == KIND_RESPONSE) { /* the error goes to the caller */
+        const struct response failure = {.outcome = ERROR_HANDLER_ERROR, .message = span_text(why)};
+        struct message failed = {.kind = KIND_RESPONSE, .correlation = message->correlation};
+        uint8_t fields[TEXT_BYTES_MAX];
+        struct writer writer;
+        writer_init(&writer, fields, sizeof fields);
+        schema_encode(&response_schema, &failure, &writer);
+        failed.fields = span_of(fields, sizeof fields - writer.left);
+        (void)responses_from_session(&mesh->services->requests, session, &failed);
+        return true;
+    }
+    /* LIMIT_REACHED would make an MQTT 3.1.1 client reconnect and resend the message forever. */
+    sessions_send_error(mesh->sessions, session, message->correlation,
+                        session->closes_at_limit ? ERROR_INVALID_ARGUMENT : ERROR_LIMIT_REACHED,
+                        span_text(why));
+    return true;
+}
+
 /* Handles messages until the frame, the session or the work budget ends. */
 static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
                              struct reader *frame, size_t *read)
@@ -431,6 +479,11 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
     enum error error;
     size_t left = frame->left;
     for (; session != NULL && message_next(frame, &message, &error); left = frame->left) {
+        if (left - frame->left > CLIENT_MESSAGE_BYTES_MAX &&
+            refuse_large(mesh, session, &message)) {
+            session = pump_events(mesh, session, input->connection, &message);
+            continue;
+        }
         enum backlog_verdict verdict = backlog_must_check(session, &message)
                                            ? backlog_check(mesh, input, session, &message)
                                            : BACKLOG_ACCEPT;

@@ -3,12 +3,13 @@
 #ifndef WEFT_PROTO_BACKUP_H
 #define WEFT_PROTO_BACKUP_H
 
+#include "proto/envelope.h"
 #include "proto/schema.h"
 
 enum {
-    BACKUP_PAGE_BYTES_MAX = 256 * 1024,        /* a record with a large value spans pages */
-    BACKUP_RECORD_BYTES_MAX = 3 * 1024 * 1024, /* eight shared documents have up to 2.7 MB */
-    BACKUP_IDLE_MS = 30000,                    /* without a request, a member abandons the backup */
+    BACKUP_PAGE_BYTES_MAX = 256 * 1024,              /* a record with a large value spans pages */
+    BACKUP_RECORD_BYTES_MAX = LARGE_FRAME_BYTES_MAX, /* a block with the largest value */
+    BACKUP_IDLE_MS = 30000, /* without a request, a member abandons the backup */
 };
 
 enum backup_step {

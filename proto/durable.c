@@ -29,7 +29,7 @@ SCHEMA(durable_ack);
 FIELDS(durable_op) = {
     FIELD(durable_op, 1, type, UINT, REQUIRED, UINT8_MAX),
     FIELD(durable_op, 2, handle, UINT, OPTIONAL, UINT64_MAX),
-    FIELD(durable_op, 3, bytes, BYTES, OPTIONAL, DURABLE_OP_BYTES_MAX),
+    FIELD(durable_op, 3, bytes, BYTES, OPTIONAL, LARGE_FRAME_BYTES_MAX),
     FIELD(durable_op, 4, id, ID, OPTIONAL, 0),
     FIELD(durable_op, 5, age_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_op, 6, version, UINT, OPTIONAL, UINT64_MAX),

@@ -11,7 +11,7 @@ enum {
     DURABLE_LETTER_NAME = 'n',
     DURABLE_LETTER_QUEUE = 'q', /* in the record of a hint queue, which is not in the directory */
     DURABLE_NODES_MAX = 8, /* that share a session: its host, and present and former replicas */
-    DURABLE_OP_BYTES_MAX = 1100 * 1024, /* fits the largest message; more is sent in pieces */
+    DURABLE_OP_BYTES_MAX = 1100 * 1024, /* fits a message of 1 MiB; more is sent in pieces */
     DURABLE_BLOCK_HEAD_BYTES = 17,
     DURABLE_KEPT_BYTES_MAX = 1 << 28, /* far above the subscriptions that a session may have */
     /* Sizes of the packed rows in struct durable_op. */

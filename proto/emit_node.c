@@ -54,5 +54,6 @@ FIELDS(session_interest) = {
     FIELD(session_interest, 3, delivery, UINT, OPTIONAL, EMIT_EXACTLY_ONCE),
     FIELD(session_interest, 4, is_durable, BOOL, OPTIONAL, 0),
     FIELD(session_interest, 5, skip_own, BOOL, OPTIONAL, 0),
+    FIELD(session_interest, 9, is_busy, BOOL, OPTIONAL, 0),
 };
 SCHEMA(session_interest);

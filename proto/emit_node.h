@@ -62,6 +62,7 @@ struct session_interest {
     uint8_t delivery; /* enum emit_level */
     bool is_durable;
     bool skip_own;
+    bool is_busy; /* it is a member of a group, and is falling behind */
 };
 
 extern const struct schema emit_forward_schema;

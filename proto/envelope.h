@@ -17,10 +17,14 @@
 enum {
     ENVELOPE_CLIENT_BYTES = 8,
     ENVELOPE_PEER_BYTES = 40,
-    CLIENT_MESSAGE_BYTES_MAX = 1024 * 1024, /* header included; larger is message_too_large */
+    /* What every node and client accepts, header included: the default of messages.max_bytes. */
+    CLIENT_MESSAGE_BYTES_MAX = 1024 * 1024,
     CLIENT_FRAME_BYTES_MAX = 2 * 1024 * 1024,
     GOSSIP_FRAME_BYTES_MAX = 64 * 1024,
-    FORWARD_FRAME_BYTES_MAX = 16 * 1024 * 1024,
+    LARGE_MESSAGE_BYTES_MAX = 16 * 1024 * 1024, /* the highest messages.max_bytes */
+    FRAME_MARGIN_BYTES = 1024 * 1024, /* by which a frame may exceed the limit of a message */
+    LARGE_FRAME_BYTES_MAX = LARGE_MESSAGE_BYTES_MAX + FRAME_MARGIN_BYTES,
+    FORWARD_FRAME_BYTES_MAX = LARGE_FRAME_BYTES_MAX,
     CLIENT_FRAME_BYTES_AIM = 256 * 1024,  /* a frame to a client ends at about this size */
     FORWARD_FRAME_BYTES_AIM = 256 * 1024, /* a frame to a node ends at about this size */
 };

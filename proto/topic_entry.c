@@ -221,7 +221,7 @@ static bool set_decode(struct topic_entry *entry)
     entry->value = reader_rest(&reader);
     if (entry->parts.bytes > 0)
         set_parts_decode(entry);
-    return !reader.is_bad && is_valid && entry->value.bytes <= TOPIC_VALUE_BYTES_MAX;
+    return !reader.is_bad && is_valid && entry->value.bytes <= LARGE_MESSAGE_BYTES_MAX;
 }
 
 bool topic_entry_stored_parts(struct span rest, size_t value_at, struct topic_parts *parts)
@@ -248,7 +248,7 @@ static bool parts_decode(struct topic_entry *entry)
     if (entry->type == TOPIC_ENTRY_AMENDMENT && (parts.number == 0 || parts.amends_term == 0 ||
                                                  (parts.is_erased && entry->value.bytes > 0)))
         return false;
-    return entry->value.bytes <= TOPIC_VALUE_BYTES_MAX &&
+    return entry->value.bytes <= LARGE_MESSAGE_BYTES_MAX &&
            (entry->type != TOPIC_ENTRY_MESSAGE || parts.number > 0) &&
            (entry->type != TOPIC_ENTRY_STUB || entry->value.bytes == 0);
 }

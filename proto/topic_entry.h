@@ -41,7 +41,7 @@ enum {
     TOPIC_ENTRY_HEAD_BYTES = 39,
     TOPIC_PARTS_BYTES_MAX = 4096, /* this version writes about 3,200 at most */
     TOPIC_ENTRY_BYTES_MAX = TOPIC_ENTRY_HEAD_BYTES + PATH_BYTES_MAX + 3 + 16 + 2 +
-                            TOPIC_PARTS_BYTES_MAX + TOPIC_VALUE_BYTES_MAX
+                            TOPIC_PARTS_BYTES_MAX + LARGE_MESSAGE_BYTES_MAX
 };
 
 enum topic_entry_type {

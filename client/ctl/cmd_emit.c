@@ -62,7 +62,7 @@ static int write_result(struct ctl *ctl, const struct weft_topic_result *result)
     static const struct output_view view = {.columns = columns, .columns_count = 2};
     if (result->error == WEFT_LIMIT_REACHED && result->text.bytes == 0)
         return cmd_topic_report_error(
-            result->error, values_text("the VALUE exceeds 1 MiB, or the node's frame size"));
+            result->error, values_text("the VALUE exceeds messages.max_bytes, 1 MiB by default"));
     if (result->error != WEFT_OK)
         return cmd_topic_report_error(result->error, result->text);
     cJSON *document = cJSON_CreateObject();

@@ -19,7 +19,7 @@ enum {
      * few without credit would travel in small frames from then on. Also bounds a slow client's
      * lag. */
     GRANT_MESSAGES = 2048,
-    GRANT_BYTES = 2 * 1024 * 1024, /* twice the largest message */
+    GRANT_BYTES = 2 * 1024 * 1024, /* twice the default messages.max_bytes */
 
 };
 
@@ -75,6 +75,7 @@ static bool store_hello(struct weft_client *client, const struct weft_options *o
     struct client_hello hello = {
         .version_min = WIRE_VERSION_MIN,
         .version_max = WIRE_VERSION_MAX,
+        .takes_large = true,
         .takes_packs = true,
         .takes_pieces = true,
         .takes_deltas = true,

@@ -199,10 +199,14 @@ enum config_type {
     X(WILL_GRACE, "sessions.will_grace", DURATION, mesh.will_grace_ms, 0, 3600000,                 \
       "How long clients may take to reconnect after their node was lost or has stopped, before "   \
       "their wills are emitted.")                                                                  \
+    X(MESSAGE_BYTES, "messages.max_bytes", SIZE, mesh.message_bytes_max, 1048576, 16777216,        \
+      "Largest message, value, request or response, with its path and headers. The lowest value "  \
+      "among the members applies. Unless they are set, `sessions.queue_bytes` and "                \
+      "`sessions.inbox_bytes` grow to eight times as much.")                                       \
     X(QUEUE_MESSAGES, "sessions.queue_messages", NUMBER, mesh.session_queue_messages, 16, 1000000, \
       "Maximum queued or unacknowledged messages per session. A full queue is conflated, and "     \
       "extended if it holds more topics than this. If neither helps, its session is closed with "  \
-      "`queue_limit_reached`.")                                                                    \
+      "`queue_limit_reached`. Unless it is set, only bytes limit the queues of MQTT clients.")     \
     X(QUEUE_BYTES, "sessions.queue_bytes", SIZE, mesh.session_queue_bytes, 2097152, 1073741824,    \
       "Like `sessions.queue_messages`, in bytes. The minimum holds one frame of the largest "      \
       "size.")                                                                                     \

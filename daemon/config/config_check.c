@@ -546,6 +546,35 @@ static bool check_fsync(struct config *config, struct config_error *error)
     return true;
 }
 
+/* Checks that a limit holds so many messages above 1 MiB. */
+static bool check_holds(struct config *config, enum config_key key, uint64_t bytes,
+                        unsigned messages, struct config_error *error)
+{
+    uint32_t message_bytes = config->mesh.message_bytes_max;
+    return message_bytes == CLIENT_MESSAGE_BYTES_MAX || bytes / messages >= message_bytes ||
+           config_fail_key(
+               config, key, error,
+               "%s must be at least %u times messages.max_bytes; raise it, or leave it unset",
+               config_key_name(key), messages);
+}
+
+/* Derives the default sizes of queues and inboxes, and checks those that are set. */
+static bool check_sizes(struct config *config, struct config_error *error)
+{
+    struct mesh_config *mesh = &config->mesh;
+    uint32_t fitting = 8 * mesh->message_bytes_max;
+    if (config->origins[CONFIG_QUEUE_BYTES] == CONFIG_DEFAULT &&
+        mesh->session_queue_bytes < fitting)
+        mesh->session_queue_bytes = fitting;
+    if (config->origins[CONFIG_INBOX_BYTES] == CONFIG_DEFAULT && mesh->inbox_bytes < fitting)
+        mesh->inbox_bytes = fitting;
+    if (config->origins[CONFIG_QUEUE_MESSAGES] == CONFIG_DEFAULT) /* more than can fit */
+        mesh->mqtt_queue_messages = mesh->session_queue_bytes / MESSAGE_HEADER_BYTES;
+    return check_holds(config, CONFIG_QUEUE_BYTES, mesh->session_queue_bytes, 4, error) &&
+           check_holds(config, CONFIG_INBOX_BYTES, mesh->inbox_bytes, 4, error) &&
+           check_holds(config, CONFIG_QUEUES, mesh->queue_memory_max, 16, error);
+}
+
 bool config_check_all(struct config *config, struct config_error *error)
 {
     const struct gossip_config *gossip = &config->mesh.gossip;
@@ -557,6 +586,8 @@ bool config_check_all(struct config *config, struct config_error *error)
         !check_shared(config, error) || !check_access(config, error) || !check_jwt(config, error) ||
         !check_web(config, error) || !check_mqtt(config, error) || !parse_seeds(config, error) ||
         !check_fsync(config, error))
+        return false;
+    if (!check_sizes(config, error))
         return false;
     if (gossip->gap_min_ms > gossip->gap_max_ms)
         return config_fail_key(config, CONFIG_G_GAP_MIN, error,

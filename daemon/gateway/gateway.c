@@ -192,6 +192,8 @@ void gateway_report(struct gateway *gateway, struct core_input *core,
     for (unsigned i = 0; i < gateway->threads; i++) {
         struct node_stats *stats =
             collect_stats(core->mesh, gateway, core->now_ns, iterations, is_stopping);
+        if (stats != NULL && i == 0)
+            mqtt_shared_sample(&gateway->mqtt, core->mesh, stats->mesh.topics);
         if (stats != NULL) /* else the old ones stay, and the next second tries again */
             gateway_post(gateway, i, &stats->message);
     }
@@ -461,6 +463,7 @@ bool gateway_start(struct gateway *gateway, const struct config *config,
         .counters = &gateway->counters,
         .shared = &gateway->shared,
         .fds_max = env->fds_max,
+        .message_bytes_max = config->mesh.message_bytes_max,
         .mqtt = &gateway->mqtt,
         .ports = gateway->ports,
         .pairs = {gateway->certificates[CERTIFICATE_WEB].current.pair,

@@ -212,6 +212,7 @@ static bool open_loop(struct io_thread *thread, const struct io_thread_setup *se
         .to_core = {.inbox = is_inline ? NULL : setup->core_inbox},
         .counters = setup->counters,
         .fds_max = setup->fds_max,
+        .message_bytes_max = setup->message_bytes_max,
         .session_thread = setup->has_inline ? setup->threads : setup->index,
         .frontends = frontends_table,
         .acceptor = &thread->acceptor,

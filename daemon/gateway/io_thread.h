@@ -30,6 +30,7 @@ struct io_thread_setup {
     struct http_shared *shared;
     struct mqtt_shared *mqtt;
     int fds_max;
+    uint32_t message_bytes_max;
     struct gateway_port *ports;                 /* the first thread takes over their descriptors */
     struct ssl_ctx_st *pairs[CERTIFICATE_USES]; /* see certificate.h; NULL: no TLS */
     const struct access_tokens *tokens;

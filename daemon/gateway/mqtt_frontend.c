@@ -14,8 +14,7 @@ enum {
     BUFFERED_BYTES_MAX = 256 * 1024 * 1024, /* incomplete packets of all threads */
     /* Replies to a client that does not read, such as PINGRESP. Then it is not read either. */
     UNREAD_BYTES_MAX = 16 * 1024,
-    /* Subscribers that process each message in their read loop pause for longer than browsers. The
-     * core ends a session after 90 s without a response to its PING. */
+    /* Subscribers that process each message in their read loop pause for longer than browsers. */
     STALL_S = 60,
     STATS_TICKS = 40, /* 10 s */
 };
@@ -25,6 +24,7 @@ enum {
 /* A login that takes longer is abandoned when its client closes. A quicker one completes, because
  * scripts shut down their sending side and then read CONNACK. */
 #define SLOW_LOGIN_NS (250 * CLOCK_MS_NS)
+#define BLOCKED_NS (15 * CLOCK_S_NS) /* the core waits 30 s for the response to its PING */
 
 struct mqtt_client {
     struct core_link link; /* must be first; it opens with the first frame */
@@ -55,15 +55,8 @@ static void publish_counters(struct mqtt_thread *thread)
 
 static void refresh_stats(struct mqtt_thread *thread)
 {
-    struct mqtt_shared *shared = thread->shared;
     publish_counters(thread);
-    thread->context.stats = (struct mqtt_stats){
-        .version = WEFT_VERSION,
-        .uptime_s = (clock_now_ns() - shared->started_ns) / CLOCK_S_NS,
-        .clients = atomic_load(&shared->clients),
-        .received = atomic_load(&shared->counters[MQTT_COUNT_RECEIVED]),
-        .sent = atomic_load(&shared->counters[MQTT_COUNT_SENT]),
-    };
+    thread->context.stats = mqtt_shared_stats(thread->shared);
 }
 
 static void on_incident(struct mqtt_session *session, enum mqtt_incident incident,
@@ -90,6 +83,14 @@ static void schedule_client(struct mqtt_client *client)
     list_append(client->slot, &client->in_slot);
 }
 
+/* Returns how long a client may neither send nor accept anything. TCP reports a slow reader's
+ * progress only in steps of many kilobytes, so it gets as much time as its keepalive allows. */
+static uint32_t stall_limit_s(const struct mqtt_session *session)
+{
+    uint32_t limit_s = (session->keepalive_s == 0 ? UINT16_MAX : session->keepalive_s) * 3U / 2;
+    return limit_s > STALL_S ? limit_s : STALL_S;
+}
+
 /* ---- outputs ---- */
 
 /* Frees the client. The core then treats its connection as lost, unless it has sent DISCONNECT. */
@@ -97,6 +98,7 @@ static void release_client(struct mqtt_client *client)
 {
     struct mqtt_thread *thread = client->thread;
     connection_of(client)->application_state = NULL;
+    stream_set_stall(client->link.stream, STALL_S); /* for the remaining output */
     if (thread != NULL) {
         if (client->slot != NULL)
             list_remove(client->slot, &client->in_slot);
@@ -152,6 +154,7 @@ static bool send_to_client(struct mqtt_client *client, struct bytebuf *output)
     struct span packets = span_of(output->data, output->bytes);
     struct bytebuf *message = &client->thread->message;
     uint8_t header[LINK_FRONT_BYTES];
+    client->thread->context.counters[MQTT_COUNT_BYTES_SENT] += packets.bytes;
     output->bytes = 0;
     if (!client->is_websocket) {
         stream_write(client->link.stream, packets);
@@ -204,6 +207,7 @@ static bool finish_call(struct mqtt_client *client)
         client->is_counted = true;
         client->input_ns = clock_now_ns(); /* the keepalive starts with CONNACK */
         stream_set_timeout(client->link.stream, 0);
+        stream_set_stall(client->link.stream, stall_limit_s(session));
         atomic_fetch_add(&thread->shared->clients, 1);
         if (session->keepalive_s > 0)
             schedule_client(client);
@@ -231,6 +235,10 @@ static void on_core_output(struct core_link *link)
         if (!finish_call(client))
             return;
     }
+    if (stream_is_blocked(link->stream) && link->is_disconnected && link->stream->stall_s > STALL_S)
+        stream_set_stall(link->stream, STALL_S);
+    if (stream_is_blocked(link->stream) && link->stream->deadline_ns == 0)
+        stream_set_timeout(link->stream, BLOCKED_NS);
     if (link->waiting.first != NULL)
         return;
     if (link->is_disconnected) {
@@ -252,6 +260,8 @@ static bool exceeds_memory(const struct mqtt_client *client)
     if (bytes == 0)
         return false;
     size_t budget = BUFFERED_BYTES_MAX / (pool->own == pool->count ? 1 : pool->count);
+    if (budget < 4 * (size_t)thread->io->message_bytes_max)
+        budget = 4 * (size_t)thread->io->message_bytes_max;
     return thread->context.buffered_bytes > budget && bytes > budget / thread->clients;
 }
 
@@ -264,14 +274,18 @@ static size_t on_input(struct client_connection *connection, uint8_t *data, size
         return bytes;
     struct mqtt_thread *thread = client->thread;
     client->input_ns = clock_now_ns();
+    thread->context.counters[MQTT_COUNT_BYTES_RECEIVED] += bytes;
     mqtt_session_from_client(client->session, span_of(data, bytes));
     if (exceeds_memory(client)) {
         atomic_fetch_add(&thread->shared->listener_counters.evicted, 1);
         mqtt_session_close(client->session, MQTT_SERVER_BUSY,
                            "incomplete packets use too much of the node's memory");
     }
-    if (stream_is_blocked(&connection->stream))
+    if (stream_is_blocked(&connection->stream)) {
         client->unread_bytes += (uint32_t)thread->context.to_client.bytes;
+        if (!client->link.is_disconnected)
+            stream_set_stall(&connection->stream, stall_limit_s(client->session));
+    }
     if (!client->is_congested && core_link_is_congested(thread->io)) {
         client->is_congested = true;
         list_append(&thread->congested, &client->in_congested);
@@ -295,6 +309,13 @@ static void on_timeout(struct client_connection *connection)
     struct mqtt_client *client = connection->application_state;
     if (client == NULL || client->link.io == NULL) { /* CONNECT has not arrived */
         connection_evict(connection);
+        return;
+    }
+    if (client->is_counted) {
+        if (stream_is_blocked(&connection->stream))
+            stream_set_timeout(&connection->stream, BLOCKED_NS);
+        mqtt_session_keep_alive(client->session);
+        (void)finish_call(client);
         return;
     }
     client->is_login_slow = true;
@@ -342,7 +363,7 @@ static void on_moved(struct client_connection *connection)
         return;
     }
     client->session->user = client;
-    connection->stream.stall_s = STALL_S;
+    stream_set_stall(&connection->stream, STALL_S);
     connection_wait(connection);
     stream_set_timeout(&connection->stream, CONNECT_NS);
 }

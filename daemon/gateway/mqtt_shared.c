@@ -7,6 +7,8 @@
 void mqtt_shared_init(struct mqtt_shared *shared)
 {
     *shared = (struct mqtt_shared){.started_ns = clock_now_ns(), .lock = PTHREAD_MUTEX_INITIALIZER};
+    shared->sampled_ns = shared->started_ns;
+    shared->stats.version = WEFT_VERSION;
 }
 
 void mqtt_shared_configure(struct mqtt_shared *shared, const struct config *config)
@@ -14,6 +16,7 @@ void mqtt_shared_configure(struct mqtt_shared *shared, const struct config *conf
     atomic_store(&shared->takes_websockets, config->mqtt_on && config->mqtt_websocket);
     pthread_mutex_lock(&shared->lock);
     shared->settings = (struct mqtt_settings){
+        .packet_bytes_max = config->mesh.message_bytes_max - MQTT_RESERVED_BYTES,
         .keepalive_max_s = (uint16_t)config->mqtt_keepalive_max,
         .receive_max = (uint16_t)config->mqtt_receive_max,
         .inflight_max = (uint16_t)config->mqtt_inflight_max,
@@ -51,6 +54,48 @@ void mqtt_shared_add_incident(struct mqtt_shared *shared, enum mqtt_incident inc
     pthread_mutex_unlock(&shared->lock);
 }
 
+/* Updates the statistics that the I/O threads count. The caller holds the lock. */
+static void sample_threads(struct mqtt_shared *shared)
+{
+    uint64_t *values = shared->stats.values, now_ns = clock_now_ns();
+    values[MQTT_STAT_RECEIVED] = atomic_load(&shared->counters[MQTT_COUNT_RECEIVED]);
+    values[MQTT_STAT_SENT] = atomic_load(&shared->counters[MQTT_COUNT_SENT]);
+    values[MQTT_STAT_BYTES_RECEIVED] = atomic_load(&shared->counters[MQTT_COUNT_BYTES_RECEIVED]);
+    values[MQTT_STAT_BYTES_SENT] = atomic_load(&shared->counters[MQTT_COUNT_BYTES_SENT]);
+    values[MQTT_STAT_CONNECTS] = atomic_load(&shared->counters[MQTT_COUNT_CONNECTS]);
+    values[MQTT_STAT_UPTIME_S] = (now_ns - shared->started_ns) / CLOCK_S_NS;
+    values[MQTT_STAT_CLIENTS] = atomic_load(&shared->clients);
+    values[MQTT_STAT_CLIENTS_TOTAL] = values[MQTT_STAT_CLIENTS] + values[MQTT_STAT_CLIENTS_OFFLINE];
+    mqtt_stats_sample(&shared->stats, (double)(now_ns - shared->sampled_ns) / CLOCK_S_NS);
+    shared->sampled_ns = now_ns;
+}
+
+struct mqtt_stats mqtt_shared_stats(struct mqtt_shared *shared)
+{
+    pthread_mutex_lock(&shared->lock);
+    sample_threads(shared);
+    struct mqtt_stats stats = shared->stats;
+    pthread_mutex_unlock(&shared->lock);
+    return stats;
+}
+
+void mqtt_shared_sample(struct mqtt_shared *shared, const struct mesh *mesh, uint32_t topics)
+{
+    uint64_t *values = shared->stats.values;
+    pthread_mutex_lock(&shared->lock);
+    values[MQTT_STAT_DROPPED] = mesh_counter(mesh, COUNTER_emit_dropped_queue) +
+                                mesh_counter(mesh, COUNTER_emit_dropped_inbox) +
+                                mesh_counter(mesh, COUNTER_emit_dropped_link);
+    values[MQTT_STAT_CLIENTS_OFFLINE] = mesh_counter(mesh, COUNTER_sessions_offline);
+    values[MQTT_STAT_SUBSCRIPTIONS] = mesh_counter(mesh, COUNTER_emit_subscriptions);
+    values[MQTT_STAT_RETAINED] = topics;
+    values[MQTT_STAT_STORED] = mesh_counter(mesh, COUNTER_inbox_messages);
+    values[MQTT_STAT_STORED_BYTES] = mesh_counter(mesh, COUNTER_inbox_bytes);
+    values[MQTT_STAT_HEAP] = mesh_counter(mesh, COUNTER_memory_bytes);
+    sample_threads(shared);
+    pthread_mutex_unlock(&shared->lock);
+}
+
 void mqtt_shared_report(struct mqtt_shared *shared, struct core_input *core)
 {
     static const enum counter counters[MQTT_COUNTERS] = {
@@ -62,6 +107,8 @@ void mqtt_shared_report(struct mqtt_shared *shared, struct core_input *core)
         [MQTT_COUNT_SENT] = COUNTER_mqtt_messages_sent,
         [MQTT_COUNT_REJECTED] = COUNTER_mqtt_messages_rejected,
         [MQTT_COUNT_OVERSIZED] = COUNTER_mqtt_messages_oversized,
+        [MQTT_COUNT_BYTES_RECEIVED] = COUNTER_mqtt_bytes_received,
+        [MQTT_COUNT_BYTES_SENT] = COUNTER_mqtt_bytes_sent,
     };
     struct io_counters *listeners = &shared->listener_counters;
     for (size_t i = 0; i < MQTT_COUNTERS; i++) {

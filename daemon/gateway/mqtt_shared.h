@@ -27,7 +27,9 @@ struct mqtt_shared {
     atomic_uint clients;
     _Atomic uint64_t counters[MQTT_COUNTERS];
     struct io_counters listener_counters;
-    pthread_mutex_t lock; /* of the next two */
+    pthread_mutex_t lock; /* of the next four */
+    uint64_t sampled_ns;
+    struct mqtt_stats stats;
     struct mqtt_settings settings;
     struct mqtt_incidents incidents[MQTT_INCIDENTS];
     /* The core's: */
@@ -44,6 +46,12 @@ struct mqtt_settings mqtt_shared_settings(struct mqtt_shared *shared);
 void mqtt_shared_add_incident(struct mqtt_shared *shared, enum mqtt_incident incident,
                               enum mqtt_reason reason, const union socket_address *address,
                               struct span why);
+
+/* Returns the statistics for $SYS. Those that the core supplies are up to a second old. */
+struct mqtt_stats mqtt_shared_stats(struct mqtt_shared *shared);
+
+/* Records the core's part of those statistics. */
+void mqtt_shared_sample(struct mqtt_shared *shared, const struct mesh *mesh, uint32_t topics);
 
 /* Passes the counters to the core. */
 void mqtt_shared_report(struct mqtt_shared *shared, struct core_input *core);

@@ -209,7 +209,7 @@ void native_init(struct native_context *native, struct io_context *io)
     *native = (struct native_context){
         .io = io,
         .messages = {.front_bytes = offsetof(struct link_frame, data),
-                     .message_bytes_max = CLIENT_FRAME_BYTES_MAX,
+                     .message_bytes_max = io->message_bytes_max + FRAME_MARGIN_BYTES,
                      .budget_bytes = UNFINISHED_BYTES_MAX / (is_inline ? 1 : io->pool.count)},
     };
 }

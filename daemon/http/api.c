@@ -15,7 +15,6 @@
 #include "proto/value.h"
 
 enum {
-    BODY_BYTES_MAX = 1024 * 1024,
     BUDGET_BYTES = 64 * 1024 * 1024, /* for unfinished bodies, and for the calls of each class */
     IDEMPOTENCY_KEY_BYTES_MAX = 255,
 };
@@ -212,12 +211,13 @@ static void hash_content(struct http_call *call)
 }
 
 /* Builds the message of the call, or those of a batch. Returns NULL, or what is wrong. */
-static const char *encode_call(struct api_request *request, char errmsg[PARAMS_ERRMSG_BYTES])
+static const char *encode_call(struct api_request *request, size_t bytes_max,
+                               char errmsg[PARAMS_ERRMSG_BYTES])
 {
     if (request->batch != NULL)
         return api_batch_parse(request, errmsg);
     const char *problem = request->route->encode(&request->params, &request->message);
-    return problem != NULL ? problem : api_sessions_validate(&request->message, errmsg);
+    return problem != NULL ? problem : api_sessions_validate(&request->message, bytes_max, errmsg);
 }
 
 /* Charges memory to the call's class. Beyond the budget, refuses the call and returns false. */
@@ -253,7 +253,7 @@ static void submit_call(struct http_call *call)
         }
     }
     if (problem == NULL)
-        problem = encode_call(request, errmsg);
+        problem = encode_call(request, connection_io(call->connection)->message_bytes_max, errmsg);
     if (request->message.kind != KIND_SET)
         request->cluster_key[0] = '\0';
     if (request->message.is_repeatable)
@@ -275,8 +275,9 @@ static size_t on_body(struct client_connection *connection, uint8_t *data, size_
         return bytes;
     if (is_last)
         submit_call(call);
-    else if (bytes > BODY_BYTES_MAX - call->unfinished.bytes)
-        refuse_call(call, 413, ERROR_LIMIT_REACHED, "the body is limited to 1 MiB");
+    else if (bytes > bodies->message_bytes_max - call->unfinished.bytes)
+        refuse_call(call, 413, ERROR_LIMIT_REACHED,
+                    "the body is limited to messages.max_bytes, 1 MiB by default");
     else if (!reassembly_append(bodies, &call->unfinished, span_of(data, bytes)))
         refuse_call(call, 503, ERROR_OVERLOADED, "the node has no memory for the call");
     while ((victim = reassembly_find_victim(bodies)) != NULL) {
@@ -324,9 +325,9 @@ static const struct api_route *find_route(struct client_connection *connection,
                         route->reads ? "this call needs GET or POST" : "this call needs POST");
     } else if (problem != NULL) {
         api_http_refuse(connection, allows_origin, 400, ERROR_INVALID_ARGUMENT, problem);
-    } else if (request->content_length > BODY_BYTES_MAX) {
+    } else if (request->content_length > connection_io(connection)->message_bytes_max) {
         api_http_refuse(connection, allows_origin, 413, ERROR_LIMIT_REACHED,
-                        "the body is limited to 1 MiB");
+                        "the body is limited to messages.max_bytes, 1 MiB by default");
     } else {
         return route;
     }
@@ -427,7 +428,7 @@ const struct frontend api_frontend = {.open = on_request, .receive = on_body, .c
 
 void api_init(struct http_context *http)
 {
-    http->bodies = (struct reassembly_pool){.message_bytes_max = BODY_BYTES_MAX,
+    http->bodies = (struct reassembly_pool){.message_bytes_max = http->io->message_bytes_max,
                                             .budget_bytes = BUDGET_BYTES / http->io->pool.count};
     http->sessions.io = http->io;
     http->sessions.tokens = &http->shared->api_tokens;

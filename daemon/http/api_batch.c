@@ -104,7 +104,9 @@ static const char *parse_write(struct batch_write *write, struct span json,
     if (!api_params_have(params, PARAM_PATH) || path_parse(params->path, &write->path) != ERROR_OK)
         write->path = (struct span){0};
     const char *problem = route->encode(params, &request->message);
-    return problem != NULL ? problem : api_sessions_validate(&request->message, errmsg);
+    return problem != NULL
+               ? problem
+               : api_sessions_validate(&request->message, CLIENT_MESSAGE_BYTES_MAX, errmsg);
 }
 
 /* Gives each SET a key of its own. The cluster does not deduplicate removals and retained messages:

@@ -70,6 +70,7 @@ struct client_hello api_sessions_hello(struct span token, const char *environmen
     static const char mark[] = "weft_"; /* weft_NAME_SECRET */
     struct client_hello hello = {.version_min = WIRE_VERSION_MIN,
                                  .version_max = WIRE_VERSION_MAX,
+                                 .takes_large = true,
                                  .client_type = span_text("other"),
                                  .environment = span_text(environment)};
     size_t end = token.bytes;
@@ -230,7 +231,7 @@ void api_sessions_send(struct api_request *call)
     if (call->cluster_key[0] != '\0') {
         call->wait_end_ns = clock_now_ns() + WRITE_RETRIES_NS;
         call->message.of.set.key = span_text(call->cluster_key);
-        if (message_bytes(&call->message) > CLIENT_MESSAGE_BYTES_MAX)
+        if (message_bytes(&call->message) > call->session->sessions->io->message_bytes_max)
             drop_cluster_key(call);
     }
     if (call->params.wait_ms > 0)
@@ -414,7 +415,7 @@ static struct api_session *get_session(struct api_sessions *sessions, const stru
     return session;
 }
 
-const char *api_sessions_validate(const struct api_message *message,
+const char *api_sessions_validate(const struct api_message *message, size_t bytes_max,
                                   char errmsg[PARAMS_ERRMSG_BYTES])
 {
     size_t bytes = message_bytes(message);
@@ -430,7 +431,10 @@ const char *api_sessions_validate(const struct api_message *message,
             return errmsg;
         }
     }
-    return bytes > CLIENT_MESSAGE_BYTES_MAX ? "the call exceeds 1 MiB" : NULL;
+    if (bytes <= bytes_max)
+        return NULL;
+    return bytes_max == CLIENT_MESSAGE_BYTES_MAX ? "the call exceeds 1 MiB"
+                                                 : "the call exceeds messages.max_bytes";
 }
 
 void api_sessions_submit(struct api_sessions *sessions, struct api_request *call,

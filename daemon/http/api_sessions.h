@@ -79,7 +79,7 @@ void api_sessions_refuse(struct api_request *call, enum error code, const char *
 
 /* Returns an error if the core would reject the message as malformed; otherwise NULL. Three such
  * messages would end the session, which other calls share. Any thread may call it. */
-const char *api_sessions_validate(const struct api_message *message,
+const char *api_sessions_validate(const struct api_message *message, size_t bytes_max,
                                   char errmsg[PARAMS_ERRMSG_BYTES]);
 
 /* Gives a valid call to the session of its token. A callback follows, perhaps at once. */

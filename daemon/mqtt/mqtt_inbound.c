@@ -6,15 +6,18 @@
 
 #include <stdlib.h>
 
-enum { RING_CAPACITY_MIN = 4, QOS2_IDS_BYTES = (UINT16_MAX + 1) / 8 };
+enum {
+    RING_CAPACITY_MIN = 4,
+    QOS2_IDS_BYTES = (UINT16_MAX + 1) / 8,
+    PUBLISH_HEAD_BYTES_MAX = MQTT_HEADER_BYTES_MAX + 2 + UINT16_MAX + 2, /* topic and identifier */
+};
 
 struct mqtt_reply {
     uint16_t id;
     uint8_t reason;
     uint8_t type : 4;
     uint8_t is_ready : 1;
-    uint8_t ends_exchange : 1; /* it frees a slot of Receive Maximum */
-    uint8_t is_unstored : 1;   /* as in struct emit_result */
+    uint8_t is_unstored : 1; /* as in struct emit_result */
 };
 
 /* ---- packet identifiers of QoS 2 ---- */
@@ -115,9 +118,8 @@ static void complete_reply(struct mqtt_session *session, uint32_t serial, enum m
     while (replies->first != replies->end && reply_at(replies, replies->first)->is_ready) {
         struct mqtt_reply reply = *reply_at(replies, replies->first++);
         /* A refusal ends a QoS 2 exchange [MQTT-4.3.3-9]. */
-        if (reply.ends_exchange || (reply.type == MQTT_PUBREC && reply.reason != MQTT_SUCCESS &&
-                                    remove_unreleased(session, reply.id)))
-            session->inflight--;
+        if (reply.type == MQTT_PUBREC && reply.reason != MQTT_SUCCESS)
+            (void)remove_unreleased(session, reply.id);
         if (reply.is_unstored && send_unstored(session, reply))
             continue;
         mqtt_output_ack(session, (enum mqtt_type)reply.type,
@@ -154,34 +156,37 @@ static bool resolve_alias(struct mqtt_session *session, struct mqtt_publish *pub
     return session->state != MQTT_ENDED;
 }
 
-/* Counts a QoS 1 or 2 publish against Receive Maximum, and returns as add_reply does. Earlier
- * versions have no such limit: their clients are not read while many replies are pending. */
+/* Returns as add_reply does. Some clients, such as MQTT.js, ignore Receive Maximum. That is safe
+ * at QoS 1, because a client is not read while many replies are pending. A QoS 2 exchange stays
+ * open until its PUBREL is read, so a pause cannot limit those. */
 static uint64_t begin_exchange(struct mqtt_session *session, const struct mqtt_publish *publish)
 {
     bool is_counted =
-        session->version == MQTT_V5 && (publish->qos == 1 || !is_unreleased(session, publish->id));
-    if (is_counted && ++session->inflight > session->settings.receive_max) {
+        session->version == MQTT_V5 && publish->qos == 2 && !is_unreleased(session, publish->id);
+    if (is_counted && session->unreleased >= session->settings.receive_max) {
         mqtt_output_fail(session, MQTT_RECEIVE_MAX_EXCEEDED,
-                         "more unacknowledged publishes than Receive Maximum (mqtt.receive_max)");
+                         "more open QoS 2 publishes than Receive Maximum (mqtt.receive_max)");
         return 0;
     }
-    if (is_counted && publish->qos == 2 && !add_unreleased(session, publish->id)) {
+    if (is_counted && !add_unreleased(session, publish->id)) {
         mqtt_output_end(session, MQTT_SERVER_BUSY, span_text("out of memory"));
         return 0;
     }
     return add_reply(session,
                      (struct mqtt_reply){.id = publish->id,
-                                         .type = publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC,
-                                         .ends_exchange = is_counted && publish->qos == 1});
+                                         .type = publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC});
 }
 
 static void refuse_publish(struct mqtt_session *session, uint8_t qos, enum mqtt_reason reason)
 {
-    const char *why = "the properties exceed 32 KiB, or 3 KiB if retained, or the message 1 MiB";
+    const char *why = "the properties exceed 32 KiB, or 3 KiB if retained, or the message "
+                      "messages.max_bytes";
     if (reason == MQTT_NOT_AUTHORIZED)
         why = "clients may not publish under $SYS";
     else if (reason == MQTT_TOPIC_NAME_INVALID)
         why = "a topic name exceeds 1,024 bytes, or 255 per level";
+    else if (reason == MQTT_PACKET_TOO_LARGE)
+        why = "a PUBLISH exceeds messages.max_bytes, less 8 KiB";
     report_rejection(session, reason, span_text(why));
     if (qos > 0)
         complete_reply(session, session->replies.end - 1, reason);
@@ -235,6 +240,41 @@ void mqtt_inbound_on_publish(struct mqtt_session *session, const struct mqtt_pac
         emit_publish(session, &publish);
 }
 
+void mqtt_inbound_on_oversized(struct mqtt_session *session, const struct mqtt_packet *packet,
+                               struct span input)
+{
+    struct mqtt_packet head = *packet;
+    struct mqtt_publish publish;
+    size_t at = 2;
+    if (input.bytes < PUBLISH_HEAD_BYTES_MAX)
+        return;
+    while (input.data[at - 1] >= 0x80) /* the remaining length, which is valid */
+        at++;
+    head.body = span_of(input.data + at, PUBLISH_HEAD_BYTES_MAX - at);
+    if (!mqtt_packet_has_valid_header(&head, session->version) ||
+        mqtt_packet_decode_publish(&head, session->version, &publish) != MQTT_SUCCESS) {
+        mqtt_output_fail(session, MQTT_MALFORMED_PACKET, "invalid PUBLISH");
+        return;
+    }
+    session->oversized.left_bytes = (uint32_t)packet->bytes;
+    session->oversized.id = publish.id;
+    session->oversized.qos = publish.qos;
+}
+
+struct span mqtt_inbound_skip(struct mqtt_session *session, struct span input)
+{
+    const struct mqtt_publish publish = {.id = session->oversized.id,
+                                         .qos = session->oversized.qos};
+    uint32_t *left_bytes = &session->oversized.left_bytes;
+    size_t bytes = input.bytes < *left_bytes ? input.bytes : *left_bytes;
+    *left_bytes -= (uint32_t)bytes;
+    if (*left_bytes == 0 && (publish.qos == 0 || begin_exchange(session, &publish) != 0)) {
+        session->context->counters[MQTT_COUNT_RECEIVED]++;
+        refuse_publish(session, publish.qos, MQTT_PACKET_TOO_LARGE);
+    }
+    return span_of(input.data + bytes, input.bytes - bytes);
+}
+
 void mqtt_inbound_on_pubrel(struct mqtt_session *session, struct mqtt_ack ack)
 {
     const struct emit_ack release = {.key = ack.id};
@@ -244,7 +284,6 @@ void mqtt_inbound_on_pubrel(struct mqtt_session *session, struct mqtt_ack ack)
         .id = ack.id,
         .type = MQTT_PUBCOMP,
         .reason = is_known || session->is_resumed ? MQTT_SUCCESS : MQTT_PACKET_ID_NOT_FOUND,
-        .ends_exchange = is_known,
     };
     const struct mqtt_native message = {.kind = KIND_ACK,
                                         .wants_answer = true,

@@ -12,6 +12,14 @@ void mqtt_inbound_on_pubrel(struct mqtt_session *session, struct mqtt_ack ack);
 /* Notes what the acknowledgment reports of an EMITTED. Call it before mqtt_inbound_on_answer. */
 void mqtt_inbound_on_result(struct mqtt_session *session, uint64_t serial, struct span fields);
 
+/* Begins to skip a PUBLISH above the size limit, once `input` has its packet identifier. Before
+ * version 5 a client cannot learn the limit, and would resend the packet after each disconnect. */
+void mqtt_inbound_on_oversized(struct mqtt_session *session, const struct mqtt_packet *packet,
+                               struct span input);
+
+/* Skips input that belongs to that packet, and acknowledges it at its end. Returns the rest. */
+struct span mqtt_inbound_skip(struct mqtt_session *session, struct span input);
+
 /* Handles the answer to a MQTT_CALL_REPLY. */
 void mqtt_inbound_on_answer(struct mqtt_session *session, uint64_t serial, enum error code,
                             struct span text);

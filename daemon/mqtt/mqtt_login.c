@@ -109,6 +109,7 @@ static void send_hello(struct mqtt_session *session, const struct mqtt_connect *
         .credentials = connect->password,
         .name = session->has_assigned_id ? assigned_id(session, name) : connect->client_id,
         .closes_at_limit = connect->version != MQTT_V5,
+        .takes_large = true,
         .is_fresh = connect->is_clean,
         .expiry_s = session->expiry_s,
         .will = span_of(will, sizeof(will) - writer.left),
@@ -155,7 +156,7 @@ static void put_limits(const struct mqtt_session *session, uint32_t expiry_s, st
     if (session->aliases_in.max > 0)
         put_number(writer, MQTT_TOPIC_ALIAS_MAX, session->aliases_in.max);
     put_number(writer, MQTT_RECEIVE_MAX, session->settings.receive_max);
-    put_number(writer, MQTT_PACKET_SIZE_MAX, MQTT_PACKET_BYTES_MAX);
+    put_number(writer, MQTT_PACKET_SIZE_MAX, session->settings.packet_bytes_max);
     if (expiry_s != session->expiry_s)
         put_number(writer, MQTT_SESSION_EXPIRY, expiry_s);
     if (session->has_capped_keepalive)

@@ -26,7 +26,7 @@ static bool append_message(struct mqtt_session *session, const struct mqtt_nativ
                    message->wants_answer ? MESSAGE_WANTS_ANSWER : 0, message->correlation,
                    message->body.bytes, &writer);
     writer_span(&writer, message->body);
-    if (left - writer.left > CLIENT_MESSAGE_BYTES_MAX)
+    if (left - writer.left > session->settings.packet_bytes_max + MQTT_RESERVED_BYTES)
         return false;
     session->sent_bytes += left - writer.left;
     mqtt_output_commit(frame, &writer);

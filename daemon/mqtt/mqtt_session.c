@@ -125,6 +125,13 @@ void mqtt_session_publish_stats(struct mqtt_session *session)
     finish_call(session);
 }
 
+void mqtt_session_keep_alive(struct mqtt_session *session)
+{
+    if (session->state == MQTT_OPEN)
+        (void)mqtt_output_to_core(session, &(struct mqtt_native){.kind = KIND_PONG});
+    finish_call(session);
+}
+
 /* ---- from the client ---- */
 
 static void handle_ack(struct mqtt_session *session, const struct mqtt_packet *packet)
@@ -186,7 +193,7 @@ static void handle_packet(struct mqtt_session *session, const struct mqtt_packet
 
 /* Checks as much of a header as has arrived, so that nothing invalid or oversized is buffered. */
 static bool admit_packet(struct mqtt_session *session, const struct mqtt_packet *packet,
-                         enum mqtt_framing framing)
+                         enum mqtt_framing framing, struct span input)
 {
     bool is_first = session->state == MQTT_NEW;
     if (is_first && packet->type != MQTT_CONNECT)
@@ -194,20 +201,32 @@ static bool admit_packet(struct mqtt_session *session, const struct mqtt_packet 
                          "the first packet is not CONNECT; TLS and WebSocket have their own ports");
     else if (framing == MQTT_FRAMING_INVALID)
         mqtt_output_fail(session, MQTT_MALFORMED_PACKET, "invalid remaining length");
-    else if (packet->bytes > (is_first ? MQTT_CONNECT_BYTES_MAX : MQTT_PACKET_BYTES_MAX))
+    else if (packet->bytes <=
+             (is_first ? MQTT_CONNECT_BYTES_MAX : session->settings.packet_bytes_max))
+        return framing == MQTT_FRAMING_COMPLETE;
+    else if (packet->type == MQTT_PUBLISH && session->version != MQTT_V5)
+        mqtt_inbound_on_oversized(session, packet, input);
+    else
         mqtt_output_fail(session, MQTT_PACKET_TOO_LARGE,
-                         is_first ? "CONNECT exceeds 128 KiB" : "a packet exceeds 1,040,384 bytes");
-    return framing == MQTT_FRAMING_COMPLETE && session->state != MQTT_ENDED;
+                         is_first ? "CONNECT exceeds 128 KiB"
+                                  : "a packet exceeds messages.max_bytes, less 8 KiB");
+    return false;
 }
 
 /* Handles complete packets until the session must wait. Returns the rest. */
 static struct span handle_packets(struct mqtt_session *session, struct span input)
 {
+    if (session->oversized.left_bytes > 0 && session->state == MQTT_OPEN)
+        input = mqtt_inbound_skip(session, input);
     while (input.bytes > 0 && mqtt_session_wants_input(session)) {
         struct mqtt_packet packet;
         enum mqtt_framing framing = mqtt_packet_next(input, &packet);
-        if (!admit_packet(session, &packet, framing))
-            break;
+        if (!admit_packet(session, &packet, framing, input)) {
+            if (session->oversized.left_bytes == 0)
+                break;
+            input = mqtt_inbound_skip(session, input);
+            continue;
+        }
         if (session->state == MQTT_NEW)
             mqtt_login_on_connect(session, &packet);
         else
@@ -408,7 +427,8 @@ void mqtt_session_from_core(struct mqtt_session *session, struct span frame, uin
         handle_shared_frame(session, frame, content);
     else
         (void)handle_frame(session, frame);
-    if (session->state == MQTT_OPEN && session->received_seq / GRANT_MESSAGES != grants)
+    if (session->state == MQTT_OPEN && (session->received_seq / GRANT_MESSAGES != grants ||
+                                        frame.bytes > CLIENT_MESSAGE_BYTES_MAX))
         grant_credit(session);
     handle_buffered(session);
     finish_call(session);

@@ -43,6 +43,10 @@ void mqtt_session_close(struct mqtt_session *session, enum mqtt_reason reason, c
 /* Publishes context->stats under $SYS, if the client has subscribed and may view them. */
 void mqtt_session_publish_stats(struct mqtt_session *session);
 
+/* Keeps the core from timing the session out. Call it while the core's frames, and with them its
+ * PING, wait for a slow client. */
+void mqtt_session_keep_alive(struct mqtt_session *session);
+
 /* Frees the buffers of a context that has no sessions left. */
 void mqtt_session_clear_context(struct mqtt_context *context);
 

@@ -7,17 +7,19 @@
 #include "daemon/mqtt/mqtt_aliases.h"
 #include "daemon/mqtt/mqtt_filters.h"
 #include "daemon/mqtt/mqtt_packet.h"
+#include "daemon/mqtt/mqtt_stats.h"
 #include "proto/envelope.h"
 
 enum {
-    /* The announced Maximum Packet Size. A native message has 1 MiB, and needs space for an escaped
-     * path and the headers of a retained value. */
-    MQTT_PACKET_BYTES_MAX = CLIENT_MESSAGE_BYTES_MAX - 8 * 1024,
+    /* Maximum Packet Size is this much below messages.max_bytes, because the native message needs
+     * space for an escaped path and the headers of a retained value. */
+    MQTT_RESERVED_BYTES = 8 * 1024,
     MQTT_CONNECT_BYTES_MAX = 128 * 1024, /* a client that has not logged in gets less memory */
 };
 
 /* A connection uses the values from when it was opened. */
 struct mqtt_settings {
+    uint32_t packet_bytes_max;
     uint16_t keepalive_max_s; /* 0: no cap */
     uint16_t receive_max, inflight_max, aliases_max;
     bool detects_types;
@@ -25,25 +27,22 @@ struct mqtt_settings {
 
 #define MQTT_SETTINGS_DEFAULT                                                                      \
     {                                                                                              \
-        .receive_max = 1024, .inflight_max = 1024, .aliases_max = 32, .detects_types = true        \
+        .packet_bytes_max = CLIENT_MESSAGE_BYTES_MAX - MQTT_RESERVED_BYTES, .receive_max = 1024,   \
+        .inflight_max = 1024, .aliases_max = 32, .detects_types = true                             \
     }
 
 enum mqtt_counter {
-    MQTT_COUNT_CONNECTS,  /* that were accepted */
-    MQTT_COUNT_REFUSED,   /* connections that ended before they had a session */
-    MQTT_COUNT_INVALID,   /* malformed or oversized packets, and protocol errors */
-    MQTT_COUNT_TIMEOUTS,  /* of the keepalive */
-    MQTT_COUNT_RECEIVED,  /* PUBLISH packets */
-    MQTT_COUNT_SENT,      /* PUBLISH packets */
-    MQTT_COUNT_REJECTED,  /* publishes that failed */
-    MQTT_COUNT_OVERSIZED, /* deliveries above the client's Maximum Packet Size */
+    MQTT_COUNT_CONNECTS,       /* that were accepted */
+    MQTT_COUNT_REFUSED,        /* connections that ended before they had a session */
+    MQTT_COUNT_INVALID,        /* malformed or oversized packets, and protocol errors */
+    MQTT_COUNT_TIMEOUTS,       /* of the keepalive */
+    MQTT_COUNT_RECEIVED,       /* PUBLISH packets */
+    MQTT_COUNT_SENT,           /* PUBLISH packets */
+    MQTT_COUNT_REJECTED,       /* publishes that failed */
+    MQTT_COUNT_OVERSIZED,      /* deliveries above the client's Maximum Packet Size */
+    MQTT_COUNT_BYTES_RECEIVED, /* the driver counts these two */
+    MQTT_COUNT_BYTES_SENT,
     MQTT_COUNTERS,
-};
-
-/* The node's statistics for $SYS. */
-struct mqtt_stats {
-    const char *version;
-    uint64_t uptime_s, clients, received, sent;
 };
 
 enum mqtt_incident { MQTT_INCIDENT_CLOSED, MQTT_INCIDENT_REJECTED, MQTT_INCIDENTS };
@@ -109,7 +108,11 @@ struct mqtt_session {
     uint64_t acks_first;
     struct bytebuf input; /* what could not be handled yet */
     struct mqtt_replies replies;
-    uint32_t inflight;   /* QoS 1 and 2 publishes that count against Receive Maximum */
+    struct {
+        uint32_t left_bytes; /* 0: none */
+        uint16_t id;
+        uint8_t qos;
+    } oversized;         /* a PUBLISH that is being skipped */
     uint32_t unreleased; /* bits that are set in `qos2_ids` */
     uint8_t *qos2_ids;   /* version 5: packet identifiers that await PUBREL; NULL: none */
     struct mqtt_aliases aliases_in, aliases_out;

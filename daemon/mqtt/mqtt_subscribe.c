@@ -5,14 +5,11 @@
 #include "daemon/mqtt/mqtt_topic.h"
 #include "proto/command.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum {
     FILTERS_MAX = 10000, /* per packet; a session cannot have more subscriptions */
     PENDING = 0x40,      /* marks a code that the core has yet to confirm; no reason code has it */
-    STAT_BYTES = 64,
 };
 
 struct mqtt_request {
@@ -26,38 +23,13 @@ struct mqtt_request {
 
 /* ---- $SYS ---- */
 
-enum { STAT_VERSION, STAT_UPTIME, STAT_CLIENTS, STAT_RECEIVED, STAT_SENT, STATS };
-
-static const char *const stat_paths[STATS] = {
-    [STAT_VERSION] = "$SYS/broker/version",
-    [STAT_UPTIME] = "$SYS/broker/uptime",
-    [STAT_CLIENTS] = "$SYS/broker/clients/connected",
-    [STAT_RECEIVED] = "$SYS/broker/messages/received",
-    [STAT_SENT] = "$SYS/broker/messages/sent",
-};
-
 static bool matches_stats(struct span selector)
 {
-    for (size_t i = 0; i < STATS && mqtt_topic_is_system(selector); i++) {
-        if (mqtt_topic_matches(selector, span_text(stat_paths[i])))
+    for (size_t i = 0; mqtt_topic_is_system(selector) && mqtt_stats_path(i) != NULL; i++) {
+        if (mqtt_topic_matches(selector, span_text(mqtt_stats_path(i))))
             return true;
     }
     return false;
-}
-
-/* Formats a statistic as mosquitto does, for existing health checks. */
-static struct span format_stat(const struct mqtt_stats *stats, size_t stat, char text[STAT_BYTES])
-{
-    const uint64_t numbers[STATS] = {[STAT_UPTIME] = stats->uptime_s,
-                                     [STAT_CLIENTS] = stats->clients,
-                                     [STAT_RECEIVED] = stats->received,
-                                     [STAT_SENT] = stats->sent};
-    if (stat == STAT_VERSION)
-        snprintf(text, STAT_BYTES, "weft version %s", stats->version ? stats->version : "unknown");
-    else
-        snprintf(text, STAT_BYTES, "%" PRIu64 "%s", numbers[stat],
-                 stat == STAT_UPTIME ? " seconds" : "");
-    return span_text(text);
 }
 
 void mqtt_subscribe_check_stats(struct mqtt_session *session, uint64_t correlation)
@@ -74,10 +46,10 @@ void mqtt_subscribe_check_stats(struct mqtt_session *session, uint64_t correlati
 void mqtt_subscribe_send_stats(struct mqtt_session *session, bool is_retained)
 {
     session->has_stats = false;
-    for (size_t i = 0; i < STATS; i++) {
-        char text[STAT_BYTES];
+    for (size_t i = 0; mqtt_stats_path(i) != NULL; i++) {
+        char text[MQTT_STATS_TEXT_BYTES];
         uint32_t cursor = 0;
-        struct emit_delivery delivery = {.path = span_text(stat_paths[i]),
+        struct emit_delivery delivery = {.path = span_text(mqtt_stats_path(i)),
                                          .type = VALUE_STRING,
                                          .is_retained = true,
                                          .is_replay = is_retained};
@@ -85,7 +57,8 @@ void mqtt_subscribe_send_stats(struct mqtt_session *session, bool is_retained)
         if (delivery.tag == 0)
             continue;
         session->has_stats = true;
-        mqtt_outbound_publish(session, &delivery, format_stat(&session->context->stats, i, text));
+        mqtt_outbound_publish(session, &delivery,
+                              mqtt_stats_format(&session->context->stats, i, text));
     }
 }
 

@@ -43,6 +43,7 @@ void backup_file_begin(struct backup_file *file, int fd, enum block_file_kind ki
     file->blocks = 0;
     randombytes_buf(&file->mark, sizeof(file->mark));
     file->reason = block_file_write_header(fd, kind, file->mark) ? 0 : errno;
+    file->is_upgradable = lseek(fd, 0, SEEK_CUR) == BLOCK_FILE_HEADER_BYTES;
 }
 
 bool backup_file_create(struct backup_file *file, const char *path)
@@ -65,6 +66,10 @@ void backup_file_write(struct backup_file *file, enum backup_record type, struct
     struct writer writer;
     if (file->fd < 0 || file->reason != 0)
         return;
+    if (type == BACKUP_RECORD_TOPICS && file->is_upgradable && block_file_needs_upgrade(content)) {
+        file->is_upgradable = false;
+        file->reason = block_file_upgrade(file->fd) ? 0 : errno;
+    }
     writer_init(&writer, file->block + BLOCK_FILE_CONTENT_AT, BLOCK_FILE_CONTENT_MAX);
     if (file->kind == BLOCK_FILE_BACKUP)
         writer_u8(&writer, (uint8_t)type);

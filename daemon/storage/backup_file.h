@@ -22,7 +22,8 @@ struct backup_file {
     int fd; /* -1: none, and records are discarded */
     enum block_file_kind kind;
     uint64_t mark, blocks;
-    int reason;                                                    /* errno of the first failure */
+    bool is_upgradable; /* it has version 1, and is no pipe, whose header cannot be changed */
+    int reason;         /* errno of the first failure */
     char target[DISK_PATH_BYTES], temporary[DISK_PATH_BYTES + 16]; /* empty: nothing is replaced */
     uint8_t block[BLOCK_FILE_BLOCK_MAX];
 };

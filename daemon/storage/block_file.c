@@ -1,19 +1,23 @@
 #include "daemon/storage/block_file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "daemon/storage/disk.h"
 #include "proto/reader.h"
+#include "proto/topic_entry.h"
 #include "proto/writer.h"
 
 enum {
     MAGIC_BYTES = 8, /* the format's name and its version */
     MARK_BYTES = 8,
     SUM_BYTES = 8,
+    TOPICS_HEAD_BYTES = 16, /* the terms before a block's entries */
     FRAME_BYTES = BLOCK_FILE_CONTENT_AT + SUM_BYTES,
     READ_ATTEMPTS = 3, /* errors of network storage often pass */
     PAGE_BYTES = 4096, /* the unit in which reads fail */
@@ -36,6 +40,29 @@ bool block_file_write_header(int fd, enum block_file_kind kind, uint64_t mark)
     writer_span(&writer, span_of(magics[kind], MAGIC_BYTES));
     writer_u64(&writer, mark);
     return disk_write(fd, header, sizeof(header));
+}
+
+bool block_file_needs_upgrade(struct span content)
+{
+    struct topic_entry entry;
+    enum error error;
+    if (content.bytes <= TOPIC_VALUE_BYTES_MAX)
+        return false;
+    struct span rest = span_of(content.data + TOPICS_HEAD_BYTES, content.bytes - TOPICS_HEAD_BYTES);
+    while (topic_entry_next(&rest, &entry, &error)) {
+        if (entry.value.bytes > TOPIC_VALUE_BYTES_MAX)
+            return true;
+    }
+    return false;
+}
+
+bool block_file_upgrade(int fd)
+{
+    int flags = fcntl(fd, F_GETFL);
+    if (flags < 0 || fcntl(fd, F_SETFL, flags & ~O_APPEND) != 0) /* or pwrite would append */
+        return false;
+    bool is_written = pwrite(fd, "2", 1, MAGIC_BYTES - 1) == 1;
+    return fcntl(fd, F_SETFL, flags) == 0 && is_written && fdatasync(fd) == 0;
 }
 
 static void write_block_head(uint8_t *block, uint64_t mark, size_t content_bytes)
@@ -143,12 +170,15 @@ static enum block_file_kind identify_magic(const uint8_t *header, size_t bytes, 
         unsigned wrong = 0;
         for (size_t i = 0; i < bytes && i < MAGIC_BYTES; i++)
             wrong += header[i] != (uint8_t)magics[kind][i];
+        bool is_upgraded = header[version_at] == '2' && kind != BLOCK_FILE_SESSIONS;
+        wrong -= is_upgraded;
         if (wrong == 0)
             return kind;
         if (wrong > 1 || bytes < MAGIC_BYTES)
             continue;
         *is_damaged = true;
-        return header[version_at] >= '2' && header[version_at] <= '9' ? BLOCK_FILE_LATER : kind;
+        bool is_later = !is_upgraded && header[version_at] >= '2' && header[version_at] <= '9';
+        return is_later ? BLOCK_FILE_LATER : kind;
     }
     return BLOCK_FILE_FOREIGN;
 }

@@ -77,7 +77,8 @@ static const struct topics_content sessions_content = {
 
 /* One of the two files. */
 struct topics_copy {
-    int fd; /* -1: none */
+    int fd;           /* -1: none */
+    bool is_upgraded; /* this run has set version 2 in its header */
     uint64_t bytes;
 };
 
@@ -337,14 +338,26 @@ static bool topics_copy_begin(const struct topics_job *job, struct topics_copy *
     if (!block_file_write_header(copy->fd, job->content->kind, job->mark))
         return false;
     copy->bytes = BLOCK_FILE_HEADER_BYTES;
+    copy->is_upgraded = false;
     return true;
+}
+
+/* Raises the format version if the block needs that. Returns false with errno. */
+static bool topics_copy_upgrade(const struct topics_job *job, struct topics_copy *copy)
+{
+    if (copy->is_upgraded || job->content != &topics_content ||
+        !block_file_needs_upgrade(span_of(job->block + BLOCK_FILE_CONTENT_AT, job->bytes)))
+        return true;
+    copy->is_upgraded = block_file_upgrade(copy->fd);
+    return copy->is_upgraded;
 }
 
 /* Appends the block. On failure, truncates the partial write and returns false with errno. */
 static bool topics_copy_append(const struct topics_job *job, struct topics_copy *copy, size_t bytes)
 {
     uint64_t before = copy->bytes;
-    if ((before > 0 || topics_copy_begin(job, copy)) && disk_write(copy->fd, job->block, bytes)) {
+    if ((before > 0 || topics_copy_begin(job, copy)) && topics_copy_upgrade(job, copy) &&
+        disk_write(copy->fd, job->block, bytes)) {
         copy->bytes += bytes;
         return true;
     }

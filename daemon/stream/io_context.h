@@ -32,6 +32,7 @@ struct io_context {
     struct core_outbox to_core;
     struct io_counters *counters;
     int fds_max;
+    uint32_t message_bytes_max;
     unsigned session_thread;   /* where its WebSockets and MQTT connections go after a handshake */
     struct fair_queue waiting; /* see connection_wait */
     const struct frontend_route *frontends;

@@ -9,6 +9,7 @@ struct local_session {
     const struct local_session_handler *handler; /* NULL: the session has ended */
     void *user;
     uint64_t received, granted; /* sequence numbers */
+    uint64_t received_bytes;    /* since the last grant */
 };
 
 static bool send_message(struct local_session *session, enum kind kind, uint64_t correlation,
@@ -45,13 +46,16 @@ static void grant_credit(struct local_session *session, uint64_t sequence)
 {
     const struct client_grant grant = {
         .received_seq = sequence, .messages_limit = CREDIT_MESSAGES, .bytes_limit = CREDIT_BYTES};
-    if (send_message(session, KIND_CREDIT, 0, &client_grant_schema, &grant, (struct span){0}))
-        session->granted = sequence;
+    if (!send_message(session, KIND_CREDIT, 0, &client_grant_schema, &grant, (struct span){0}))
+        return;
+    session->granted = sequence;
+    session->received_bytes = 0;
 }
 
 void local_session_acknowledge(struct local_session *session, uint64_t sequence)
 {
-    if (sequence >= session->granted + CREDIT_MESSAGES / 2)
+    if (sequence >= session->granted + CREDIT_MESSAGES / 2 ||
+        (sequence > session->granted && session->received_bytes >= CREDIT_BYTES / 2))
         grant_credit(session, sequence);
 }
 
@@ -105,6 +109,7 @@ static void read_frame(struct local_session *session, struct link_frame *frame)
     struct reader reader;
     struct envelope envelope;
     enum error error;
+    session->received_bytes += frame->bytes;
     reader_init(&reader, link_frame_bytes(frame));
     bool is_valid = envelope_decode(&reader, CHANNEL_CLIENT, &envelope) == ERROR_OK;
     while (is_valid && session->handler != NULL &&

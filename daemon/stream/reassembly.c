@@ -1,5 +1,7 @@
 #include "daemon/stream/reassembly.h"
 
+#include "proto/envelope.h"
+
 #include <malloc.h>
 #include <stdlib.h>
 
@@ -34,7 +36,10 @@ bool reassembly_append(struct reassembly_pool *pool, struct reassembly *message,
 struct reassembly *reassembly_find_victim(struct reassembly_pool *pool)
 {
     struct reassembly *victim = NULL;
-    if (pool->used_bytes <= pool->budget_bytes)
+    /* With many threads, each one's budget can be smaller than a large message. */
+    if (pool->used_bytes <= pool->budget_bytes ||
+        (pool->message_bytes_max > CLIENT_FRAME_BYTES_MAX &&
+         pool->used_bytes <= 2 * pool->message_bytes_max))
         return NULL;
     for (struct list_node *at = pool->unfinished.first; at != NULL; at = at->next) {
         struct reassembly *other = CONTAINER_OF(at, struct reassembly, node);

@@ -61,11 +61,11 @@ bool guard_is_linger_over(uint64_t waited_ns, bool has_sent, bool is_low_on_fds)
            (is_low_on_fds && has_sent && waited_ns >= GUARD_LINGER_MIN_NS);
 }
 
-int64_t guard_frame_bytes_max(enum channel channel)
+int64_t guard_frame_bytes_max(const struct guard *guard, enum channel channel)
 {
     switch (channel) {
     case CHANNEL_CLIENT:
-        return CLIENT_FRAME_BYTES_MAX;
+        return guard->message_bytes_max + FRAME_MARGIN_BYTES;
     case CHANNEL_GOSSIP:
         return GOSSIP_FRAME_BYTES_MAX;
     case CHANNEL_FORWARD:
@@ -74,9 +74,9 @@ int64_t guard_frame_bytes_max(enum channel channel)
     return 0;
 }
 
-bool guard_is_oversized(enum channel channel, uint64_t bytes)
+bool guard_is_oversized(const struct guard *guard, enum channel channel, uint64_t bytes)
 {
-    return bytes > (uint64_t)(GUARD_SAFE_FRAMES * guard_frame_bytes_max(channel));
+    return bytes > (uint64_t)(GUARD_SAFE_FRAMES * guard_frame_bytes_max(guard, channel));
 }
 
 bool guard_exceeds_share(uint64_t bytes, uint64_t all_bytes, uint32_t open)
@@ -87,6 +87,7 @@ bool guard_exceeds_share(uint64_t bytes, uint64_t all_bytes, uint32_t open)
 bool guard_init(struct guard *guard, int fds_max)
 {
     guard->fds_max = fds_max;
+    guard->message_bytes_max = CLIENT_MESSAGE_BYTES_MAX;
     process_open(&guard->process);
     return connection_table_init(&guard->connections, fds_max);
 }
@@ -367,7 +368,7 @@ static void guard_inspect_connection(struct guard *guard, struct connection *con
         connection->inspected_bytes = bytes;
     }
     connection_table_set_unread(all, connection, bytes - connection->inspected_bytes);
-    bool is_oversized = guard_is_oversized(connection->channel, connection->unread_bytes);
+    bool is_oversized = guard_is_oversized(guard, connection->channel, connection->unread_bytes);
     if (is_oversized)
         core_input_count(core, COUNTER_frames_multipart, 1);
     if (is_oversized || guard_exceeds_share(connection->unread_bytes, all->unread_bytes, all->open))

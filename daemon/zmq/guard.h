@@ -34,9 +34,10 @@ struct guard {
     struct key_mismatch key_mismatch;
     void *monitors[GUARD_CHANNELS];
     int fds_max;
-    int position;            /* the next descriptor to inspect */
-    unsigned urgent;         /* connections to inspect soon */
-    uint64_t resident_bytes; /* RSS: the minimum since the last large increase */
+    uint32_t message_bytes_max; /* of clients */
+    int position;               /* the next descriptor to inspect */
+    unsigned urgent;            /* connections to inspect soon */
+    uint64_t resident_bytes;    /* RSS: the minimum since the last large increase */
     struct process process;
     struct cpu_timer cpu_timer;        /* if closed, inspections never slow down */
     uint64_t inspected_ns, inspect_ns; /* the last inspection; when the next one is due */
@@ -70,10 +71,10 @@ bool guard_is_router_assigned(uint32_t number, uint32_t first, uint32_t accepted
  * reason. */
 bool guard_is_linger_over(uint64_t waited_ns, bool has_sent, bool is_low_on_fds);
 
-int64_t guard_frame_bytes_max(enum channel channel);
+int64_t guard_frame_bytes_max(const struct guard *guard, enum channel channel);
 
 /* Returns whether that many bytes without a complete frame exceed any valid frame. */
-bool guard_is_oversized(enum channel channel, uint64_t bytes);
+bool guard_is_oversized(const struct guard *guard, enum channel channel, uint64_t bytes);
 
 /* Returns whether the incomplete bytes of all `open` connections exceed their limit, and this
  * connection has more than its share. */

@@ -33,11 +33,12 @@ enum send_result { SEND_OK, SEND_FULL, SEND_GONE };
 /* The client socket does not linger. With a linger time, libzmq 4.3 keeps a timer for each ending
  * connection and searches them linearly: after 10,000 disconnects, a new client waits twice as
  * long. Nothing can be delivered on a lost connection anyway. */
-static bool set_socket_options(void *socket, enum channel channel, bool is_v6)
+static bool set_socket_options(void *socket, const struct guard *guard, enum channel channel,
+                               bool is_v6)
 {
     bool is_client = channel == CHANNEL_CLIENT;
     uint64_t threads = socket_options_affinity(channel);
-    int64_t bytes_max = guard_frame_bytes_max(channel) + 64; /* encryption adds 33 */
+    int64_t bytes_max = guard_frame_bytes_max(guard, channel) + 64; /* encryption adds 33 */
     return socket_options_set(socket, ZMQ_ROUTER_MANDATORY, is_client) &&
            socket_options_set(socket, ZMQ_ROUTER_HANDOVER, 0) &&
            socket_options_set(socket, ZMQ_SNDHWM, 64) &&
@@ -115,7 +116,7 @@ bool router_open(struct router *router, void *context, enum channel channel,
     *router = (struct router){.socket = zmq_socket(context, ZMQ_ROUTER), .channel = channel};
     if (router->socket == NULL)
         return false;
-    if (set_socket_options(router->socket, channel, address_is_v6(address->host)) &&
+    if (set_socket_options(router->socket, guard, channel, address_is_v6(address->host)) &&
         (guard->keyring == NULL || curve_serve(router->socket, guard->keyring, channel)) &&
         guard_watch(guard, context, router->socket, channel, poller) &&
         learn_first_number(router, context) &&

@@ -147,9 +147,10 @@ static void release_messages(struct op_reader *reader)
 
 static void release_pieces(struct op_reader *reader)
 {
-    memory_free(reader->store->pool.memory, MEMORY_INBOXES, reader->pieces, reader->pieces_bytes);
+    memory_free(reader->store->pool.memory, MEMORY_INBOXES, reader->pieces,
+                reader->pieces_capacity);
     reader->pieces = NULL;
-    reader->pieces_bytes = 0;
+    reader->pieces_bytes = reader->pieces_capacity = 0;
 }
 
 void op_stream_reader_clear(struct op_reader *reader)
@@ -195,15 +196,22 @@ static bool read_piece(struct op_reader *reader, struct durable_op *op)
         release_pieces(reader);
     if (op->offset != reader->pieces_bytes || op->bytes.bytes == 0)
         return false;
-    reader->pieces = memory_resize(reader->store->pool.memory, MEMORY_INBOXES, reader->pieces,
-                                   reader->pieces_bytes, reader->pieces_bytes + op->bytes.bytes);
+    size_t needed = reader->pieces_bytes + op->bytes.bytes;
+    if (needed > op->total)
+        return false;
+    if (needed > reader->pieces_capacity) {
+        size_t capacity = 4 * needed < op->total ? 4 * needed : op->total;
+        reader->pieces = memory_resize(reader->store->pool.memory, MEMORY_INBOXES, reader->pieces,
+                                       reader->pieces_capacity, capacity);
+        reader->pieces_capacity = capacity;
+    }
     require_memory(reader->pieces);
     memcpy(reader->pieces + reader->pieces_bytes, op->bytes.data, op->bytes.bytes);
     reader->pieces_bytes += op->bytes.bytes;
     struct span whole = span_of(reader->pieces, reader->pieces_bytes);
     enum error error;
     return whole.bytes == op->total && schema_group_next(&durable_op_schema, &whole, op, &error) &&
-           op->type == DURABLE_STATE;
+           (op->type == DURABLE_STATE || op->type == DURABLE_MESSAGE);
 }
 
 bool op_stream_read(struct op_reader *reader, struct span *ops, uint64_t now_ns, uint64_t delay_ms,
@@ -211,13 +219,10 @@ bool op_stream_read(struct op_reader *reader, struct span *ops, uint64_t now_ns,
 {
     enum error error;
     while (schema_group_next(&durable_op_schema, ops, op, &error)) {
-        if (op->type == DURABLE_PIECE) {
-            if (read_piece(reader, op))
-                return true;
-            continue;
-        }
-        if (reader->pieces != NULL)
+        if (op->type != DURABLE_PIECE && reader->pieces != NULL)
             release_pieces(reader);
+        if (op->type == DURABLE_PIECE && !read_piece(reader, op))
+            continue;
         if (op->type == DURABLE_MESSAGE)
             read_message(reader, op, now_ns, delay_ms);
         else if (op->type == DURABLE_FORGET)

@@ -20,6 +20,7 @@ struct op_chunk {
 
 struct op_writer {
     struct memory *memory;
+    uint64_t peer; /* that reads it; 0: a file */
     struct op_chunk *first, *last;
     bool is_sealed;  /* `last` takes no more */
     uint64_t ticket; /* of what is written from now on */
@@ -34,7 +35,7 @@ struct op_reader {
     struct emit_message **messages;
     uint32_t capacity;
     uint8_t *pieces; /* of the operation that is being reassembled, or was returned last */
-    size_t pieces_bytes;
+    size_t pieces_bytes, pieces_capacity;
 };
 
 void op_stream_writer_init(struct op_writer *writer, struct memory *memory, uint64_t salt);

@@ -30,6 +30,7 @@ struct durable_peer *peer_stream_get(struct durable *durable, uint64_t instance)
     peer->instance = instance;
     peer->out.stream = ++durable->handles;
     op_stream_writer_init(&peer->out.ops, memory, by_instance->salt);
+    peer->out.ops.peer = instance;
     op_stream_reader_init(&peer->in.ops, &durable->emitter->store, by_instance->salt);
     return peer;
 }

@@ -179,6 +179,12 @@ static struct span write_entries(struct durable *durable, const struct inbox *in
         if (entry == NULL)
             continue;
         if (entry->message != NULL) {
+            struct context *context = durable->env.context;
+            if (!context_peer_takes(context, stream->peer,
+                                    emit_message_value(entry->message).bytes)) {
+                context_note_withheld(context, stream->peer, emit_message_path(entry->message));
+                continue; /* or that node would refuse the whole session */
+            }
             id.instance = entry->message->origin;
             id.serial = id.instance != 0 ? entry->message->seq : ++durable->handles;
             op_stream_define(stream, id, entry->message, durable_now_ns(durable));

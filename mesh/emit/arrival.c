@@ -7,10 +7,13 @@
 #include "mesh/emit/arrival.h"
 
 #include "mesh/emit/downgrades.h"
+#include "mesh/emit/group_load.h"
+#include "mesh/emit/holdback.h"
 #include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/large_messages.h"
 
 struct shared_message *arrival_share(struct arrival *arrival)
 {
@@ -102,6 +105,27 @@ static bool has_replay(const struct recipient *recipient)
     return recipient->replay != NULL || recipient->inbox.replays_waiting > 0;
 }
 
+static inline void supersede_replay(const struct arrival *arrival, struct recipient *recipient)
+{
+    if (arrival->is_stored)
+        replay_withdraw(arrival->emitter, recipient, arrival->fields->path);
+    else if (arrival->fields->is_retained && has_replay(recipient))
+        replay_supersede(arrival->emitter, recipient, arrival->fields->path, true);
+}
+
+static void hold_back(struct arrival *arrival, struct recipient *recipient,
+                      const struct emit_subscription *member)
+{
+    struct emitter *emitter = arrival->emitter;
+    bool is_shared = arrival->message != NULL && arrival->level == 0;
+    if (!holdback_push(emitter, recipient, hold_message(arrival), is_shared, member))
+        recipient_note_loss(emitter, recipient, arrival->fields->path);
+    else if (member == NULL)
+        supersede_replay(arrival, recipient);
+    if (recipient->wait == RECIPIENT_IDLE)
+        recipient_wake(emitter, recipient);
+}
+
 static void send_at_most_once(struct arrival *arrival, struct recipient *recipient,
                               const struct emit_subscription *member)
 {
@@ -116,10 +140,7 @@ static void send_at_most_once(struct arrival *arrival, struct recipient *recipie
                                      update.message->head_bytes - MESSAGE_HEADER_BYTES);
         recipient_send(emitter, recipient, fields, &own, arrival->value);
     } else {
-        if (arrival->is_stored)
-            replay_withdraw(emitter, recipient, arrival->fields->path);
-        else if (arrival->fields->is_retained && has_replay(recipient))
-            replay_supersede(emitter, recipient, arrival->fields->path, true);
+        supersede_replay(arrival, recipient);
         recipient_send_update(emitter, recipient, &update);
         count(emitter->env.context, COUNTER_emit_delivered);
     }
@@ -135,11 +156,22 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
         count(emitter->env.context, COUNTER_emit_denied);
         return ERROR_UNHANDLED;
     }
+    if (member != NULL) {
+        if (level > 0 && !recipient->session->is_connection_lost &&
+            !large_messages_fits(recipient->session, arrival->value.bytes)) {
+            large_messages_report(emitter->env.sessions, recipient->session);
+            return ERROR_LIMIT_REACHED; /* another member may take it */
+        }
+        group_load_watch(emitter, recipient);
+    }
     if (level == 0) {
         /* A group has chosen this member, so nobody else would get the message. */
         if (!recipient_is_listening(recipient) || (recipient->skips_level_0 && member == NULL))
             return ERROR_UNHANDLED;
-        send_at_most_once(arrival, recipient, member);
+        if (holdback_is_needed(recipient))
+            hold_back(arrival, recipient, member);
+        else
+            send_at_most_once(arrival, recipient, member);
         return ERROR_OK;
     }
     const struct inbox_entry entry = {.message = hold_message(arrival),
@@ -413,7 +445,12 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
         if (node->local == NULL)
             continue;
         collect_listed(arrival, node->local, &matches);
-        if (node->local->batches != NULL)
+        if (node->local->batches == NULL)
+            continue;
+        /* A batch must suit all followers, and they were only checked for read_topic. */
+        if (arrival->value.bytes > TOPIC_VALUE_BYTES_MAX || emit_is_system(arrival->fields->path))
+            collect_all(emitter, &node->local->following, &matches);
+        else
             send_to_followers(arrival, node->local);
     }
     for (; matches != NULL; matches = matches->next)
@@ -456,6 +493,8 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
     struct outbox *outbox = emitter->env.context->outbox;
     struct recipient *matches = NULL;
     struct update update = change->update;
+    if (emit_is_system(change->path)) /* a client's value must not pass for an event */
+        return;
     if (change->retained != NULL) {
         if (change->is_missed)
             deliver_missed(emitter, change->retained);

@@ -77,7 +77,7 @@ bool emit_message_parse(struct span encoded, struct emit_delivery *fields, struc
     *value = message.body;
     return path_parse(fields->path, &fields->path) == ERROR_OK &&
            fields->headers.bytes <= EMIT_HEADERS_BYTES_MAX && fields->ttl_ms <= TOPIC_TTL_MS_MAX &&
-           value->bytes <= CLIENT_MESSAGE_BYTES_MAX && !fields->is_replay &&
+           value->bytes <= LARGE_MESSAGE_BYTES_MAX && !fields->is_replay &&
            !has_receiver_fields(fields);
 }
 

@@ -79,7 +79,9 @@ static bool register_session(struct emitter *emitter, const struct emit_subscrip
                                            .group_bytes = subscription->group_bytes,
                                            .delivery = subscription->level,
                                            .is_durable = session->is_durable,
-                                           .skip_own = subscription->skip_own};
+                                           .skip_own = subscription->skip_own,
+                                           .is_busy = subscription->group_bytes > 0 &&
+                                                      subscription->recipient->load.is_busy};
     uint8_t key[PATH_BYTES_MAX], bytes[VALUE_BYTES_MAX];
     struct writer writer;
     writer_init(&writer, bytes, sizeof bytes);
@@ -255,6 +257,8 @@ static struct emit_subscription *new_subscription(struct emitter *emitter,
 
 static bool may_join(const struct emitter *emitter, const struct session *session, struct span text)
 {
+    if (emit_is_system(text))
+        return recipient_may_read_events(emitter, session);
     return permissions_cover(sessions_permissions(emitter->env.sessions), &session->permissions,
                              PERMISSION_READ_TOPIC, text);
 }
@@ -431,7 +435,7 @@ enum error emit_subscriptions_restore(struct emitter *emitter, struct session *s
 static bool is_permitted(const struct emitter *emitter, const struct session *session,
                          const struct subscription *fields)
 {
-    if (fields->group.bytes > 0)
+    if (fields->group.bytes > 0 || emit_is_system(fields->selector))
         return may_join(emitter, session, fields->selector);
     return permissions_allow_subscription(sessions_permissions(emitter->env.sessions),
                                           &session->permissions, fields->selector);
@@ -504,6 +508,15 @@ void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recip
         member->is_suspended = true;
         withdraw_session(emitter, member);
         recipient_reassign(emitter, recipient, member->id, REASSIGN_IF_CONNECTED);
+    }
+}
+
+void emit_subscriptions_announce_load(struct emitter *emitter, const struct recipient *recipient)
+{
+    const struct emit_subscription *member = subscription_at(recipient->subscriptions.first);
+    for (; member != NULL; member = subscription_at(member->of_recipient.next)) {
+        if (member->group_bytes > 0 && !member->is_suspended)
+            (void)register_session(emitter, member);
     }
 }
 

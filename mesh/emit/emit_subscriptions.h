@@ -55,4 +55,7 @@ void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recip
 /* Removes a subscription that could not be confirmed. */
 void emit_subscriptions_undo(struct emitter *emitter, struct emit_subscription *subscription);
 
+/* Updates the directory entries of the session's groups after a change of `load.is_busy`. */
+void emit_subscriptions_announce_load(struct emitter *emitter, const struct recipient *recipient);
+
 #endif

@@ -236,7 +236,12 @@ bool emitter_must_wait(struct emitter *emitter, const struct session *session,
     const struct recipient *recipient = recipient_find(emitter, session);
     if (recipient != NULL && recipient->unanswered >= session->outbound.messages_max / 8 * 3)
         return true;
-    return message->kind == KIND_EMIT && publish_must_wait(emitter, message, waited_ns);
+    if (message->kind != KIND_EMIT)
+        return false;
+    if (recipient != NULL && recipient->emitting > 0 &&
+        publish_would_overtake(emitter, recipient, message, waited_ns))
+        return true;
+    return publish_must_wait(emitter, message, waited_ns);
 }
 
 bool emitter_reports_rejection(struct emitter *emitter, struct session *session,

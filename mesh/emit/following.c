@@ -16,7 +16,8 @@ static struct emit_subscription *first_of(const struct recipient *recipient)
 static bool may_follow(const struct emitter *emitter, const struct recipient *recipient)
 {
     if (recipient->subscriptions.count != 1 || recipient->replay != NULL ||
-        recipient->skips_level_0 || !recipient_is_listening(recipient))
+        recipient->held.messages.count > 0 || recipient->skips_level_0 ||
+        !recipient_is_listening(recipient))
         return false;
     const struct emit_subscription *subscription = first_of(recipient);
     const struct local_selector *selector = subscription->selector;

@@ -5,6 +5,8 @@
 
 #define AVOIDED_NS (100 * MS_NS) /* many round trips, in which an inbox may have drained */
 
+enum { BUSY_SKIPPED_MAX = 32 }; /* bounds the work per message when all members are busy */
+
 bool groups_is_orphaned(const struct emitter *emitter, const struct interest *interest)
 {
     const struct directory_shard *shard = interest->shard;
@@ -29,7 +31,9 @@ static enum member_rank rank_member(const struct emitter *emitter,
     if (ranked->avoided_until_ns > emit_now_ns(emitter))
         return MEMBER_REFUSING;
     bool is_reachable = peer == emitter->peers || emit_link_of(emitter, peer) != NULL;
-    return state == SESSION_ACTIVE && is_reachable ? MEMBER_CONNECTED : MEMBER_OFFLINE;
+    if (state != SESSION_ACTIVE || !is_reachable)
+        return MEMBER_OFFLINE;
+    return member->is_busy ? MEMBER_CONNECTED : MEMBER_AVAILABLE;
 }
 
 static void move_to_back(struct group_member *member)
@@ -55,13 +59,15 @@ struct choice {
 static void search_list(struct emitter *emitter, const struct list *list, enum member_rank highest,
                         const struct member_query *query, struct choice *best)
 {
-    for (unsigned left = list->count; left > 0; left--) {
+    unsigned busy = 0;
+    for (unsigned left = list->count; left > 0 && busy < BUSY_SKIPPED_MAX; left--) {
         struct group_member *member = group_member_of(list->first);
         enum member_rank rank = rank_member(emitter, member, query);
         if (rank >= highest || (rank > best->rank && rank >= query->rank_min))
             *best = (struct choice){member, rank};
         if (rank >= highest)
             return;
+        busy += rank == MEMBER_CONNECTED;
         move_to_back(member);
         if (member->offline == NULL && is_disconnected(&member->interest))
             interest_index_set_offline(&emitter->index, member);
@@ -72,7 +78,7 @@ static struct group_member *find_member(struct emitter *emitter, const struct in
                                         const struct member_query *query)
 {
     struct choice best = {.rank = MEMBER_UNUSABLE};
-    search_list(emitter, &group->members, MEMBER_CONNECTED, query, &best);
+    search_list(emitter, &group->members, MEMBER_AVAILABLE, query, &best);
     if (best.rank < MEMBER_CONNECTED && query->rank_min < MEMBER_CONNECTED)
         search_list(emitter, &group->offline, MEMBER_OFFLINE, query, &best);
     return best.member;

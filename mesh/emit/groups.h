@@ -7,10 +7,11 @@
 /* How well a member can take a message now, worst first. */
 enum member_rank {
     MEMBER_UNUSABLE,
-    MEMBER_REFUSING, /* it has just refused one */
-    MEMBER_ORPHANED, /* durable, and its node is lost */
-    MEMBER_OFFLINE,  /* its client is disconnected, or the link to its node is down */
-    MEMBER_CONNECTED,
+    MEMBER_REFUSING,  /* it has just refused one */
+    MEMBER_ORPHANED,  /* durable, and its node is lost */
+    MEMBER_OFFLINE,   /* its client is disconnected, or the link to its node is down */
+    MEMBER_CONNECTED, /* but busy; see group_load.h */
+    MEMBER_AVAILABLE,
 };
 
 struct member_query {

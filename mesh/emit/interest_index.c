@@ -365,6 +365,7 @@ bool interest_index_add(struct interest_index *index, const struct handler *hand
                                    .level = value.delivery,
                                    .is_durable = value.is_durable,
                                    .skip_own = value.skip_own,
+                                   .is_busy = value.is_busy,
                                    .is_member = id != 0};
     if (added == NULL || !link_interest(index, added, id)) {
         free_record(index, added, interest_bytes(id != 0));

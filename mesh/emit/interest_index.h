@@ -54,7 +54,7 @@ struct interest {
     struct selector_node *node;
     struct session_id session; /* none: it is a node's */
     uint8_t level;
-    bool is_durable, skip_own;
+    bool is_durable, skip_own, is_busy;
     bool is_member; /* it is part of a struct group_member */
 };
 

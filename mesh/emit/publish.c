@@ -16,6 +16,7 @@
 
 enum {
     NUMBER_BYTES = 8,
+    STALLED_LINK_MS = 1000, /* level 0 does not wait for a peer that is silent for this long */
     HOLD_MS = 5000, /* for space in the window, or for a link; then the message is refused */
 };
 
@@ -114,6 +115,8 @@ static enum error check_message(struct emitter *emitter, const struct session *s
     const char *errmsg = publish_validate(emit, value, &code);
     if (errmsg != NULL)
         return refuse(text, code, errmsg);
+    if (emit_is_system(emit->path))
+        return refuse(text, ERROR_ACCESS_DENIED, "only nodes emit under " EMIT_SYSTEM_PREFIX);
     if (!is_permitted(emitter, session, PERMISSION_UPDATE_TOPIC, emit->path))
         return deny(emitter, session, PERMISSION_UPDATE_TOPIC, emit->path, text);
     if (needs_window(emit) && !topics_has_min_members(emitter->env.topics))
@@ -305,6 +308,7 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
         record_intent(emitter, recipient, key, entry);
     }
     if (emit->delivery > 0) {
+        recipient->emitted_seq = entry->seq;
         window_enqueue(emitter, entry);
         return ERROR_OK;
     }
@@ -413,6 +417,31 @@ static bool are_subscribers_behind(const struct emitter *emitter,
     }
     return lag.is_full || fanout_has_laggards(&lag) ||
            (lag.is_behind && waited_ns < SET_SUBSCRIBERS_MS * MS_NS);
+}
+
+/* Returns whether a message up to that seq awaits its routing, or space on a link that is up. */
+static bool has_unsent(const struct emitter *emitter, uint64_t seq)
+{
+    const struct window_entry *unrouted =
+        EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
+    if (unrouted != NULL && unrouted->seq <= seq)
+        return true;
+    for (struct list_node *at = emitter->sending.first; at != NULL; at = at->next) {
+        const struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, out.active);
+        if (peer->out.unsent != NULL && peer->out.unsent->seq <= seq &&
+            emit_now_ns(emitter) - peer->out.acknowledged_ns < STALLED_LINK_MS * MS_NS &&
+            emit_link_of(emitter, peer) != NULL)
+            return true;
+    }
+    return false;
+}
+
+bool publish_would_overtake(const struct emitter *emitter, const struct recipient *publisher,
+                            const struct message *message, uint64_t waited_ns)
+{
+    struct emit emit;
+    return has_unsent(emitter, publisher->emitted_seq) && waited_ns < HOLD_MS * MS_NS &&
+           schema_decode(&emit_schema, message->fields, &emit) == ERROR_OK && emit.delivery == 0;
 }
 
 bool publish_must_wait(struct emitter *emitter, const struct message *message, uint64_t waited_ns)

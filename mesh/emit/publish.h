@@ -26,4 +26,9 @@ const char *publish_validate(struct emit *emit, struct span value, enum error *c
 enum error publish_internal(struct emitter *emitter, const struct session *session,
                             const struct emit *emit, struct span value, uint64_t token);
 
+/* Returns whether an EMIT has level 0, which bypasses the window, and must wait for an earlier
+ * message of its publisher that has not left this node yet. */
+bool publish_would_overtake(const struct emitter *emitter, const struct recipient *publisher,
+                            const struct message *message, uint64_t waited_ns);
+
 #endif

@@ -10,8 +10,10 @@
 
 #include "mesh/emit/downgrades.h"
 #include "mesh/emit/groups.h"
+#include "mesh/emit/holdback.h"
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/large_messages.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/hash.h"
 
@@ -22,6 +24,8 @@ enum {
     /* A session that fails over gets an empty inbox. Its positions begin above the old ones, which
      * late ACKs may still name. */
     EPOCH_POSITION_BITS = 36,
+    STALLED_MS = 1000,     /* a client that acknowledges nothing for this long may never do so */
+    SHARED_AT_ONCE = 2048, /* entries that recipient_share_backlog visits */
 };
 
 struct loss {
@@ -80,6 +84,8 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
     require(recipient->subscriptions.count == 0 && recipient->replay == NULL);
     set_wait(emitter, recipient, RECIPIENT_IDLE);
     list_remove(&emitter->shrinking, &recipient->shrinking);
+    list_remove(&emitter->loaded, &recipient->load.link);
+    holdback_clear(emitter, recipient);
     inbox_clear(&emitter->store, &recipient->inbox);
     forget_losses(emitter, recipient);
     downgrades_forget(emitter, recipient, UINT64_MAX);
@@ -229,18 +235,13 @@ void recipient_drop_message(struct emitter *emitter, struct recipient *recipient
     entry->ticket = recipient->ticket;
 }
 
-static uint32_t window_of(const struct recipient *recipient)
-{
-    return recipient->session->window == 0 ? RECIPIENT_WINDOW_DEFAULT : recipient->session->window;
-}
-
 void recipient_append(struct emitter *emitter, struct recipient *recipient,
                       const struct inbox_entry *entry)
 {
     struct inbox *inbox = &recipient->inbox;
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
     if (inbox->count == 0 ||
-        (recipient->admitted == inbox->next && inbox->count < window_of(recipient)))
+        (recipient->admitted == inbox->next && inbox->count < recipient_window(recipient)))
         recipient->admitted = inbox->next + 1;
     if (inbox->first > recipient->timed_position) {
         recipient->timed_position = inbox->next;
@@ -257,6 +258,7 @@ static void send_entry(struct emitter *emitter, struct recipient *recipient, uin
                        struct inbox_entry *entry)
 {
     const struct emit_message *message = entry->message;
+    recipient->progress_ns = emit_now_ns(emitter);
     if (message == NULL) {
         const struct emit_delivery stub = {.position = position, .is_stub = true};
         recipient_send(emitter, recipient, (struct span){0}, &stub, (struct span){0});
@@ -285,6 +287,34 @@ static enum recipient_wait wait_of(const struct emitter *emitter, const struct r
     return send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0
                ? RECIPIENT_CONGESTED
                : RECIPIENT_READY;
+}
+
+/* Sends the held level 0 messages that are due. If the client has stopped acknowledging, all are
+ * due up to the first retained one, whose value must come last. Returns false if one must wait. */
+static bool send_held(struct emitter *emitter, struct recipient *recipient, bool is_stalled)
+{
+    uint64_t now_ns = emit_now_ns(emitter);
+    struct held_message *held;
+    while ((held = holdback_first(recipient)) != NULL &&
+           (held->position <= recipient->inbox.cursor ||
+            (is_stalled && !held->message->is_retained))) {
+        const struct emit_message *message = held->message;
+        const struct emit_delivery own = {.age_ms = emit_message_age_ms(message, now_ns),
+                                          .is_group = held->is_group,
+                                          .tag = held->tag};
+        if (send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0 ||
+            !emit_admit_copy(emitter, message))
+            return false;
+        if (emit_message_is_expired(message, now_ns))
+            count(emitter->env.context, COUNTER_emit_expired);
+        else if (!recipient_may_read(emitter, recipient, emit_message_path(message)))
+            count(emitter->env.context, COUNTER_emit_denied);
+        else
+            recipient_send(emitter, recipient, emit_message_fields(message), &own,
+                           emit_message_value(message));
+        holdback_remove(emitter, recipient, held);
+    }
+    return true;
 }
 
 /* Sends the due stubs from a position on. */
@@ -329,7 +359,7 @@ static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
 static void admit_entries(struct emitter *emitter, struct recipient *recipient)
 {
     const struct inbox *inbox = &recipient->inbox;
-    uint32_t left = window_of(recipient) - inbox->in_flight;
+    uint32_t left = recipient_window(recipient) - inbox->in_flight;
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
     for (recipient->admitted = inbox->cursor; left > 0 && recipient->admitted < inbox->next;) {
         struct inbox_entry *entry = inbox_at(inbox, recipient->admitted++);
@@ -340,12 +370,56 @@ static void admit_entries(struct emitter *emitter, struct recipient *recipient)
     }
 }
 
+static bool is_stalled(const struct emitter *emitter, const struct recipient *recipient)
+{
+    return emit_now_ns(emitter) - recipient->progress_ns >= STALLED_MS * MS_NS;
+}
+
+/* Frees the oldest position, whose MQTT packet identifier the next entry needs, if the client has
+ * evidently received that entry and skipped its acknowledgement. At level 1 it is delivered again,
+ * unless it could replace a newer retained value. At level 2 it must not be, so it becomes a stub.
+ * Returns RECIPIENT_READY if the position is free. */
+static enum recipient_wait release_oldest(struct emitter *emitter, struct recipient *recipient)
+{
+    struct inbox *inbox = &recipient->inbox;
+    struct inbox_entry *entry = inbox_at(inbox, inbox->first);
+    if (entry == NULL || recipient->acknowledged < inbox->first + EMIT_POSITIONS_SPAN / 2)
+        return RECIPIENT_IDLE;
+    if (entry->is_overdue && (entry->is_stub_due || !is_stalled(emitter, recipient)))
+        return RECIPIENT_CONGESTED; /* the answer to its stub would settle the next entry */
+    emitter->env.context->counters[COUNTER_emit_ack_overdue] += !entry->is_overdue;
+    sessions_log_congested(emitter->env.sessions, recipient->session,
+                           "it has left a message unacknowledged while 65,535 others followed");
+    if (entry->level == EMIT_EXACTLY_ONCE && (entry->message != NULL || entry->is_stub_due)) {
+        inbox_make_stub(&emitter->store, inbox, inbox->first);
+        emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
+        entry->ticket = recipient->ticket;
+        entry->is_overdue = true;
+        return RECIPIENT_CONGESTED;
+    }
+    struct inbox_entry again = *entry;
+    again.was_sent = false;
+    if (again.message != NULL && !again.message->is_retained && !again.is_reassigned)
+        recipient_append(emitter, recipient, &again);
+    recipient_settle(emitter, recipient, inbox->first);
+    recipient->admitted = 0; /* the replicas must know that before its identifier is reused */
+    return RECIPIENT_READY;
+}
+
 static enum recipient_wait send_waiting(struct emitter *emitter, struct recipient *recipient)
 {
     struct inbox *inbox = &recipient->inbox;
-    uint32_t window = window_of(recipient);
-    while (inbox->cursor < inbox->next && inbox->in_flight < window &&
-           inbox->cursor - inbox->first < EMIT_POSITIONS_SPAN) {
+    uint32_t window = recipient_window(recipient);
+    while (inbox->cursor < inbox->next && inbox->in_flight < window) {
+        if (inbox->cursor - inbox->first >= EMIT_POSITIONS_SPAN) {
+            enum recipient_wait wait = release_oldest(emitter, recipient);
+            if (wait == RECIPIENT_IDLE)
+                break;
+            if (wait != RECIPIENT_READY)
+                return wait;
+        }
+        if (holdback_first(recipient) != NULL && !send_held(emitter, recipient, false))
+            return RECIPIENT_CONGESTED;
         struct inbox_entry *entry = inbox_at(inbox, inbox->cursor);
         if (entry != NULL && entry->is_reassigned && entry->group == 0) {
             recipient_settle(emitter, recipient, inbox->cursor); /* see recipient_reassign */
@@ -359,11 +433,24 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
                 return wait;
             if (discard_entry(emitter, recipient, entry))
                 continue;
+            if (!emit_admit_copy(emitter, entry->message))
+                return RECIPIENT_CONGESTED;
             send_entry(emitter, recipient, inbox->cursor, entry);
+            if (entry->message != NULL &&
+                !large_messages_fits(recipient->session,
+                                     emit_message_value(entry->message).bytes)) {
+                recipient_settle(emitter, recipient, inbox->cursor); /* it got MISSED instead */
+                continue;
+            }
         }
         inbox_advance(inbox);
     }
-    return RECIPIENT_READY;
+    if (holdback_first(recipient) == NULL)
+        return RECIPIENT_READY;
+    bool must_retry = !send_held(emitter, recipient, is_stalled(emitter, recipient));
+    const struct held_message *held = holdback_first(recipient);
+    return must_retry || (held != NULL && !held->message->is_retained) ? RECIPIENT_CONGESTED
+                                                                       : RECIPIENT_READY;
 }
 
 bool recipient_can_send(const struct emitter *emitter, const struct recipient *recipient)
@@ -376,8 +463,11 @@ static enum recipient_wait serve_recipient(struct emitter *emitter, struct recip
 {
     const struct inbox *inbox = &recipient->inbox;
     recipient_charge(emitter, recipient); /* window.c may have settled a reassigned entry */
-    if (!recipient_can_send(emitter, recipient))
+    if (!recipient_can_send(emitter, recipient)) {
+        if (recipient->session->is_connection_lost && recipient->session->is_durable)
+            holdback_clear(emitter, recipient);
         return RECIPIENT_IDLE;
+    }
     bool has_reported = report_losses(emitter, recipient);
     enum recipient_wait stubs = send_stubs(emitter, recipient, inbox->first, inbox->cursor);
     enum recipient_wait others = send_waiting(emitter, recipient);
@@ -404,6 +494,8 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
     uint64_t from = ack->position > inbox->first ? ack->position : inbox->first;
     uint64_t to = ack->position + ack->more + 1;
     to = to < inbox->next ? to : inbox->next;
+    if (to - 1 > recipient->acknowledged)
+        recipient->acknowledged = to - 1;
     bool had_stubs = inbox->stubs_due > 0;
     for (uint64_t at = from; at < to; at++) {
         struct inbox_entry *entry = inbox_at(inbox, at);
@@ -422,7 +514,7 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
     if (!had_stubs && recipient_can_send(emitter, recipient)) /* spares a scan of those in flight */
         (void)send_stubs(emitter, recipient, from, to);
     if (recipient->wait != RECIPIENT_COMMITTING &&
-        (inbox->cursor < inbox->next || inbox->stubs_due > 0))
+        (inbox->cursor < inbox->next || inbox->stubs_due > 0 || holdback_first(recipient) != NULL))
         recipient_wake(emitter, recipient);
 }
 
@@ -432,6 +524,16 @@ static void note_stranded(struct emitter *emitter, struct recipient *recipient)
         return;
     recipient->has_stranded = true;
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_LAZILY);
+}
+
+/* Keeps a reassigned entry in the inbox until another member has it. */
+static void await_reassignment(struct recipient *recipient, struct inbox_entry *entry,
+                               uint64_t position, struct window_entry *reassigned)
+{
+    recipient->reassigning++;
+    reassigned->owner = emit_ref_of(recipient);
+    reassigned->position = position;
+    entry->is_reassigned = true;
 }
 
 static void reassign_from(struct emitter *emitter, struct recipient *recipient, uint64_t from,
@@ -456,10 +558,7 @@ static void reassign_from(struct emitter *emitter, struct recipient *recipient, 
             window_reassign(emitter, entry->message, entry->group, entry->level, query.sender);
         /* The window has no replica, so the entry must outlive this node until it is passed on. */
         if (how != REASSIGN_ALL || (recipient->is_tracked && !is_in_flight)) {
-            recipient->reassigning++;
-            reassigned->owner = emit_ref_of(recipient);
-            reassigned->position = at;
-            entry->is_reassigned = true;
+            await_reassignment(recipient, entry, at, reassigned);
         } else if (is_in_flight) { /* it only awaits its ACK, and is never sent again */
             entry->is_reassigned = true;
             entry->group = 0;
@@ -498,6 +597,34 @@ void recipient_reassign_stranded(struct emitter *emitter, struct recipient *reci
     }
 }
 
+void recipient_share_backlog(struct emitter *emitter, struct recipient *recipient)
+{
+    const struct inbox *inbox = &recipient->inbox;
+    const struct member_query query = {
+        .sender = recipient->session->id, .omits_sender = true, .rank_min = MEMBER_AVAILABLE};
+    uint32_t left = (inbox->count - inbox->in_flight + 1) / 2, visits = 0;
+    uint64_t at = inbox->cursor, busy_group = 0;
+    if (recipient->reassigning > 0)
+        return;
+    for (; at < inbox->next && left > 0 && visits < SHARED_AT_ONCE && !window_is_full(emitter);
+         at++) {
+        struct inbox_entry *entry = inbox_at(inbox, at);
+        visits += entry != NULL;
+        if (entry == NULL || entry->was_sent || entry->level != EMIT_AT_LEAST_ONCE ||
+            !recipient_may_reassign(entry) || entry->group == busy_group)
+            continue;
+        if (!groups_has_member(emitter, entry->group, &query)) {
+            busy_group = entry->group;
+            continue;
+        }
+        await_reassignment(
+            recipient, entry, at,
+            window_reassign(emitter, entry->message, entry->group, entry->level, query.sender));
+        left--;
+    }
+    outbox_charge(emitter->env.context->outbox, (uint32_t)(at - inbox->cursor) / 8);
+}
+
 void recipient_restart(struct emitter *emitter, struct recipient *recipient)
 {
     recipient->connection++;
@@ -506,6 +633,8 @@ void recipient_restart(struct emitter *emitter, struct recipient *recipient)
     recipient->has_stranded = false;
     recipient->admitted = 0; /* its window may differ */
     forget_losses(emitter, recipient);
+    holdback_clear(emitter, recipient);
+    recipient->acknowledged = 0;
     inbox_rewind(&recipient->inbox);
     recipient_wake(emitter, recipient);
 }

@@ -27,9 +27,23 @@ static inline bool recipient_is_listening(const struct recipient *recipient)
            !(session->is_connection_lost && session->is_durable);
 }
 
+static inline uint32_t recipient_window(const struct recipient *recipient)
+{
+    return recipient->session->window == 0 ? RECIPIENT_WINDOW_DEFAULT : recipient->session->window;
+}
+
+static inline bool recipient_may_read_events(const struct emitter *emitter,
+                                             const struct session *session)
+{
+    return sessions_is_permitted(emitter->env.sessions, session, PERMISSION_VIEW_SESSION,
+                                 (struct span){0});
+}
+
 static inline bool recipient_may_read(const struct emitter *emitter,
                                       const struct recipient *recipient, struct span path)
 {
+    if (emit_is_system(path))
+        return recipient_may_read_events(emitter, recipient->session);
     return sessions_is_permitted(emitter->env.sessions, recipient->session, PERMISSION_READ_TOPIC,
                                  path);
 }
@@ -91,6 +105,10 @@ void recipient_reassign_last(struct emitter *emitter, struct recipient *recipien
 
 /* Does that for all entries, if one of the session's groups now has a connected member. */
 void recipient_reassign_stranded(struct emitter *emitter, struct recipient *recipient);
+
+/* Passes up to half of a busy member's unsent entries to members that keep up. Those of level 2
+ * stay, because the loss of this node during their transfer would duplicate them. */
+void recipient_share_backlog(struct emitter *emitter, struct recipient *recipient);
 
 /* Starts a new connection of the session: earlier replies are void, and the inbox is sent again. */
 void recipient_restart(struct emitter *emitter, struct recipient *recipient);

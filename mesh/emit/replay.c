@@ -7,6 +7,7 @@
 #include "mesh/emit/following.h"
 #include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/sessions/large_messages.h"
 #include "mesh/topics/retained_values.h"
 #include "proto/path.h"
 
@@ -208,6 +209,8 @@ static bool send_value(struct emitter *emitter, struct replay *replay,
     struct recipient *recipient = replay->recipient;
     uint8_t level = emit_lower_level(subscription->level, value->level);
     size_t bytes = value->path.bytes + value->headers.bytes + value->value.bytes;
+    if (!large_messages_fits(recipient->session, value->value.bytes))
+        level = 0; /* it becomes MISSED, and must not wait for space in the inbox */
     if (level == 0 ? !has_queue_space(replay) : !has_inbox_space(emitter, recipient, bytes))
         return false;
 
@@ -240,6 +243,7 @@ static bool offer_value(struct emitter *emitter, struct replay *replay,
                         const struct retained_value *value, uint32_t *budget)
 {
     if (!interest_index_is_hidden(emit_selector_text(subscription->selector), value->path) &&
+        !emit_is_system(value->path) &&
         recipient_may_read(emitter, replay->recipient, value->path) &&
         !is_superseded(replay, subscription, value->path) &&
         !send_value(emitter, replay, subscription, value))

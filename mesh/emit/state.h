@@ -33,6 +33,7 @@ enum emit_timer {
     EMIT_TIMER_CONGESTED, /* retries recipients whose queue was full */
     EMIT_TIMER_SHRINK,    /* frees the rings of empty inboxes */
     EMIT_TIMER_REPLAY,
+    EMIT_TIMER_LOAD, /* reviews the members of groups */
     EMIT_TIMERS
 };
 
@@ -131,6 +132,7 @@ struct recipient {
     uint32_t unanswered;    /* replies that this connection awaits */
     uint32_t unconfirmed;   /* its replies that wait for all members; see replies.h */
     uint32_t emitting;      /* its entries in the window */
+    uint64_t emitted_seq;   /* of its last message of level 1 or 2 */
     uint16_t fence;         /* enum error for the EMITs behind one that was refused .. */
     uint64_t fenced_ns;     /* .. at this time .. */
     uint64_t fence_reply;   /* .. with this message of the outbound queue */
@@ -146,6 +148,19 @@ struct recipient {
     /* For inbox_limits.c: */
     uint64_t timed_position, timed_ns; /* a sampled entry, and when it was appended */
     uint64_t next_scan_ns;             /* for expired messages */
+
+    uint64_t acknowledged; /* the highest position that this connection has acknowledged */
+    uint64_t progress_ns;  /* when it was last sent an entry of its inbox */
+    struct {
+        struct list messages;
+        uint32_t bytes;
+    } held; /* see holdback.h */
+
+    struct {
+        struct list_node link; /* in emitter->loaded */
+        uint64_t position;     /* the end of its inbox at the last review */
+        bool is_busy;
+    } load; /* see group_load.h */
 
     /* Used by arrival.c: */
     uint64_t stamp;                           /* the arrival that matched it last .. */
@@ -268,6 +283,8 @@ struct emit_peer {
         uint64_t acknowledged;
         uint64_t bytes;
         uint64_t progress_ns; /* of the last acknowledgement or probe */
+        uint64_t
+            acknowledged_ns; /* of the last acknowledgement, or when it last had no transfers */
     } out;
 
     struct {
@@ -334,7 +351,9 @@ struct emitter {
     void *observer;
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
-    struct list shrinking;
+    struct list shrinking, loaded;
+    uint64_t held_bytes;                /* see holdback.h */
+    uint64_t large_ns;                  /* see emit_admit_copy */
     struct list sending, acknowledging; /* peers */
     struct emit_peer *selected;
     uint64_t transfers_made, forwards_made;
@@ -511,6 +530,29 @@ emit_subscription_of(const struct emitter *emitter, const struct recipient *reci
 static inline struct span emit_selector_text(const struct local_selector *selector)
 {
     return span_of(selector->text, selector->bytes);
+}
+
+/* Returns whether a message may be copied into a queue now. Copying a large one for all of its
+ * receivers at once would keep the node from answering probes. A byte counts as a nanosecond. */
+static inline bool emit_admit_copy(struct emitter *emitter, const struct emit_message *message)
+{
+    const uint64_t now_ns = emit_now_ns(emitter), burst_ns = 8 * MS_NS;
+    if (message == NULL || message->bytes <= CLIENT_MESSAGE_BYTES_MAX)
+        return true;
+    if (emitter->large_ns > now_ns + burst_ns)
+        return false;
+    emitter->large_ns = (emitter->large_ns > now_ns ? emitter->large_ns : now_ns) + message->bytes;
+    return true;
+}
+
+#define EMIT_SYSTEM_PREFIX "$SYS/brokers/"
+
+/* Returns whether a path or selector is reserved for system_events.h. */
+static inline bool emit_is_system(struct span path)
+{
+    const size_t bytes = sizeof EMIT_SYSTEM_PREFIX - 1;
+    return path.data[0] == '$' && path.bytes > bytes &&
+           memcmp(path.data, EMIT_SYSTEM_PREFIX, bytes) == 0;
 }
 
 static inline uint8_t emit_lower_level(uint8_t a, uint8_t b)

@@ -38,7 +38,7 @@ static struct transfer *open_transfer(struct emitter *emitter, struct emit_peer 
         !transfer->was_sent && transfer->targets.count < TARGETS_MAX)
         return transfer;
     if (transfer == NULL && peer != emitter->peers) {
-        peer->out.progress_ns = emit_now_ns(emitter);
+        peer->out.progress_ns = peer->out.acknowledged_ns = emit_now_ns(emitter);
         list_append(&emitter->sending, &peer->out.active);
         emit_wake_in(emitter, EMIT_TIMER_TRANSFERS, retry_transfers, PROBE_MS);
     }
@@ -78,7 +78,7 @@ void transfers_pop(struct emitter *emitter, struct emit_peer *peer)
     list_remove(&peer->out.transfers, &transfer->of_peer);
     peer->out.acknowledged = transfer->link_seq;
     peer->out.bytes -= transfer->message->bytes;
-    peer->out.progress_ns = emit_now_ns(emitter);
+    peer->out.progress_ns = peer->out.acknowledged_ns = emit_now_ns(emitter);
     if (peer->out.transfers.count == 0)
         list_remove(&emitter->sending, &peer->out.active);
     emit_message_release(&emitter->store.pool, transfer->message);
@@ -95,6 +95,21 @@ struct emit_target transfers_describe(const struct target *target)
                                 .is_inherited = target->is_inherited};
 }
 
+/* Replaces a message that the peer's release would reject, which would stop the link for good, by
+ * one without a value and without receivers. */
+static void withhold_value(struct emitter *emitter, const struct emit_peer *peer,
+                           const struct emit_message *message, struct emit_forward *forward,
+                           struct span *body)
+{
+    struct writer writer;
+    writer_init(&writer, emitter->scratch, EMIT_SCRATCH_BYTES);
+    message_forward(KIND_DELIVER, 0, 0, emit_message_fields(message), 0, &writer);
+    *body = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left);
+    forward->is_addressed = true;
+    forward->targets = (struct span){0};
+    context_note_withheld(emitter->env.context, peer->instance, emit_message_path(message));
+}
+
 static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer, struct link *link,
                           const struct transfer *transfer)
 {
@@ -105,7 +120,7 @@ static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer,
             transfers_describe(CONTAINER_OF(at, struct target, of_transfer));
         schema_group_encode(&emit_target_schema, &target, &writer);
     }
-    const struct emit_forward forward = {
+    struct emit_forward forward = {
         .link_seq = transfer->link_seq,
         .link_floor = peer->out.acknowledged + 1,
         .seq = transfer->seq,
@@ -114,14 +129,18 @@ static bool send_transfer(struct emitter *emitter, const struct emit_peer *peer,
         .is_addressed = transfer->entry == NULL,
         .targets = span_of(emitter->scratch, EMIT_SCRATCH_BYTES - writer.left),
     };
-    const struct outgoing message = {.kind = KIND_EMIT_FORWARD,
-                                     .correlation = ++emitter->forwards_made,
-                                     .schema = &emit_forward_schema,
-                                     .fields = &forward,
-                                     .body = emit_message_encoded(transfer->message),
-                                     .is_copied = true};
-    return link->forward.bytes < LINK_BYTES_MAX &&
-           send_queue_send(&link->forward, &message) == ERROR_OK;
+    struct outgoing message = {.kind = KIND_EMIT_FORWARD,
+                               .correlation = ++emitter->forwards_made,
+                               .schema = &emit_forward_schema,
+                               .fields = &forward,
+                               .body = emit_message_encoded(transfer->message),
+                               .is_copied = true};
+    if (link->forward.bytes >= LINK_BYTES_MAX || !emit_admit_copy(emitter, transfer->message))
+        return false;
+    if (!context_peer_takes(emitter->env.context, peer->instance,
+                            emit_message_value(transfer->message).bytes))
+        withhold_value(emitter, peer, transfer->message, &forward, &message.body);
+    return send_queue_send(&link->forward, &message) == ERROR_OK;
 }
 
 void transfers_send(struct emitter *emitter, struct emit_peer *peer)

@@ -139,6 +139,7 @@ uint32_t descriptors_hold(struct descriptors *store, const struct member_record 
         .references = 1,
         .wire_min = record->wire_min,
         .wire_max = record->wire_max,
+        .message_bytes_max = record->message_bytes_max,
     };
     if (!text_new(store, descriptor, record)) {
         row_free(store, slot);
@@ -222,4 +223,5 @@ void descriptors_describe(const struct descriptors *store, uint32_t slot, bool i
     record->version = span_of(descriptor->version, lengths[5]);
     record->wire_min = descriptor->wire_min;
     record->wire_max = descriptor->wire_max;
+    record->message_bytes_max = descriptor->message_bytes_max;
 }

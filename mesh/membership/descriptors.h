@@ -20,6 +20,7 @@ struct descriptor {
     uint32_t text_bytes;
     uint32_t references;
     uint32_t next_of_name; /* another instance of that name, or the next free row */
+    uint32_t message_bytes_max;
     uint8_t wire_min, wire_max;
 };
 

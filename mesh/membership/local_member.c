@@ -18,6 +18,7 @@ bool local_member_init(struct membership *membership)
         .version = span_text(config->version),
         .wire_min = WIRE_VERSION_MIN,
         .wire_max = WIRE_VERSION_MAX,
+        .message_bytes_max = config->message_bytes_max,
     };
     uint32_t slot = members_add(&membership->members, &record);
     if (slot == MEMBER_NONE)

@@ -367,6 +367,7 @@ const struct member *members_view(struct members *members, uint32_t slot)
         .name = descriptor->name,
         .zone = descriptor->zone,
         .version = descriptor->version,
+        .message_bytes_max = descriptor->message_bytes_max,
         .gossip_address = descriptor->gossip_address,
         .forward_address = descriptor->forward_address,
         .client_address = descriptor->client_address,

@@ -22,9 +22,10 @@ struct member {
     uint32_t link;     /* MESH_LINK_NONE for this node itself and for dead members */
     uint32_t sessions; /* as it published them; for this node see membership_publish */
     uint64_t lag_us, rtt_us;
-    uint32_t health;     /* its local health score; 0 is healthy */
-    bool forward_up;     /* its forward link to this node is up, as it reports */
-    bool is_link_failed; /* it is alive, but the link between it and this node is broken */
+    uint32_t message_bytes_max; /* 0: unknown */
+    uint32_t health;            /* its local health score; 0 is healthy */
+    bool forward_up;            /* its forward link to this node is up, as it reports */
+    bool is_link_failed;        /* it is alive, but the link between it and this node is broken */
     bool is_self;
 };
 

@@ -40,6 +40,22 @@ bool context_init(struct context *context, const struct mesh_config *config);
 /* Frees what context_init made. Owners of queues clear them first. */
 void context_clear(struct context *context);
 
+/* Returns whether a member's release accepts a value of that size. */
+static inline bool context_peer_takes(const struct context *context, uint64_t peer, size_t bytes)
+{
+    return bytes <= CLIENT_MESSAGE_BYTES_MAX ||
+           features_of_peer(&context->features, peer, FEATURE_LARGE_MESSAGES);
+}
+
+/* Counts and logs a value that is not sent for that reason. */
+void context_note_withheld(struct context *context, uint64_t peer, struct span path);
+
+/* Returns how much longer than usual the largest message may take to reach a peer, at 2 MB/s. */
+static inline uint64_t context_large_delay_ms(const struct context *context)
+{
+    return (context->config->message_bytes_max - CLIENT_MESSAGE_BYTES_MAX) / 2000;
+}
+
 /* Random streams, one for each purpose, so that a new draw in one does not change the others. Never
  * renumber them. */
 enum context_stream {

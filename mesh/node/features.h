@@ -13,6 +13,8 @@ enum feature {
     FEATURE_PIECES = 1 << 2,       /* reads appended pieces, and entries with parts */
     FEATURE_LENIENT_ACL = 1 << 3,  /* skips unknown permissions instead of refusing the document */
     FEATURE_RECEIPTS = 1 << 4,     /* write deduplication, TTLs and amendments */
+    FEATURE_LARGE_MESSAGES = 1 << 22, /* accepts values of up to 16 MiB from its peers */
+    FEATURE_SYSTEM_EVENTS = 1 << 23,  /* requires view_session under $SYS/brokers */
     FEATURE_GRANTS = 1 << 5,
     FEATURE_EMIT = 1 << 6,              /* emitted messages and named sessions */
     FEATURE_EXACT_EXPIRY = 1 << 15,     /* a value supersedes a removal of the same version */

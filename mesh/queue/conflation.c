@@ -28,7 +28,8 @@ struct shared_message *conflation_share(struct outbox *outbox, const struct outg
 {
     size_t head_bytes = outgoing_measure_head(message);
     size_t bytes = head_bytes + message->body.bytes;
-    if (!outgoing_fits(CHANNEL_CLIENT, head_bytes, message->body.bytes))
+    if (!outgoing_fits(LARGE_FRAME_BYTES_MAX - ENVELOPE_CLIENT_BYTES, head_bytes,
+                       message->body.bytes))
         return NULL;
     struct shared_message *shared = shared_message_new(&outbox->shared, (uint32_t)bytes);
     while (shared == NULL && outbox_reclaim(outbox))

@@ -17,11 +17,9 @@ size_t outgoing_frame_aim(enum channel channel)
     return frame_bytes[channel].aim;
 }
 
-bool outgoing_fits(enum channel channel, size_t head_bytes, size_t body_bytes)
+size_t outgoing_bytes_max(enum channel channel)
 {
-    size_t max = frame_bytes[channel].limit - envelope_bytes(channel);
-    return head_bytes <= MESSAGE_HEADER_BYTES + MESSAGE_FIELDS_BYTES_MAX && body_bytes <= max &&
-           head_bytes + body_bytes <= max;
+    return frame_bytes[channel].limit - envelope_bytes(channel);
 }
 
 void outgoing_encode_fields(const struct outgoing *message, uint8_t *head, size_t head_bytes)

@@ -32,8 +32,15 @@ static inline size_t outgoing_measure_head(const struct outgoing *message)
                                    : MESSAGE_HEADER_BYTES + message->encoded_fields.bytes;
 }
 
-/* Returns whether a frame of the channel can hold a message with this head and body. */
-bool outgoing_fits(enum channel channel, size_t head_bytes, size_t body_bytes);
+/* Returns the size of the largest message that every receiver on the channel accepts. */
+size_t outgoing_bytes_max(enum channel channel);
+
+/* Returns whether a message with this head and body can be encoded in `max` bytes. */
+static inline bool outgoing_fits(size_t max, size_t head_bytes, size_t body_bytes)
+{
+    return head_bytes <= MESSAGE_HEADER_BYTES + MESSAGE_FIELDS_BYTES_MAX && body_bytes <= max &&
+           head_bytes + body_bytes <= max;
+}
 
 /* Encodes the header and fields of a message that has a schema. For outgoing_encode_head only. */
 void outgoing_encode_fields(const struct outgoing *message, uint8_t *head, size_t head_bytes);

@@ -50,12 +50,22 @@ void send_queue_init(struct send_queue *queue, struct outbox *outbox, enum mesh_
         .number = number,
         .envelope = *envelope,
         .frame_bytes_aim = outgoing_frame_aim(envelope->channel),
+        .message_bytes_max = (uint32_t)outgoing_bytes_max(envelope->channel),
         .messages_max = messages_max,
         .bytes_max = bytes_max,
         .credit_messages_limit = UINT64_MAX,
         .credit_bytes_limit = UINT64_MAX,
         .weight_limit = SIZE_MAX,
     };
+}
+
+void send_queue_raise_limits(struct send_queue *queue, uint32_t messages_max,
+                             uint32_t body_bytes_max)
+{
+    if (messages_max > queue->messages_max)
+        queue->messages_max = messages_max;
+    if (body_bytes_max > CLIENT_MESSAGE_BYTES_MAX)
+        queue->message_bytes_max = body_bytes_max + FRAME_MARGIN_BYTES;
 }
 
 void send_queue_list_append(struct queues *list, enum queues_kind kind, struct send_queue *queue)
@@ -296,7 +306,7 @@ static bool find_space(struct send_queue *queue, const struct outgoing *message,
 {
     size_t bytes = head_bytes + message->body.bytes;
     if (queue->state != QUEUE_OPEN ||
-        !outgoing_fits(queue->envelope.channel, head_bytes, message->body.bytes))
+        !outgoing_fits(queue->message_bytes_max, head_bytes, message->body.bytes))
         return false;
     if (message->is_urgent)
         return has_urgent_space(queue, bytes);

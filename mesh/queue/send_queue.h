@@ -108,6 +108,7 @@ struct send_queue {
     uint32_t number;                   /* of the link or the connection */
     struct envelope envelope;          /* starts each frame; its sequence counts frames */
     size_t frame_bytes_aim;
+    uint32_t message_bytes_max;      /* that the receiver accepts */
     uint32_t messages, messages_max; /* waiting, without urgent ones */
     uint32_t others;                 /* of these, those that are not updates of topics */
     size_t bytes, bytes_max;         /* of their heads and bodies */
@@ -168,6 +169,16 @@ struct send_queue {
 void send_queue_init(struct send_queue *queue, struct outbox *outbox, enum mesh_output_type type,
                      uint32_t number, const struct envelope *envelope, uint32_t messages_max,
                      size_t bytes_max);
+
+/* Adapts a client's queue to what its HELLO allows. Values below the current limits are ignored. */
+void send_queue_raise_limits(struct send_queue *queue, uint32_t messages_max,
+                             uint32_t body_bytes_max);
+
+/* Returns whether a body exceeds what the receiver accepts, with the largest possible head. */
+static inline bool send_queue_is_oversized(const struct send_queue *queue, size_t body_bytes)
+{
+    return body_bytes + MESSAGE_HEADER_BYTES + MESSAGE_FIELDS_BYTES_MAX > queue->message_bytes_max;
+}
 
 /* Drops all messages and leaves the outbox. The queue may then be initialized again. Accepts a
  * zeroed queue. */

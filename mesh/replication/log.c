@@ -20,6 +20,7 @@ enum {
     NODES_FEW = 10,
     TOPICS_WAIT_MS_MAX = 50, /* people notice 100 ms; the way to a browser takes some, too */
     NS_PER_MS = 1000000,
+    COPIED_BYTES_PER_WORK = 100, /* into fresh pages, per unit of outbox_charge */
     /* After a change every node compares heads this many times, which misses a lagging node with
      * probability e^-4. Afterwards only one comparison in this many runs: all of them would add a
      * tenth to the traffic of an idle cluster of 10. */
@@ -184,6 +185,8 @@ static bool entries_gather(struct log *log, const struct ring *ring, uint64_t wr
     if (copy == NULL)
         return false;
     ring_copy(ring, after, entries->last, copy);
+    if (bytes > CLIENT_MESSAGE_BYTES_MAX) /* further pulls wait for the next iteration */
+        outbox_charge(log->context->outbox, (uint32_t)(bytes / COPIED_BYTES_PER_WORK));
     *body = span_of(copy, bytes);
     return true;
 }
@@ -201,12 +204,20 @@ static struct outgoing entries_message(const struct log_entries *entries, uint64
 static void push_to_all(struct log *log, const struct log_entries *entries, struct span body)
 {
     struct outgoing message = entries_message(entries, 0, body);
+    size_t pushed_bytes = 0;
     struct link *link = NULL;
     while ((link = links_next(log->context->links, link)) != NULL) {
-        if (link_accepts(log, link) && send_queue_send(&link->forward, &message) == ERROR_OK)
+        /* Copying a large value for all peers at once would delay probes, so the rest pull it. */
+        bool is_due = body.bytes <= CLIENT_MESSAGE_BYTES_MAX ||
+                      (pushed_bytes < LARGE_MESSAGE_BYTES_MAX &&
+                       context_peer_takes(log->context, link->instance, body.bytes));
+        if (is_due && link_accepts(log, link) &&
+            send_queue_send(&link->forward, &message) == ERROR_OK) {
             log->context->counters[COUNTER_log_entries_out] += entries->last - entries->first + 1;
-        else if (link->forward_up && link->instance != 0)
+            pushed_bytes += body.bytes;
+        } else if (link->forward_up && link->instance != 0) {
             log->has_skipped_peer = true;
+        }
     }
 }
 
@@ -309,6 +320,8 @@ bool log_serve_pull(struct log *log, const struct ring *ring, uint64_t peer, uin
     }
     if (pull->have < ring_floor(ring) || pull->cursor.bytes > 0)
         return false;
+    if (!context_peer_takes(log->context, peer, ring_entry_bytes(ring, pull->have + 1)))
+        return false; /* only a snapshot can omit an entry */
     struct log_entries entries;
     struct span body;
     if (log_can_respond(log, peer) &&

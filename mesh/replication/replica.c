@@ -138,7 +138,7 @@ static void pull(struct replica *replica, struct log *log)
                                .schema = &log_pull_schema,
                                .fields = &fields};
     if (replica->source != 0 && log_send(log, replica->source, &message)) {
-        retry_in(replica, log, pull_timeout_ms);
+        retry_in(replica, log, pull_timeout_ms + context_large_delay_ms(log->context));
         return;
     }
     pull_end(replica, log);

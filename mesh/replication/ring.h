@@ -6,12 +6,13 @@
 #define WEFT_MESH_REPLICATION_RING_H
 
 #include "mesh/base/memory.h"
+#include "proto/envelope.h"
 
 enum {
     RING_BLOCK_BYTES = 16 * 1024,
     RING_BLOCK_BYTES_MAX = 64 * 1024, /* for ring_enlarge */
     RING_BLOCKS_MAX = 64,
-    RING_ENTRY_BYTES_MAX = 2 * 1024 * 1024
+    RING_ENTRY_BYTES_MAX = LARGE_FRAME_BYTES_MAX
 };
 
 struct ring_block;

@@ -7,6 +7,7 @@
 
 #include "mesh/node/peer_clock.h"
 #include "mesh/queue/send_queue.h"
+#include "mesh/sessions/large_messages.h"
 #include "proto/pack.h"
 
 void dispatch_deadline(struct requests *requests, struct inflight *inflight, uint32_t timeout_ms)
@@ -84,8 +85,13 @@ enum error dispatch_by_route(struct requests *requests, struct inflight *infligh
         .consumes_credit = true,
     };
     enum error error = send_queue_send(route->queue, &message);
-    if (error != ERROR_OK)
+    if (error != ERROR_OK) {
+        if (route->end_type == INFLIGHT_AT_SESSION &&
+            send_queue_is_oversized(route->queue, body.bytes))
+            large_messages_report(requests->env.sessions,
+                                  CONTAINER_OF(route->queue, struct session, outbound));
         return error;
+    }
     inflight->queued = route->queue->queued_total;
     inflight->handed_ns = requests->env.context->now_ns;
     uint32_t load =

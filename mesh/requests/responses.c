@@ -210,9 +210,12 @@ static void relay_response(struct requests *requests, struct inflight *inflight,
         handler_health_answered(&requests->health, inflight->handler, inflight->handed_ns);
     if (bytes > (size_t)inflight->left * QUEUE_SHORT_REPLY_BYTES && is_handler_outcome(outcome) &&
         !admit_response(requests, inflight, bytes)) {
-        responses_end(requests, inflight, ERROR_OUTCOME_UNKNOWN,
-                      span_text("the handler responded, but the queue to the caller was full; "
-                                "send fewer requests at once"));
+        responses_end(
+            requests, inflight, ERROR_OUTCOME_UNKNOWN,
+            span_text(bytes > CLIENT_MESSAGE_BYTES_MAX
+                          ? "the response was too large for the caller's library or queue"
+                          : "the handler responded, but the queue to the caller was full; "
+                            "send fewer requests at once"));
         return;
     }
     send_to_caller(requests, inflight, message->kind, first_open_index(inflight), response,

@@ -11,6 +11,10 @@ enum { FIRST_CREDIT_MESSAGES = 1024, FIRST_CREDIT_BYTES = 1024 * 1024 };
 
 void session_lifecycle_start(struct sessions *sessions, struct session *session)
 {
+    bool is_mqtt = session->transport == MESH_TRANSPORT_MQTT;
+    send_queue_raise_limits(&session->outbound,
+                            is_mqtt ? sessions->context->config->mqtt_queue_messages : 0,
+                            session->large_bytes_max);
     session_table_update_permissions(sessions, session);
     keepalive_touch(sessions, session); /* waiting for WELCOME does not count as idle time */
     keepalive_heartbeat(sessions, session);

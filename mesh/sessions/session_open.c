@@ -6,6 +6,7 @@
 
 #include "mesh/base/strbuf.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/large_messages.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_import.h"
@@ -183,6 +184,8 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
         return refusal->code;
     session->hello_correlation = message->correlation;
     session->reconnect_ms = hello->reconnect_ms; /* as requested; granted with WELCOME */
+    session->large_bytes_max =
+        hello->takes_large ? large_messages_capacity(sessions->context->config) : 0;
     session->supports_packs = hello->takes_packs;
     session->supports_pieces = hello->takes_pieces;
     session->window = hello->window;

@@ -159,6 +159,8 @@ struct session {
     uint32_t login;              /* used by mesh/auth: number of its authentication + 1; 0: none */
     uint16_t window;             /* unacknowledged deliveries allowed, as in HELLO */
     uint32_t emitted_subscriptions; /* set by mesh/emit */
+    uint64_t connected_event_ms;    /* used by mesh/emit/system_events.c; 0: it is not connected */
+    uint32_t large_bytes_max;       /* see large_messages.h; 0: its client takes only 1 MiB */
     uint32_t operations;            /* used by mesh/topics: its pending SETs and REMOVEs */
     uint32_t removals;              /* of those, the REMOVEs of many topics */
     struct {

@@ -84,7 +84,8 @@ static void pull_next(struct topics *topics)
     transfer->correlation = message.correlation;
     log_hold(&topics->log, true);
     timer_wheel_set(topics->context->deadlines, &transfer->timer,
-                    topics->context->now_ns + TIMEOUT_MS * MS_NS);
+                    topics->context->now_ns +
+                        (TIMEOUT_MS + context_large_delay_ms(topics->context)) * MS_NS);
 }
 
 void full_snapshot_begin(struct topics *topics, uint64_t peer)
@@ -238,7 +239,7 @@ static size_t plan_sections(struct topics *topics, uint64_t forgotten, const str
         chunks[i] = (struct log_chunk){0};
         if (log == NULL || !*is_last || log_writers_is_outdated(&heads[i], forgotten))
             continue;
-        chunks[i] = log_chunk_plan(topics, log, log->snapshot.requested, topics->log.reads,
+        chunks[i] = log_chunk_plan(topics, log, log->snapshot.requested, 0, topics->log.reads,
                                    bytes < CHUNK_BYTES ? CHUNK_BYTES - bytes : 0);
         bytes += chunks[i].bytes;
         *is_last = chunks[i].is_last;

@@ -37,13 +37,20 @@ static struct topic_entry entry_of(const struct topics *topics, const struct top
                     : topic_merge_entry_of(topic);
 }
 
+static bool is_withheld(const struct topics *topics, uint64_t peer, const struct topic *topic)
+{
+    return topic->rest_bytes > TOPIC_VALUE_BYTES_MAX &&
+           !context_peer_takes(topics->context, peer, topic_tree_value(topic).bytes);
+}
+
 struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *log_writer,
-                                uint64_t after, uint8_t reads, size_t bytes_max)
+                                uint64_t after, uint64_t peer, uint8_t reads, size_t bytes_max)
 {
     struct chunk_cursor at = {.topic = first_above(log_writer, after)};
     if (reads >= TOPIC_ENTRY_STUB)
         at.receipt = receipts_first_above(log_writer, after);
-    struct log_chunk chunk = {.begin = at, .with_ttls = reads >= TOPIC_ENTRY_AMENDMENT};
+    struct log_chunk chunk = {
+        .begin = at, .peer = peer, .with_ttls = reads >= TOPIC_ENTRY_AMENDMENT};
     while (bytes_max > 0 && (at.topic != NULL || at.receipt != NULL)) {
         bool is_entry =
             at.receipt == NULL || (at.topic != NULL && at.topic->position <= at.receipt->position);
@@ -52,7 +59,7 @@ struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *
         if (is_entry) {
             uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
             struct topic_entry entry = entry_of(topics, at.topic, chunk.with_ttls, parts);
-            more = topic_entry_measure(&entry);
+            more = is_withheld(topics, peer, at.topic) ? 0 : topic_entry_measure(&entry);
         } else {
             struct topic_receipt fields = receipts_fields_of(topics, at.receipt);
             more = GROUP_LENGTH_BYTES + schema_measure(&topic_receipt_schema, &fields);
@@ -82,7 +89,10 @@ void log_chunk_encode(const struct topics *topics, const struct log_chunk *chunk
     for (; at.topic != chunk->end.topic; at.topic = at.topic->newer) {
         uint8_t parts[TOPIC_MERGE_TTL_BYTES] MEMORY_UNINITIALIZED;
         struct topic_entry entry = entry_of(topics, at.topic, chunk->with_ttls, parts);
-        topic_entry_encode(&entry, writer);
+        if (is_withheld(topics, chunk->peer, at.topic))
+            context_note_withheld(topics->context, chunk->peer, entry.path);
+        else
+            topic_entry_encode(&entry, writer);
     }
     for (; at.receipt != chunk->end.receipt; at.receipt = receipts_next_in_log(at.receipt)) {
         struct topic_receipt fields = receipts_fields_of(topics, at.receipt);

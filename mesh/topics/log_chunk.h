@@ -15,7 +15,8 @@ struct chunk_cursor {
 /* Valid until the next merge. */
 struct log_chunk {
     struct chunk_cursor begin, end;
-    uint64_t last;                  /* its highest position; 0: it is empty */
+    uint64_t peer; /* values that its release cannot take are omitted; 0: it has this release */
+    uint64_t last; /* its highest position; 0: it is empty */
     uint32_t bytes, receipts_bytes; /* in total, and of the receipts at its end */
     bool with_ttls;                 /* the peer supports them */
     bool is_last;
@@ -24,7 +25,7 @@ struct log_chunk {
 /* Selects what follows `after`, for a peer that `reads` as in struct log_pull. Unless bytes_max is
  * 0, the first position is included even if it is larger. */
 struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *log_writer,
-                                uint64_t after, uint8_t reads, size_t bytes_max);
+                                uint64_t after, uint64_t peer, uint8_t reads, size_t bytes_max);
 
 /* Appends the chunk. The writer must have space for it. */
 void log_chunk_encode(const struct topics *topics, const struct log_chunk *chunk,

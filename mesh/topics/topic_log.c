@@ -234,6 +234,6 @@ enum error topic_log_pull_received(struct topics *topics, uint64_t peer,
     }
     if (log_can_respond(&topics->log, peer)) /* otherwise it pulls again later, or elsewhere */
         chunk_send(topics, peer, message->correlation, &snapshot,
-                   log_chunk_plan(topics, log_writer, after, pull.reads, LOG_CHUNK_BYTES));
+                   log_chunk_plan(topics, log_writer, after, peer, pull.reads, LOG_CHUNK_BYTES));
     return ERROR_OK;
 }

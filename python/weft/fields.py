@@ -31,7 +31,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (24, "window", "uint", False, False, 65535),
         (25, "closes_at_limit", "bool", False, False, 0),
         (26, "previous", "id", False, False, 0),
-        (28, "takes_addresses", "bool", False, False, 0)],
+        (28, "takes_addresses", "bool", False, False, 0),
+        (40, "takes_large", "bool", False, False, 0)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),
@@ -212,7 +213,7 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (4, "term", "uint", True, False, 18446744073709551615),
         (5, "instance", "uint", True, False, 18446744073709551615),
         (6, "n", "uint", True, False, 18446744073709551615),
-        (7, "value", "bytes", False, False, 1048576),
+        (7, "value", "bytes", False, False, 16777216),
         (8, "value_bytes", "uint", False, False, 4294967295),
         (9, "creator", "id", False, False, 0),
         (10, "number", "uint", False, False, 18446744073709551615),

@@ -9,7 +9,7 @@ import socket
 import struct
 from collections.abc import Callable
 
-FRAME_BYTES_MAX = 2 * 1024 * 1024 + 64  # 64: what encryption adds
+FRAME_BYTES_MAX = 17 * 1024 * 1024 + 64  # 64: what encryption adds
 RETRANSMIT_MS = 30000  # until a vanished host is noticed while frames wait for it
 KEEPALIVE_IDLE_S, KEEPALIVE_PAUSE_S, KEEPALIVE_COUNT = 15, 5, 3
 

@@ -39,7 +39,7 @@ from .wire import Message
 # A call ends here so long after its deadline, if the node has not ended it. All calls share a
 # timer: one for each would take a third of what a call costs.
 GRACE_S, SWEEP_S = 0.25, 0.25
-MESSAGE_BYTES = 1024 * 1024  # that nodes take, unless WELCOME says less
+MESSAGE_BYTES = 1024 * 1024  # that nodes take, unless WELCOME names another limit
 RENEW_S = 30.0  # that a node may need to decide about a login
 GOODBYE_S = 1.0  # to wait for the node's, when the client closes
 # A name, or a load balancer, may lead back to the silent node, which still accepts connections. So
@@ -349,6 +349,7 @@ class Session:
             "client_type": options.client_type, "environment": options.environment or environment,
             "principal": self._credentials.principal, "credentials": credentials,
             "reconnect_ms": int(options.reconnect * 1000), "takes_packs": True,
+            "takes_large": True,
             "takes_pieces": True, "takes_deltas": options.deltas, "can_move": True,
             "returns_at_once": True, "takes_addresses": True, **self._named}
         if self._named:

@@ -148,6 +148,10 @@ class Packet:
     dup: bool = False
     properties: Properties = dataclasses.field(default_factory=dict)
 
+    def __repr__(self) -> str:
+        """Shortens the payload, because each check formats its packet."""
+        return f"Packet({dict(vars(self), payload=self.payload[:400])})"
+
     @property
     def code(self) -> int:
         return self.codes[0] if self.codes else 0
@@ -210,7 +214,7 @@ def decode(version: int, first: int, body: bytes) -> Packet:
         got.properties = reader.properties()
     if has_list:
         got.codes = list(reader.take(len(reader.rest)))
-    check(got.kind == PUBLISH or not reader.rest, f"nothing follows the last field: {body!r}")
+    check(got.kind == PUBLISH or not reader.rest, f"nothing follows the last field: {body[:99]!r}")
     got.payload = reader.rest
     allowed = (CODES if version == V5 else CODES_V3).get(got.kind, set())
     check(set(got.codes) <= allowed, f"defined reason codes: {got}")

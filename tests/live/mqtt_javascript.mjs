@@ -47,6 +47,23 @@ test('in Node, over TCP and WebSocket', { timeout: 120000 }, () => withMesh(asyn
     }
 }));
 
+test('bursts and large messages', { timeout: 120000 }, () => withMesh(async mesh => {
+    const node = await mesh.start('a', ...MQTT, '--set', 'messages.max_bytes=8MiB');
+    const [, address] = await node.says(/ mqtt=(\S+)/), text = 'x'.repeat(5 << 20), seen = [];
+    const client = await mqtt.connectAsync(`mqtt://${address}`, VERSIONS[1]);
+    const weft = await mesh.connect(node);
+    client.on('disconnect', packet => seen.push(packet.reasonCode));
+    client.on('message', (topic, payload) => seen.push(payload.length));
+    await Promise.all(Array.from({ length: 3000 }, () => client.publishAsync('t', '', { qos: 1 })));
+    await client.subscribeAsync('down');
+    await weft.subscribe('up', value => seen.push(value.length));
+    await client.publishAsync('up', text, { qos: 1, retain: true });
+    await weft.set('down', new Uint8Array(text.length));
+    await until(() => seen.length >= 2, 'each client receives the message of the other');
+    await client.endAsync();
+    assert.deepEqual(seen, [text.length, text.length]);
+}));
+
 test('in Chromium, with a native subscriber', { timeout: 120000 }, () => withMesh(async mesh => {
     const site = await openSite({ answers: {
         '/mqtt.js': () => readFileSync(join(FOLDER, 'node_modules/mqtt/dist/mqtt.min.js')) } });

@@ -97,7 +97,7 @@ def a_file_that_is_not_ours_stops_the_start(mesh):
     os.chmod(path, 0o640)
     refused(mesh, "a", "chmod 600")
     os.chmod(path, 0o600)
-    write(good.replace(b"WEFTTOP1", b"WEFTTOP2"))
+    write(good.replace(b"WEFTTOP1", b"WEFTTOP3"))
     refused(mesh, "a", "later version")
     write(b'{"name": "a"}\n')
     refused(mesh, "a", "its own path")

@@ -133,7 +133,8 @@ class Closing(SiteTest):
                 (b"\x82\x80\0\0\0\0", 1002), (frame(PING, bytes(126)), 1002),
                 (frame(PING, b"", False), 1002), (frame(BINARY, b"", False) * 2, 1002),
                 (b"\x82\x7f" + (link.FRAME_BYTES_MAX + 1).to_bytes(8, "big"), 1009),
-                (frame(BINARY, bytes(2000000), False) + b"\0\x7e\xff\xff" + bytes(65535) +
+                (frame(BINARY, bytes(link.FRAME_BYTES_MAX - 97000), False) +
+                 b"\0\x7e\xff\xff" + bytes(65535) +
                  frame(0, bytes(100000), False), 1009)):
             with self.subTest(data[:20]):
                 self.assertEqual((await self.ends(data))[0], code)

@@ -289,6 +289,7 @@ export class Session {
                 version_min: 1, version_max: 1, client_type: 'javascript',
                 environment: (globalThis.navigator?.userAgent ?? 'Node').slice(0, 300),
                 ...user, takes_packs: true, takes_pieces: true, takes_deltas: deltas,
+                takes_large: true,
                 reconnect_ms: this.#reconnectMs,
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
                 previous: (this.#named && this.id) || undefined,

@@ -81,6 +81,7 @@ export const TABLES = {
         '25 closes_at_limit bool',
         '26 previous id',
         '28 takes_addresses bool',
+        '40 takes_large bool',
     ],
     client_welcome: [
         '1 version! uint 255',
@@ -282,7 +283,7 @@ export const TABLES = {
         '4 term! uint',
         '5 instance! uint',
         '6 n! uint',
-        '7 value bytes 1048576',
+        '7 value bytes 16777216',
         '8 value_bytes uint 4294967295',
         '9 creator id',
         '10 number uint',

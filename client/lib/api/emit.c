@@ -103,7 +103,7 @@ enum weft_error emit_init_draft(const struct weft_client *client, struct emit_dr
         calls_value_check(client, value, draft->number, &draft->fields.type, &draft->body);
     if (error != WEFT_OK)
         return error;
-    if (draft->body.bytes > TOPIC_VALUE_BYTES_MAX)
+    if (draft->body.bytes > LARGE_MESSAGE_BYTES_MAX)
         return WEFT_LIMIT_REACHED;
     return options->headers_count == 0 ? WEFT_OK : encode_headers(client, draft, options);
 }

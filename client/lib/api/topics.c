@@ -152,7 +152,7 @@ static enum weft_error put_constraint(const struct weft_client *client, struct s
     fields->constraint = TOPIC_CONSTRAINT_VALUE_IS;
     if (!calls_value_encode(options->if_value, setting->expected_scratch, &expected_type,
                             &setting->expected) ||
-        expected_type != fields->type || setting->expected.bytes > TOPIC_VALUE_BYTES_MAX)
+        expected_type != fields->type || setting->expected.bytes > LARGE_MESSAGE_BYTES_MAX)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "if_value has a different type than the new value, or is too large");
     fields->expected_bytes = (uint32_t)setting->expected.bytes;
@@ -190,7 +190,7 @@ static enum weft_error put_setting(const struct weft_client *client, struct sett
         error = put_constraint(client, setting, options);
     if (error != WEFT_OK)
         return error;
-    return setting->value.bytes > TOPIC_VALUE_BYTES_MAX ? WEFT_LIMIT_REACHED : WEFT_OK;
+    return setting->value.bytes > LARGE_MESSAGE_BYTES_MAX ? WEFT_LIMIT_REACHED : WEFT_OK;
 }
 
 enum weft_error topics_send_write(struct weft_client *client, struct call *call,
@@ -329,8 +329,8 @@ static enum weft_error send_message(struct weft_client *client, const char *path
         return error;
     if (!arguments_normalize_path(path, &fields->path))
         return last_error_path(client, path);
-    return call.body.bytes > TOPIC_VALUE_BYTES_MAX ? WEFT_LIMIT_REACHED
-                                                   : topics_send_write(client, &call, callback);
+    return call.body.bytes > LARGE_MESSAGE_BYTES_MAX ? WEFT_LIMIT_REACHED
+                                                     : topics_send_write(client, &call, callback);
 }
 
 enum weft_error weft_publish(struct weft_client *client, const char *path,

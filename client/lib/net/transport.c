@@ -62,7 +62,7 @@ static void set_options(void *socket, const char *address)
     set_int_option(socket, ZMQ_TCP_KEEPALIVE_INTVL, TCP_STREAM_KEEPALIVE_INTERVAL_S);
     set_int_option(socket, ZMQ_TCP_KEEPALIVE_CNT, TCP_STREAM_KEEPALIVE_COUNT);
     set_int_option(socket, ZMQ_TCP_MAXRT, TCP_STREAM_RETRANSMIT_MS);
-    int64_t frame_bytes_max = CLIENT_FRAME_BYTES_MAX + 64; /* 64: what encryption adds */
+    int64_t frame_bytes_max = LARGE_FRAME_BYTES_MAX + 64; /* 64: what encryption adds */
     (void)zmq_setsockopt(socket, ZMQ_MAXMSGSIZE, &frame_bytes_max, sizeof frame_bytes_max);
 }
 

@@ -130,7 +130,7 @@ static size_t websocket_find(struct transport *transport)
     while (stream->is_open && tcp_stream_buffer_used(in) > 0) {
         enum frames_event event =
             websocket_frames_next(&socket->frames, in->data + in->begin, tcp_stream_buffer_used(in),
-                                  CLIENT_FRAME_BYTES_MAX, &found);
+                                  LARGE_FRAME_BYTES_MAX, &found);
         const uint8_t *value = in->data + in->begin + found.at;
         if (event == FRAMES_MORE)
             return found.missing;

@@ -113,7 +113,7 @@ static size_t zmtp_find(struct transport *transport)
     struct stream_buffer *in = &stream->in;
     struct header header;
     while (zmtp->is_greeted && header_read(in, &header)) {
-        if (header.value > CLIENT_FRAME_BYTES_MAX) {
+        if (header.value > LARGE_FRAME_BYTES_MAX) {
             stream->has_ended = true;
             in->begin = in->end;
             return 0;

@@ -378,7 +378,7 @@ static void resume_session(struct weft_client *client, const struct client_welco
 static void learn_limits(struct weft_client *client, const struct client_welcome *welcome)
 {
     client->message_bytes_max = CLIENT_MESSAGE_BYTES_MAX;
-    if (welcome->message_bytes_max > 0 && welcome->message_bytes_max < CLIENT_MESSAGE_BYTES_MAX)
+    if (welcome->message_bytes_max > 0 && welcome->message_bytes_max <= LARGE_MESSAGE_BYTES_MAX)
         client->message_bytes_max = welcome->message_bytes_max;
     client->connection.buffer.message_bytes_max = client->message_bytes_max;
     client->connection.buffer.makes_packs = welcome->takes_packs;

@@ -306,7 +306,7 @@ static void send_to_groups(struct topics *topics, struct groups *groups,
     /* The end of a history is not batched, because catch-up must see it in order. */
     bool is_removal = message->update.is_end && message->history == NULL;
     if ((message->outgoing.kind == KIND_UPDATE || is_removal) && message->update.marks == 0 &&
-        message->append == NULL &&
+        message->append == NULL && message->outgoing.body.bytes <= TOPIC_VALUE_BYTES_MAX &&
         (message->update.policy == TOPIC_POLICY_CONFLATE ||
          message->update.policy == TOPIC_POLICY_OFF) &&
         (message->delta == NULL || !(group_takes_delta(topics, &groups->ready, message) ||

@@ -78,7 +78,8 @@ const struct update *topic_delta_get(struct topics *topics, struct topic_delta *
                                      const struct outgoing *whole, const struct update *update)
 {
     if (!delta->is_tried && whole->body.bytes >= DELTA_VALUE_BYTES_MIN &&
-        delta->base.bytes >= DELTA_VALUE_BYTES_MIN) {
+        delta->base.bytes >= DELTA_VALUE_BYTES_MIN && whole->body.bytes <= TOPIC_VALUE_BYTES_MAX &&
+        delta->base.bytes <= TOPIC_VALUE_BYTES_MAX) {
         size_t bytes_max = whole->body.bytes / 2;
         uint8_t *body = memory_new(&topics->context->memory, MEMORY_TABLES, bytes_max);
         struct writer writer;

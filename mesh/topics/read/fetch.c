@@ -243,8 +243,10 @@ static enum progress scan_slice(struct topics *topics, struct fetch *fetch, uint
 
 static void send_page(struct topics *topics, struct fetch *fetch)
 {
-    if (!sessions_admit_reply(topics->sessions, sessions_at(topics->sessions, fetch->session),
-                              fetch->page_bytes, 0)) {
+    const struct session *session = sessions_at(topics->sessions, fetch->session);
+    /* sessions_send replaces an oversized page by an error that names the cause. */
+    if (!send_queue_is_oversized(&session->outbound, fetch->page_bytes) &&
+        !sessions_admit_reply(topics->sessions, session, fetch->page_bytes, 0)) {
         refuse(topics, fetch->session, fetch->correlation, ERROR_LIMIT_REACHED,
                SESSIONS_REPLY_DROPPED);
         return;

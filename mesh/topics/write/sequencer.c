@@ -68,8 +68,10 @@ const char *sequencer_validate(const struct topic_set *set, struct span body, en
     if (is_number && !set->is_erased && body.bytes - set->expected_bytes != NUMBER_BYTES)
         return "an int64 or a double has 8 bytes";
     *code = ERROR_LIMIT_REACHED;
-    if (body.bytes - set->expected_bytes > TOPIC_VALUE_BYTES_MAX)
-        return "a topic's value is limited to 1 MiB";
+    if (body.bytes - set->expected_bytes > (set->mode == TOPIC_SET_APPEND
+                                                ? (size_t)TOPIC_VALUE_BYTES_MAX
+                                                : (size_t)LARGE_MESSAGE_BYTES_MAX))
+        return "a topic's value is limited to messages.max_bytes, and to 1 MiB for appends";
     *code = ERROR_OK;
     return NULL;
 }

@@ -154,13 +154,24 @@ static void raise_to(uint32_t *newest, uint32_t number)
     *newest = number > *newest ? number : *newest;
 }
 
-/* Level 0 may overtake the others, and is ordered only while both connections last. */
+/* Returns whether no failover, move or stalled window can have delayed the message. */
+static bool is_undisturbed(const struct fleet *fleet, const struct device *device,
+                           const struct entry *entry)
+{
+    uint64_t since_ns = fleet_before(entry->sent_ns, LOGIN_MS);
+    return entry->sends == 1 && device->opened_ns < since_ns && device->slow_ns < since_ns &&
+           device->lazy_ns < since_ns && fleet->incidents.disturbed_ns < since_ns;
+}
+
+/* Level 0 may overtake only such delayed messages, and is ordered while both connections last. */
 static void verify_first(struct fleet *fleet, struct device *device, const struct entry *entry,
                          const struct delivery *delivery)
 {
     struct newest *newest = &device->newest[entry->device];
     if (delivery->level > 0) {
         verify_order(fleet, device, entry, newest->queued, true);
+        if (is_undisturbed(fleet, device, entry))
+            verify_order(fleet, device, entry, newest->any, false);
         raise_to(&newest->queued, entry->number);
     } else if (device->opened_ns < entry->sent_ns) {
         verify_order(fleet, device, entry, entry->level == 0 ? newest->any : newest->acked, false);

@@ -139,7 +139,9 @@ Test(mqtt_inbound, qos_2_holds_its_slot_until_the_key_is_released)
     }
     confirm(publish("34 \"a\" 0008 00"));
     peers_expect("50 0008");
-    peers_send("32 \"a\" 0009 00");
+    confirm(publish("32 \"a\" 0009 00"));
+    peers_expect("40 0009");
+    peers_send("34 \"a\" 000a 00");
     peers_expect_end(MQTT_DISCONNECT, MQTT_RECEIVE_MAX_EXCEEDED);
 }
 

@@ -117,7 +117,7 @@ static void answer_check(enum error code)
 
 Test(mqtt_subscribe, statistics_need_the_permission_each_time)
 {
-    peers_context.stats.uptime_s = 12;
+    peers_context.stats.values[MQTT_STAT_UPTIME_S] = 12;
     peers_open(PEERS_V311);
     for (int i = 0; i < 2; i++) {
         peers_send("82 0001 \"$SYS/+/uptime\" 00");

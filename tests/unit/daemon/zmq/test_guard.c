@@ -49,10 +49,12 @@ Test(guard_decisions, half_frames_of_all_have_a_limit_and_then_the_largest_go)
 
 Test(guard_decisions, four_frames_without_one_delivered_are_endless)
 {
-    cr_assert_not(guard_is_oversized(CHANNEL_CLIENT, 4 * CLIENT_FRAME_BYTES_MAX));
-    cr_assert(guard_is_oversized(CHANNEL_CLIENT, 4 * CLIENT_FRAME_BYTES_MAX + 1));
-    cr_assert(guard_is_oversized(CHANNEL_GOSSIP, 4 * GOSSIP_FRAME_BYTES_MAX + 1));
-    cr_assert_not(guard_is_oversized(CHANNEL_FORWARD, 4 * GOSSIP_FRAME_BYTES_MAX + 1));
+    static struct guard guard;
+    guard.message_bytes_max = CLIENT_MESSAGE_BYTES_MAX;
+    cr_assert_not(guard_is_oversized(&guard, CHANNEL_CLIENT, 4 * CLIENT_FRAME_BYTES_MAX));
+    cr_assert(guard_is_oversized(&guard, CHANNEL_CLIENT, 4 * CLIENT_FRAME_BYTES_MAX + 1));
+    cr_assert(guard_is_oversized(&guard, CHANNEL_GOSSIP, 4 * GOSSIP_FRAME_BYTES_MAX + 1));
+    cr_assert_not(guard_is_oversized(&guard, CHANNEL_FORWARD, 4 * GOSSIP_FRAME_BYTES_MAX + 1));
 }
 
 Test(guard_decisions, a_number_is_dealt_only_after_the_first_and_once_a_connection)

@@ -213,8 +213,8 @@ static void fail_while_lowering(enum kind kind)
     SUBSCRIBE(device, "jobs/a", .delivery = 2);
     cluster_hold(1, 0, CHANNEL_FORWARD);
     emitters_request(device, kind, (struct subscription){.selector = span_text("jobs/a")});
+    EMIT(publisher, "jobs/b", "2", .delivery = 2); /* first, or it would wait for the other */
     EMIT(publisher, "jobs/a", "1", .delivery = 2);
-    EMIT(publisher, "jobs/b", "2", .delivery = 2);
     cluster_wait_ms(5);
     EXPECT(device, "jobs/b=2");
     cluster_crash(1);

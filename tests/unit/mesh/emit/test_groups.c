@@ -38,7 +38,7 @@ Test(groups, members_take_turns_beside_other_subscriptions)
     EMIT(publisher, "jobs/a", "4", .delivery = 1);
     cr_assert_eq(pubsub_set(publisher, "jobs/a", "5").code, ERROR_OK);
     EXPECT(first, "jobs/a=1+group jobs/a=3/1@1+group");
-    EXPECT(second, "jobs/a=1 jobs/a=2 jobs/a=2+group jobs/a=3 jobs/a=4 jobs/a=4/1@1+group "
+    EXPECT(second, "jobs/a=1 jobs/a=2 jobs/a=2+group jobs/a=3 jobs/a=4/1@1+group jobs/a=4 "
                    "jobs/a:=5");
 }
 

@@ -453,7 +453,7 @@ Test(conflation, large_values_are_held_once_by_all_who_wait_for_them)
 
 Test(conflation, too_large_for_a_frame_are_not_made)
 {
-    static const uint8_t huge[CLIENT_FRAME_BYTES_MAX];
+    static uint8_t huge[LARGE_FRAME_BYTES_MAX];
     struct outgoing message = {.kind = KIND_UPDATE, .body = span_of(huge, sizeof huge)};
     cr_assert_null(conflation_share(outbox, &message));
 }

@@ -32,7 +32,7 @@ static size_t save_all(uint32_t node)
 {
     uint32_t place = 0;
     size_t bytes = mesh_persist_all(cluster_nodes[node].mesh, room, &place);
-    uint8_t more[MESH_PERSIST_BYTES_MAX];
+    static uint8_t more[MESH_PERSIST_BYTES_MAX];
     cr_assert_eq(mesh_persist_all(cluster_nodes[node].mesh, more, &place), 0, "it fits into one");
     return bytes;
 }

@@ -1,0 +1,65 @@
+"""Clients and nodes that take only 1 MiB are not harmed by larger messages."""
+
+import os
+import pathlib
+import signal
+import subprocess
+
+from _mesh import check, wait_until
+from _mqtt import cluster, connect, expect_messages, resume, settings, start
+from _releases import for_releases, run_with_releases
+
+LARGE = settings("messages.max_bytes=4MiB")
+SIZES = (1 << 20) + 1, 3 << 20  # within and beyond their limit for frames
+
+
+@for_releases(before="0.5.0")
+def an_old_client_keeps_its_session(mesh, release):
+    [a] = cluster(mesh, 1, *LARGE)
+    streams = [mesh.ctl_stream(a, "topic", "sub", "t", programs=release.programs)]
+    if release.is_at_least("0.4.0"):
+        streams.append(mesh.ctl_stream(a, "topic", "sub", "t", "--emitted", "--delivery", "1",
+                                       programs=release.programs))
+    writer = connect(a)
+    for size in SIZES:
+        writer.publish("t", b"x" * size, retain=True)
+        get = subprocess.run([os.path.join(release.programs, "weftctl"), "-s", a.clients, "topic",
+                              "get", "t"], capture_output=True, text=True)
+        check("upgrade its library" in get.stderr, f"a read fails: {get.stderr}")
+    writer.publish("t", b"small", retain=True)
+    for stream in streams:
+        wait_until(lambda: "small" in stream.out(), "later values arrive")
+        text = stream.out() + stream.log()
+        check("missed" in text or not release.is_at_least("0.4.0"), f"it reports the loss: {text}")
+    a.wait_log("message-too-large .*upgrade its library")
+    check(mesh.counters(a)["sessions_resumed"] == 0, "no connection was lost")
+
+
+@for_releases(since="0.4.0", before="0.5.0")
+def an_old_node_joins_without_the_values_and_refuses_their_file(mesh, release):
+    path = pathlib.Path(mesh.folder, "topics")
+    [a] = cluster(mesh, 1, *LARGE, *settings(f"topics.file={path}"))
+    writer, away = connect(a), connect(a, "away", persistent=True)
+    away.subscribe("t/#")
+    away.disconnect()
+    for size in (*SIZES, 1):
+        writer.publish(f"t/{size}", b"x" * size, retain=True)
+    old = start(mesh, "old", seeds=[a], programs=release.programs)
+    mesh.wait_ready(old)
+    a.wait_log("value-withheld node=old")
+    check(writer.try_publish("t/new", bytes(2 << 20)) == 0x97, "the limit is 1 MiB again")
+    reader = connect(old)
+    reader.subscribe("t/#")
+    expect_messages(reader, writer, [b"x"])
+    expect_messages(resume(old, "away"), writer, [b"x"])
+    check(mesh.counters(old)["peer_strikes"] == 0, "no message was invalid")
+    a.signal(signal.SIGTERM)
+    a.wait_exit()
+    before = path.read_bytes()
+    back = mesh.spawn("back", *settings(f"topics.file={path}"), programs=release.programs)
+    check(back.wait_exit() != 0 and "later version" in back.log(), back.log())
+    check(path.read_bytes() == before, "the file is untouched")
+
+
+run_with_releases([an_old_client_keeps_its_session,
+                   an_old_node_joins_without_the_values_and_refuses_their_file])

@@ -1,0 +1,84 @@
+"""$SYS has EMQX's client events for the whole cluster, and mosquitto's statistics of a node."""
+
+import json
+import os
+
+from _mesh import check, run_tests, wait_until
+from _mqtt import V3, cluster, connect, remaining_messages, resume
+
+EVENTS = "$SYS/brokers/+/clients/+/+"
+
+
+def expect_event(watcher, topic, **fields):
+    got = watcher.message()
+    event = json.loads(got.payload)
+    check(got.topic == "$SYS/brokers/" + topic and fields.items() <= event.items(), f"{got}")
+
+
+def each_connection_causes_two_events(mesh):
+    a, b = cluster(mesh, 2)
+    watcher = connect(a, "watcher", persistent=True)
+    watcher.subscribe("$SYS/brokers/b/clients/#")
+    for reason, end in (("normal", lambda client: client.disconnect()),
+                        ("tcp_closed", lambda client: client.close())):
+        device = connect(b, "pump", V3, persistent=True)
+        expect_event(watcher, "b/clients/pump/connected", clientid="pump", proto_ver=4,
+                     ipaddress="127.0.0.1", clean_start=False)
+        end(device)
+        expect_event(watcher, "b/clients/pump/disconnected", reason=reason)
+    watcher.disconnect()
+    name, level = 'a/+#*"\\é', 'b/clients/a%2F%2B%23%2A"\\é'
+    clients = [connect(b, name), connect(b, name), connect(b, "/" * 256)]
+    watcher = resume(a, "watcher")
+    expect_event(watcher, level + "/connected", clientid=name)
+    expect_event(watcher, level + "/disconnected", reason="takenover")
+    expect_event(watcher, level + "/connected", proto_ver=5)
+    expect_event(watcher, f"b/clients/{'%2F' * 84}/connected", clientid="/" * 256)
+    clients.append(resume(a, "pump"))
+    check(not remaining_messages(watcher, clients[-1]), "moving an offline session is no event")
+
+
+def events_need_view_session_and_cannot_be_forged(mesh):
+    path = os.path.join(mesh.folder, "weft.json")
+    with open(path, "w") as file:
+        json.dump({"auth": {"chain": ["anonymous", "allow"], "anonymous_roles": ["operator"]},
+                   "permissions": {"operator": ["view_session"],
+                                   "*": ["view_mesh", "read:**", "update:**", "modify:**"]}}, file)
+    [a] = cluster(mesh, 1, "--config", path)
+    readers = [connect(a, user="reader") for _ in range(10)]  # enough to be served in batches
+    for reader in readers:
+        codes = reader.try_subscribe([(EVENTS, 0), ("$share/g/" + EVENTS, 0),
+                                      ("$SYS/+/+/clients/#", 0)])
+        check(codes == [0x80, 0x80, 0], f"read_topic is not enough: {codes}")
+    watcher = connect(a)
+    watcher.subscribe("$share/g/" + EVENTS)
+    watcher.subscribe(EVENTS)
+    forged = "$SYS/brokers/a/clients/x/connected"
+    mesh.ctl(a, "topic", "set", forged, "{}")
+    check("only nodes" in mesh.ctl(a, "topic", "emit", forged, "{}", code=None)[1], "it is refused")
+    device = connect(a, "pump", user="ada")
+    for _ in range(2):
+        expect_event(watcher, "a/clients/pump/connected", username="ada")
+    check(not any(remaining_messages(reader, device) for reader in readers), "others get nothing")
+
+
+def statistics_have_the_names_of_mosquitto(mesh):
+    [a] = cluster(mesh, 1)
+    connect(a, "away", persistent=True).disconnect()
+    client = connect(a)
+    client.publish("t", bytes(5000), retain=True)
+
+    def are_current():
+        client.subscribe("$SYS/broker/#", 0)
+        client.ping()
+        stats = {got.topic[len("$SYS/broker/"):]: got.payload for got in client.messages}
+        ones = ("clients/connected", "clients/disconnected", "retained messages/count",
+                "subscriptions/count", "publish/messages/received")
+        return (all(stats[name] == b"1" for name in ones) and stats["clients/total"] == b"2" and
+                int(stats["bytes/received"]) > 5000 and int(stats["heap/current"]) > 0 and
+                0 < float(stats["load/publish/received/1min"]) <= 1)
+    wait_until(are_current, "the statistics count the clients and the message")
+
+
+run_tests([each_connection_causes_two_events, events_need_view_session_and_cannot_be_forged,
+           statistics_have_the_names_of_mosquitto])
