@@ -26,6 +26,12 @@ static bool is_loopback(const union socket_address *address)
     return ntohl(address->v4.sin_addr.s_addr) >> 24 == 127;
 }
 
+static bool is_wasteful(const struct address_usage *source)
+{
+    return source->unused >= ADDRESS_LIMITS_UNUSED_MAX ||
+           source->failed >= ADDRESS_LIMITS_FAILED_MAX;
+}
+
 struct address_usage *address_limits_find(struct address_limits *address_limits,
                                           const union socket_address *address, uint64_t now_ns)
 {
@@ -39,6 +45,8 @@ struct address_usage *address_limits_find(struct address_limits *address_limits,
         (is_over || (source->unused == 0 && source->failed == 0)))
         *source = (struct address_usage){.key = key};
     if (now_ns >= source->window_end_ns) {
+        source->was_wasteful = is_wasteful(source) && now_ns - source->window_end_ns <
+                                                          ADDRESS_LIMITS_WINDOW_S * CLOCK_S_NS;
         source->unused = 0;
         source->failed = 0;
         source->window_end_ns = now_ns + ADDRESS_LIMITS_WINDOW_S * CLOCK_S_NS;
@@ -46,11 +54,16 @@ struct address_usage *address_limits_find(struct address_limits *address_limits,
     return source;
 }
 
+bool address_limits_is_throttled(const struct address_usage *source)
+{
+    return source != NULL && (source->was_wasteful || is_wasteful(source));
+}
+
 bool address_limits_admits(const struct address_usage *source)
 {
-    return source == NULL || (source->silent < ADDRESS_LIMITS_SILENT_MAX &&
-                              source->unused < ADDRESS_LIMITS_UNUSED_MAX &&
-                              source->failed < ADDRESS_LIMITS_FAILED_MAX);
+    uint32_t max = address_limits_is_throttled(source) ? ADDRESS_LIMITS_THROTTLED_MAX
+                                                       : ADDRESS_LIMITS_SILENT_MAX;
+    return source == NULL || source->silent < max;
 }
 
 void address_limits_accepted(struct address_usage *source)

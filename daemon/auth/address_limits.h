@@ -15,6 +15,9 @@
 enum {
     ADDRESS_LIMITS_SLOTS = 4096,
     ADDRESS_LIMITS_SILENT_MAX = 1024, /* mass reconnects wait for only one round trip */
+    /* The same while the address is throttled. Each silent connection can hold one guess at a
+     * routing ID (see guard.c), so an address that keeps wasting them gets few. */
+    ADDRESS_LIMITS_THROTTLED_MAX = 64,
     ADDRESS_LIMITS_UNUSED_MAX = 256,  /* real clients send a frame after the handshake */
     ADDRESS_LIMITS_FAILED_MAX = 2048, /* a client may try the keys of many nodes */
     ADDRESS_LIMITS_WINDOW_S = 60,
@@ -24,8 +27,9 @@ enum {
 struct address_usage {
     uint64_t key; /* of the address; 0: free entry */
     uint32_t silent;
-    uint32_t unused; /* ended without a frame after a successful handshake, in this window */
-    uint32_t failed; /* handshakes, in this window */
+    uint32_t unused;   /* ended without a frame after a successful handshake, in this window */
+    uint32_t failed;   /* handshakes, in this window */
+    bool was_wasteful; /* it reached one of these two limits in the previous window */
     uint64_t window_end_ns;
     uint32_t clients;        /* connections of clients, from accepted to closed */
     uint64_t connect_tat_ns; /* theoretical arrival time; a connect adds 1 s / connects_per_s */
@@ -44,6 +48,10 @@ uint64_t address_limits_key(const union socket_address *address);
  * while its `silent` or `clients` is more than 0. */
 struct address_usage *address_limits_find(struct address_limits *address_limits,
                                           const union socket_address *address, uint64_t now_ns);
+
+/* Returns whether too many of its connections have ended without a frame, in this window or the
+ * previous one. It is not banned for that, because a whole fleet may share it behind a NAT. */
+bool address_limits_is_throttled(const struct address_usage *source);
 
 /* Returns whether the address may open another connection. */
 bool address_limits_admits(const struct address_usage *source);

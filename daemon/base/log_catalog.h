@@ -146,7 +146,7 @@
     X(info, "topics-read", "file bytes took_ms",                                                   \
       "`topics.file` was read at startup.", "")                                                    \
     X(warn, "connections-evicted", "connections address why",                                      \
-      "The web or MQTT port closed connections at a limit that all clients share. `address` and "  \
+      "The node closed connections at a limit that several clients share. `address` and "          \
       "`why` are those of the last one. At most once per minute.", "")                             \
     X(warn, "turned-away", "connections descriptors",                                              \
       "New connections were closed on arrival. `descriptors` is the process's limit. At most "     \

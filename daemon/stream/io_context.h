@@ -3,9 +3,9 @@
 #ifndef WEFT_DAEMON_STREAM_IO_CONTEXT_H
 #define WEFT_DAEMON_STREAM_IO_CONTEXT_H
 
-#include "daemon/stream/fair_queue.h"
+#include "daemon/auth/fair_queue.h"
+#include "daemon/base/overload_log.h"
 #include "daemon/stream/io_pool.h"
-#include "daemon/stream/overload_log.h"
 #include "daemon/stream/stream.h"
 
 /* What all threads have counted since the core last collected it. */

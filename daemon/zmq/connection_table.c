@@ -141,7 +141,6 @@ struct connection *connection_table_accept(struct connection_table *connections,
     connection->fd = -1;
     connection->accepted_ns = now_ns;
     attach_descriptor(connections, connection, fd);
-    list_append(&connections->silent, &connection->in_silent);
     return connection;
 }
 
@@ -154,7 +153,7 @@ bool connection_table_set_number(struct connection_table *connections,
     connection->has_number = true;
     connections->by_number[find_slot(connections, connection->channel, number)] = connection;
     connections->numbered++;
-    list_remove(&connections->silent, &connection->in_silent);
+    fair_queue_remove(&connection->in_silent);
     return true;
 }
 
@@ -164,7 +163,7 @@ void connection_table_forget(struct connection_table *connections, struct connec
     address_limits_client_closed(connection->origin);
     connection_table_detach(connections, connection);
     connection_table_mark_idle(connections, connection);
-    list_remove(&connections->silent, &connection->in_silent);
+    fair_queue_remove(&connection->in_silent);
     if (connection->has_number)
         remove_number(connections, connection);
     if (connection->has_pending)

@@ -18,6 +18,7 @@
 #include "common/keyfile.h"
 #include "common/list.h"
 #include "daemon/auth/address_limits.h"
+#include "daemon/auth/fair_queue.h"
 #include "daemon/base/address.h"
 #include "mesh/mesh.h"
 #include "proto/envelope.h"
@@ -39,7 +40,8 @@ struct connection {
     uint64_t closing_since_ns; /* start of its linger time; 0: not closing */
     uint64_t pending_since_ns;
     uint32_t checks;
-    struct list_node in_busy, in_silent;
+    struct list_node in_busy;
+    struct fair_queue_node in_silent;
     struct connection *next_forgotten;
     /* Counts it while it is silent; NULL: not limited, or not silent. */
     struct address_usage *source;
@@ -61,7 +63,7 @@ struct connection_table {
     uint64_t unread_bytes; /* of all these */
     struct list busy;
     struct connection *forgotten; /* not freed yet */
-    struct list silent;           /* in order of acceptance */
+    struct fair_queue silent;     /* the guard appends them once it knows their address */
 };
 
 /* Allocates the tables for descriptors below fds_max. Returns false without memory. */

@@ -18,7 +18,8 @@
  *   all of them within a few iterations when the process has grown by 16 MiB. Receiving costs CPU
  *   time, so an idle process inspects rarely, and a CPU timer restores the normal rate.
  * - Descriptor exhaustion, which makes accept spin on a whole core. The last tenth stays free.
- * - Connections that never send anything.
+ * - Connections that never send anything. They get a third of the descriptors, and the web and
+ *   MQTT ports allow another half, so some remain even if all ports are crowded.
  * - A client that sets its routing ID to the ROUTER's next number, which aborts libzmq 4.3.4. main
  *   randomizes the first number, connections with other numbers are closed, and an address may have
  *   only few silent connections, for 5 s. A guess among 2^32 remains.
@@ -31,12 +32,14 @@ enum {
     GUARD_INSPECTIONS_PER_S_MAX = 200, /* round robin, unless memory has grown */
     GUARD_INSPECTIONS_MAX = 500,       /* at once; each takes 2 to 3 us */
     GUARD_SAFE_FRAMES = 4,
+    GUARD_SILENT_SHARE = 3,
     GUARD_RSS_STEP_BYTES = 16 * 1024 * 1024,
     /* For the incomplete frames of all connections. A smaller limit per connection would disconnect
      * clients that send 1 MiB over a slow link. */
     GUARD_UNREAD_BYTES_MAX = 256 * 1024 * 1024,
 };
 
+#define GUARD_HANDSHAKE_NS CLOCK_S_NS        /* three round trips between continents */
 #define GUARD_TCP_STEP_NS (10 * CLOCK_MS_NS) /* exceeds the granularity of TCP's clock */
 
 bool guard_admits(int fd, int fds_max)
@@ -117,6 +120,52 @@ bool guard_watch(struct guard *guard, void *context, void *socket, enum channel 
            poller_add(poller, poller_socket_fd(guard->monitors[channel]), POLLER_MONITOR, channel);
 }
 
+static void report_eviction(struct guard *guard, const union socket_address *peer,
+                            struct core_input *core)
+{
+    core_input_count(core, COUNTER_connections_refused_address, 1);
+    overload_log_add(&guard->evicted, peer,
+                     "too many ZeroMQ connections from this address have sent no message");
+}
+
+/* Closes a silent connection, and frees its place at once. */
+static void evict_silent(struct guard *guard, struct connection *connection,
+                         enum address_limits_end end, struct core_input *core)
+{
+    report_eviction(guard, &connection->peer, core);
+    address_limits_closed(connection->source, end);
+    connection->source = NULL;
+    guard_shut(guard, connection, core);
+}
+
+/* Evicts the oldest silent clients of a throttled address until it has a free place, so that one
+ * broken device cannot keep the others behind its NAT out. */
+static void evict_overdue(struct guard *guard, const struct address_usage *source,
+                          const union socket_address *peer, struct core_input *core)
+{
+    struct list_node *node = fair_queue_group(&guard->connections.silent, peer)->first;
+    while (node != NULL && !address_limits_admits(source)) {
+        struct connection *at = CONTAINER_OF(node, struct connection, in_silent.in_group);
+        node = node->next;
+        if (core->now_ns - at->accepted_ns < GUARD_HANDSHAKE_NS)
+            return;
+        if (at->channel == CHANNEL_CLIENT && at->source == source)
+            evict_silent(guard, at, ADDRESS_END_UNUSED, core);
+    }
+}
+
+/* Keeps silent connections within their share. The address with the most loses its newest, because
+ * its older ones are closer to the end of their handshakes, or are the idle links of a peer. */
+static void limit_silent(struct guard *guard, struct core_input *core)
+{
+    const struct fair_queue *silent = &guard->connections.silent;
+    if (silent->all.count <= (unsigned)guard->fds_max / GUARD_SILENT_SHARE)
+        return;
+    struct list_node *newest = fair_queue_largest(silent)->last;
+    evict_silent(guard, CONTAINER_OF(newest, struct connection, in_silent.in_group),
+                 ADDRESS_END_DROPPED, core);
+}
+
 /* Adds a record for a new connection. Returns false if descriptors or memory run out, or if its
  * address has too many silent connections. */
 static bool guard_register(struct guard *guard, enum channel channel, int fd,
@@ -128,14 +177,20 @@ static bool guard_register(struct guard *guard, enum channel channel, int fd,
     bool is_there = address_of_peer(fd, &peer); /* if not, "disconnected" comes next */
     struct address_usage *source =
         is_there ? address_limits_find(&guard->address_limits, &peer, core->now_ns) : NULL;
-    if (!address_limits_admits(source))
-        core_input_count(core, COUNTER_connections_refused_address, 1);
-    if (!guard_admits(fd, guard->fds_max) || !address_limits_admits(source))
+    if (address_limits_is_throttled(source))
+        evict_overdue(guard, source, &peer, core);
+    if (!address_limits_admits(source)) {
+        report_eviction(guard, &peer, core);
         return false;
-    struct connection *connection =
-        connection_table_accept(&guard->connections, channel, fd, core->now_ns);
-    if (connection == NULL)
+    }
+    struct connection *connection = NULL;
+    if (guard_admits(fd, guard->fds_max))
+        connection = connection_table_accept(&guard->connections, channel, fd, core->now_ns);
+    if (connection == NULL) {
+        guard->rejected++;
         return false;
+    }
+    fair_queue_append(&guard->connections.silent, &connection->in_silent, &peer);
     address_of_socket(&peer, &address);
     address_format(&address, text);
     snprintf(connection->address, sizeof(connection->address), "%.63s", text);
@@ -153,9 +208,10 @@ static bool guard_register(struct guard *guard, enum channel channel, int fd,
 /* Gives the connection a record, or shuts it. */
 static void guard_admit(struct guard *guard, enum channel channel, int fd, struct core_input *core)
 {
-    if (guard_register(guard, channel, fd, core))
+    if (guard_register(guard, channel, fd, core)) {
+        limit_silent(guard, core);
         return;
-    guard->rejected++;
+    }
     core_input_count(core, COUNTER_connections_cut, 1);
     shutdown(fd, SHUT_RDWR);
 }
@@ -289,6 +345,7 @@ void guard_shut(struct guard *guard, struct connection *connection, struct core_
 {
     connection->is_shut = true;
     connection->closing_since_ns = 0;
+    fair_queue_remove(&connection->in_silent);
     connection_table_set_unread(&guard->connections, connection,
                                 0); /* frees its share of the limit */
     core_input_count(core, COUNTER_connections_cut, 1);
@@ -410,9 +467,9 @@ static void guard_inspect_some(struct guard *guard, struct core_input *core)
 static uint64_t close_silent_connections(struct guard *guard, struct core_input *core)
 {
     bool is_low_on_fds = has_few_free_fds(guard);
-    for (struct list_node *node = guard->connections.silent.first, *next; node != NULL;
+    for (struct list_node *node = guard->connections.silent.all.first, *next; node != NULL;
          node = next) {
-        struct connection *at = CONTAINER_OF(node, struct connection, in_silent);
+        struct connection *at = CONTAINER_OF(node, struct connection, in_silent.in_all);
         uint64_t silent_ns = core->now_ns - at->accepted_ns;
         next = node->next;
         if (silent_ns < GUARD_SILENT_NS)

@@ -11,6 +11,7 @@
 #include "daemon/auth/keyring.h"
 #include "daemon/base/clock.h"
 #include "daemon/base/core_input.h"
+#include "daemon/base/overload_log.h"
 #include "daemon/base/poller.h"
 #include "daemon/base/process.h"
 #include "daemon/zmq/connection_table.h"
@@ -45,6 +46,7 @@ struct guard {
     uint32_t accepted[GUARD_CHANNELS]; /* connections since the start, modulo 2^32 */
     uint64_t rejected;                 /* connections not accepted, since that was last logged */
     uint64_t next_log_ns;
+    struct overload_log evicted;
 };
 
 /* -- decisions, each a pure function -- */

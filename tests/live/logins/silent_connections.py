@@ -1,12 +1,17 @@
 """silent_connections.py - one address cannot take all places of connections that await a login."""
 
+import contextlib
 import resource
 import socket
+import subprocess
 
-from _mesh import LIMIT_S, check, run_tests
+from _mesh import LIMIT_S, check, in_own_network, run_tests, wait_until
 from _mqtt import connect, settings, start
 
 DESCRIPTORS = 400  # half of them may wait
+NAT = "192.0.2.1"
+ZMTP_HANDSHAKE = ((b"\xff" + bytes(8) + b"\x7f\3\0NULL").ljust(64, b"\0")
+                  + b"\4\x1c\5READY\x0bSocket-Type\0\0\0\6DEALER")
 
 
 def open_from(source, address):
@@ -50,4 +55,44 @@ def a_crowd_on_the_web_port_spares_others(mesh):
     check(silent[0].recv(1) == b"", "its oldest connection is closed")
 
 
-run_tests([the_address_with_the_most_loses_first, a_crowd_on_the_web_port_spares_others])
+def zeromq_port(node, name):
+    return "127.0.0.1", int(node.wait_log(rf" listening .*{name}=\S+:(\d+)").group(1))
+
+
+def shake_hands(source, address):
+    """Returns a ZeroMQ connection that has completed its handshake, unless the node closed it."""
+    sock = open_from(source, address)
+    with contextlib.suppress(ConnectionError), sock.makefile("rb") as reader:
+        sock.sendall(ZMTP_HANDSHAKE)
+        reader.read(65)
+    return sock
+
+
+def a_crowd_on_the_zeromq_ports_spares_others(mesh):
+    a = start_small(mesh)
+    ports = [zeromq_port(a, name) for name in ("clients", "gossip", "forward")]
+    silent = [shake_hands("127.0.0.3", ports[i % 3]) for i in range(DESCRIPTORS)]
+    connect(a, "device")
+    check(mesh.counters(a)["connections_refused_address"] > 0, f"some of {len(silent)} are closed")
+    a.wait_log("connections-evicted .*address=127.0.0.3 .*ZeroMQ")
+
+
+def a_broken_device_does_not_ban_its_nat(mesh):
+    if not in_own_network(a_broken_device_does_not_ban_its_nat, NAT):
+        return
+    a = start_small(mesh)
+    port = zeromq_port(a, "clients")
+    for _ in range(400):
+        shake_hands(NAT, port).close()
+    wait_until(lambda: mesh.counters(a)["connections_closed"] >= 400, "the node has noticed")
+    silent = [shake_hands(NAT, port) for _ in range(100)]
+    check(mesh.counters(a)["connections_refused_address"] > 0, f"{len(silent)} are too many now")
+    a.wait_log(f"connections-evicted .*address={NAT} ")
+    # From here on, every local connection to the node comes from that address.
+    subprocess.run(["ip", "route", "replace", "local", "127.0.0.1", "dev", "lo", "src", NAT,
+                    "table", "local"], check=True)
+    check(NAT in str(mesh.ctl(a, "session", "ls", "-o", "json")), "its neighbor logs in")
+
+
+run_tests([the_address_with_the_most_loses_first, a_crowd_on_the_web_port_spares_others,
+           a_crowd_on_the_zeromq_ports_spares_others, a_broken_device_does_not_ban_its_nat])

@@ -56,30 +56,38 @@ Test(address_limits, the_silent_are_limited_until_they_speak_or_go)
     cr_assert(address_limits_admits(source));
 }
 
-Test(address_limits, too_many_failed_handshakes_close_the_door_for_a_minute)
+/* Returns how many silent connections the address may have at that time. */
+static int count_places(const char *host, uint64_t now_s)
 {
-    struct address_usage *source = find("10.0.0.1", 1);
-    for (int i = 0; i < ADDRESS_LIMITS_FAILED_MAX; i++) {
-        cr_assert(address_limits_admits(source));
-        address_limits_accepted(source);
-        address_limits_closed(source, ADDRESS_END_FAILED);
-    }
-    cr_assert_not(address_limits_admits(find("10.0.0.1", 59 * CLOCK_S_NS)));
-    cr_assert(address_limits_admits(find("10.0.0.2", 59 * CLOCK_S_NS)));
-    cr_assert(address_limits_admits(find("10.0.0.1", 61 * CLOCK_S_NS)));
+    struct address_usage copy = *find(host, now_s * CLOCK_S_NS);
+    int places = 0;
+    for (; address_limits_admits(&copy); places++)
+        address_limits_accepted(&copy);
+    return places;
 }
 
-Test(address_limits, too_many_that_never_spoke_close_the_door_for_a_minute)
+static void check_throttling(enum address_limits_end end, int allowed)
 {
     struct address_usage *source = find("10.0.0.1", 1);
-    for (int i = 0; i < ADDRESS_LIMITS_UNUSED_MAX; i++) {
-        cr_assert(address_limits_admits(source));
+    for (int i = 0; i < allowed; i++) {
+        cr_assert_not(address_limits_is_throttled(source));
         address_limits_accepted(source);
-        address_limits_closed(source, ADDRESS_END_UNUSED);
+        address_limits_closed(source, end);
     }
-    cr_assert_not(address_limits_admits(find("10.0.0.1", 59 * CLOCK_S_NS)));
-    cr_assert(address_limits_admits(find("10.0.0.2", 59 * CLOCK_S_NS)));
-    cr_assert(address_limits_admits(find("10.0.0.1", 61 * CLOCK_S_NS)));
+    cr_assert_eq(count_places("10.0.0.1", 59), ADDRESS_LIMITS_THROTTLED_MAX);
+    cr_assert_eq(count_places("10.0.0.2", 59), ADDRESS_LIMITS_SILENT_MAX);
+    cr_assert_eq(count_places("10.0.0.1", 61), ADDRESS_LIMITS_THROTTLED_MAX);
+    cr_assert_eq(count_places("10.0.0.1", 122), ADDRESS_LIMITS_SILENT_MAX);
+}
+
+Test(address_limits, failed_handshakes_throttle_an_address)
+{
+    check_throttling(ADDRESS_END_FAILED, ADDRESS_LIMITS_FAILED_MAX);
+}
+
+Test(address_limits, unused_connections_throttle_an_address)
+{
+    check_throttling(ADDRESS_END_UNUSED, ADDRESS_LIMITS_UNUSED_MAX);
 }
 
 Test(address_limits, an_address_has_only_so_many_clients_at_a_time)

@@ -44,14 +44,17 @@ Test(connection_table, the_silent_are_listed_in_order_until_named)
     struct connection *one = connection_table_accept(&all, CHANNEL_CLIENT, 1, 1);
     struct connection *two = connection_table_accept(&all, CHANNEL_CLIENT, 2, 2);
     struct connection *three = connection_table_accept(&all, CHANNEL_CLIENT, 3, 3);
-    cr_assert_eq(all.silent.first, &one->in_silent);
+    fair_queue_append(&all.silent, &one->in_silent, &one->peer);
+    fair_queue_append(&all.silent, &two->in_silent, &two->peer);
+    fair_queue_append(&all.silent, &three->in_silent, &three->peer);
+    cr_assert_eq(all.silent.all.first, &one->in_silent.in_all);
     connection_table_set_number(&all, two, 2);
-    cr_assert_eq(one->in_silent.next, &three->in_silent);
+    cr_assert_eq(one->in_silent.in_all.next, &three->in_silent.in_all);
     connection_table_forget(&all, one);
-    cr_assert_eq(all.silent.first, &three->in_silent);
+    cr_assert_eq(all.silent.all.first, &three->in_silent.in_all);
     connection_table_forget(&all, three);
-    cr_assert_null(all.silent.first);
-    cr_assert_null(all.silent.last);
+    cr_assert_null(all.silent.all.first);
+    cr_assert_null(all.silent.all.last);
 }
 
 Test(connection_table, a_descriptor_given_anew_parts_with_its_old_holder)

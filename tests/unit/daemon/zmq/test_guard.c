@@ -83,9 +83,9 @@ static bool is_closed_by_peer(int fd)
 static void let_silence_pass(void)
 {
     cr_assert(world_until_counted(COUNTER_connections_accepted, 1));
-    cr_assert_not_null(world.guard.connections.silent.first);
-    CONTAINER_OF(world.guard.connections.silent.first, struct connection, in_silent)->accepted_ns -=
-        GUARD_SILENT_NS;
+    cr_assert_not_null(world.guard.connections.silent.all.first);
+    CONTAINER_OF(world.guard.connections.silent.all.first, struct connection, in_silent.in_all)
+        ->accepted_ns -= GUARD_SILENT_NS;
 }
 
 /* Reads until the server closes the connection. */

@@ -1,8 +1,8 @@
 /* fair_queue.h - a queue of connections that also groups them by source address, so that a full
  * queue can drop from the address that has the most (as in stochastic fair queuing).
  * Memory: 24 KiB, valid and empty when zeroed. Addresses that collide share a group. */
-#ifndef WEFT_DAEMON_STREAM_FAIR_QUEUE_H
-#define WEFT_DAEMON_STREAM_FAIR_QUEUE_H
+#ifndef WEFT_DAEMON_AUTH_FAIR_QUEUE_H
+#define WEFT_DAEMON_AUTH_FAIR_QUEUE_H
 
 #include "common/list.h"
 #include "daemon/base/address.h"
@@ -19,6 +19,8 @@ struct fair_queue_node {
     struct list *group;
     struct list_node in_all, in_group;
 };
+
+struct list *fair_queue_group(struct fair_queue *queue, const union socket_address *address);
 
 void fair_queue_append(struct fair_queue *queue, struct fair_queue_node *node,
                        const union socket_address *address);

@@ -1,12 +1,17 @@
-#include "daemon/stream/fair_queue.h"
+#include "daemon/auth/fair_queue.h"
 
 #include "daemon/auth/address_limits.h"
+
+struct list *fair_queue_group(struct fair_queue *queue, const union socket_address *address)
+{
+    return &queue->groups[address_limits_key(address) % FAIR_QUEUE_GROUPS];
+}
 
 void fair_queue_append(struct fair_queue *queue, struct fair_queue_node *node,
                        const union socket_address *address)
 {
     node->queue = queue;
-    node->group = &queue->groups[address_limits_key(address) % FAIR_QUEUE_GROUPS];
+    node->group = fair_queue_group(queue, address);
     list_append(&queue->all, &node->in_all);
     list_append(node->group, &node->in_group);
 }

@@ -1,4 +1,4 @@
-#include "daemon/stream/overload_log.h"
+#include "daemon/base/overload_log.h"
 
 #include "daemon/base/clock.h"
 

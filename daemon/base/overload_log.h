@@ -1,7 +1,7 @@
-/* overload_log.h - collects the connections that I/O threads close at a shared limit, so that the
+/* overload_log.h - collects the connections that any thread closes at a shared limit, so that the
  * main loop can log the last one. */
-#ifndef WEFT_DAEMON_STREAM_OVERLOAD_LOG_H
-#define WEFT_DAEMON_STREAM_OVERLOAD_LOG_H
+#ifndef WEFT_DAEMON_BASE_OVERLOAD_LOG_H
+#define WEFT_DAEMON_BASE_OVERLOAD_LOG_H
 
 #include <stdatomic.h>
 
