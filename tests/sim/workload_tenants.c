@@ -163,24 +163,30 @@ static const char *noisy_path(uint32_t node, uint32_t number)
     return text;
 }
 
-/* Opens durable sessions and fills their inboxes, while the quiet tenant publishes too. */
-static void exhaust_inboxes(struct tenant_work *work, uint32_t node)
+static void exhaust_sessions(struct tenant_work *work, uint32_t node)
 {
-    uint64_t dropped = world_counter(work->world, COUNTER_emit_dropped_inbox);
     uint32_t sessions = 0;
     for (; sessions <= work->quota.limits.sessions &&
            log_in(work, DEVICE, node, "noisy", noisy_path(node, sessions));
-         sessions++) {
+         sessions++)
         expect(work, subscribe(work, DEVICE, noisy_path(node, sessions)), "quotas",
                "a tenant subscribes within its quota");
-        clients_hang_up(work->world, work->first_line + DEVICE);
+    expect(work, sessions == work->quota.limits.sessions && work->code == ERROR_LIMIT_REACHED,
+           "quotas", "a tenant gets exactly its quota of sessions");
+}
+
+/* Fills the inboxes of these sessions, while the quiet tenant publishes too. The node may then move
+ * some of them to emptier nodes, which frees their quota, so quotas are checked before. */
+static void exhaust_inboxes(struct tenant_work *work, uint32_t node)
+{
+    uint64_t dropped = world_counter(work->world, COUNTER_emit_dropped_inbox);
+    clients_hang_up(work->world, work->first_line + DEVICE);
+    for (uint32_t i = 0; i < work->quota.limits.sessions; i++) {
         for (uint64_t bytes = 0; bytes < work->inbox_memory / 2; bytes += VALUE_BYTES)
-            (void)publish(work, noisy_path(node, sessions), VALUE_BYTES, false);
+            (void)publish(work, noisy_path(node, i), VALUE_BYTES, false);
         expect(work, publish(work, "tenants/quiet/a", 0, false), "neighbors", "a publish succeeds");
         work->sent++;
     }
-    expect(work, sessions == work->quota.limits.sessions && work->code == ERROR_LIMIT_REACHED,
-           "quotas", "a tenant gets exactly its quota of sessions");
     expect(work, world_counter(work->world, COUNTER_emit_dropped_inbox) > dropped, "tenants",
            "the inboxes reach a limit");
 }
@@ -263,9 +269,11 @@ static void probe(void *state, struct world *world)
                subscribe(work, DEVICE, "tenants/quiet/+"),
            "tenants", "an idle cluster serves");
     for (uint32_t i = 0; i < 2; i++)
-        exhaust_inboxes(work, nodes[i]);
+        exhaust_sessions(work, nodes[i]);
     for (uint32_t i = 0; i < 2; i++)
         exhaust_subscriptions(work, nodes[i]);
+    for (uint32_t i = 0; i < 2; i++)
+        exhaust_inboxes(work, nodes[i]);
     exhaust_store(work);
     expect(work, work->received[READER] == work->sent, "neighbors",
            "a subscriber that keeps up has lost nothing");
