@@ -77,7 +77,7 @@ static void fail_entry(struct emitter *emitter, struct window_entry *entry, enum
     struct span texts[3] = {{0}, emit_message_path(entry->message)};
     if (session != NULL)
         texts[0] = session_table_principal(session);
-    if (session == NULL || quotas_may_log(&sessions->quotas, session, span_text("retain")))
+    if (quotas_may_log(&sessions->quotas, session, span_text("retain")))
         outbox_notice(emitter->env.context->outbox, NOTICE_RETAIN_FAILED, values, texts);
 }
 

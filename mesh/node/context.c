@@ -12,7 +12,7 @@ static void limits_set(struct memory *memory, const struct mesh_config *config)
 {
     memory->limit[MEMORY_TABLES] = 4096 * MEBIBYTE;
     memory->limit[MEMORY_QUEUES] = config->queue_memory_max;
-    memory->limit[MEMORY_PROPERTIES] = config->property_memory_max;
+    memory->limit[MEMORY_PROPERTIES] = config->property_memory_max / 2 * 3; /* session_capacity.h */
     memory->limit[MEMORY_DIRECTORY] = 16384 * MEBIBYTE;
     memory->limit[MEMORY_TOPICS] = UINT64_MAX; /* topic_quota.h enforces the limit */
     memory->limit[MEMORY_REPLICAS] = config->copies_memory_max;

@@ -5,6 +5,7 @@
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/service_base/authorize.h"
+#include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/directory_entry.h"
 #include "proto/path.h"
@@ -35,6 +36,9 @@ static enum error add_handler(struct requests *requests, struct session *session
                               const struct registration *registration, struct span path)
 {
     enum handler_kind kind = (enum handler_kind)registration->kind;
+    /* Resuming sessions and operators may depend on an authentication handler. */
+    if (kind != HANDLER_AUTHENTICATION && !session_capacity_has_memory(requests->env.sessions))
+        return ERROR_LIMIT_REACHED;
     if (is_replicated(registration->kind) &&
         !directory_take_share(requests->env.directory, session))
         return ERROR_LIMIT_REACHED;
@@ -127,6 +131,8 @@ static enum error apply_registration(struct requests *requests, struct session *
                    : remove_handler(requests, session, kind, path);
     strbuf_start(text, error == ERROR_NO_HANDLER ? "this session has no handler on that path"
                                                  : error_description(error));
+    if (error == ERROR_LIMIT_REACHED)
+        strbuf_add(text, " (handlers per session, tenant or node, or memory.properties)");
     strbuf_add(text, ": ");
     strbuf_add_span(text, path);
     return error;

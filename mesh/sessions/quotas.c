@@ -192,9 +192,11 @@ bool quotas_take_share(struct context *context, const struct session *session,
 
 bool quotas_may_log(struct quotas *quotas, const struct session *session, struct span why)
 {
-    struct hashmap_key key = session->quota.account != NULL
-                                 ? session->quota.account->key
-                                 : compute_key(quotas, session, find_quota(quotas, session));
+    struct hashmap_key key = {0};
+    if (session != NULL && session->quota.account != NULL)
+        key = session->quota.account->key;
+    else if (session != NULL)
+        key = compute_key(quotas, session, find_quota(quotas, session));
     why.bytes = why.bytes < REASON_BYTES ? why.bytes : REASON_BYTES;
     return log_limiter_admit(&quotas->logged, hash_fnv1a(key.low, why) | 1,
                              quotas->context->now_ns);

@@ -97,7 +97,8 @@ struct quota_share {
 bool quotas_take_share(struct context *context, const struct session *session,
                        const struct quota_share *share, uint32_t entries);
 
-/* Returns whether that reason may be logged for the session's tenant: once a minute. */
+/* Returns whether that reason may be logged for the session's tenant: once a minute. All calls
+ * without a session count as one tenant. */
 bool quotas_may_log(struct quotas *quotas, const struct session *session, struct span why);
 
 /* Counts a call or login that any limit has refused, and logs it with the client. */

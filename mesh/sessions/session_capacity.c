@@ -8,14 +8,23 @@ uint32_t session_capacity_hosted(const struct sessions *sessions)
     return sessions->taken - sessions->opening - sessions->operators;
 }
 
+bool session_capacity_has_memory(const struct sessions *sessions)
+{
+    const struct context *context = sessions->context;
+    return context->memory.used[MEMORY_PROPERTIES] < context->config->property_memory_max;
+}
+
 bool session_capacity_has_room(const struct sessions *sessions)
 {
-    return session_capacity_hosted(sessions) < sessions->limit;
+    return session_capacity_hosted(sessions) < sessions->limit &&
+           session_capacity_has_memory(sessions);
 }
 
 bool session_capacity_has_transit(const struct sessions *sessions)
 {
-    return session_capacity_hosted(sessions) < sessions->limit + SPARE_TRANSIT_SLOTS;
+    const struct context *context = sessions->context;
+    return session_capacity_hosted(sessions) < sessions->limit + SPARE_TRANSIT_SLOTS &&
+           context->memory.used[MEMORY_PROPERTIES] < context->config->property_memory_max / 4 * 5;
 }
 
 static struct span find_property(const struct session *session, const char *key)
@@ -41,7 +50,14 @@ static bool may_take_operator_slot(struct sessions *sessions, struct session *lo
 const char *session_capacity_report(struct sessions *sessions, struct span principal,
                                     struct span address)
 {
+    static const char why[] = "memory.properties is full; try another node";
     count(sessions->context, COUNTER_sessions_refused_full);
+    if (!session_capacity_has_memory(sessions)) {
+        if (quotas_may_log(&sessions->quotas, NULL, span_text(why)))
+            outbox_notice(sessions->context->outbox, NOTICE_LIMIT_REACHED, (uint64_t[4]){0},
+                          (struct span[3]){principal, address, span_text(why)});
+        return why;
+    }
     outbox_notice(sessions->context->outbox, NOTICE_SESSIONS_FULL,
                   (uint64_t[4]){sessions->limit, sessions->disconnected},
                   (struct span[3]){principal, address});

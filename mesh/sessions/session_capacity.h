@@ -1,5 +1,6 @@
 /* session_capacity.h - enforces sessions.max. The table has spare slots beyond it, because a login
  * needs a slot before the node knows whether it resumes a session or belongs to an operator.
+ * For the same reason, logins may exceed memory.properties by half.
  * Memory: spare slots are touched only when they are used. */
 #ifndef WEFT_MESH_SESSIONS_SESSION_CAPACITY_H
 #define WEFT_MESH_SESSIONS_SESSION_CAPACITY_H
@@ -18,7 +19,10 @@ enum {
  * Logins and operators on spare slots do not count. */
 uint32_t session_capacity_hosted(const struct sessions *sessions);
 
-/* Return whether another session fits below sessions.max, or at least into a transit slot. */
+/* Returns whether memory.properties has space for anything but logins. */
+bool session_capacity_has_memory(const struct sessions *sessions);
+
+/* Return whether another session fits below both limits, or at least into a transit slot. */
 bool session_capacity_has_room(const struct sessions *sessions);
 bool session_capacity_has_transit(const struct sessions *sessions);
 
@@ -26,7 +30,7 @@ bool session_capacity_has_transit(const struct sessions *sessions);
  * refused and its slot is free. */
 bool session_capacity_admit(struct sessions *sessions, struct session *login);
 
-/* Counts and logs a refusal at sessions.max, and returns the text for the client. */
+/* Counts and logs a refusal at either limit, and returns the text for the client. */
 const char *session_capacity_report(struct sessions *sessions, struct span principal,
                                     struct span address);
 

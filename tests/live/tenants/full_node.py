@@ -129,6 +129,22 @@ def deep_filters(mesh):
         bob(node).subscribe("t/beta/#")
 
 
+def wills_fill_the_memory_for_properties(mesh):
+    a, = start(mesh, 1, {"memory.properties": "1MiB"})
+    go_offline(bob(a, "truck", persistent=True), "t/beta/#")
+    clients = []
+    for size in (30000, 1000, 0):
+        code = 0
+        while code == 0:
+            clients.append(_mqtt.Client(a))
+            code = clients[-1].login(f"d{len(clients)}", password=_tenants.token("eve", "acme"),
+                                     will=_mqtt.Will("t/acme/status", b"x" * size)).code
+    a.wait_log(r"limit-reached .*principal=eve .*memory.properties")
+    truck = bob(a, "truck", persistent=True, will=_mqtt.Will("t/beta/status", b"x" * 5000))
+    check(truck.connack.is_present, "a session resumes")
+    check(mesh.counters(a)["sessions_refused_full"] == 3, "an operator logs in")
+
+
 run_tests([offline_queues_of_another_tenant, subscribers_that_never_acknowledge,
            expired_messages_behind_an_older_one, drop_oldest_keeps_the_latest, full_topic_store,
-           wildcard_shapes, deep_filters])
+           wildcard_shapes, deep_filters, wills_fill_the_memory_for_properties])
