@@ -75,6 +75,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 17, nodes, BYTES, OPTIONAL, DURABLE_NODES_MAX * sizeof(uint64_t)),
     FIELD(durable_record, 18, placement, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 19, overrides, BYTES, OPTIONAL, UINT16_MAX),
+    FIELD(durable_record, 20, will_limit_ms, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 30, absent_copy, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_record);

@@ -119,11 +119,12 @@ struct durable_record {
     uint16_t window;
     struct span will, will_value;
     uint64_t expires_in_ms, will_in_ms, grace_ms; /* without a connection: the times left */
-    struct span properties;                       /* groups of struct property */
-    struct span subscriptions;                    /* groups of struct subscription */
-    struct span nodes;                            /* u64 instances: its host and its replicas */
-    uint64_t absent_copy; /* a node that was lost while it had the session */
-    uint64_t placement;   /* counts the changes of its host's replica targets */
+    uint64_t will_limit_ms;    /* left for pending logins to postpone the will; 0: none has yet */
+    struct span properties;    /* groups of struct property */
+    struct span subscriptions; /* groups of struct subscription */
+    struct span nodes;         /* u64 instances: its host and its replicas */
+    uint64_t absent_copy;      /* a node that was lost while it had the session */
+    uint64_t placement;        /* counts the changes of its host's replica targets */
     /* what controllers have changed: stamp u64, kind u8, is_removed u8, is_granted u8, length u8,
      * and a key of that length */
     struct span overrides;

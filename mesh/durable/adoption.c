@@ -220,6 +220,8 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     /* The running cluster may have emitted the will, or seen the client return. */
     if (source == NULL && durable->sync.has_joined_established)
         session->terms->has_will = false;
+    if (record.will_limit_ms != 0)
+        session->terms->will_limit_ns = durable_now_ns(durable) + record.will_limit_ms * MS_NS;
     start_timers(durable, host, &record, is_handover);
     mark_sent(&recipient->inbox, &record);
     marks_open_gaps(&recipient->inbox.marks);

@@ -41,6 +41,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     host->connected_ns = durable_now_ns(durable);
     host->is_will_out = false;
     host->adopted_from = host->expires_ns = host->will_ns = host->grace_ns = 0;
+    session->terms->will_limit_ns = 0;
     host->taker.instance = 0;
     name_index_update_will(durable, named);
     if (host->is_stored || session->is_durable || session->terms->has_will)

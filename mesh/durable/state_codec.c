@@ -34,6 +34,12 @@ static uint64_t left_ms(const struct durable *durable, uint64_t at_ns)
     return ms < UINT32_MAX ? ms : UINT32_MAX;
 }
 
+/* Keeps a limit that has run out distinct from none, which is 0. */
+static uint64_t at_least_one(uint64_t ms)
+{
+    return ms > 0 ? ms : 1;
+}
+
 /* Returns what was written since the writer had `left` bytes at `from`. */
 static struct span written(const struct writer *writer, const struct writer *before)
 {
@@ -60,6 +66,8 @@ static struct durable_record describe(const struct durable *durable, const struc
         .expires_in_ms = left_ms(durable, host->expires_ns),
         .will_in_ms = left_ms(durable, host->will_ns),
         .grace_ms = left_ms(durable, host->grace_ns),
+        .will_limit_ms =
+            terms->will_limit_ns == 0 ? 0 : at_least_one(left_ms(durable, terms->will_limit_ns)),
         .placement = durable->placement,
         .absent_copy = host->absent_copy,
         .overrides = named->session->overrides,
@@ -504,6 +512,8 @@ struct durable_record state_codec_record(const struct durable *durable, const st
     record.expires_in_ms = reduced(record.expires_in_ms, age_ms);
     record.will_in_ms = reduced(record.will_in_ms, age_ms);
     record.grace_ms = reduced(record.grace_ms, age_ms);
+    if (record.will_limit_ms != 0)
+        record.will_limit_ms = at_least_one(reduced(record.will_limit_ms, age_ms));
     return record;
 }
 

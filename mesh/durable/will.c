@@ -142,6 +142,7 @@ void will_postpone(struct durable *durable, struct session_id id, uint64_t age_m
         return;
     if (session->terms->will_limit_ns == 0) {
         session->terms->will_limit_ns = *due_ns + WILL_POSTPONE_TOTAL_MS * MS_NS;
+        named_changed(durable, durable->by_slot[session->slot], RECIPIENT_CHANGED_RECORD);
         count(durable->env.context, COUNTER_wills_postponed);
     }
     if (until_ns <= session->terms->will_limit_ns)

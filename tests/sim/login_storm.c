@@ -151,6 +151,20 @@ static uint64_t count_wills(const struct world *world)
     return world_counter(world, COUNTER_wills_emitted) + world_counter(world, COUNTER_wills_denied);
 }
 
+/* Restarts each node that has no clients, so that the offline sessions there change hosts. */
+static void restart_idle_nodes(struct world *world)
+{
+    for (uint32_t node = 2; node < world->nodes_count && node != world->spare; node++) {
+        if (draw(world, 2) == 0)
+            world_stop(world, node);
+        else
+            world_crash(world, node);
+        world_run_ms(world, DETECTION_MS);
+        world_start(world, node);
+        settle(world);
+    }
+}
+
 /* I87. All devices lose node 0 and queue at node 1, except device 0, which an impostor replaces. */
 static void check_wills(struct device *devices, struct world *world, uint32_t fleet)
 {
@@ -175,7 +189,10 @@ static void check_wills(struct device *devices, struct world *world, uint32_t fl
            "a client that awaited its check caused a will");
     expect(world, world_counter(world, COUNTER_wills_postponed) > 0, "sometimes",
            "no will was postponed");
-    world_run_ms(world, POSTPONED_MS_MAX / 2 + DETECTION_MS);
+    uint64_t end_ns = world->now_ns + (POSTPONED_MS_MAX / 2 + DETECTION_MS) * UINT64_C(1000000);
+    restart_idle_nodes(world);
+    while (world->now_ns < end_ns && !world_has_failed(world))
+        world_run_ms(world, 100);
     expect(world, count_wills(world) == 1, "wills", "an impostor has suppressed a will");
 }
 
