@@ -15,7 +15,6 @@
 #include "mesh/directory/directory_takeovers.h"
 #include "mesh/directory/registration_acks.h"
 #include "mesh/replication/replica_set.h"
-#include "mesh/sessions/quotas.h"
 #include "proto/kind.h"
 #include "proto/path.h"
 
@@ -254,17 +253,10 @@ const struct handler *directory_first_name(const struct directory *directory, st
     return handler_index_first_name(&directory->index.handlers, path);
 }
 
-static uint32_t count_registrations(const void *directory, const struct session *session)
-{
-    return handlers_of(directory, session->id);
-}
-
-bool directory_take_share(const struct directory *directory, const struct session *session)
+uint32_t directory_count_own(const struct directory *directory, const struct session_id *session)
 {
     const struct directory_shard *own = directory->own;
-    const struct quota_share share = {QUOTA_TABLE_REGISTRATIONS, own->registrations - own->pseudo,
-                                      ENTRIES_OF_NODE_MAX, count_registrations, directory};
-    return quotas_take_share(directory->context, session, &share, 1);
+    return session != NULL ? handlers_of(directory, *session) : own->registrations - own->pseudo;
 }
 
 bool directory_is_incomplete(struct directory *directory)

@@ -73,10 +73,8 @@ const struct handler *directory_first_name(const struct directory *directory, st
 uint32_t directory_registrations(const struct directory *directory); /* of this node, of any kind */
 void directory_set_observer(struct directory *directory, struct registration_observer observer);
 
-/* Returns whether the session's tenant may add a handler or enter a room, which share one limit.
- * See quotas_take_share. */
-struct session;
-bool directory_take_share(const struct directory *directory, const struct session *session);
+/* Returns how many registrations a session of this node has, or all its sessions for NULL. */
+uint32_t directory_count_own(const struct directory *directory, const struct session_id *session);
 
 /* Returns whether this node had no memory for a member's entry, and has not caught up since. It may
  * then lack subscriptions, so it must not acknowledge messages. O(1) unless that has happened. */

@@ -186,6 +186,7 @@ struct durable_peer {
         uint64_t first_ticket;  /* of this stream; a holder with an earlier one has no replica */
         uint64_t refusals;      /* DURABLE_REFUSED received for this stream */
         uint64_t full_until_ns; /* it gets no further replicas; 0: it does */
+        bool refuses_small;     /* until then, it is full even for small inboxes */
         uint64_t hints_full_ns; /* until then, it gets no hint queues */
         uint64_t placement;     /* of the last DURABLE_SWEEP */
         bool has_failed;        /* it gets no replicas until it answers after pause_ns */

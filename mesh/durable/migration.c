@@ -5,6 +5,7 @@
 #include "mesh/durable/handover.h"
 #include "mesh/durable/named.h"
 #include "mesh/sessions/session_capacity.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
 enum {
@@ -148,10 +149,21 @@ static bool is_idle(const struct durable *durable, const struct named *named)
            named_recipient(durable, named)->reassigning == 0;
 }
 
+/* Returns whether shedding the session is worthwhile. Where only memory is scarce, a nearly empty
+ * inbox frees none, fits everywhere, and would be passed from one full node to the next. */
+static bool relieves_node(const struct durable *durable, const struct named *named)
+{
+    const struct sessions *sessions = durable->env.sessions;
+    uint64_t hosted = session_capacity_hosted(sessions), of_table = cost_of(durable, hosted, 0, 0);
+    return of_table > HIGH_PPM || of_table >= member_status_capacity_ppm(durable) ||
+           named->session->quota.used[QUOTA_INBOX_BYTES] * hosted >
+               sessions->quotas.used[QUOTA_INBOX_BYTES] / 4;
+}
+
 static bool may_push(const struct durable *durable, const struct named *named,
                      enum push_reason reason)
 {
-    if (!is_idle(durable, named))
+    if (!is_idle(durable, named) || (reason == PUSH_SHED && !relieves_node(durable, named)))
         return false;
     const struct hosted_part *host = &named->host;
     const struct session_terms *terms = named->session->terms;

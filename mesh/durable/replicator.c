@@ -44,6 +44,17 @@ static bool takes_hints(const struct durable *durable, const struct durable_peer
            features_of_peer(&durable->env.context->features, peer->instance, FEATURE_HINTS);
 }
 
+static bool is_small(const struct durable *durable, const struct named *named)
+{
+    return state_codec_is_small(durable, &named_recipient(durable, named)->inbox);
+}
+
+static bool is_full_for(const struct durable *durable, const struct durable_peer *peer,
+                        const struct named *named)
+{
+    return peer->out.full_until_ns != 0 && (peer->out.refuses_small || !is_small(durable, named));
+}
+
 static bool is_eligible(const void *self, uint64_t instance)
 {
     const struct eligibility *rule = self;
@@ -51,7 +62,7 @@ static bool is_eligible(const void *self, uint64_t instance)
     return peer != NULL && is_usable(peer) &&
            (!rule->is_for_hints || takes_hints(rule->durable, peer)) &&
            (rule->may_be_leaving || member_status_is_staying(peer)) &&
-           (rule->named == NULL || peer->out.full_until_ns == 0 ||
+           (rule->named == NULL || !is_full_for(rule->durable, peer, rule->named) ||
             find_holder(rule->named, peer) < rule->named->host.holder_count);
 }
 
@@ -209,6 +220,7 @@ void replicator_refused(struct durable *durable, struct durable_peer *peer, uint
     peer->out.full_until_ns = durable_now_ns(durable) + FULL_MS * MS_NS;
     if (named == NULL || find_holder(named, peer) == named->host.holder_count)
         return;
+    peer->out.refuses_small = peer->out.refuses_small || is_small(durable, named);
     /* The peer may have been released and chosen again since, and have stored that replica. */
     peer_stream_send(durable, peer->instance,
                      &(struct durable_op){.type = DURABLE_DROP, .handle = handle});
@@ -219,6 +231,7 @@ void replicator_refused(struct durable *durable, struct durable_peer *peer, uint
 void replicator_retry_peer(struct durable *durable, struct durable_peer *peer)
 {
     peer->out.full_until_ns = 0;
+    peer->out.refuses_small = false;
     begin_scan(durable);
 }
 

@@ -370,8 +370,16 @@ static void apply_ranges(struct inbox_store *store, struct inbox *inbox,
     reduce(store, inbox, end, op->last + 1, false);
 }
 
+bool state_codec_is_small(const struct durable *durable, const struct inbox *inbox)
+{
+    enum { SHARE = 1024, BYTES_MIN = 8192 }; /* a few messages are small under any limit */
+    return inbox->bytes < BYTES_MIN ||
+           inbox->bytes < durable->env.context->config->inbox_memory_max / SHARE;
+}
+
 /* A replica may exceed memory.inboxes further than its host, so that a full host is replicated.
  * A session whose client waits here may double it, because that client will empty the inbox.
+ * Small inboxes get more still, so that another tenant's large ones lose their replicas first.
  * Hint queues have their own budget, so that full inboxes leave none without a replica. */
 static bool has_space(const struct durable *durable, const struct inbox *inbox, uint64_t position)
 {
@@ -387,9 +395,12 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
     uint64_t used = context->memory.used[MEMORY_INBOXES] - durable->emitter->store.pool.spare_bytes;
     if (name_index_is_queue(&named->key))
         limit += context->config->hint_memory_max; /* replica_bytes lags by one review */
-    bool is_awaited = used > limit && named_find_login(durable, &named->key) != NULL;
-    return used < limit + (is_awaited ? limit : limit / 4 * 3) + durable->emitter->window.bytes +
-                      hints &&
+    uint64_t excess = limit / 4 * 3;
+    if (state_codec_is_small(durable, inbox))
+        excess = limit / 4 * 5;
+    else if (used > limit && named_find_login(durable, &named->key) != NULL)
+        excess = limit;
+    return used < limit + excess + durable->emitter->window.bytes + hints &&
            (inbox->count == 0 || position - inbox->first < SPAN_MAX);
 }
 

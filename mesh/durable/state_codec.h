@@ -21,8 +21,11 @@ struct span state_codec_encode_record(const struct durable *durable, const struc
 /* Returns whether a STATE operation is well-formed. */
 bool state_codec_is_valid(const struct durable_op *op);
 
+/* Returns whether a member that has no space for large inboxes still replicates this one. */
+bool state_codec_is_small(const struct durable *durable, const struct inbox *inbox);
+
 /* Applies a valid STATE to a replica. Returns how many entries were left out, because their message
- * is not defined or memory.inboxes is exceeded by half. */
+ * is not defined or memory.inboxes is exceeded too far. */
 uint32_t state_codec_apply(struct durable *durable, struct named *named,
                            const struct op_reader *reader, const struct durable_op *op);
 

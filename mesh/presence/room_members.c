@@ -3,6 +3,7 @@
 #include "mesh/presence/room_members.h"
 
 #include "mesh/base/strbuf.h"
+#include "mesh/service_base/authorize.h"
 #include "mesh/sessions/keepalive.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/path.h"
@@ -266,7 +267,7 @@ static enum error enter_room(struct presence *presence, struct session *session,
                            "once a second; use topics for data that changes more often");
         return ERROR_LIMIT_REACHED;
     }
-    error = directory_take_share(presence->env.directory, session)
+    error = authorize_directory_entry(&presence->env, session)
                 ? write_entry(presence, session, entry)
                 : ERROR_LIMIT_REACHED;
     strbuf_start(text, "the session is in 64 rooms, or this node has too many sessions in rooms; "

@@ -39,8 +39,7 @@ static enum error add_handler(struct requests *requests, struct session *session
     /* Resuming sessions and operators may depend on an authentication handler. */
     if (kind != HANDLER_AUTHENTICATION && !session_capacity_has_memory(requests->env.sessions))
         return ERROR_LIMIT_REACHED;
-    if (is_replicated(registration->kind) &&
-        !directory_take_share(requests->env.directory, session))
+    if (is_replicated(registration->kind) && !authorize_directory_entry(&requests->env, session))
         return ERROR_LIMIT_REACHED;
     enum error error =
         local_handlers_add(requests->local_handlers, session->slot, kind, path, registration->keys);

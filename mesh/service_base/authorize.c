@@ -3,6 +3,8 @@
  * and keys exclude unknown peers. */
 #include "mesh/service_base/authorize.h"
 
+#include "mesh/sessions/quotas.h"
+
 #include "proto/event.h"
 
 enum permission authorize_of_command(uint8_t verb)
@@ -116,6 +118,19 @@ static bool may_grant_roles(const struct service_env *env, const struct session 
         return false;
     }
     return true;
+}
+
+static uint32_t count_entries(const void *directory, const struct session *session)
+{
+    return directory_count_own(directory, &session->id);
+}
+
+bool authorize_directory_entry(const struct service_env *env, const struct session *session)
+{
+    const struct quota_share share = {QUOTA_TABLE_REGISTRATIONS,
+                                      directory_count_own(env->directory, NULL),
+                                      ENTRIES_OF_NODE_MAX, count_entries, env->directory};
+    return quotas_take_share(env->context, session, &share, 1);
 }
 
 bool authorize_is_about_self(const struct session *session, const struct command *command)

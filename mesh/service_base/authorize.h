@@ -18,6 +18,10 @@ enum permission authorize_of_handler(uint8_t kind);
 bool authorize_command(const struct service_env *env, const struct session *session,
                        const struct command *command, struct strbuf *errmsg);
 
+/* Returns whether the session's tenant may add a handler or enter a room, which share one limit.
+ * See quotas_take_share. */
+bool authorize_directory_entry(const struct service_env *env, const struct session *session);
+
 /* Returns whether EXPLAIN is about its caller, which needs no permission for a yes or no. */
 bool authorize_is_about_self(const struct session *session, const struct command *command);
 

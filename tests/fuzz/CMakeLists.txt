@@ -21,8 +21,8 @@ foreach(source IN LISTS sources)
     set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/corpus/groups")
   endif()
   set(more "")
-  if(name MATCHES
-      "^(backup_shard|block_file|jwt|http_.*|mqtt_.*|proxy_header|role_limits|state_file|ws_parser)$")
+  if(name MATCHES "^(backup_shard|block_file|jwt|http_.*|mqtt_.*)$"
+      OR name MATCHES "^(proxy_header|role_limits|state_file|ws_parser)$")
     weft_existing(more weft_daemon)
   elseif(name STREQUAL "websocket")
     weft_existing(more weft_inside)

@@ -3,7 +3,7 @@
 /* With --tenants, each seed draws small limits. After the first storm, a noisy tenant exhausts them
  * on two nodes, and one of these crashes. A quiet tenant must lose no message (I88), and still log
  * in, subscribe and store (I89). The noisy one gets exactly its quotas (I90), and keeps its
- * subscriptions on a node where it has none left (I91). A run fails unless it reaches each limit. */
+ * subscriptions on a node where it has none left (I91). Each run must reach each limit. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -240,8 +240,13 @@ static void end_sessions(struct tenant_work *work, const uint32_t nodes[2])
 {
     close_session(work, WRITER);
     for (uint32_t i = 0; i < 2 * work->quota.limits.sessions; i++) {
-        expect(work, log_in(work, WRITER, nodes[1], "noisy", noisy_path(nodes[i % 2], i / 2)),
-               "restored", "each session resumes beyond the quota");
+        /* A node at twice its memory.inboxes refers the client to another one. */
+        bool is_back = false;
+        for (uint32_t node = 0; node < work->world->nodes_count && !is_back; node++)
+            is_back = node != work->world->spare &&
+                      sim_clients_is_present(work->clients, work->world, node) &&
+                      log_in(work, WRITER, node, "noisy", noisy_path(nodes[i % 2], i / 2));
+        expect(work, is_back, "restored", "each session resumes at some node");
         close_session(work, WRITER);
     }
     (void)log_in(work, WRITER, nodes[1], "quiet", "offline");

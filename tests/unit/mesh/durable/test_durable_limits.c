@@ -50,6 +50,20 @@ Test(durable_limits, the_replica_drops_the_oldest_too)
     cr_assert_str_eq(devices_values(device), "once 7 8 9");
 }
 
+Test(durable_limits, a_small_inbox_keeps_its_replica_where_large_ones_are_refused)
+{
+    devices_start(2);
+    uint32_t publisher = emitters_open(0), device = devices_subscriber(0, 1);
+    struct memory *memory = &cluster_nodes[1].mesh->context.memory;
+    uint64_t of_others = cluster_nodes[1].config.inbox_memory_max / 10 * 18;
+    devices_await_replicas();
+    cluster_disconnect(device);
+    cr_assert(memory_reserve(memory, MEMORY_INBOXES, of_others));
+    devices_emit(publisher, 1, "kept");
+    memory_release(memory, MEMORY_INBOXES, of_others);
+    cr_assert_eq(cluster_count(1, COUNTER_copies_refused), 0);
+}
+
 Test(durable_limits, a_node_that_lacks_a_subscription_acknowledges_nothing)
 {
     devices_start(2);
