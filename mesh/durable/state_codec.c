@@ -14,6 +14,8 @@ enum {
     RING_KEPT = 8,      /* entries; an empty replica frees a larger ring */
 };
 
+/* Streams hold the messages of large inboxes for a while, even of those that are refused. */
+#define IN_TRANSIT_BYTES (UINT64_C(64) << 20)
 #define POSITION_MAX (UINT64_C(1) << 62)
 
 struct state_cursor state_codec_cursor(const struct durable *durable, struct named *named)
@@ -397,7 +399,7 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
         limit += context->config->hint_memory_max; /* replica_bytes lags by one review */
     uint64_t excess = limit / 4 * 3;
     if (state_codec_is_small(durable, inbox))
-        excess = limit / 4 * 5;
+        excess = limit + IN_TRANSIT_BYTES;
     else if (used > limit && named_find_login(durable, &named->key) != NULL)
         excess = limit;
     return used < limit + excess + durable->emitter->window.bytes + hints &&

@@ -24,6 +24,9 @@ enum {
     EVICTION_ROUNDS_MAX = 4, /* each needs a survey; the next message continues */
 };
 
+/* As survey.largest_bytes: an eviction found no inbox, so none is tried before the next survey. */
+#define NOBODY_LOSES UINT64_MAX
+
 enum inbox_limit { LIMIT_NONE, LIMIT_MESSAGES, LIMIT_BYTES, LIMIT_SPAN, LIMIT_QUOTA, LIMIT_NODE };
 
 static const char *const limit_names[] = {
@@ -179,13 +182,14 @@ static bool keeps_up(const struct emitter *emitter, const struct recipient *reci
             emit_now_ns(emitter) - recipient->timed_ns < LAG_MS * MS_NS);
 }
 
-static bool may_lose(const struct emitter *emitter, const struct recipient *recipient)
+static bool is_ranked(const struct emitter *emitter, const struct recipient *recipient)
 {
-    return recipient != NULL && recipient->inbox.bytes > 0 && !recipient->is_frozen &&
+    return recipient != NULL && recipient->inbox.bytes > 0 &&
            !(emitter->survey.spares_prompt && keeps_up(emitter, recipient));
 }
 
-/* Adds an inbox to the survey's figures of its tenant. */
+/* Adds an inbox to the survey's figures of its tenant. One that is being handed over cannot lose
+ * messages, but still counts for its tenant, or a small tenant would seem the largest meanwhile. */
 static void survey_inbox(struct emitter *emitter, const struct recipient *recipient)
 {
     struct quota_account *account = recipient->session->quota.account;
@@ -195,7 +199,7 @@ static void survey_inbox(struct emitter *emitter, const struct recipient *recipi
         account->survey.bytes = account->survey.largest_bytes = 0;
     }
     account->survey.bytes += bytes;
-    if (bytes > account->survey.largest_bytes)
+    if (bytes > account->survey.largest_bytes && !recipient->is_frozen)
         account->survey.largest_bytes = bytes;
     if (account->survey.bytes > emitter->survey.largest_bytes)
         emitter->survey.largest_bytes = account->survey.bytes;
@@ -221,7 +225,7 @@ static void survey_inboxes(struct emitter *emitter)
     emitter->survey.largest_bytes = 0;
     emitter->survey.next_ns = emit_now_ns(emitter) + (uint64_t)slots * SCAN_PAUSE_NS;
     for (uint32_t slot = 0; slot < slots; slot++) {
-        if (may_lose(emitter, emitter->recipients[slot]))
+        if (is_ranked(emitter, emitter->recipients[slot]))
             survey_inbox(emitter, emitter->recipients[slot]);
     }
     outbox_charge(emitter->env.context->outbox, slots / 2);
@@ -230,7 +234,7 @@ static void survey_inboxes(struct emitter *emitter)
 /* Returns whether both the inbox and its tenant are within a quarter of the largest. */
 static bool is_among_largest(const struct emitter *emitter, const struct recipient *recipient)
 {
-    if (!may_lose(emitter, recipient))
+    if (!is_ranked(emitter, recipient) || recipient->is_frozen)
         return false;
     const struct quota_account *account = recipient->session->quota.account;
     return account->survey.number == emitter->survey.number &&
@@ -267,13 +271,20 @@ static void evict_largest(struct emitter *emitter, uint64_t bytes)
     uint64_t extra = config_of(emitter)->inbox_memory_max / EVICTED_SHARE;
     uint64_t wanted = bytes + (extra < EVICTED_BYTES_MAX ? extra : EVICTED_BYTES_MAX);
     uint64_t target = used_bytes(emitter) > wanted ? used_bytes(emitter) - wanted : 0;
-    for (int round = 0; round < EVICTION_ROUNDS_MAX && has_reached(emitter, target); round++) {
+    for (int round = 0; round < EVICTION_ROUNDS_MAX && has_reached(emitter, target) &&
+                        emitter->survey.largest_bytes != NOBODY_LOSES;
+         round++) {
+        bool has_found = false;
         survey_inboxes(emitter);
         for (uint32_t slot = 0;
              slot < sessions_used(emitter->env.sessions) && has_reached(emitter, target); slot++) {
-            if (is_among_largest(emitter, emitter->recipients[slot]))
-                evict_from(emitter, emitter->recipients[slot], target);
+            if (!is_among_largest(emitter, emitter->recipients[slot]))
+                continue;
+            evict_from(emitter, emitter->recipients[slot], target);
+            has_found = true;
         }
+        if (!has_found)
+            emitter->survey.largest_bytes = NOBODY_LOSES;
     }
 }
 

@@ -17,6 +17,7 @@ enum {
     KIB = 1024,
     ANSWER_MS = 30000, /* a login may wait for a failure to be detected */
     VALUE_BYTES = 4 * KIB,
+    EMPTY_SESSION = 1,   /* gets no messages, because a full node may refuse a large inbox */
     ATTEMPTS_MAX = 2000, /* far beyond every limit that is drawn */
 };
 
@@ -182,7 +183,8 @@ static void exhaust_inboxes(struct tenant_work *work, uint32_t node)
     uint64_t dropped = world_counter(work->world, COUNTER_emit_dropped_inbox);
     clients_hang_up(work->world, work->first_line + DEVICE);
     for (uint32_t i = 0; i < work->quota.limits.sessions; i++) {
-        for (uint64_t bytes = 0; bytes < work->inbox_memory / 2; bytes += VALUE_BYTES)
+        for (uint64_t bytes = 0; i != EMPTY_SESSION && bytes < work->inbox_memory / 2;
+             bytes += VALUE_BYTES)
             (void)publish(work, noisy_path(node, i), VALUE_BYTES, false);
         expect(work, publish(work, "tenants/quiet/a", 0, false), "neighbors", "a publish succeeds");
         work->sent++;
@@ -220,9 +222,9 @@ static void check_failover(struct tenant_work *work, uint32_t lost, uint32_t sur
     world_run_ms(world, 1000);
     expect(work, is_back && work->received[DEVICE] == work->sent, "neighbors",
            "an offline session of the quiet tenant has lost nothing");
-    is_back = log_in(work, DEVICE, survivor, "noisy", noisy_path(lost, 1));
+    is_back = log_in(work, DEVICE, survivor, "noisy", noisy_path(lost, EMPTY_SESSION));
     world_run_ms(world, 1000);
-    expect(work, is_back && subscribe(work, DEVICE, noisy_path(lost, 1)), "restored",
+    expect(work, is_back && subscribe(work, DEVICE, noisy_path(lost, EMPTY_SESSION)), "restored",
            "a session repeats its subscription on a node where it can make no new one");
     world_start(world, lost);
     expect(work, world_run_until(world, world_agrees, 60000), "tenants", "the node rejoins");
