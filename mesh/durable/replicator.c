@@ -46,7 +46,7 @@ static bool takes_hints(const struct durable *durable, const struct durable_peer
 
 static bool is_small(const struct durable *durable, const struct named *named)
 {
-    return state_codec_is_small(durable, &named_recipient(durable, named)->inbox);
+    return state_codec_is_small(durable, named_recipient(durable, named)->inbox.bytes);
 }
 
 static bool is_full_for(const struct durable *durable, const struct durable_peer *peer,

@@ -372,18 +372,18 @@ static void apply_ranges(struct inbox_store *store, struct inbox *inbox,
     reduce(store, inbox, end, op->last + 1, false);
 }
 
-bool state_codec_is_small(const struct durable *durable, const struct inbox *inbox)
+bool state_codec_is_small(const struct durable *durable, uint64_t bytes)
 {
     enum { SHARE = 1024, BYTES_MIN = 8192 }; /* a few messages are small under any limit */
-    return inbox->bytes < BYTES_MIN ||
-           inbox->bytes < durable->env.context->config->inbox_memory_max / SHARE;
+    return bytes < BYTES_MIN || bytes < durable->env.context->config->inbox_memory_max / SHARE;
 }
 
 /* A replica may exceed memory.inboxes further than its host, so that a full host is replicated.
  * A session whose client waits here may double it, because that client will empty the inbox.
  * Small inboxes get more still, so that another tenant's large ones lose their replicas first.
  * Hint queues have their own budget, so that full inboxes leave none without a replica. */
-static bool has_space(const struct durable *durable, const struct inbox *inbox, uint64_t position)
+static bool has_space(const struct durable *durable, const struct inbox *inbox, uint64_t position,
+                      size_t bytes)
 {
     const struct named *named =
         (const void *)((const char *)inbox - offsetof(struct named, replica.inbox));
@@ -398,7 +398,7 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
     if (name_index_is_queue(&named->key))
         limit += context->config->hint_memory_max; /* replica_bytes lags by one review */
     uint64_t excess = limit / 4 * 3;
-    if (state_codec_is_small(durable, inbox))
+    if (state_codec_is_small(durable, inbox->bytes + bytes))
         excess = limit + IN_TRANSIT_BYTES;
     else if (used > limit && named_find_login(durable, &named->key) != NULL)
         excess = limit;
@@ -426,7 +426,7 @@ static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
             continue;
         if (position > op->last || entry.level == 0 || entry.level >= EMIT_LEVELS ||
             (entry.message == NULL && !session_id_is_none(id)) ||
-            !has_space(durable, inbox, position))
+            !has_space(durable, inbox, position, entry.message == NULL ? 0 : entry.message->bytes))
             omitted++;
         else
             (void)inbox_put(&durable->emitter->store, inbox, position, &entry);

@@ -21,8 +21,8 @@ struct span state_codec_encode_record(const struct durable *durable, const struc
 /* Returns whether a STATE operation is well-formed. */
 bool state_codec_is_valid(const struct durable_op *op);
 
-/* Returns whether a member that has no space for large inboxes still replicates this one. */
-bool state_codec_is_small(const struct durable *durable, const struct inbox *inbox);
+/* Returns whether a member without space for large inboxes still replicates one of this size. */
+bool state_codec_is_small(const struct durable *durable, uint64_t bytes);
 
 /* Applies a valid STATE to a replica. Returns how many entries were left out, because their message
  * is not defined or memory.inboxes is exceeded too far. */

@@ -231,6 +231,17 @@ static void survey_inboxes(struct emitter *emitter)
     outbox_charge(emitter->env.context->outbox, slots / 2);
 }
 
+/* Returns whether a modest tenant may seem the largest only because most of the memory holds
+ * replicas, whose tenants are not known. It is spared while more replicas would still fit. */
+static bool is_outweighed_by_replicas(const struct emitter *emitter,
+                                      const struct quota_account *account)
+{
+    uint64_t max = config_of(emitter)->inbox_memory_max;
+    return account->used[QUOTA_INBOX_BYTES] < max / 4 &&
+           emitter->env.sessions->quotas.used[QUOTA_INBOX_BYTES] < max / 2 &&
+           used_bytes(emitter) < max + max / 2;
+}
+
 /* Returns whether both the inbox and its tenant are within a quarter of the largest. */
 static bool is_among_largest(const struct emitter *emitter, const struct recipient *recipient)
 {
@@ -238,6 +249,7 @@ static bool is_among_largest(const struct emitter *emitter, const struct recipie
         return false;
     const struct quota_account *account = recipient->session->quota.account;
     return account->survey.number == emitter->survey.number &&
+           !is_outweighed_by_replicas(emitter, account) &&
            account->survey.bytes >= emitter->survey.largest_bytes / 4 * 3 &&
            inbox_cost(&recipient->inbox) >= account->survey.largest_bytes / 4 * 3;
 }

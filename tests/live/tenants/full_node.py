@@ -29,6 +29,21 @@ def offline_queues_of_another_tenant(mesh):
     a.wait_log(r"inbox-full .*principal=eve limit=memory.inboxes")
 
 
+def replicas_of_another_tenant(mesh):
+    a, b = start(mesh, 2, {"memory.inboxes": "8MiB"})
+    writer, payloads = bob(b), [b"%d" % i * 100000 for i in range(10)]
+    go_offline(bob(b, "truck", persistent=True), "t/beta/#")
+    stuck = [eve(node, f"s{i}", user=f"eve{i}", persistent=True, acknowledges=False)
+             for i, node in enumerate([a] * 10 + [b] * 2)]  # connected, so that none moves
+    for i, client in enumerate(stuck):
+        client.subscribe(f"t/acme/{i}")
+        eve(a).publish(f"t/acme/{i}", b"x" * 700000)
+        client.message()
+    for payload in payloads:
+        writer.publish("t/beta/order", payload)
+    expect_messages(bob(b, "truck", persistent=True), writer, payloads)
+
+
 def subscribers_that_never_acknowledge(mesh):
     a, = start(mesh, 1, {"memory.inboxes": "2MiB"})
     writer, sender = bob(a), eve(a)
@@ -147,4 +162,5 @@ def wills_fill_the_memory_for_properties(mesh):
 
 run_tests([offline_queues_of_another_tenant, subscribers_that_never_acknowledge,
            expired_messages_behind_an_older_one, drop_oldest_keeps_the_latest, full_topic_store,
-           wildcard_shapes, deep_filters, wills_fill_the_memory_for_properties])
+           wildcard_shapes, deep_filters, wills_fill_the_memory_for_properties,
+           replicas_of_another_tenant])

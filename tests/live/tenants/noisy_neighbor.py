@@ -7,7 +7,7 @@ import threading
 
 import _mqtt
 import _tenants
-from _mesh import check, run_tests
+from _mesh import check, run_tests, wait_until
 from _python import weft
 from _tenants import bob, eve, go_offline, retain, token
 
@@ -87,12 +87,14 @@ def exhaust_all(mesh, quota, inbox_limit, subscription_limit):
                 for node in nodes:
                     node.wait_log(f"principal=eve.*{line}")
                     check_new_device(node, f"{node.node_name}{number}")
+            # A node that was stalled may refuse large replicas until it has evicted messages.
+            wait_until(lambda: all(mesh.counters(node)["sessions_unreplicated"] == 0
+                                   for node in nodes), "all sessions have replicas")
         finally:
             has_ended.set()
     for node, other in zip(nodes, nodes[1:] + nodes[:1]):
         truck = bob(other, f"truck-{node.node_name}", persistent=True)
         _mqtt.expect_messages(truck, truck, traffic.result())
-        check(mesh.counters(node)["copies_refused"] == 0, "all sessions keep their replicas")
         check("principal=bob" not in node.log(), f"no limit has touched beta: {node.log()}")
 
 
