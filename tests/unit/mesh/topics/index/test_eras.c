@@ -284,7 +284,9 @@ Test(eras, a_sequencer_that_slept_asks_again_what_a_node_behind_a_cut_did_meanwh
     cluster_release();
     cluster_wait_ms(1000);
     set_later(clients[1], "too early", 1);
-    cluster_wait_ms(4000); /* node 1 asks node 2 before it asks node 0 */
+    /* Node 1 asks node 2 before it asks node 0, and its collection may have to start over. */
+    for (int i = 0; i < 120 && sequencer_map_is_collecting(cluster_nodes[1].mesh->topics); i++)
+        cluster_wait_ms(100);
     cr_assert_eq(code_of(clients[1], 1), ERROR_CLUSTER_REPARTITION);
     cr_assert_eq(pubsub_set(clients[1], path, "newest").code, ERROR_OK);
     heal();
