@@ -37,12 +37,18 @@ void command_commit_note(struct commands *commands, struct commit_needs *needs,
     if (!command_commit_may_wait(commands, session))
         return;
     if (session->terms != NULL) {
-        needs->has_replicas |= named_control_changed(commands->durable, session);
+        needs->needs_ticket |= named_control_changed(commands->durable, session) ||
+                               commands->env.context->config->syncs_always;
         return;
     }
     needs->buckets |= UINT64_C(1) << session_replicas_bucket(session->id);
     if (session->handover.until_ns > commands->env.context->now_ns)
-        needs->has_replicas |= named_control_fence(commands->durable, session->handover.instance);
+        needs->needs_ticket |= named_control_fence(commands->durable, session->handover.instance);
+}
+
+void command_commit_note_ended(const struct commands *commands, struct commit_needs *needs)
+{
+    needs->needs_ticket |= commands->held.count > 0 || commands->env.context->config->syncs_always;
 }
 
 static void mark_unconfirmed(struct command_result *reply)
@@ -82,7 +88,7 @@ bool command_commit_hold(struct commands *commands, const struct commit_needs *n
                          const struct command_origin *origin, struct command_result *reply)
 {
     struct context *context = commands->env.context;
-    if (reply->result.code != ERROR_OK || (!needs->has_replicas && needs->buckets == 0))
+    if (reply->result.code != ERROR_OK || (!needs->needs_ticket && needs->buckets == 0))
         return false;
     struct held_result *held =
         memory_new(&context->memory, MEMORY_QUEUES, sizeof *held + reply->rows.bytes);
@@ -125,7 +131,7 @@ static void assign_tickets(struct commands *commands)
         held->unsent = session_replicator_expedite(commands->failover, held->unsent);
         if (held->unsent != 0)
             return;
-        if (fence_buckets(commands, held->needs.buckets) || held->needs.has_replicas)
+        if (fence_buckets(commands, held->needs.buckets) || held->needs.needs_ticket)
             held->ticket = named_control_ticket(commands->durable);
     }
 }

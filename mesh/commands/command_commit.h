@@ -13,8 +13,8 @@
 /* What a command's result waits for. */
 struct commit_needs {
     uint64_t since_ns, until_ns;
-    uint64_t buckets; /* of the changed unnamed sessions, a bit for each */
-    bool has_replicas;
+    uint64_t buckets;  /* of the changed unnamed sessions, a bit for each */
+    bool needs_ticket; /* replicas or the disk must confirm */
 };
 
 /* Returns the needs of a command that begins now, and has changed nothing yet. */
@@ -26,6 +26,10 @@ bool command_commit_may_wait(const struct commands *commands, const struct sessi
 /* Adds a session that is about to be changed or closed. */
 void command_commit_note(struct commands *commands, struct commit_needs *needs,
                          const struct session *session);
+
+/* Adds the sessions that a filter has not found because they have just ended. A failure could bring
+ * them back without the change, until their end has committed. */
+void command_commit_note_ended(const struct commands *commands, struct commit_needs *needs);
 
 /* Copies the result, whose text must be static, and returns true if it has to wait. Otherwise the
  * caller sends it now; without memory, it has then been marked as unconfirmed. */

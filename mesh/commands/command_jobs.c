@@ -276,6 +276,7 @@ static bool finish_job(struct commands *commands, struct command_job *job,
     *reply = (struct command_result){.result = job->result};
     *origin = job->origin;
     audit_job(commands, job);
+    command_commit_note_ended(commands, &job->needs);
     bool is_held = command_commit_hold(commands, &job->needs, origin, reply);
     release_job(commands, job);
     return !is_held;

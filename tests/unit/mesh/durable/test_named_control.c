@@ -108,6 +108,35 @@ Test(named_control, a_change_that_no_replica_confirms_in_time_has_an_unknown_out
     cr_assert_eq(await_result(controller, 1).code, ERROR_OUTCOME_UNKNOWN);
 }
 
+Test(named_control, a_filter_that_misses_a_closed_session_waits_until_that_end_has_committed)
+{
+    devices_start(2);
+    uint32_t controller = emitters_open(1), closer = emitters_open(0);
+    const struct command close = {.verb = COMMAND_CLOSE,
+                                  .session = cluster_clients[devices_open(0, DURABLE())].session};
+    cluster_nodes[1].config.persists_topics = cluster_nodes[1].config.syncs_always = true;
+    cluster_tell(controller, MESH_RECONFIGURED); /* the replica now waits for a disk forever */
+    cluster_say(closer, KIND_COMMAND, 1, &command_schema, &close, (struct span){0});
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_nodes[0].mesh->services->commands.held.count, 1);
+    send_tag(controller, 2, NAMED(.timeout_ms = 500), SITE("north"));
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_nodes[0].mesh->services->commands.held.count, 2);
+    cr_assert_not(await_result(controller, 2).is_complete);
+}
+
+Test(named_control, a_change_on_a_single_node_waits_for_the_disk)
+{
+    devices_start(1);
+    uint32_t controller = emitters_open(0), device = devices_open(0, DURABLE());
+    cluster_nodes[0].config.persists_topics = cluster_nodes[0].config.syncs_always = true;
+    cluster_tell(controller, MESH_RECONFIGURED);
+    send_tag(controller, 1,
+             (struct command){.session = cluster_clients[device].session, .timeout_ms = 500},
+             SITE("north"));
+    cr_assert_eq(await_result(controller, 1).code, ERROR_OUTCOME_UNKNOWN);
+}
+
 Test(named_control, a_change_outlives_an_adopted_copy_that_expires)
 {
     devices_start(3);
