@@ -27,6 +27,10 @@ simulate --seed 1 --runs 200 --minutes 0.5 --rooms
 simulate --seed 1 --runs 200 --minutes 0.5 --disks --faults none
 simulate --seed 1 --runs 15 --minutes 0.5 --nodes 3 --disks --fsync --faults none
 simulate --seed 1 --runs 15 --minutes 0.5 --nodes 3 --mqtt --fsync --faults none
+simulate --seed 17 --runs 1 --minutes 0.5 --nodes 3 --disks --fsync
+for seed in 32 61; do
+    simulate --seed "$seed" --runs 3 --minutes 0.5 --nodes 3 --control --fsync --faults none
+done
 simulate --seed 1 --runs 100 --minutes 0.5 --texts
 simulate --seed 1 --runs 100 --minutes 0.5 --limits
 simulate --seed 1 --runs 60 --minutes 0.5 --bursts

@@ -30,6 +30,7 @@ struct round {
     uint32_t *keys; /* keys of the topics in the batch */
     uint32_t count;
     bool has_left_out;
+    bool is_late; /* the client may have set the topics again, so none may be removed any more */
     bool is_over; /* all topics are done, or `code` says why not */
     enum error code;
 };
@@ -86,6 +87,12 @@ static bool batch_add(struct topics *topics, struct round *round, uint64_t targe
     return true;
 }
 
+/* Returns the node that removes the path, or 0 if none may. */
+static uint64_t find_target(const struct topics *topics, const struct round *round, uint64_t hash)
+{
+    return round->is_late ? 0 : sequencer_map_find(topics, hash);
+}
+
 /* Removes the topic, or adds it to the batch. False: a later round must take it. */
 static bool topic_take(struct topics *topics, struct pending_write *operation, struct round *round,
                        const struct topic *topic)
@@ -97,7 +104,7 @@ static bool topic_take(struct topics *topics, struct pending_write *operation, s
     if (!exists || (session != NULL && !sessions_is_permitted(topics->sessions, session,
                                                               PERMISSION_MODIFY_TOPIC, path)))
         return true;
-    uint64_t target = sequencer_map_find(topics, topic->path_hash);
+    uint64_t target = find_target(topics, round, topic->path_hash);
     if (target != 0 && target != topics->own.instance)
         return batch_add(topics, round, target, path, topic->key);
     enum error error = target == 0 ? ERROR_CLUSTER_REPARTITION : sequencer_remove(topics, path);
@@ -125,7 +132,7 @@ static void gather_own(struct topics *topics, struct pending_write *operation, s
     round->is_over = true;
     if (operation->cursor_bytes > 0 || removals_has_history(topics, path))
         return;
-    uint64_t target = sequencer_map_find(topics, topic_path_hash(path));
+    uint64_t target = find_target(topics, round, topic_path_hash(path));
     if (target != 0 && target != topics->own.instance) {
         if (batch_add(topics, round, target, path, 0)) /* removals_are_applied needs no key */
             cursor_set(operation, path);
@@ -235,10 +242,9 @@ static bool park_removal(struct topics *topics, struct pending_write *operation)
 
 void removals_continue(struct topics *topics, struct pending_write *operation)
 {
-    struct round round = {0};
-    bool is_late = operation->begin_by_ns != 0 && operation->begin_by_ns <= topics->context->now_ns;
-    /* If this node stalled, the topics may have been set again since. */
-    if (is_late || !sequencer_map_has_min_members(topics)) {
+    struct round round = {.is_late = operation->begin_by_ns != 0 &&
+                                     operation->begin_by_ns <= topics->context->now_ns};
+    if (!sequencer_map_has_min_members(topics)) {
         finish(topics, operation, ERROR_CLUSTER_REPARTITION);
         return;
     }
@@ -248,6 +254,10 @@ void removals_continue(struct topics *topics, struct pending_write *operation)
     }
     uint64_t head = log_head(&topics->log);
     round_gather(topics, operation, &round);
+    if (round.is_late) { /* it has still succeeded if only the last reply was slow */
+        finish(topics, operation, round.is_over ? round.code : ERROR_CLUSTER_REPARTITION);
+        return;
+    }
     if (log_head(&topics->log) > head)
         write_acks_note_executed(topics, operation);
     if (round.target == 0) {
