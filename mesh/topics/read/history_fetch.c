@@ -2,6 +2,7 @@
  * backwards, at any node, a client passes the version of the previous page's first row. */
 #include "mesh/topics/read/history_fetch.h"
 
+#include "mesh/topics/delivery/live_delivery.h"
 #include "mesh/topics/delivery/subscriber_state.h"
 #include "mesh/topics/index/history.h"
 #include "mesh/topics/index/retention_rules.h"
@@ -144,7 +145,9 @@ static void fetch_messages(struct topics *topics, struct session *session, uint6
     uint32_t wanted = request->limit == 0                     ? ROWS_BY_DEFAULT
                       : request->limit > HISTORY_MESSAGES_MAX ? HISTORY_MESSAGES_MAX
                                                               : request->limit;
-    const struct history *history = history_find(topics, path);
+    struct history *history = history_find(topics, path);
+    if (history != NULL) /* a message that has just arrived late may duplicate its retry */
+        live_delivery_report_late(topics, history);
     const struct topic *last =
         history == NULL || !history->retains ? NULL : last_before(topics, history, &before);
     struct topic_rows rows = {0};

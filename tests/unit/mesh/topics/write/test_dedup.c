@@ -265,7 +265,12 @@ Test(dedup, a_message_of_a_frozen_sequencer_that_was_retried_appears_once)
     cluster_wait_ms(8 * SECOND);
     cr_assert_eq(write_at(X, retry(set), "m").code, ERROR_OK);
     cluster_go_on(S, true);
-    cluster_wait_ms(10 * SECOND);
+    for (uint32_t ms = 0; ms < 10 * SECOND; ms += 100) { /* also just after it has arrived */
+        char values[64];
+        (void)fetch(clients[X], &(struct topic_fetch){.selector = path, .history = true}, values);
+        cr_assert_str_eq(values, "m");
+        cluster_wait_ms(100);
+    }
     expect_messages("m");
     cr_assert_eq(pubsub_event_count(reader), 1);
 }
