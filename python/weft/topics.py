@@ -88,7 +88,9 @@ class _Subscription:
         self.unseen: set[str] | None = None  # topics that a new node has not sent yet
         self.is_renewed = False  # the session is new: versions may begin anew, as the mesh may have
         self.is_joining = False  # its values are being fetched
-        self.removed: dict[str, Version] = {}  # while older values may come
+        # While older values may come: the last version, and whether a value had it. At the same
+        # version, a value is later than a removal.
+        self.removed: dict[str, tuple[Version, bool]] = {}
 
     def follow(self, told: _Told, is_early: bool, has_moved: bool) -> None:
         """Takes a message, or that some are missing.
@@ -152,15 +154,15 @@ class _Subscription:
             is_anew = self.is_renewed
         if version == known and update.ended is None:
             return
-        if version.n and not is_anew and (version < known or self.removed and
-                                          version <= self.removed.get(path, _NO_VERSION)):
+        if version.n and not is_anew and (version < known or path in self.removed and
+                                          (version, update.ended is None) <= self.removed[path]):
             return
         if update.ended is None:
             self.versions[path] = version
         else:
             self.versions.pop(path, None)
             if (has_two_nodes or self.is_joining) and update.ended == Ended.REMOVED:
-                self.removed[path] = max(version, known)
+                self.removed[path] = (max(version, known), version < known)
         if not self.feed.merge(path, update):
             self.feed.put(update, size, path)
 

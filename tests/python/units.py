@@ -10,6 +10,7 @@ import termios
 import unittest
 from datetime import timedelta
 from decimal import Decimal
+from unittest.mock import Mock
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(SOURCE, "python"))
@@ -23,7 +24,19 @@ from weft.numbers import Kind, Type  # noqa: E402
 from weft.outbox import FRAME_BYTES, Outbox  # noqa: E402
 from weft.paths import is_match, normal_path, normal_selector, translated  # noqa: E402
 from weft.servers import Servers, address_of, parts_of  # noqa: E402
+from weft.topics import Ended, Update, Version, _Subscription  # noqa: E402
 from weft.values import Json, value_decode, value_encode  # noqa: E402
+
+
+class OverlapTest(unittest.TestCase):
+    def test_a_value_follows_a_removal_of_the_same_version(self):
+        feed = Mock()
+        subscription = _Subscription("a", feed, Mock(), Mock())
+        old, new = (Update("a", version=Version(1, 1, n)) for n in (1, 2))
+        removal = Update("a", version=new.version, ended=Ended.REMOVED)
+        for update in (old, removal, old, new, removal, new):
+            subscription.put(update, 0, has_two_nodes=True)
+        self.assertEqual([call.args[1] for call in feed.merge.call_args_list], [old, removal, new])
 
 
 class OutboxTest(unittest.TestCase):

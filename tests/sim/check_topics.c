@@ -157,7 +157,8 @@ static void judge_update(struct check_topics *check, struct world *world, uint32
     if (!may_select(reader, path))
         fail_unless_forged(check->faults, world, "topics",
                            "client %u hears of %s, which it does not select", client, name);
-    if (order < 0 || (order == 0 && !update->is_snapshot))
+    bool undoes_expiry = known->has_expired && update->is_resync;
+    if (order < 0 || (order == 0 && !update->is_snapshot && !undoes_expiry))
         fail_unless_forged(check->faults, world, "topics",
                            "client %u is told n %" PRIu64 " of %s behind n %" PRIu64, client,
                            version.n, name, known->version.n);
@@ -175,6 +176,7 @@ static void judge_update(struct check_topics *check, struct world *world, uint32
     check->skipped += !is_marked && !follows(known, &version);
     check->resynced += update->is_resync;
     known->snapshots -= update->is_snapshot && known->snapshots > 0;
+    known->has_expired = false;
     known->what = KNOWN_VALUE;
     known->version = version;
 }
@@ -237,6 +239,7 @@ static void heard_end(struct check_topics *check, struct world *world, uint32_t 
                            check_sets_path(path));
     check->dropped += is_pressed;
     check->ended += !is_pressed;
+    known->has_expired = !is_pressed && version.n > 1;
     known->what = is_pressed ? KNOWN_LOST : KNOWN_NOTHING;
     if (!is_pressed)
         known->version = version;

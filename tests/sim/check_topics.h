@@ -21,6 +21,7 @@ struct known {
     } what;
     struct topic_version version; /* the last one, also of a topic that is no longer selected */
     uint32_t snapshots;           /* that may still come */
+    bool has_expired;             /* `version` is that of a removal that began no term */
 };
 
 /* A reader's question about a selector; number 0: none. */

@@ -111,6 +111,19 @@ test('bases survive a resumption, and each node of a drain has its own', async c
     assert.deepEqual(await mesh.all('FETCH'), []);
 });
 
+test('during a drain, a value follows a removal of the same version', async context => {
+    const { mesh, values } = await start(context), former = mesh.socket;
+    mesh.say(update(1, 'a'));
+    Object.assign(mesh.welcome, { recovered: true, epoch: 1, node: 'b' });
+    mesh.say({ kind: 'MOVE' });
+    await mesh.done('SUBSCRIBE');
+    mesh.sayTo(former,
+        { kind: 'UNSUBSCRIBED', fields: { path: 'doc', reason: 4, term: 1, instance: 1, n: 2 } });
+    mesh.say(update(1, 'a', { is_snapshot: true }), update(2, 'b'), { kind: 'SNAPSHOTS_SENT' });
+    mesh.sayTo(former, update(2, 'b', { is_resync: true }));
+    assert.deepEqual(values(), ['a', 'removed', 'b']);
+});
+
 test('a program may modify the bytes that it receives', async context => {
     const { mesh, client, seen } = await start(context), bytes = new Uint8Array(5000).fill(7);
     const spoil = () => {

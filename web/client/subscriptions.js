@@ -31,8 +31,9 @@ const PLACES_BYTES_MAX = 256 * 1024, ALL_PLACES_BYTES_MAX = 4 * 1024 * 1024;
  *             late?: boolean, amendments?: boolean, held: Incoming[] }} Subscription
  *     isBehind: until SUBSCRIBE is done, the node's messages are left out: they come again.
  *     held: messages of the new node while two nodes send
- * @typedef {{ version: Version, round: number, isGone?: boolean }} Told isGone: kept while two
- *     nodes send topics, so that the other one's older value is not told
+ * @typedef {{ version: Version, round: number, isGone?: boolean, isRemoval?: boolean }} Told
+ *     isGone: kept while two nodes send topics, so that the other one's older value is dropped.
+ *     isRemoval: the version is that of a removal, which a value of the same version supersedes.
  * @typedef {{ version: Version, round: number, type: number, body: Uint8Array | Whole }} Value
  */
 
@@ -323,7 +324,8 @@ export class Subscriptions {
         if (last) last.round = round;
         for (const subscription of this.#matching(path)) {
             const known = subscription.told.get(path);
-            if (known && !isNewer(version, known.version)) {
+            if (known && (known.isRemoval ? isNewer(known.version, version)
+                : !isNewer(version, known.version))) {
                 known.round = round;
                 continue;
             }
@@ -362,7 +364,7 @@ export class Subscriptions {
         }
         if (!known || known.isGone || (version && isNewer(known.version, version))) return;
         if (this.isMerging)
-            Object.assign(known, { isGone: true, version: version ?? known.version });
+            Object.assign(known, { isGone: true }, version && { version, isRemoval: true });
         else subscription.told.delete(path);
         this.#values.delete(path);
         this.#wire.tell(subscription.then, undefined, { path, gone });

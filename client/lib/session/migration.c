@@ -74,9 +74,10 @@ struct change {
     struct span path;
     struct topic_version version;
     bool is_snapshot; /* of a value */
-    bool is_message;  /* or MISSED */
-    bool is_missed;   /* messages are lost, unless the former node still sends them */
-    bool is_late;     /* a message that is outside the order of versions */
+    bool is_removal;
+    bool is_message; /* or MISSED */
+    bool is_missed;  /* messages are lost, unless the former node still sends them */
+    bool is_late;    /* a message that is outside the order of versions */
 };
 
 /* Decodes it. Returns false if the message has no version. */
@@ -109,7 +110,8 @@ static bool read_change(const struct message *message, struct change *change)
     if (message->kind == KIND_UNSUBSCRIBED &&
         schema_decode(&unsubscribed_schema, message->fields, &end) == ERROR_OK &&
         end.reason == UNSUBSCRIBED_REMOVED) {
-        *change = (struct change){.path = end.path, .version = {end.term, end.instance, end.n}};
+        *change = (struct change){
+            .path = end.path, .version = {end.term, end.instance, end.n}, .is_removal = true};
         return true;
     }
     return false;
@@ -121,17 +123,23 @@ static void record_delivered(struct merge *merge, const struct change *change)
     if (topic == NULL)
         return;
     topic->delivered = change->version;
+    topic->is_removed = change->is_removal;
     if (topic->wanted.n > 0 && topic_version_compare(&change->version, &topic->wanted) >= 0) {
         topic->wanted.n = 0;
         merge->lagging--;
     }
 }
 
-/* Returns whether this version or a later one has been delivered. */
+/* Returns whether this version or a later one has been delivered. A value is later than a removal
+ * with the same version, which is an expiry on a node that had not received that value. */
 static bool was_delivered(const struct merge *merge, const struct change *change)
 {
     const struct merge_version *topic = merge_find(merge, change->path);
-    return topic != NULL && topic_version_compare(&change->version, &topic->delivered) <= 0;
+    if (topic == NULL)
+        return false;
+    int order = topic_version_compare(&change->version, &topic->delivered);
+    bool is_value = !change->is_removal && !change->is_message;
+    return order < 0 || (order == 0 && !(is_value && topic->is_removed));
 }
 
 /* ---- the new node ---- */

@@ -36,6 +36,7 @@ enum { MERGE_BYTES_MAX = 8 * 1024 * 1024 };
 struct merge_version {
     struct topic_version delivered; /* last, from either node */
     struct topic_version wanted;    /* the new node's snapshot, if the former one lags */
+    bool is_removed;                /* by `delivered` */
 };
 
 struct merge {

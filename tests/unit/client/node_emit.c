@@ -67,7 +67,7 @@ static void answer(struct node *node, int session, uint64_t correlation, enum er
 static void receive_emit(struct node *node, int session, const struct message *message)
 {
     struct emit emit;
-    const struct emit_result result = {node->emit.dropped};
+    const struct emit_result result = {.dropped = node->emit.dropped};
     bool wants_answer = (message->flags & MESSAGE_WANTS_ANSWER) != 0;
     if (schema_decode(&emit_schema, message->fields, &emit) != ERROR_OK)
         abort();

@@ -335,6 +335,28 @@ static void put_both(struct pair *pair, const char *value)
     node_topics_put(&pair->second, "a", value, false);
 }
 
+Test(migration, a_value_follows_a_removal_of_the_same_version)
+{
+    struct pair pair;
+    pair_start(&pair);
+    cr_assert_eq(weft_subscribe(pair.client, "a", NULL, NULL), WEFT_OK);
+    put_both(&pair, "1");
+    node_until(&pair.first, pair.context, pair.told.values == 1);
+    say_move(&pair.first);
+    both_until(&pair, pair.client->migration != NULL);
+    put_both(&pair, "2");
+    node_until(&pair.first, pair.context, pair.told.values == 2);
+    both_until(&pair, pair.client->migration->merge.is_done);
+    struct merge_version *topic = &pair.client->migration->merge.versions[0];
+    topic->delivered.n++; /* as after an expiry */
+    topic->is_removed = true;
+    put_both(&pair, "3");
+    put_both(&pair, "4");
+    both_until(&pair, pair.told.values == 4);
+    cr_assert(pair.told.texts[2][0] == '3' && pair.told.texts[3][0] == '4');
+    pair_stop(&pair);
+}
+
 Test(migration, tells_each_update_once_and_in_order)
 {
     struct pair pair;

@@ -215,6 +215,20 @@ Test(expiry, a_stalled_sequencer_does_not_remove_what_its_successor_refreshed)
     cr_assert_null(strstr(readers_heard(reader), "removed"));
 }
 
+Test(expiry, one_refresh_behind_a_partition_reaches_those_who_saw_the_removal)
+{
+    uint32_t reader = open_reader(X);
+    set_value("1", 15 * SECOND);
+    cluster_cut_off(S);
+    cluster_wait_ms(12 * SECOND);
+    cr_assert_eq(write_at(S, TOPIC_SET_ANY, "2", HOUR), ERROR_OK);
+    cluster_wait_ms(5 * SECOND);
+    cluster_heal(S);
+    cluster_wait_ms(30 * SECOND);
+    writers_expect_value(path, "2");
+    EXPECT(reader, "1 removed 2");
+}
+
 Test(expiry, a_minority_with_min_members_removes_nothing)
 {
     cluster_nodes[S].config.min_members = 2;
