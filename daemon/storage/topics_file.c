@@ -31,6 +31,8 @@
 /* Outdated bytes allowed beyond half of the file. They are read within a second. */
 #define TOPICS_FILE_OUTDATED (UINT64_C(64) * 1024 * 1024)
 
+enum { TOPICS_FILE_STEP_MS = 2000 }; /* a smaller step of the wall clock is not worth a rewrite */
+
 enum { TOPICS_FILE_SHUTDOWN_MS = 3000 }; /* a slower disk does not delay shutdown */
 
 /* What differs between the topics file and the sessions file. */
@@ -301,6 +303,11 @@ static struct topics_file_end end_of(const struct topics_job *job)
     return (struct topics_file_end){job->now.bytes > 0 ? job->mark : 0, job->now.bytes};
 }
 
+static int64_t wall_offset_ms(void)
+{
+    return (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / CLOCK_MS_NS);
+}
+
 void topics_file_restore(struct topics_file *file, struct core_input *core, struct logger *logger)
 {
     struct topics_job *job = file->job;
@@ -308,6 +315,7 @@ void topics_file_restore(struct topics_file *file, struct core_input *core, stru
     uint64_t began_ns = clock_now_ns();
     if (file->path == NULL)
         return;
+    file->wall_offset_ms = wall_offset_ms();
     if (job->now.bytes < BLOCK_FILE_HEADER_BYTES) /* new, or torn within the header */
         randombytes_buf(&job->mark, sizeof(job->mark));
     /* A run that was killed may have left blocks, or the file's name, only in the page cache. */
@@ -596,10 +604,24 @@ static void topics_file_fill_part(struct topics_file *file, struct mesh *mesh, u
     file->part_ns = now_ns + TOPICS_FILE_PART_NS;
 }
 
+/* The file dates TTLs by the wall clock, so the next start would count a step of that clock as
+ * downtime. A compaction dates them again. */
+static void detect_clock_step(struct topics_file *file)
+{
+    int64_t offset_ms = wall_offset_ms();
+    if (llabs(offset_ms - file->wall_offset_ms) < TOPICS_FILE_STEP_MS)
+        return;
+    file->wall_offset_ms = offset_ms;
+    file->has_stale_times = true;
+    file->is_rewriting = false;
+}
+
 static void start_compaction_if_due(struct topics_file *file, uint64_t now_ns)
 {
+    detect_clock_step(file);
     bool is_outdated = file->job->now.bytes > 2 * file->whole_bytes + TOPICS_FILE_OUTDATED;
-    bool is_due = file->must_rewrite || is_outdated || now_ns >= file->purge_ns;
+    bool is_due =
+        file->must_rewrite || file->has_stale_times || is_outdated || now_ns >= file->purge_ns;
     if (file->is_rewriting || now_ns < file->part_ns || !is_due)
         return;
     file->purge_ns = UINT64_MAX;
@@ -672,7 +694,7 @@ static void record_result(struct topics_file *file)
     const struct topics_job *job = file->job;
     bool is_replaced = job->is_last && job->reason == 0;
     if (is_replaced) {
-        file->is_rewriting = file->has_sync_failed = false;
+        file->is_rewriting = file->has_sync_failed = file->has_stale_times = false;
         file->whole_bytes = job->now.bytes;
     }
     if (is_replaced && file->quarantine == job->quarantine)
@@ -797,8 +819,13 @@ bool topics_file_flush(struct topics_file *file, struct mesh *mesh, struct logge
         return false;
     }
     worker_clear(&file->worker);
-    if (mesh != NULL && file->is_restored && (!save_changes(file, mesh) || file->is_failing))
-        file->is_unsaved = !save_all(file, mesh);
+    if (mesh != NULL && file->is_restored) {
+        detect_clock_step(file);
+        if (!save_changes(file, mesh) || file->is_failing)
+            file->is_unsaved = !save_all(file, mesh);
+        else if (file->has_stale_times)
+            (void)save_all(file, mesh); /* if this fails, the old file is still complete */
+    }
     if (file->is_unsaved)
         log_unsaved(file, logger, job->reason != 0 ? job->reason : ETIME, then);
     topics_fresh_drop(job);

@@ -34,17 +34,19 @@ struct topics_file {
     struct worker worker;
     bool is_restored;
     bool is_in_progress;
-    bool is_unsynced;                  /* the disk may lack changes that were written */
-    bool is_batch_open;                /* the changes of this round need another block */
-    bool has_sync_failed;              /* written changes may be lost until the next compaction */
-    bool is_failing;                   /* the file lacks changes because of an error */
-    bool is_rewriting;                 /* FILE.new is being written */
-    bool is_dumped;                    /* it has every part of mesh_persist_all */
-    bool must_rewrite;                 /* the file is incomplete or damaged */
-    bool syncs_always;                 /* topics.fsync */
-    uint64_t sealed, reported;         /* the last batch of the core; the last one known to it */
-    uint64_t syncs;                    /* of changes, since the start */
-    uint32_t cursor;                   /* of mesh_persist_all */
+    bool is_unsynced;          /* the disk may lack changes that were written */
+    bool is_batch_open;        /* the changes of this round need another block */
+    bool has_sync_failed;      /* written changes may be lost until the next compaction */
+    bool is_failing;           /* the file lacks changes because of an error */
+    bool is_rewriting;         /* FILE.new is being written */
+    bool is_dumped;            /* it has every part of mesh_persist_all */
+    bool must_rewrite;         /* the file is incomplete or damaged */
+    bool has_stale_times;      /* the wall clock was stepped after parts of it were written */
+    int64_t wall_offset_ms;    /* from the monotonic clock, as the file's times assume it */
+    bool syncs_always;         /* topics.fsync */
+    uint64_t sealed, reported; /* the last batch of the core; the last one known to it */
+    uint64_t syncs;            /* of changes, since the start */
+    uint32_t cursor;           /* of mesh_persist_all */
     enum quarantine_reason quarantine; /* why the next compaction keeps the old file */
     uint32_t copies;                   /* as quarantine_count last returned */
     uint32_t purge_ms;                 /* topics.purge */
