@@ -116,6 +116,7 @@ enum log_view_op {
     LOG_VIEW_RECORD,  /* body: the list and the cut */
     LOG_VIEW_QUERY,   /* asks the receiver to confirm the sender's log up to `position` */
     LOG_VIEW_CONFIRM,
+    LOG_VIEW_BEGUN, /* without views: the sender's next term is in the era `view` */
 };
 
 /* KIND_LOG_VIEW, since 0.5.0: see docs/internals/views.md. Body: groups of log_head. */

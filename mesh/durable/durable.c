@@ -109,6 +109,11 @@ static void on_tombstone(struct durable *durable, struct session_id id)
         (void)tombstones_enforce(&durable->env, session);
 }
 
+static bool may_lack_logins(const void *owner)
+{
+    return durable_holds_input(owner);
+}
+
 static void on_name_registered(void *self, const struct handler *handler)
 {
     struct durable *durable = self;
@@ -192,6 +197,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     emitter->owner = durable;
     emitter->on_changed = on_changed;
     emitter->on_finished = on_finished;
+    emitter->may_lack_logins = may_lack_logins;
     emitter->on_name_registered = on_name_registered;
     durable->by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));
     if (durable->by_slot == NULL)
@@ -206,6 +212,7 @@ void durable_destroy(struct durable **durable)
     if (self == NULL)
         return;
     struct context *context = self->env.context;
+    self->emitter->may_lack_logins = NULL;
     self->emitter->on_name_registered = NULL;
     hint_queues_clear(self);
     for (uint32_t slot = 0; (item = slots_next(&self->logins, &slot)) != NULL;)

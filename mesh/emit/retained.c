@@ -174,6 +174,9 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
                                                          emitter->env.context->instance)) {
         path->code = ERROR_OUTCOME_UNKNOWN;
         list_append(&emitter->retained.due, &path->link);
+    } else if (emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner)) {
+        /* The sender may have logged in elsewhere, and have written a newer value there. */
+        retained_written(emitter, path->number, ERROR_CLUSTER_REPARTITION);
     } else if (fields.clears) {
         retained_values_remove(emitter->env.topics, fields.path, path->number);
     } else {

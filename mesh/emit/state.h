@@ -339,6 +339,7 @@ struct emitter {
     /* Reports bits of enum recipient_change, and may raise the recipient's ticket. */
     void (*on_changed)(void *owner, struct recipient *recipient, unsigned change);
     /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */
+    bool (*may_lack_logins)(const void *owner); /* after a stall, until peers have answered */
     void (*on_name_registered)(void *owner, const struct handler *handler);
     /* Adds a target to a hint queue, and returns the ticket that covers it; 0 without memory. */
     uint64_t (*on_hint_added)(void *owner, struct target *target, struct emit_message *address,

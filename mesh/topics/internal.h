@@ -37,6 +37,7 @@ struct view_peer {
     uint64_t supported_ns;      /* when it last accepted this node as coordinator; 0: it does not */
     uint64_t queried, answered; /* positions of its log */
     uint64_t confirmed;         /* position of this node's log, in the view that served last */
+    uint64_t begun;             /* the last era that it has begun without a view */
     uint32_t min_members;       /* 0: unknown */
 };
 

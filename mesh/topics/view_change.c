@@ -344,6 +344,8 @@ enum error view_change_received(struct topics *topics, uint64_t sender,
         send_status(topics, peer, fields.view);
     else if (fields.op == LOG_VIEW_FETCH)
         views_send_records(topics, peer);
+    else if (fields.op == LOG_VIEW_BEGUN)
+        peer->view.begun = fields.view;
     else if (!topics->views.is_enabled)
         return ERROR_OK;
     else if (fields.op == LOG_VIEW_PROMISE)

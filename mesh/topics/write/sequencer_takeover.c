@@ -23,6 +23,7 @@
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/index/views.h"
 #include "mesh/topics/store/grant_store.h"
 #include "mesh/topics/store/history_merge.h"
 #include "mesh/topics/store/persist.h"
@@ -325,6 +326,25 @@ static void update_doubted_range(struct log_writer *log_writer)
     }
 }
 
+static struct log_view era_announcement(const struct topics *topics)
+{
+    return (struct log_view){.op = LOG_VIEW_BEGUN, .view = eras_of_term(topics->term + 1)};
+}
+
+/* An era shows in a log only with its first write, so it is announced as well. Otherwise the
+ * successor of an idle node would begin the same era. If that node had only been paused, with its
+ * clock standing still, it could then supersede the successor's writes with older ones. */
+static void begin_era(struct topics *topics)
+{
+    const struct log_writer *log_writer;
+    for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
+        if (!log_writer->is_live)
+            eras_learn(topics, log_writer->view.begun);
+    }
+    eras_begin(topics);
+    views_broadcast(topics, era_announcement(topics));
+}
+
 static void collect_end(struct topics *topics)
 {
     struct sequencers *all = &topics->sequencers;
@@ -342,7 +362,7 @@ static void collect_end(struct topics *topics)
     if (all->state == SEQUENCING_JOINING)
         persist_joined(topics); /* a joiner needs no new era: live nodes know of it */
     else if (!all->is_tentative && !topics->views.is_enabled)
-        eras_begin(topics);
+        begin_era(topics);
     all->is_tentative = false;
     all->state = SEQUENCING_SERVING;
     all->lost_count = 0;
@@ -439,7 +459,9 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
         must_collect_file(topics, log_writer, fields.term))
         sequencer_takeover_member_back(topics);
     if (topics->sequencers.is_open && fields.term > topics->term)
-        begin_age(topics, fields.term); /* the cluster restarted without that file */
+        begin_age(topics, fields.term);             /* the cluster restarted without that file */
+    if (eras_has_begun_since(topics, topics->term)) /* a joiner has missed the announcement */
+        views_send(topics, log_writer, era_announcement(topics), (struct span){0});
     struct log_head *heads;
     uint32_t count = log_writers_heads(topics, &heads);
     struct topic_limits own = topic_quota_own(topics);

@@ -113,6 +113,17 @@ Test(view_change, nobody_confirms_a_sequencer_whose_clock_stood_still)
     writers_expect_value(path, code_at(S, lost) == ERROR_OK ? "acb" : "ac");
 }
 
+Test(view_change, without_views_a_successor_exceeds_an_era_that_has_no_write_yet)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        set_min_members(node, 1);
+    uint64_t unused = eras_of_term(topics_at(S)->term + 1);
+    cr_assert_gt(unused, eras_current(topics_at(T)));
+    cluster_stop(S);
+    cluster_wait_ms(8 * SECOND);
+    cr_assert_gt(eras_of_term(writers_result(clients[T], append(T, "c")).term), unused);
+}
+
 Test(view_change, a_write_that_waits_across_it_succeeds)
 {
     writers_silence(S, true);
