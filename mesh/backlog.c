@@ -68,7 +68,7 @@ void backlog_init(struct backlog *backlog, struct context *context)
 bool backlog_has_time(const struct mesh *mesh, enum channel channel)
 {
     uint32_t share = mesh->context.config->work_budget / SHARES;
-    uint64_t work_max = channel == CHANNEL_CLIENT ? 2 * share : share;
+    uint64_t work_max = mesh->backlog.timer_work + (channel == CHANNEL_CLIENT ? 2 * share : share);
     if (mesh->backlog.work_max != 0)
         work_max = mesh->backlog.work_max;
     return channel == CHANNEL_GOSSIP || outbox_work(mesh->context.outbox) < work_max;
@@ -475,7 +475,8 @@ static bool process_list(struct mesh *mesh, struct backlog_list *list, uint64_t 
 void backlog_process(struct mesh *mesh)
 {
     struct backlog *backlog = &mesh->backlog;
-    uint64_t work = outbox_work(mesh->context.outbox), work_max = mesh->context.config->work_budget;
+    uint64_t work = outbox_work(mesh->context.outbox);
+    uint64_t work_max = backlog->timer_work + mesh->context.config->work_budget;
     while (backlog->limited.first != NULL && mesh->context.now_ns >= backlog->limited_to_ns)
         queue_append(&backlog->waiting, queue_pop(&backlog->limited));
     bool shares = backlog->held.first != NULL && work < work_max;
@@ -606,6 +607,7 @@ void backlog_pull_ended(struct mesh *mesh)
     }
     backlog->is_ready = backlog->is_ready || (backlog->was_lagging && !is_lagging);
     backlog->was_lagging = is_lagging;
+    backlog->timer_work = 0;
 }
 
 static void queue_clear(struct mesh *mesh, struct backlog_list *list)

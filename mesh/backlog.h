@@ -53,6 +53,9 @@ struct backlog {
     bool has_stop;                   /* MESH_STOP follows all queued input, by stop_by_ns */
     uint64_t stop_by_ns;
     uint64_t work_max; /* work limit while queued input is processed; else 0 */
+    /* What timers have charged in this iteration. It does not count against the budget, because
+     * background tasks would otherwise leave none for the acknowledgments that they wait for. */
+    uint64_t timer_work;
 };
 
 void backlog_init(struct backlog *backlog, struct context *context);

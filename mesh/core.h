@@ -36,6 +36,7 @@ struct mesh {
     struct announcement announcement;
     struct minority minority;
     struct backlog backlog;
+    bool has_run_timers; /* since the last pull ended */
     struct drain drain;
     enum mesh_stage stage;
     bool is_startup_over;                  /* it has been ready, and its files are confirmed */

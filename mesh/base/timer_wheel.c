@@ -13,6 +13,8 @@
  * (D3) on its level, a slot in use lies after the digit of `current`: nothing wraps around
  * (D4) slots keep the order of setting; entries of one tick are always in the same slot
  *
+ * The slot `cascading` is exempt from D1, D3 and D4. `current` stands still until it is empty.
+ *
  * Flexible entries (timer_wheel_set_flexible) are in a list of their own.
  * (D5) `flexible_ns` is not later than the latest time of any of them */
 #include "mesh/base/timer_wheel.h"
@@ -36,10 +38,12 @@ struct timer_wheel {
     uint64_t current; /* in ticks */
     uint64_t bits[LEVELS];
     struct deadline slots[LEVELS * SLOTS];
-    struct deadline due;
+    struct deadline due, due_bulk;
     struct deadline flexible;
-    uint64_t flexible_ns; /* UINT64_MAX: there are none */
-    uint64_t polled_ns;   /* time of the last poll */
+    uint64_t flexible_ns;       /* UINT64_MAX: there are none */
+    uint64_t polled_ns;         /* time of the last poll */
+    struct deadline *cascading; /* a slot whose entries have not all moved down yet, or NULL */
+    uint32_t moves_left;        /* until a poll returns NULL */
 };
 
 size_t timer_wheel_bytes(void)
@@ -61,6 +65,8 @@ void timer_wheel_init(struct timer_wheel *wheel, uint64_t now_ns)
     for (uint32_t i = 0; i < LEVELS * SLOTS; i++)
         ring_init(&wheel->slots[i], i);
     ring_init(&wheel->due, SLOT_DUE);
+    ring_init(&wheel->due_bulk, SLOT_DUE);
+    wheel->moves_left = TIMER_WHEEL_CASCADE_MAX;
     ring_init(&wheel->flexible, SLOT_FLEXIBLE);
     wheel->flexible_ns = UINT64_MAX;
     wheel->polled_ns = now_ns;
@@ -87,7 +93,7 @@ static void entry_insert(struct timer_wheel *wheel, struct deadline *entry, uint
 {
     uint64_t differing = tick ^ wheel->current;
     if (differing == 0) {
-        ring_append(&wheel->due, entry);
+        ring_append(entry->is_bulk ? &wheel->due_bulk : &wheel->due, entry);
         return;
     }
     unsigned level = (63 - (unsigned)__builtin_clzll(differing)) / DIGIT_BITS;
@@ -154,16 +160,17 @@ static uint32_t slot_first(const struct timer_wheel *wheel, uint64_t *tick)
     return SLOT_DUE;
 }
 
-/* Empties a slot that `current` has reached. Its entries are due, or move to a lower level. */
-static void slot_cascade(struct timer_wheel *wheel, uint32_t slot)
+/* Takes entries from a slot that `current` has reached. They are due, or move to a lower level. A
+ * slot that covers hours may hold the expiry timers of all sessions, so it can take many calls. */
+static void slot_cascade(struct timer_wheel *wheel, struct deadline *ring)
 {
-    struct deadline *ring = &wheel->slots[slot];
-    while (ring->next != ring) {
+    for (; wheel->moves_left > 0 && ring->next != ring; wheel->moves_left--) {
         struct deadline *entry = ring->next;
         timer_wheel_cancel(wheel, entry);
         uint64_t tick = tick_of(entry->at_ns);
         entry_insert(wheel, entry, tick > wheel->current ? tick : wheel->current);
     }
+    wheel->cascading = ring->next != ring ? ring : NULL;
 }
 
 /* Expires the flexible entries that are within their slack. They follow the exact ones, because a
@@ -195,20 +202,25 @@ struct deadline *timer_wheel_next_due(struct timer_wheel *wheel, uint64_t now_ns
     uint64_t tick = 0;
     uint32_t slot;
     wheel->polled_ns = now_ns;
-    while (wheel->due.next == &wheel->due && (slot = slot_first(wheel, &tick)) != SLOT_DUE &&
-           tick <= now) {
+    if (wheel->cascading != NULL)
+        slot_cascade(wheel, wheel->cascading);
+    while (wheel->due.next == &wheel->due && wheel->cascading == NULL &&
+           (slot = slot_first(wheel, &tick)) != SLOT_DUE && tick <= now) {
         require(tick > wheel->current);
         wheel->current = tick;
-        slot_cascade(wheel, slot);
+        slot_cascade(wheel, &wheel->slots[slot]);
     }
-    if (wheel->due.next == &wheel->due) {
+    if (wheel->due.next == &wheel->due && wheel->cascading == NULL) {
         if (wheel->current < now)
             wheel->current = now;
         flexible_expire(wheel, now_ns);
     }
-    struct deadline *entry = wheel->due.next;
-    if (entry == &wheel->due)
+    struct deadline *entry =
+        wheel->due.next != &wheel->due ? wheel->due.next : wheel->due_bulk.next;
+    if (entry == &wheel->due_bulk || wheel->cascading != NULL) {
+        wheel->moves_left = TIMER_WHEEL_CASCADE_MAX;
         return NULL;
+    }
     timer_wheel_cancel(wheel, entry);
     return entry;
 }
@@ -232,7 +244,8 @@ static uint64_t slot_earliest(const struct deadline *ring, uint64_t start)
 uint64_t timer_wheel_earliest_ns(const struct timer_wheel *wheel)
 {
     uint64_t tick = 0;
-    if (wheel->due.next != &wheel->due)
+    if (wheel->due.next != &wheel->due || wheel->due_bulk.next != &wheel->due_bulk ||
+        wheel->cascading != NULL)
         return wheel->current << TICK_BITS;
     uint32_t slot = slot_first(wheel, &tick);
     uint64_t first_ns =

@@ -22,12 +22,20 @@ struct deadline {
     uint64_t at_ns;
     deadline_fn *expire;
     void *owner; /* the module, for `expire` */
+    bool is_bulk;
 };
 
 /* Returns an entry that is not set. */
 static inline struct deadline deadline_make(deadline_fn *expire, void *owner)
 {
     return (struct deadline){.expire = expire, .owner = owner};
+}
+
+/* Returns an entry of which there may be one per session. Once expired, it waits for all expired
+ * entries that are not bulk, so that a backlog of them delays neither probes nor log pushes. */
+static inline struct deadline deadline_make_bulk(deadline_fn *expire, void *owner)
+{
+    return (struct deadline){.expire = expire, .owner = owner, .is_bulk = true};
 }
 
 struct timer_wheel;
@@ -51,7 +59,10 @@ void timer_wheel_set_flexible(struct timer_wheel *wheel, struct deadline *entry,
 void timer_wheel_cancel(struct timer_wheel *wheel, struct deadline *entry); /* accepts unset ones */
 bool timer_wheel_is_set(const struct deadline *entry);
 
-/* Pops the next entry that has expired at now_ns, or returns NULL. */
+/* Pops the next entry that has expired at now_ns, or returns NULL. It also returns NULL after
+ * moving this many entries between slots, which takes up to 4 ms. timer_wheel_earliest_ns then lies
+ * in the past, and an entry that is set meanwhile may precede older ones of its tick. */
+enum { TIMER_WHEEL_CASCADE_MAX = 16384 };
 struct deadline *timer_wheel_next_due(struct timer_wheel *wheel, uint64_t now_ns);
 
 /* Returns when to call timer_wheel_next_due next, or UINT64_MAX if nothing is set. O(1). The result

@@ -250,3 +250,26 @@ Test(timer_wheel, behave_like_an_array_under_any_sequence_of_calls)
         free(model.deadlines);
     }
 }
+
+Test(timer_wheel, of_a_crowded_slot_move_down_in_slices)
+{
+    enum { CROWD = 3 * TIMER_WHEEL_CASCADE_MAX };
+    static struct deadline crowd[CROWD];
+    struct timer_wheel *deadlines = deadlines_new(0);
+    const uint64_t start_ns = 4096 * tick_ns, end_ns = start_ns + 1000 * tick_ns;
+    struct deadline first = {0};
+    for (uint32_t i = 0; i < CROWD; i++)
+        timer_wheel_set(deadlines, &crowd[i], end_ns);
+    timer_wheel_set(deadlines, &first, start_ns);
+    for (int slice = 0; slice < 2; slice++) {
+        cr_assert_null(timer_wheel_next_due(deadlines, start_ns));
+        cr_assert_leq(timer_wheel_earliest_ns(deadlines), start_ns);
+    }
+    timer_wheel_cancel(deadlines, &crowd[CROWD - 1]);
+    cr_assert_eq(timer_wheel_next_due(deadlines, start_ns), &first);
+    uint32_t in_order = 0;
+    while (timer_wheel_earliest_ns(deadlines) <= end_ns)
+        in_order += timer_wheel_next_due(deadlines, end_ns) == &crowd[in_order];
+    cr_assert_eq(in_order, CROWD - 1);
+    free(deadlines);
+}
