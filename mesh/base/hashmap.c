@@ -20,6 +20,7 @@ enum {
     CAPACITY_MIN = 16,
     INCREMENTAL_FROM = 32768, /* cells; fewer are rehashed at once, within a millisecond */
     REHASH_STEP = 16,         /* cells per change, which ends before the map has grown by 9% */
+    TOUCH_STEP = 32, /* cells per put, which covers the next array from 11/16 to 3/4 full */
 };
 
 struct sip {
@@ -105,8 +106,33 @@ static void free_previous(struct hashmap *map)
     map->previous = NULL;
 }
 
+static size_t next_bytes(const struct hashmap *map)
+{
+    return (size_t)2 * map->capacity * sizeof *map->next;
+}
+
+static void free_next(struct hashmap *map)
+{
+    memory_free(map->memory, map->kind, map->next, next_bytes(map));
+    map->next = NULL;
+    map->touched = 0;
+}
+
+/* Touches a little more of the next array. The first keys in an untouched one would cause two page
+ * faults each, which take up to 25 us in a virtual machine: 50 ms for one slice of a broadcast. */
+static void prepare_next(struct hashmap *map)
+{
+    if (map->next == NULL)
+        map->next = memory_new(map->memory, map->kind, next_bytes(map));
+    if (map->next == NULL || map->touched / 2 >= map->capacity)
+        return;
+    map->next[map->touched].hash = 0;
+    map->touched += TOUCH_STEP;
+}
+
 void hashmap_clear(struct hashmap *map)
 {
+    free_next(map);
     if (map->previous != NULL)
         free_previous(map);
     free_cells(map);
@@ -163,9 +189,15 @@ static void rehash_some(struct hashmap *map, uint32_t hash)
 
 static bool map_rebuild(struct hashmap *map, uint32_t capacity)
 {
-    struct hashmap_cell *cells = memory_new(map->memory, map->kind, capacity * sizeof *cells);
+    if (capacity / 2 != map->capacity)
+        free_next(map);
+    struct hashmap_cell *cells = map->next != NULL
+                                     ? map->next
+                                     : memory_new(map->memory, map->kind, capacity * sizeof *cells);
     if (cells == NULL)
         return false;
+    map->next = NULL;
+    map->touched = 0;
     struct hashmap smaller = *map;
     smaller.previous = NULL;
     map->cells = cells;
@@ -201,6 +233,8 @@ bool hashmap_put(struct hashmap *map, struct hashmap_key key, uint32_t slot)
         return false;
     if (map->previous != NULL)
         rehash_some(map, hash);
+    else if (map->capacity >= INCREMENTAL_FROM && map->count >= map->capacity / 16 * 11)
+        prepare_next(map);
     struct hashmap_cell *cell = hashmap_cell_of(map, key, hash);
     bool is_new = cell->hash == 0;
     if (is_new && map->count >= map->capacity / 4 * 3) {

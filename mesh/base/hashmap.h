@@ -1,8 +1,9 @@
 /* hashmap.h - open-addressing hash map from 128-bit keys to 32-bit values. For string keys, use
  * hashmap_key_of_bytes and compare the string after the lookup. A random salt per map prevents hash
  * flooding.
- * Memory: one array of 24-byte cells, at most 3/4 full. It doubles. A large map keeps its previous
- * array while puts and removals move the keys over, so that no call takes long. */
+ * Memory: one array of 24-byte cells, at most 3/4 full. It doubles. A large map allocates its next
+ * array a little early, and keeps its previous one while puts and removals move the keys over, so
+ * that no call takes long. */
 #ifndef WEFT_MESH_BASE_HASHMAP_H
 #define WEFT_MESH_BASE_HASHMAP_H
 
@@ -23,11 +24,12 @@ struct hashmap_cell {
 struct hashmap {
     struct memory *memory;
     enum memory_kind kind;
-    struct hashmap_cell *cells;
-    uint32_t capacity;        /* 0 or a power of two */
-    uint32_t count;           /* including the keys in `previous` */
-    struct hashmap *previous; /* the keys that are yet to be rehashed; usually NULL */
-    uint32_t rehashed;        /* the cells of `previous` below this are empty */
+    uint32_t touched;                  /* the cells of `next` below this are backed by pages */
+    struct hashmap_cell *cells, *next; /* `next` has twice the capacity; usually NULL */
+    uint32_t capacity;                 /* 0 or a power of two */
+    uint32_t count;                    /* including the keys in `previous` */
+    struct hashmap *previous;          /* the keys that are yet to be rehashed; usually NULL */
+    uint32_t rehashed;                 /* the cells of `previous` below this are empty */
     bool is_trusted;
     uint64_t salt;
 };

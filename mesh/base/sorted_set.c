@@ -13,6 +13,14 @@ struct sorted_leaf {
     uint32_t count;
 };
 
+/* In a large set, each comparison misses the cache. Fetching both records that may be compared next
+ * overlaps those misses. A record's key may lie in its second cache line. */
+__attribute__((always_inline)) static inline void prefetch_record(const void *record)
+{
+    __builtin_prefetch(record);
+    __builtin_prefetch((const void *)((uintptr_t)record + 56));
+}
+
 struct sorted_position sorted_set_seek(const struct sorted_set *set,
                                        sorted_set_is_below_fn *is_below, const void *key)
 {
@@ -21,14 +29,20 @@ struct sorted_position sorted_set_seek(const struct sorted_set *set,
     struct sorted_position at = {0};
     for (uint32_t high = set->count - 1; at.leaf < high;) {
         uint32_t middle = at.leaf + (high - at.leaf) / 2;
+        prefetch_record(set->leaves[(at.leaf + middle) / 2].last);
+        prefetch_record(set->leaves[(middle + 1 + high) / 2].last);
         if (is_below(set->leaves[middle].last, key))
             at.leaf = middle + 1;
         else
             high = middle;
     }
     const struct sorted_leaf *leaf = &set->leaves[at.leaf];
+    for (uint32_t i = 0; i < leaf->count; i += 8)
+        __builtin_prefetch((const void *)&leaf->records[i]);
     for (uint32_t high = leaf->count - 1; at.index < high;) {
         uint32_t middle = at.index + (high - at.index) / 2;
+        prefetch_record(leaf->records[(at.index + middle) / 2]);
+        prefetch_record(leaf->records[(middle + 1 + high) / 2]);
         if (is_below(leaf->records[middle], key))
             at.index = middle + 1;
         else

@@ -33,7 +33,14 @@ struct directory {
     struct directory_shard *own;
     struct replica_set replicas; /* the logs of other nodes, each in a host */
     struct registration_acks acks;
+    struct deadline scan_pause; /* between two slices of the scan for lost sessions */
 };
+
+static void resume_scan(struct deadline *due)
+{
+    struct directory *directory = due->owner;
+    directory->index.scan.visited = 0;
+}
 
 static void push_log(struct deadline *due)
 {
@@ -53,6 +60,7 @@ struct directory *directory_new(struct context *context)
     if (directory == NULL)
         return NULL;
     directory->context = context;
+    directory->scan_pause = deadline_make(resume_scan, directory);
     directory_shard_index_init(&directory->index, context, random_u64(&context->random));
     log_init(&directory->log, context, LOG_OWNERSHIP, deadline_make(push_log, directory),
              deadline_make(compare_logs, &directory->replicas), RING_BLOCKS_MAX);
@@ -82,6 +90,7 @@ void directory_destroy(struct directory **holder)
     directory_shard_destroy(&directory->own);
     registration_acks_clear(&directory->acks, &directory->log);
     log_clear(&directory->log);
+    timer_wheel_cancel(directory->context->deadlines, &directory->scan_pause);
     directory_shard_index_clear(&directory->index);
     memory_free(&directory->context->memory, MEMORY_DIRECTORY, directory, sizeof *directory);
 }
@@ -133,7 +142,12 @@ bool directory_has_lost(const struct directory *directory)
 
 bool directory_next_lost(struct directory *directory, struct session_id *session, uint64_t *winner)
 {
-    return directory_takeovers_next_lost(&directory->index, session, winner);
+    const struct context *context = directory->context;
+    bool has_found = directory_takeovers_next_lost(&directory->index, session, winner);
+    if (directory_takeovers_is_paused(&directory->index) &&
+        !timer_wheel_is_set(&directory->scan_pause))
+        timer_wheel_set(context->deadlines, &directory->scan_pause, context->now_ns);
+    return has_found;
 }
 
 void directory_session_changed(struct directory *directory, struct session_id id,

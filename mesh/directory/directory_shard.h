@@ -25,6 +25,7 @@ struct directory_totals {
 struct directory_scan {
     bool is_due;
     bool in_table; /* `at` was checked; otherwise all sessions of its origin are still to check */
+    uint32_t visited; /* sessions in the current slice */
     struct session_id at;
 };
 

@@ -49,7 +49,7 @@ uint32_t directory_takeovers_highest(const struct directory_index *index, struct
 
 static void schedule_scan(struct directory_index *index)
 {
-    index->scan = (struct directory_scan){.is_due = true};
+    index->scan = (struct directory_scan){.is_due = true, .visited = index->scan.visited};
 }
 
 void directory_takeovers_entry_applied(struct directory_index *index, struct session_id session)
@@ -86,7 +86,9 @@ static bool table_next_lost(struct directory_index *index, const struct hosted *
     struct session_value value;
     scan->in_table = true;
     scan->at.instance = hosted->origin;
-    while (session_index_next(&hosted->serials, &position, &scan->at.serial, &value)) {
+    while (!directory_takeovers_is_paused(index) &&
+           session_index_next(&hosted->serials, &position, &scan->at.serial, &value)) {
+        scan->visited++;
         const struct directory_shard *best = directory_takeovers_find(index, scan->at);
         if (best != index->own) {
             *winner = best->writer;
@@ -118,16 +120,21 @@ bool directory_takeovers_next_lost(struct directory_index *index, struct session
         return true;
     struct directory_scan *scan = &index->scan;
     const struct hosted *hosted;
+    if (directory_takeovers_is_paused(index))
+        return false;
     while (scan->is_due &&
            (hosted = directory_shard_table_from(index->own, scan->at.instance)) != NULL) {
         if (table_next_lost(index, hosted, winner)) {
             *session = scan->at;
             return true;
         }
+        if (directory_takeovers_is_paused(index))
+            return false;
         if (hosted->origin == UINT64_MAX)
             break;
-        *scan = (struct directory_scan){.is_due = true, .at.instance = hosted->origin + 1};
+        scan->in_table = false;
+        scan->at = (struct session_id){.instance = hosted->origin + 1};
     }
-    scan->is_due = false;
+    *scan = (struct directory_scan){0};
     return false;
 }

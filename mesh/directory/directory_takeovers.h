@@ -17,10 +17,17 @@ const struct directory_shard *directory_takeovers_find(const struct directory_in
 uint32_t directory_takeovers_highest(const struct directory_index *index,
                                      struct session_id session);
 
+/* Returns whether a scan has finished a slice, of about a millisecond. It continues when the caller
+ * resets scan.visited. */
+static inline bool directory_takeovers_is_paused(const struct directory_index *index)
+{
+    return index->scan.visited >= 4096;
+}
+
 /* Returns whether this node may have lost sessions. Inline because every request checks it. */
 static inline bool directory_takeovers_may_be_lost(const struct directory_index *index)
 {
-    return index->named_count > 0 || index->scan.is_due;
+    return index->named_count > 0 || (index->scan.is_due && !directory_takeovers_is_paused(index));
 }
 
 /* Notes that another node's entry about the session was applied, and may have won it. O(log

@@ -12,6 +12,9 @@
  * choose serials that crowd a few slots. So a run longer than CROWD_MAX makes the table grow, and
  * below 1/8 full it is refused.
  *
+ * Resizing copies all slots. A large table is therefore split by the serials' highest bits into
+ * parts that resize separately. A part stores its serials shifted, without those bits.
+ *
  * (T1) occupied slots ascend strictly by serial
  * (T2) between a serial's home and its slot no slot is empty; slot >= home */
 #include "mesh/directory/session_index.h"
@@ -19,44 +22,53 @@
 #include "mesh/base/require.h"
 
 enum {
+    SPLIT_COUNT = 32768, /* so many sessions are copied in about a millisecond */
+    PART_BITS = 4,
+    PARTS = 1 << PART_BITS,
+    SLOT_BITS = 31 - PART_BITS, /* a position has the part above these */
     CAPACITY_MIN = 16,
     SPILL_MAX = 256, /* slots after the last home */
     CROWD_MAX = 200, /* 10^5 random serials reach it at about 2/3 full, and grow a little early */
 };
 
-#define CAPACITY_MAX (UINT32_MAX / 4)
+#define CAPACITY_MAX (UINT32_C(1) << (SLOT_BITS - 2))
 
 void session_index_init(struct session_index *table, struct memory *memory)
 {
     *table = (struct session_index){.memory = memory};
 }
 
-static size_t bytes_of(uint32_t slots, bool has_claims)
+static size_t bytes_of(uint32_t slots)
 {
-    size_t slot_bytes = sizeof(uint64_t) + (has_claims ? sizeof(uint32_t) : 0) + sizeof(uint8_t);
-    return slots * slot_bytes;
+    return slots * (sizeof(uint64_t) + sizeof(uint8_t));
 }
 
-/* Allocates empty slots, in one block. Returns false if out of memory. */
+static void table_clear(struct session_index *table)
+{
+    memory_free(table->memory, MEMORY_DIRECTORY, table->serials, bytes_of(table->slots));
+    memory_free(table->memory, MEMORY_DIRECTORY, table->claims, table->slots * sizeof(uint32_t));
+    session_index_init(table, table->memory);
+}
+
+static bool claims_make(struct session_index *table)
+{
+    table->claims = memory_new(table->memory, MEMORY_DIRECTORY, table->slots * sizeof(uint32_t));
+    return table->claims != NULL;
+}
+
+/* Allocates empty slots. Returns false if out of memory. */
 static bool slots_make(struct session_index *table, uint32_t capacity, uint32_t slots,
                        bool has_claims)
 {
     table->capacity = capacity;
     table->slots = slots;
-    table->serials = memory_new(table->memory, MEMORY_DIRECTORY, bytes_of(slots, has_claims));
-    if (table->serials == NULL)
+    table->serials = memory_new(table->memory, MEMORY_DIRECTORY, bytes_of(slots));
+    if (table->serials == NULL || (has_claims && !claims_make(table))) {
+        table_clear(table);
         return false;
-    void *behind = table->serials + slots;
-    table->claims = has_claims ? behind : NULL;
-    table->states = has_claims ? (uint8_t *)(table->claims + slots) : behind;
+    }
+    table->states = (uint8_t *)(table->serials + slots);
     return true;
-}
-
-void session_index_clear(struct session_index *table)
-{
-    memory_free(table->memory, MEMORY_DIRECTORY, table->serials,
-                bytes_of(table->slots, table->claims != NULL));
-    session_index_init(table, table->memory);
 }
 
 static struct session_value value_at(const struct session_index *table, uint32_t slot)
@@ -105,7 +117,7 @@ static bool is_at(const struct session_index *table, uint32_t slot, uint64_t ser
     return slot < table->slots && table->states[slot] != 0 && table->serials[slot] == serial;
 }
 
-struct session_value session_index_get(const struct session_index *table, uint64_t serial)
+static struct session_value table_get(const struct session_index *table, uint64_t serial)
 {
     if (table->count == 0)
         return (struct session_value){0};
@@ -140,10 +152,10 @@ static bool table_rebuild(struct session_index *table, uint32_t capacity, uint32
     if (!slots_make(&next, capacity, slots, has_claims))
         return false;
     if (!fill_slots(&next, table)) {
-        session_index_clear(&next);
+        table_clear(&next);
         return false;
     }
-    session_index_clear(table);
+    table_clear(table);
     *table = next;
     return true;
 }
@@ -163,7 +175,7 @@ static bool table_grow(struct session_index *table)
     return table_resize(table, table->capacity + table->capacity / 2, table->claims != NULL);
 }
 
-bool session_index_append(struct session_index *table, uint64_t serial, struct session_value value)
+static bool row_append(struct session_index *table, uint64_t serial, struct session_value value)
 {
     require(value.state != 0 && table->capacity == 0);
     require(table->count == 0 || table->serials[table->count - 1] < serial);
@@ -178,7 +190,7 @@ bool session_index_append(struct session_index *table, uint64_t serial, struct s
     return true;
 }
 
-bool session_index_settle(struct session_index *table)
+static bool row_settle(struct session_index *table)
 {
     if (table->capacity != 0 || table->count == 0)
         return true;
@@ -214,13 +226,13 @@ static bool table_insert(struct session_index *table, uint64_t serial, struct se
     return true;
 }
 
-bool session_index_put(struct session_index *table, uint64_t serial, struct session_value value,
-                       struct session_value *before)
+static bool table_put(struct session_index *table, uint64_t serial, struct session_value value,
+                      struct session_value *before)
 {
     require(value.state != 0 && (table->capacity > 0 || table->count == 0));
     *before = (struct session_value){0};
     if (value.claim != 0 && table->claims == NULL &&
-        !table_resize(table, table->capacity == 0 ? CAPACITY_MIN : table->capacity, true))
+        !(table->capacity == 0 ? table_resize(table, CAPACITY_MIN, true) : claims_make(table)))
         return false;
     uint32_t slot = slot_of(table, serial);
     if (is_at(table, slot, serial)) {
@@ -240,12 +252,12 @@ bool session_index_put(struct session_index *table, uint64_t serial, struct sess
 static void table_shrink(struct session_index *table)
 {
     if (table->count == 0)
-        session_index_clear(table);
+        table_clear(table);
     else if (table->capacity > CAPACITY_MIN && table->count < table->capacity / 8)
         (void)table_resize(table, table->capacity / 2, table->claims != NULL);
 }
 
-struct session_value session_index_remove(struct session_index *table, uint64_t serial)
+static struct session_value table_remove(struct session_index *table, uint64_t serial)
 {
     uint32_t slot = table->count == 0 ? 0 : slot_of(table, serial);
     if (table->count == 0 || !is_at(table, slot, serial))
@@ -262,8 +274,8 @@ struct session_value session_index_remove(struct session_index *table, uint64_t 
     return before;
 }
 
-bool session_index_next(const struct session_index *table, uint32_t *position, uint64_t *serial,
-                        struct session_value *value)
+static bool table_next(const struct session_index *table, uint32_t *position, uint64_t *serial,
+                       struct session_value *value)
 {
     while (*position < table->slots && table->states[*position] == 0)
         (*position)++;
@@ -275,13 +287,135 @@ bool session_index_next(const struct session_index *table, uint32_t *position, u
     return true;
 }
 
-uint32_t session_index_seek(const struct session_index *table, uint64_t above)
+static uint32_t table_seek(const struct session_index *table, uint64_t above)
 {
     if (table->count == 0)
         return 0;
     uint32_t slot = slot_of(table, above);
     return is_at(table, slot, above) ? slot + 1 : slot;
 }
+
+/* ---- tables that may have parts ---- */
+
+static uint32_t part_of(uint64_t serial)
+{
+    return (uint32_t)(serial >> (64 - PART_BITS));
+}
+
+void session_index_clear(struct session_index *table)
+{
+    for (uint32_t i = 0; table->parts != NULL && i < PARTS; i++)
+        table_clear(&table->parts[i]);
+    memory_free(table->memory, MEMORY_DIRECTORY, table->parts, PARTS * sizeof *table->parts);
+    table_clear(table);
+}
+
+static bool settle_parts(struct session_index *table, uint32_t below)
+{
+    uint32_t i = 0;
+    while (i < below && row_settle(&table->parts[i]))
+        i++;
+    return i == below;
+}
+
+/* The parts before the serial's are complete, so they need not all settle at the end. */
+static bool append_to_part(struct session_index *table, uint64_t serial, struct session_value value)
+{
+    struct session_index *part = &table->parts[part_of(serial)];
+    if ((part->count == 0 && !settle_parts(table, part_of(serial))) ||
+        !row_append(part, serial << PART_BITS, value))
+        return false;
+    table->count++;
+    return true;
+}
+
+/* Without memory, the table stays whole. */
+static void split_if_large(struct session_index *table)
+{
+    if (table->parts != NULL || table->count != SPLIT_COUNT)
+        return;
+    struct session_index split = {
+        .memory = table->memory,
+        .parts = memory_new(table->memory, MEMORY_DIRECTORY, PARTS * sizeof *split.parts)};
+    struct session_value value;
+    uint64_t serial;
+    bool fits = split.parts != NULL;
+    for (uint32_t i = 0; fits && i < PARTS; i++)
+        session_index_init(&split.parts[i], table->memory);
+    for (uint32_t at = 0; fits && table_next(table, &at, &serial, &value);)
+        fits = append_to_part(&split, serial, value);
+    if (fits && (table->capacity == 0 || settle_parts(&split, PARTS))) {
+        table_clear(table);
+        *table = split;
+    } else {
+        session_index_clear(&split);
+    }
+}
+
+struct session_value session_index_get(const struct session_index *table, uint64_t serial)
+{
+    return table->parts == NULL ? table_get(table, serial)
+                                : table_get(&table->parts[part_of(serial)], serial << PART_BITS);
+}
+
+bool session_index_put(struct session_index *table, uint64_t serial, struct session_value value,
+                       struct session_value *before)
+{
+    split_if_large(table);
+    if (table->parts == NULL)
+        return table_put(table, serial, value, before);
+    bool is_put = table_put(&table->parts[part_of(serial)], serial << PART_BITS, value, before);
+    table->count += is_put && before->state == 0;
+    return is_put;
+}
+
+struct session_value session_index_remove(struct session_index *table, uint64_t serial)
+{
+    if (table->parts == NULL)
+        return table_remove(table, serial);
+    struct session_value before = table_remove(&table->parts[part_of(serial)], serial << PART_BITS);
+    if (before.state != 0 && --table->count == 0)
+        session_index_clear(table);
+    return before;
+}
+
+bool session_index_append(struct session_index *table, uint64_t serial, struct session_value value)
+{
+    split_if_large(table);
+    return table->parts == NULL ? row_append(table, serial, value)
+                                : append_to_part(table, serial, value);
+}
+
+bool session_index_settle(struct session_index *table)
+{
+    return table->parts == NULL ? row_settle(table) : settle_parts(table, PARTS);
+}
+
+bool session_index_next(const struct session_index *table, uint32_t *position, uint64_t *serial,
+                        struct session_value *value)
+{
+    if (table->parts == NULL)
+        return table_next(table, position, serial, value);
+    uint32_t slot = *position % (UINT32_C(1) << SLOT_BITS);
+    for (uint32_t part = *position >> SLOT_BITS; part < PARTS; part++, slot = 0) {
+        if (table_next(&table->parts[part], &slot, serial, value)) {
+            *serial = (uint64_t)part << (64 - PART_BITS) | *serial >> PART_BITS;
+            *position = part << SLOT_BITS | slot;
+            return true;
+        }
+    }
+    return false;
+}
+
+uint32_t session_index_seek(const struct session_index *table, uint64_t above)
+{
+    uint32_t part = part_of(above);
+    return table->parts == NULL
+               ? table_seek(table, above)
+               : part << SLOT_BITS | table_seek(&table->parts[part], above << PART_BITS);
+}
+
+/* ---- origins ---- */
 
 struct origin {
     struct hosted *first;

@@ -22,6 +22,7 @@ struct session_index {
     uint32_t capacity; /* number of home slots; `slots` adds some to spill over. 0: a row */
     uint32_t slots;
     uint32_t count;
+    struct session_index *parts; /* of a large table, which has no slots of its own; or NULL */
 };
 
 void session_index_init(struct session_index *table, struct memory *memory);

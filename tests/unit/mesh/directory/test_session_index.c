@@ -185,3 +185,29 @@ Test(session_index, without_memory_stay_as_they_are)
     cr_assert_gt(refused, 0);
     cr_assert_eq(table.count, count + 2000 - (uint32_t)refused);
 }
+
+Test(session_index, large_ones_grow_in_parts_and_are_copied_in_order)
+{
+    enum { LARGE = 60000 };
+    struct session_index copy;
+    struct session_value at, before;
+    uint64_t serial, largest_step = 0;
+    for (uint32_t i = 0; i < LARGE; i++) {
+        uint64_t used = memory.used[MEMORY_DIRECTORY];
+        serial = i < 32 ? (uint64_t)i << 59 : i == 32 ? UINT64_MAX : random_u64(&dice);
+        require(session_index_put(&table, serial, value(1, i / 50000), &before));
+        if (i > 40000 && memory.used[MEMORY_DIRECTORY] - used > largest_step)
+            largest_step = memory.used[MEMORY_DIRECTORY] - used;
+    }
+    cr_assert_lt(largest_step, LARGE);
+    session_index_init(&copy, &memory);
+    for (uint32_t position = 0; session_index_next(&table, &position, &serial, &at);
+         position = session_index_seek(&table, serial))
+        require(session_index_append(&copy, serial, at));
+    cr_assert(session_index_settle(&copy));
+    cr_assert_eq(copy.count, LARGE);
+    for (uint32_t position = 0; session_index_next(&copy, &position, &serial, &at);)
+        require(is_value(session_index_get(&copy, serial), session_index_remove(&table, serial)));
+    session_index_clear(&copy);
+    cr_assert_eq(memory.used[MEMORY_DIRECTORY], 0);
+}
