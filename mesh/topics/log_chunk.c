@@ -14,9 +14,27 @@ static bool is_first_above(const struct topic *topic, uint64_t position)
            (topic->older == NULL || topic->older->position <= position);
 }
 
-/* Returns the writer's first entry above the position. A chunk usually begins where the last one
- * ended. Otherwise the search starts at the newest entry: a peer has most of a log, or none. */
-static struct topic *first_above(const struct log_writer *log_writer, uint64_t position)
+/* Returns an entry of the log that is not far above the position, from a sample of all entries.
+ * Among a million, sampling and the remaining walk take about a thousand steps each. */
+static struct topic *sample_above(const struct topics *topics, const struct log_writer *log_writer,
+                                  uint64_t position)
+{
+    enum { STRIDE = 1021 }; /* a prime, because sequencers may take turns */
+    struct topic *best = log_writer->newest;
+    for (uint32_t slot = 0; slot < topics->tree.slots.used && best->position - position > STRIDE;
+         slot += STRIDE) {
+        struct topic *topic = slots_get(&topics->tree.slots, slot);
+        if (topic != NULL && topic->log_writer == log_writer && topic->position > position &&
+            topic->position < best->position)
+            best = topic;
+    }
+    return best;
+}
+
+/* Returns the writer's first entry above the position. A chunk begins where the last one ended,
+ * unless it is a peer's first, or several peers are pulling. */
+static struct topic *first_above(const struct topics *topics, const struct log_writer *log_writer,
+                                 uint64_t position)
 {
     struct topic *topic = log_writer->newest;
     if (topic == NULL || topic->position <= position)
@@ -25,6 +43,7 @@ static struct topic *first_above(const struct log_writer *log_writer, uint64_t p
         return log_writer->next_chunk;
     if (log_writer->oldest->position > position)
         return log_writer->oldest;
+    topic = sample_above(topics, log_writer, position);
     while (!is_first_above(topic, position))
         topic = topic->older;
     return topic;
@@ -46,7 +65,7 @@ static bool is_withheld(const struct topics *topics, uint64_t peer, const struct
 struct log_chunk log_chunk_plan(const struct topics *topics, struct log_writer *log_writer,
                                 uint64_t after, uint64_t peer, uint8_t reads, size_t bytes_max)
 {
-    struct chunk_cursor at = {.topic = first_above(log_writer, after)};
+    struct chunk_cursor at = {.topic = first_above(topics, log_writer, after)};
     if (reads >= TOPIC_ENTRY_STUB)
         at.receipt = receipts_first_above(log_writer, after);
     struct log_chunk chunk = {

@@ -123,6 +123,8 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
     if (entries.horizon_ms != 0)
         receipts_note_gap(topics, entries.horizon_ms - 1);
     run_apply(topics, log_writers_of(replica), message->body, &entries, skip);
+    /* An entry takes a microsecond, and several in a large tree. */
+    outbox_charge(topics->context->outbox, (uint32_t)(entries.last - entries.first) * 10);
     topics->is_catching_up = false;
     return ERROR_OK;
 }

@@ -19,8 +19,8 @@
 #include "mesh/write_timeouts.h"
 
 /* Limits of a slice, which takes about a millisecond. The next slice comes a tick later, so 100,000
- * small topics are copied within half a second. */
-enum { SLICE_TOPICS = 4096, SLICE_WRITES = 512, SLICE_BYTES = 256 * 1024 };
+ * small topics are copied within a second. */
+enum { SLICE_TOPICS = 2048, SLICE_WRITES = 256, SLICE_BYTES = 256 * 1024 };
 
 static void next_slice(struct topics *topics)
 {
