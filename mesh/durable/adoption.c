@@ -12,6 +12,7 @@
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
+#include "mesh/emit/barrier_requests.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/inbox_limits.h"
@@ -21,7 +22,7 @@
 #include "mesh/sessions/session_named.h"
 
 enum {
-    RANK_MS = 2000,   /* the lower rank has adopted 100,000 sessions by then */
+    RANK_MS = 2000,   /* the lower rank has adopted by then, or reported is_adopting */
     RANKS_MAX = 3,    /* publishers wait for 10 s */
     LINGER_MS = 5000, /* an orphan outlasts its adoption elsewhere, in case that node fails too */
     /* Until publishers' nodes have repeated what they sent to a member of a group. Only its marks
@@ -29,10 +30,11 @@ enum {
     MEMBER_MS = 1500,
     LOGIN_MS = 100, /* a session that was handed over waits at least this long for its login */
     REVIEW_MS = 100,
-    REVIEWED_AT_ONCE = 2048,
+    REVIEWED_AT_ONCE = 1024,
     REVIEWED_PER_PAUSE_MS = 100, /* orphans that only wait take a tenth of the time at most */
     OVERFLOW_LOG_MS = 60000,
-    ADOPTED_AT_ONCE = 256, /* about five milliseconds of work */
+    ADOPTED_AT_ONCE = 128, /* about five milliseconds of work */
+    ADOPTED_PER_BARRIER = 512,
 };
 
 /* ---- hosting a replica ---- */
@@ -424,7 +426,7 @@ static void review_source(struct durable *durable, struct named *named)
     const struct durable_peer *source = named->session == NULL ? named->replica.source : NULL;
     if (source == NULL)
         return;
-    if (named->replica.is_stale && !source->in.has_stale)
+    if (named_is_stale(&named->replica) && !source->in.has_stale)
         named_destroy(durable, named);
     else if (source->is_member == list_has(&durable->orphans, &named->replica.in_orphans))
         named_set_orphan(durable, named, !source->is_member, 0);
@@ -503,16 +505,16 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     }
     if (replica->seen_at != 0 && is_member(durable, replica->seen_at))
         return ORPHAN_IS_USELESS; /* it has ended there */
-    if (replica->is_stale && !replica->is_overflow && holders.number == 0)
+    if (named_is_stale(replica) && !replica->is_overflow && holders.number == 0)
         return ORPHAN_IS_USELESS; /* its source had ended it */
     /* An older replica has adopted it. That copy must merge before it expires with its inbox. */
-    if (replica->source != NULL && !replica->is_stale &&
+    if (replica->source != NULL && !named_is_stale(replica) &&
         session_id_equal(holders.live.session, named->id) &&
         holders.live.name.base_epoch == record.epoch) {
         named_set_orphan(durable, named, true, 0);
         return ORPHAN_IS_DUE;
     }
-    uint32_t rank = (uint32_t)replica->rank + replica->is_stale;
+    uint32_t rank = (uint32_t)replica->rank + named_is_stale(replica), slot = 0;
     const struct durable_peer *successor =
         durable_peer_of(durable, supersedes(&holders.lost, named, &record) ? holders.lost.instance
                                                                            : replica->successor);
@@ -521,6 +523,8 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
         rank += durable->env.context->config->copies_number;
     }
     named_set_orphan(durable, named, true, 0);
+    if (rank > 0 && member_status_next_adopter(durable, &slot) != NULL)
+        return ORPHAN_WAITS;
     return waited_ms < (uint64_t)(rank < RANKS_MAX ? rank : RANKS_MAX) * RANK_MS ? ORPHAN_WAITS
                                                                                  : ORPHAN_IS_DUE;
 }
@@ -596,8 +600,9 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     return true;
 }
 
-/* Reviews the next orphans. Each goes to the end of the list, which therefore needs no cursor. */
-static void review_some(struct durable *durable)
+/* Reviews the next orphans, and returns how many it has adopted. Each goes to the end of the list,
+ * which therefore needs no cursor. */
+static uint32_t review_some(struct durable *durable)
 {
     uint32_t adopted = 0;
     for (uint32_t i = 0;
@@ -617,6 +622,33 @@ static void review_some(struct durable *durable)
             named->replica.source->in.is_broken = true;
         named_destroy(durable, named);
     }
+    return adopted;
+}
+
+/* Returns whether the members have applied most adoptions so far. If they fell behind, their
+ * acknowledgments would queue behind this node's log until the streams time out. */
+static bool members_keep_up(struct durable *durable)
+{
+    if (durable->adoption_uncovered < ADOPTED_PER_BARRIER)
+        return true;
+    if (!barrier_has_passed(durable->emitter, durable->adoption_barrier))
+        return false;
+    durable->adoption_barrier = barrier_request(durable->emitter);
+    durable->adoption_uncovered = 0;
+    return true;
+}
+
+/* Publishes is_adopting from the first adoption of a review that takes several slices to its end.
+ * Logins and higher ranks would otherwise give up on the remaining sessions after some seconds. */
+static void publish_progress(struct durable *durable, bool has_adopted)
+{
+    bool was_adopting = durable->status.own.is_adopting;
+    bool has_more =
+        durable->replica_scan.is_running ||
+        (durable->orphans.count > 0 && (durable->orphans_left > 0 || durable->orphans_ns == 0));
+    durable->status.own.is_adopting = has_more && (was_adopting || has_adopted);
+    if (durable->status.own.is_adopting != was_adopting)
+        member_status_publish(durable);
 }
 
 void adoption_update(struct durable *durable)
@@ -624,17 +656,20 @@ void adoption_update(struct durable *durable)
     uint64_t now_ns = durable_now_ns(durable);
     bool is_able = durable->restored_ns != 0 && durable->sync.phase != SYNC_PROBING &&
                    !durable->sync.lacks_members && durable->stage < DURABLE_STOPPING;
-    if (is_able && now_ns >= durable->orphans_ns &&
-        durable_admit_slice(durable, &durable->orphans_slice_ns)) {
+    uint32_t adopted = 0;
+    if (is_able && now_ns >= durable->orphans_ns && members_keep_up(durable) &&
+        durable_admit_slice(durable, &durable->orphans_iteration)) {
         if (durable->orphans_ns == 0 || durable->orphans_left == 0 ||
             durable->orphans_left > durable->orphans.count)
             durable->orphans_left = durable->orphans.count;
-        review_some(durable);
+        adopted = review_some(durable);
+        durable->adoption_uncovered += adopted;
         uint64_t pause_ms = REVIEW_MS + durable->orphans.count / REVIEWED_PER_PAUSE_MS;
         durable->orphans_ns = now_ns + (durable->orphans_left > 0 ? 1 : pause_ms * MS_NS);
         if (durable->orphans_left == 0)
             log_overflow(durable);
     }
+    publish_progress(durable, adopted > 0);
     if (durable->orphans.count > 0)
         durable_arm(durable, &durable->tick,
                     is_able ? durable->orphans_ns : now_ns + REVIEW_MS * MS_NS);

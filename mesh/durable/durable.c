@@ -177,7 +177,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->env = *env;
     durable->emitter = emitter;
     durable->handles = random_u64(&random) >> 2;
-    durable->ticket = 1;
+    durable->ticket = durable->iteration = 1;
     durable->tick = deadline_make(request_tick, durable);
     durable->status.timer = deadline_make(review_load, durable);
     slots_init(&durable->named, memory);
@@ -283,7 +283,8 @@ void durable_session_changed(struct durable *durable, struct session *session, u
 
 bool durable_holds_input(const struct durable *durable)
 {
-    return durable->sync.phase == SYNC_PROBING && durable->sync.may_be_dead;
+    return durable->sync.may_be_dead &&
+           (durable->sync.phase == SYNC_PROBING || durable->wake_scan.is_running);
 }
 
 void durable_describe(const struct durable *durable, const struct session *session,
@@ -556,6 +557,7 @@ static void update_node(struct durable *durable)
     }
     if (durable->is_tick_due) {
         limit_lost_peers(durable);
+        named_continue_waking(durable);
         replicator_continue_scan(durable);
         adoption_continue_scan(durable);
         hint_queues_update(durable);
@@ -570,10 +572,19 @@ static void update_node(struct durable *durable)
         isolation_update(durable);
     if (durable->has_new_peers)
         replicator_choose_targets(durable);
-    if (durable->orphans.count > 0)
+    if (durable->orphans.count > 0 || durable->status.own.is_adopting)
         adoption_update(durable);
     if (durable->sync.phase != SYNC_DONE)
         peer_sync_update(durable);
+}
+
+/* Thousands of logins may have waited for the same event, and each takes up to 50 us. */
+static bool may_advance_login(struct durable *durable)
+{
+    enum { LOGINS_AT_ONCE = 256 };
+    if (durable->awake_logins.count > 0 && durable->logins_advanced >= LOGINS_AT_ONCE)
+        durable_tick_in(durable, 0);
+    return durable->awake_logins.count > 0 && durable->logins_advanced < LOGINS_AT_ONCE;
 }
 
 /* Does one kind of work and returns, so that the caller handles session events in between. A
@@ -590,8 +601,10 @@ void durable_update(struct durable *durable)
             hosting_advance(durable, named);
         }
         durable->has_work = true;
-    } else if (durable->awake_logins.count > 0) {
-        while ((login = EMIT_ITEM(durable->awake_logins.first, named_login, in_awake)) != NULL) {
+    } else if (may_advance_login(durable)) {
+        while (may_advance_login(durable)) {
+            login = CONTAINER_OF(durable->awake_logins.first, struct named_login, in_awake);
+            durable->logins_advanced++;
             list_remove(&durable->awake_logins, &login->in_awake);
             named_login_advance(durable, login);
         }
@@ -641,6 +654,8 @@ void durable_flush(struct durable *durable)
 
 void durable_pull_ended(struct durable *durable)
 {
+    durable->iteration++;
+    durable->logins_advanced = 0;
     while (durable->spent != NULL) {
         struct op_chunk *chunk = durable->spent;
         durable->spent = chunk->next;

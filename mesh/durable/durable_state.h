@@ -39,7 +39,7 @@ enum { VISIT_WORK = 8, MOVE_WORK = 200 };
 struct named_scan {
     bool is_running;
     uint32_t slot;
-    uint64_t slice_ns; /* see durable_admit_slice */
+    uint64_t iteration; /* see durable_admit_slice */
 };
 
 /* The members that should hold replicas, best first. */
@@ -113,13 +113,13 @@ struct hosted_part {
 struct replica_part {
     struct durable_peer *source; /* NULL: the file */
     uint64_t source_handle;
+    uint64_t stream; /* of its source, which wrote it last */
     struct inbox inbox;
     struct span record, intents; /* as received; owned */
     uint64_t record_ms;          /* when the record was written, by durable_run_ms */
     uint64_t seen_at;            /* a live node that has hosted it since its source was lost */
     uint64_t successor;          /* the last such node, even if it is lost too */
     uint8_t rank;
-    bool is_stale;    /* its source has restarted the stream, and may have changed it since */
     bool is_overflow; /* it is an orphan that was due, but did not fit */
     struct list_node in_orphans;
     struct named *next_orphan; /* with the same name */
@@ -250,7 +250,8 @@ struct isolation {
     uint64_t rejoin_ns; /* after a long silence, members are awaited until then; 0: they are not */
     uint64_t silent_ns; /* wills wait until then while all members are silent */
     uint64_t poll_ns;
-    bool lacks_contact, has_pinged;
+    uint32_t slot, pinged; /* the next sessions to look at, and to ping */
+    bool lacks_contact;
 };
 
 enum sync_phase { SYNC_DONE, SYNC_PROBING, SYNC_SETTLING };
@@ -273,7 +274,8 @@ struct durable {
     bool has_output; /* for durable_flush */
     bool is_tick_due;
     struct deadline tick;
-    uint64_t handles; /* the last one given; they begin at a random number */
+    uint64_t iteration; /* counts the loop's iterations, from 1 */
+    uint64_t handles;   /* the last one given; they begin at a random number */
     uint64_t run_base_ms, run_since_ns;
 
     struct slots named;
@@ -281,6 +283,7 @@ struct durable {
     struct hashmap by_key;    /* hosted ones */
     struct named **by_slot;   /* hosted ones, by their session's slot */
     struct list awake;
+    struct named_scan wake_scan;
     uint32_t unreplicated;
     uint32_t contested; /* hosted ones whose name another node has too */
 
@@ -291,6 +294,7 @@ struct durable {
     struct slots logins;
     struct hashmap logins_by_key;
     struct list awake_logins;
+    uint32_t logins_advanced; /* in this iteration */
 
     struct slots peers;
     struct hashmap peers_by_instance;
@@ -321,10 +325,12 @@ struct durable {
     uint32_t unhosted;             /* of these, those that no live node is known to host */
     uint32_t overflow;             /* of these, those that did not fit */
     uint64_t overflow_log_ns;      /* when they may be logged again */
-    uint64_t orphans_slice_ns;
-    uint32_t orphans_left; /* in the running review */
-    uint64_t orphans_ns;   /* when they are reviewed next */
-    uint64_t restored_ns;  /* since when those from the file may be adopted; 0: not yet */
+    uint64_t orphans_iteration;
+    uint64_t adoption_barrier;   /* covers earlier adoptions .. */
+    uint32_t adoption_uncovered; /* .. but not so many */
+    uint32_t orphans_left;       /* in the running review */
+    uint64_t orphans_ns;         /* when they are reviewed next */
+    uint64_t restored_ns;        /* since when those from the file may be adopted; 0: not yet */
 
     struct {
         enum sync_phase phase;
@@ -409,17 +415,13 @@ static inline void durable_review_in(struct durable *durable, uint64_t ms)
     durable_arm(durable, &durable->status.timer, durable_now_ns(durable) + ms * MS_NS);
 }
 
-/* Returns whether a background task may run its next slice. Timers expire before each input, so
- * only the work budget keeps many slices out of one loop iteration. A busy node still runs one
- * every 20 ms.
- *   last_ns  when the task ran its last slice */
-static inline bool durable_admit_slice(const struct durable *durable, uint64_t *last_ns)
+/* Returns whether a background task may run a slice, which it does once per loop iteration.
+ *   last  the iteration of its last slice; 0: none */
+static inline bool durable_admit_slice(const struct durable *durable, uint64_t *last)
 {
-    const struct context *context = durable->env.context;
-    if (outbox_work(context->outbox) > context->config->work_budget / 2 &&
-        context->now_ns - *last_ns < 20 * MS_NS)
+    if (*last == durable->iteration)
         return false;
-    *last_ns = context->now_ns;
+    *last = durable->iteration;
     return true;
 }
 

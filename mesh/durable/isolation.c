@@ -18,16 +18,13 @@ static bool is_native(const struct session *session)
            session->transport == MESH_TRANSPORT_WEBSOCKET;
 }
 
-/* Returns the next connected session that uses emitted messages, or NULL. */
-static struct session *next_client(const struct durable *durable, uint32_t *slot)
+/* Returns the slot's session if it is connected and uses emitted messages, or NULL. */
+static struct session *client_at(const struct durable *durable, uint32_t slot)
 {
-    while (*slot < sessions_used(durable->env.sessions)) {
-        const struct recipient *recipient = durable->emitter->recipients[(*slot)++];
-        if (recipient != NULL && recipient->session->phase == SESSION_PHASE_OPEN &&
-            !recipient->session->is_connection_lost)
-            return recipient->session;
-    }
-    return NULL;
+    const struct recipient *recipient = durable->emitter->recipients[slot];
+    bool is_connected = recipient != NULL && recipient->session->phase == SESSION_PHASE_OPEN &&
+                        !recipient->session->is_connection_lost;
+    return is_connected ? recipient->session : NULL;
 }
 
 static bool is_recent(const struct durable *durable, uint64_t at_ns)
@@ -46,29 +43,38 @@ static bool has_sent_recently(const struct durable *durable, const struct sessio
 static bool has_contact(const struct durable *durable)
 {
     const struct durable_peer *peer;
-    const struct session *session;
-    /* An event stream sends nothing, but a broken connection would have timed out by now. */
-    bool is_late = durable_now_ns(durable) - durable->isolation.since_ns > SESSION_IDLE_TIMEOUT_NS;
     if (is_recent(durable, durable->emitter->heard_ns))
         return true;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams && peer->sync.answered == peer->sync.probe)
             return true;
     }
-    for (uint32_t slot = 0; (session = next_client(durable, &slot)) != NULL;) {
-        if (is_late || has_sent_recently(durable, session))
-            return true;
-    }
     return false;
 }
 
-static void ping_clients(struct durable *durable)
+/* Returns whether the next slice of sessions has a client that shows contact. If it has none, its
+ * clients are pinged, once. */
+static bool probe_clients(struct durable *durable, uint64_t waited_ns)
 {
-    struct session *session;
-    for (uint32_t slot = 0; (session = next_client(durable, &slot)) != NULL;) {
-        if (is_native(session))
+    enum { VISITED_AT_ONCE = 2048 };
+    struct isolation *isolation = &durable->isolation;
+    uint32_t used = sessions_used(durable->env.sessions), begin = isolation->slot;
+    uint32_t end = used - begin > VISITED_AT_ONCE ? begin + VISITED_AT_ONCE : used;
+    /* An event stream sends nothing, but a broken connection would have timed out by now. */
+    bool is_late = waited_ns > SESSION_IDLE_TIMEOUT_NS;
+    bool pings = waited_ns >= PING_MS * MS_NS && isolation->pinged >= begin;
+    isolation->slot = end < used ? end : 0;
+    for (uint32_t slot = begin; slot < end; slot++) {
+        const struct session *session = client_at(durable, slot);
+        if (session != NULL && (is_late || has_sent_recently(durable, session)))
+            return true;
+    }
+    while (pings && isolation->pinged < end) {
+        struct session *session = client_at(durable, isolation->pinged++);
+        if (session != NULL && is_native(session))
             sessions_send(durable->env.sessions, session, &(struct outgoing){.kind = KIND_PING});
     }
+    return false;
 }
 
 void isolation_suspect(struct durable *durable)
@@ -92,7 +98,7 @@ static void look_for_contact(struct durable *durable)
     struct isolation *isolation = &durable->isolation;
     uint64_t now_ns = durable_now_ns(durable), waited_ns = now_ns - isolation->since_ns;
     isolation->poll_ns = durable_poll_ns(durable, isolation->since_ns);
-    if (has_contact(durable)) {
+    if (has_contact(durable) || probe_clients(durable, waited_ns)) {
         /* The longer it has lasted, the more likely others have acted for this node's sessions. */
         uint64_t until_ns =
             now_ns + (waited_ns < REJOIN_MS * MS_NS ? waited_ns : REJOIN_MS * MS_NS);
@@ -100,9 +106,8 @@ static void look_for_contact(struct durable *durable)
         isolation->lacks_contact = false;
         if (waited_ns >= RECENT_MS * MS_NS)
             isolation->rejoin_ns = now_ns + ANSWER_MS * MS_NS;
-    } else if (waited_ns >= PING_MS * MS_NS && !isolation->has_pinged) {
-        isolation->has_pinged = true;
-        ping_clients(durable);
+    } else if (isolation->slot != 0) {
+        isolation->poll_ns = now_ns + 5 * MS_NS; /* several times what a slice takes */
     }
 }
 

@@ -14,7 +14,7 @@ enum {
     UNKNOWN_S = 3,   /* for gossip and the directory to report an origin that a mark names first */
     RETRIES_S = 600, /* for a mark that has only retries; refusals have no real origin to ask for */
     QUEUED_S = 300,  /* after the inbox has last held a message from that origin */
-    SLICE_WORK = 8192, /* sessions, marks and inbox entries: less than a millisecond */
+    SLICE_WORK = 4096, /* sessions, marks and inbox entries: about a millisecond */
     PAUSE_MIN_MS = 1000,
     PAUSE_MAX_MS = PIN_S * 1000 / 3, /* pins are made and renewed well before others expire */
     WORK_PER_PAUSE_MS = 100,         /* sweeps take less than 1% of the time */

@@ -51,7 +51,7 @@ void member_status_publish(struct durable *durable)
     if (!is_needed(durable))
         return;
     if (durable_now_ns(durable) >= durable->status.next_ns || own->state != published->state ||
-        own->round_state != published->round_state) {
+        own->round_state != published->round_state || own->is_adopting != published->is_adopting) {
         uint32_t permille = (uint32_t)(member_status_capacity_ppm(durable) / 1000);
         own->capacity_permille = permille - permille % CAPACITY_STEP_PERMILLE;
         own->sessions_max = durable->env.context->config->sessions_max;
@@ -103,6 +103,14 @@ void member_status_load(struct durable *durable, const struct durable_peer *peer
 bool member_status_is_staying(const struct durable_peer *peer)
 {
     return peer->is_member && peer->has_streams && peer->status.state != STATUS_LEAVING;
+}
+
+const struct durable_peer *member_status_next_adopter(const struct durable *durable, uint32_t *slot)
+{
+    const struct durable_peer *peer = slots_next(&durable->peers, slot);
+    while (peer != NULL && !(peer->is_member && peer->status.is_adopting))
+        peer = slots_next(&durable->peers, slot);
+    return peer;
 }
 
 bool member_status_is_supported(const struct durable *durable, const struct durable_peer *peer)

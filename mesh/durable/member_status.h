@@ -20,6 +20,7 @@ struct member_status {
     uint32_t sessions_max;
     uint32_t is_full;      /* it has reached sessions.max */
     uint32_t has_overflow; /* it keeps orphans for which it has no slot */
+    uint32_t is_adopting;  /* it has more orphans to adopt than one slice takes */
     /* Of the last rebalancing round: */
     uint32_t round, round_state, rate;
     uint32_t is_busy; /* it has many waiting logins, or a backup is running */
@@ -44,6 +45,10 @@ void member_status_load(struct durable *durable, const struct durable_peer *peer
 
 /* Returns whether the peer is a member that can have named sessions, and is not leaving. */
 bool member_status_is_staying(const struct durable_peer *peer);
+
+/* Iterates over the other members that have is_adopting; *slot starts at 0. */
+const struct durable_peer *member_status_next_adopter(const struct durable *durable,
+                                                      uint32_t *slot);
 
 /* Returns whether the peer is a member whose release publishes a status. */
 bool member_status_is_supported(const struct durable *durable, const struct durable_peer *peer);

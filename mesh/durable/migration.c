@@ -220,7 +220,7 @@ static uint64_t push_some(struct durable *durable, enum push_reason reason)
     struct migration *migration = &durable->migration;
     uint64_t now_ns = durable_now_ns(durable);
     uint32_t limit = migration->count + PUSHED_AT_ONCE;
-    if (!durable_admit_slice(durable, &migration->slice_ns))
+    if (!durable_admit_slice(durable, &migration->iteration))
         return STEP_MS;
     if (migration->paced_ns + PASS_PAUSE_MS * MS_NS < now_ns)
         migration->paced_ns = now_ns - PASS_PAUSE_MS * MS_NS;

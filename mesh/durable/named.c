@@ -45,7 +45,7 @@ static struct named *allocate(struct durable *durable)
     }
     named->handle = ++durable->handles;
     named->record_count = named->keys_count = 1;
-    named->timer = deadline_make(wake_session, durable);
+    named->timer = deadline_make_bulk(wake_session, durable);
     return named;
 }
 
@@ -226,8 +226,8 @@ struct named_login *named_find_login(const struct durable *durable, const struct
 void named_continue_scan(struct durable *durable, struct named_scan *scan,
                          void (*visit)(struct durable *durable, struct named *named))
 {
-    enum { VISITED_AT_ONCE = 2048 }; /* up to two milliseconds of work */
-    bool is_admitted = scan->is_running && durable_admit_slice(durable, &scan->slice_ns);
+    enum { VISITED_AT_ONCE = 1024 }; /* up to two milliseconds of work */
+    bool is_admitted = scan->is_running && durable_admit_slice(durable, &scan->iteration);
     for (uint32_t left = VISITED_AT_ONCE; is_admitted && scan->is_running && left > 0; left--) {
         outbox_charge(durable->env.context->outbox, VISIT_WORK);
         struct named *named = slots_next(&durable->named, &scan->slot);
@@ -379,13 +379,31 @@ void named_wake(struct durable *durable, struct named *named)
     durable->has_work = true;
 }
 
+static void wake_if_hosted(struct durable *durable, struct named *named)
+{
+    if (named->session != NULL)
+        named_wake(durable, named);
+}
+
+void named_continue_waking(struct durable *durable)
+{
+    named_continue_scan(durable, &durable->wake_scan, wake_if_hosted);
+}
+
 void named_wake_all(struct durable *durable)
 {
-    struct named *named;
-    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session != NULL)
-            named_wake(durable, named);
-    }
+    durable->wake_scan = (struct named_scan){.is_running = true};
+    named_continue_waking(durable);
+}
+
+void named_expedite_orphan(struct durable *durable, const struct name_key *key)
+{
+    struct named *named = named_find_orphan(durable, key);
+    if (named == NULL || !durable->status.own.is_adopting)
+        return;
+    list_remove(&durable->orphans, &named->replica.in_orphans);
+    list_prepend(&durable->orphans, &named->replica.in_orphans);
+    durable->orphans_left++; /* the review may have passed it already */
 }
 
 void named_wake_login(struct durable *durable, const struct name_key *key)

@@ -49,7 +49,14 @@ static inline uint32_t named_bucket(const struct named *named)
 static inline bool named_commit_is_blocked(const struct durable *durable)
 {
     return durable->sync.phase == SYNC_PROBING || durable->sync.lacks_members ||
-           durable->sync.lacks_answers || durable->stage == DURABLE_LEFT;
+           durable->sync.lacks_answers || durable->wake_scan.is_running ||
+           durable->stage == DURABLE_LEFT;
+}
+
+/* Returns whether a replica's source has restarted its stream, and may have changed it since. */
+static inline bool named_is_stale(const struct replica_part *replica)
+{
+    return replica->source != NULL && replica->stream != replica->source->in.stream;
 }
 
 /* Returns whether the holder has acknowledged the whole session in its present stream. */
@@ -86,9 +93,16 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
 /* Updates sessions_unreplicated after a change of a hosted session's holders. */
 void named_update_gauge(struct durable *durable, struct named *named);
 
-/* Make the next durable_update advance a hosted session, all of them, or the login of a name. */
-void named_wake(struct durable *durable, struct named *named);
+/* Wakes all hosted sessions, in slices. Nothing commits until the last one, because any session may
+ * turn out to have lost its name. */
 void named_wake_all(struct durable *durable);
+void named_continue_waking(struct durable *durable);
+
+/* Moves an orphan for which a client waits to the front of the running review. */
+void named_expedite_orphan(struct durable *durable, const struct name_key *key);
+
+/* Make the next durable_update advance a hosted session, or the login of a name. */
+void named_wake(struct durable *durable, struct named *named);
 void named_wake_login(struct durable *durable, const struct name_key *key);
 
 /* Queues a settlement; see durable_state.h. */

@@ -23,7 +23,7 @@
 
 enum {
     LOGIN_MS = 10000,    /* a failure is detected, and its sessions are adopted, well within it */
-    ADOPTION_MS = 10000, /* after a node's loss */
+    ADOPTION_MS = 10000, /* after a node's loss, unless a member reports that it needs longer */
     SILENT_MS = 1000,    /* a client that does not resume waits for a silent node .. */
     ENDING_MS = 8000,    /* .. and for one that is emitting the will */
     DOUBT_MS = 5000, /* a member that might have the name is silent, and not yet declared dead */
@@ -74,7 +74,7 @@ static struct named_login *add_login(struct durable *durable, const struct name_
     }
     require(hashmap_put(by_key, name_index_hash(key), login->slot));
     login->key = *key;
-    login->timer = deadline_make(wake_login, durable);
+    login->timer = deadline_make_bulk(wake_login, durable);
     return login;
 }
 
@@ -129,10 +129,13 @@ static bool may_be_adopted(const struct durable *durable, const struct named_log
                            const struct name_entry *lost)
 {
     const struct durable_peer *peer = durable_peer_of(durable, lost->instance);
-    return peer != NULL && !session_routes_has_ended(durable->emitter, lost->session) &&
-           lost->name.number > login->gone_number &&
-           durable->env.context->config->copies_number > 0 &&
-           durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS;
+    uint32_t slot = 0;
+    if (lost->name.number <= login->gone_number ||
+        durable->env.context->config->copies_number == 0 ||
+        session_routes_has_ended(durable->emitter, lost->session))
+        return false;
+    return (peer != NULL && durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS) ||
+           durable->status.own.is_adopting || member_status_next_adopter(durable, &slot) != NULL;
 }
 
 /* Returns whether the login, or the fresh one before it, discards a session with that number. */
@@ -234,6 +237,7 @@ static void resume(struct durable *durable, struct named_login *login, struct na
     name->is_durable = named->session->terms->expiry_s > 0;
     (void)name_index_register(durable, named,
                               &named->host.name); /* without memory, the old number stays */
+    outbox_charge(durable->env.context->outbox, MOVE_WORK);
     send_subscriptions(durable, named->session);
     hosting_connected(durable, named);
 }
@@ -248,6 +252,22 @@ static bool may_resume(const struct durable *durable, const struct named_login *
            host->taker.instance == durable->env.context->instance && !host->is_ending &&
            !host->is_connected && host->transfer.instance == 0 &&
            named->session->phase == SESSION_PHASE_OPEN;
+}
+
+static void send_take(struct durable *durable, struct named_login *login, uint64_t instance,
+                      uint64_t number)
+{
+    struct context *context = durable->env.context;
+    const struct durable_op take = {
+        .type = DURABLE_TAKE,
+        .bytes = name_key_span(&login->key),
+        .number = number,
+        .is_fresh = login->session->terms->is_fresh,
+        .until_ms = peer_clock_until_ms(context, links_of_instance(context->links, instance),
+                                        context->now_ns + TAKE_VALID_MS * MS_NS),
+    };
+    login->take_ns = context->now_ns;
+    peer_stream_send(durable, instance, &take);
 }
 
 /* Requests the session from its node. Returns false if the login goes ahead without it. */
@@ -270,17 +290,23 @@ static bool request_from(struct durable *durable, struct named_login *login,
         return true;
     login->taken_from = entry->instance;
     login->taken_number = entry->name.number;
-    login->take_ns = now_ns;
-    const struct durable_op take = {
-        .type = DURABLE_TAKE,
-        .bytes = name_key_span(&login->key),
-        .number = entry->name.number,
-        .is_fresh = is_fresh,
-        .until_ms = peer_clock_until_ms(context, links_of_instance(context->links, entry->instance),
-                                        now_ns + TAKE_VALID_MS * MS_NS),
-    };
-    peer_stream_send(durable, entry->instance, &take);
+    send_take(durable, login, entry->instance, entry->name.number);
     return true;
+}
+
+/* A large node's sessions take longer to adopt than a client waits, so its session goes first. Only
+ * the holder knows that it has the replica, so all adopters get the request. */
+static void request_adoption(struct durable *durable, struct named_login *login,
+                             const struct name_entry *lost)
+{
+    const struct durable_peer *peer;
+    named_expedite_orphan(durable, &login->key);
+    if (durable_now_ns(durable) - login->take_ns < TAKE_MS * MS_NS)
+        return;
+    for (uint32_t slot = 0; (peer = member_status_next_adopter(durable, &slot)) != NULL;) {
+        if (durable_is_reachable(durable, peer) && !peer->out.has_failed)
+            send_take(durable, login, peer->instance, lost->name.number);
+    }
 }
 
 static bool awaits_adoption(const struct durable *durable, const struct named_login *login,
@@ -361,9 +387,12 @@ static bool try_login(struct durable *durable, struct named_login *login)
     const struct name_holders holders = name_index_find(durable, &login->key, login->id);
     if (!check_capacity(durable, login, &holders))
         return true;
-    if (is_held(login, &holders)
-            ? request_from(durable, login, &holders.live)
-            : awaits_adoption(durable, login, &holders.lost) || is_in_doubt(durable, login))
+    if (!is_held(login, &holders) && awaits_adoption(durable, login, &holders.lost)) {
+        request_adoption(durable, login, &holders.lost);
+        return false;
+    }
+    if (is_held(login, &holders) ? request_from(durable, login, &holders.live)
+                                 : is_in_doubt(durable, login))
         return false;
     if (!is_held(login, &holders) && may_be_overflow(durable, login, &holders.lost)) {
         refuse(durable, login, ERROR_LIMIT_REACHED,
@@ -420,6 +449,7 @@ void named_login_take(struct durable *durable, uint64_t instance, const struct d
     if (!name_index_parse(op->bytes, &key) ||
         peer_clock_left_ms(durable->env.context, TAKE_VALID_MS, op->until_ms) == 0)
         return;
+    named_expedite_orphan(durable, &key);
     /* Otherwise the sender's directory is behind, and it asks again when that has changed. */
     struct named *named = named_find_key(durable, &key);
     if (named != NULL && named->host.name.number == op->number && !named->host.transfer.is_released)

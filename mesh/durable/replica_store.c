@@ -17,17 +17,6 @@
 #include "mesh/durable/will.h"
 #include "mesh/sessions/session_named.h"
 
-/* Only sets a flag, which takes about 2 ms for 100,000 sessions. */
-static void mark_stale(struct durable *durable, const struct durable_peer *peer)
-{
-    struct named *named;
-    for (uint32_t slot = 0;
-         peer->in.replicas > 0 && (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session == NULL && named->replica.source == peer)
-            named->replica.is_stale = true;
-    }
-}
-
 /* Refuses a session for lack of memory. `named` is its incomplete replica, or NULL. */
 static void refuse_state(struct durable *durable, struct durable_peer *peer, struct named *named,
                          const struct durable_op *op)
@@ -67,7 +56,7 @@ static void apply_state(struct durable *durable, struct durable_peer *peer,
         return;
     }
     if (!state_codec_is_valid(op) || !record_delta_fits(named, op) ||
-        (!op->is_whole && (named == NULL || named->replica.is_stale))) {
+        (!op->is_whole && (named == NULL || named_is_stale(&named->replica)))) {
         peer->in.is_broken = true;
         return;
     }
@@ -77,7 +66,7 @@ static void apply_state(struct durable *durable, struct durable_peer *peer,
         refuse_state(durable, peer, named, op);
         return;
     }
-    named->replica.is_stale = false;
+    named->replica.stream = peer->in.stream;
     if (op->transfer != DURABLE_STAYS)
         adoption_accept(durable, named, (enum durable_transfer)op->transfer);
 }
@@ -166,14 +155,13 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
     }
 }
 
-static void begin_stream(struct durable *durable, struct durable_peer *peer, uint64_t stream)
+static void begin_stream(struct durable_peer *peer, uint64_t stream)
 {
     peer->in.stream = stream;
     peer->in.index = 0;
     peer->in.saved = (struct disk_progress){0};
     peer->in.is_broken = peer->in.is_full = false;
     op_stream_reader_clear(&peer->in.ops);
-    mark_stale(durable, peer);
     peer->in.has_stale = peer->in.replicas > 0;
     peer->in.refusals = peer->in.refused_buckets = 0;
 }
@@ -190,7 +178,7 @@ enum error replica_store_receive(struct durable *durable, struct durable_peer *p
     if (chunk.stream < peer->in.stream)
         return ERROR_OK;
     if (chunk.stream > peer->in.stream)
-        begin_stream(durable, peer, chunk.stream);
+        begin_stream(peer, chunk.stream);
     if (disk_sync_is_failing(durable->env.context) && peer->in.saved.synced < peer->in.index)
         peer->in.is_broken = peer->in.is_full = true; /* so that the host chooses another holder */
     peer->in.probe = chunk.probe;
@@ -202,7 +190,7 @@ enum error replica_store_receive(struct durable *durable, struct durable_peer *p
     while (!peer->in.is_broken &&
            op_stream_read(&peer->in.ops, &ops, durable_now_ns(durable), 0, &op)) {
         apply_op(durable, peer, &op);
-        outbox_charge(durable->env.context->outbox, 10 * OUTBOX_MESSAGE_WORK); /* about 1 us */
+        outbox_charge(durable->env.context->outbox, 20 * OUTBOX_MESSAGE_WORK); /* about 2 us */
     }
     if (peer->in.is_broken)
         op_stream_reader_clear(&peer->in.ops);

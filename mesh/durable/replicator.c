@@ -9,10 +9,10 @@
 #include "mesh/service_base/placement.h"
 
 enum {
-    LAZY_AT_ONCE = 2048,
-    FULL_MS = 3000,       /* before a member that has refused a replica is offered more */
-    PLACED_AT_ONCE = 256, /* about a millisecond of work */
-    PLACING_BYTES_MAX = 1024 * 1024, /* unacknowledged; more would delay commits behind them */
+    LAZY_AT_ONCE = 1024,
+    FULL_MS = 3000,                 /* before a member that has refused a replica is offered more */
+    PLACED_AT_ONCE = 256,           /* about a millisecond of work */
+    PLACING_BYTES_MAX = 512 * 1024, /* unacknowledged; more would delay commits behind them */
 };
 
 static const struct state_cursor nothing;

@@ -23,7 +23,7 @@ static uint8_t rank_of(const struct named *named)
     if (named->session != NULL)
         return 0;
     const struct replica_part *replica = &named->replica;
-    unsigned rank = (unsigned)replica->rank + replica->is_stale + (replica->source != NULL);
+    unsigned rank = (unsigned)replica->rank + named_is_stale(replica) + (replica->source != NULL);
     return rank < UINT8_MAX ? (uint8_t)rank : UINT8_MAX;
 }
 

@@ -503,7 +503,9 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
     apply_ranges(store, &replica->inbox, op);
     uint32_t omitted = apply_entries(durable, &replica->inbox, reader, op);
     apply_marks(store->pool.memory, &replica->inbox.marks, op);
-    if (op->is_whole)
+    /* A new session names no origin, so a fleet that connects causes no sweeps. */
+    if (op->is_whole &&
+        (replica->inbox.marks.count > 0 || replica->inbox.count > 0 || replica->intents.bytes > 0))
         mark_expiry_request_sweep(durable);
     if (replica->inbox.capacity > RING_KEPT)
         inbox_shrink(store, &replica->inbox);

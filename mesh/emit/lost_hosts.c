@@ -21,8 +21,8 @@ enum {
     TICK_MS = 100,    /* the unit of continued_sessions.ticks */
     VERDICT_MS = 500, /* an adopter learns of a node's death at most this much earlier */
     POLL_MS = 20,
-    SCANNED_AT_ONCE = 2048, /* about a millisecond */
-    PAUSE_MS = 1000,        /* between scans, plus a millisecond for every .. */
+    SCANNED_AT_ONCE = 512, /* about a millisecond */
+    PAUSE_MS = 1000,       /* between scans, plus a millisecond for every .. */
     SCANNED_PER_PAUSE_MS = 20,
 };
 

@@ -351,10 +351,29 @@ static void resume_routing(struct deadline *due)
     routing_update(emitter);
 }
 
+/* Returns whether a broadcast must wait for a member. Everything else on that link queues behind
+ * its transfers, and their acknowledgments could all arrive in one iteration. A member that has
+ * stopped acknowledging is not awaited. */
+static bool is_far_ahead(const struct emitter *emitter)
+{
+    enum { AHEAD_TRANSFERS = 8, SILENT_MS = 500 };
+    const struct window_entry *entry = emitter->window.routing;
+    for (uint32_t slot = 0; entry != NULL && slot < emitter->env.peers->used; slot++) {
+        const struct emit_peer *peer = &emitter->peers[slot];
+        const struct transfer *first = transfers_first(peer);
+        if (first != NULL && first->seq == entry->seq &&
+            peer->out.transfers.count >= AHEAD_TRANSFERS &&
+            emit_now_ns(emitter) - first->opened_ns < SILENT_MS * MS_NS)
+            return true;
+    }
+    return false;
+}
+
 void routing_update(struct emitter *emitter)
 {
     struct emit_peer *self = emitter->peers;
-    uint32_t slice = emitter->env.context->config->emit_slice, budget = slice;
+    uint32_t slice = is_far_ahead(emitter) ? 0 : emitter->env.context->config->emit_slice;
+    uint32_t budget = slice;
     if (emitter->window.routing != NULL || emitter->routes.touched.first != NULL)
         route_slice(emitter, &budget);
     for (;;) {

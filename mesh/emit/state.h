@@ -216,6 +216,7 @@ struct transfer {
     struct emit_message *message;
     struct window_entry *entry; /* set if it is also for ordinary subscriptions */
     uint64_t seq, link_seq;
+    uint64_t opened_ns;
     uint64_t ticket; /* to this node: it is acknowledged once this has committed */
     struct list targets;
     uint32_t dropped;

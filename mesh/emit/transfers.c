@@ -45,6 +45,7 @@ static struct transfer *open_transfer(struct emitter *emitter, struct emit_peer 
     transfer = emit_message_pool_take(&emitter->store.pool, sizeof *transfer);
     transfer->message = emit_message_hold(message);
     transfer->seq = seq;
+    transfer->opened_ns = emit_now_ns(emitter);
     transfer->level = level;
     transfer->link_seq = ++peer->out.link_seq;
     emitter->transfers_made++;

@@ -1,0 +1,111 @@
+/* test_durable_slices.c - a node with more sessions than its background tasks take in one slice. */
+#include <stdio.h>
+
+#include "mesh/core.h"
+#include "mesh/durable/durable_state.h"
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { DEVICES = 1100, SLICE = 128, EXPIRY_S = 60 };
+
+static struct device device_of(uint32_t i)
+{
+    static char name[16];
+    (void)snprintf(name, sizeof name, "d%u", i);
+    return DURABLE(.name = name);
+}
+
+/* Gives node 0 offline sessions while it is alone, which is cheaper, and then starts the others. */
+static void start_with_copies(uint32_t copies)
+{
+    devices_begin();
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        cluster_nodes[i].config.sessions_max = 2 * DEVICES;
+        cluster_nodes[i].config.copies_number = copies;
+    }
+    devices_start(1);
+    uint32_t client = cluster_connect(0);
+    for (uint32_t i = 0; i < DEVICES; i++) {
+        const struct client_hello hello = {.version_min = 1,
+                                           .version_max = 1,
+                                           .name = span_text(device_of(i).name),
+                                           .expiry_s = EXPIRY_S};
+        cluster_say(client, KIND_HELLO, 1, &client_hello_schema, &hello, (struct span){0});
+        cluster_disconnect(client);
+        cluster_forget(client);
+    }
+    devices_restart(1, 0);
+    devices_restart(2, 0);
+    cluster_wait_ms(1000);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), DEVICES);
+}
+
+/* Lets a node adopt one more slice, after which it waits as if a member had fallen behind. */
+static void allow_one_slice(uint32_t node)
+{
+    struct durable *durable = cluster_nodes[node].mesh->services->durable;
+    durable->adoption_uncovered = 4 * SLICE - 1;
+    durable->adoption_barrier = UINT64_MAX;
+}
+
+TestSuite(slices, .fini = cluster_end);
+
+Test(slices, a_login_outwaits_a_long_adoption_and_its_session_goes_first)
+{
+    enum { WAITING = 8 }; /* enough for each node to hold some of them */
+    uint32_t clients[WAITING];
+    start_with_copies(1);
+    allow_one_slice(1);
+    allow_one_slice(2);
+    cluster_crash(0);
+    cluster_wait_ms(18000);
+    for (uint32_t i = 0; i < WAITING; i++)
+        clients[i] = devices_hello(1, device_of(DEVICES - 1 - i));
+    cluster_wait_ms(100);
+    allow_one_slice(1);
+    allow_one_slice(2);
+    for (uint32_t i = 0; i < WAITING; i++)
+        cr_assert_str_eq(devices_answer(clients[i]), "resumed");
+    cr_assert_eq(devices_total(COUNTER_sessions_adopted), (uint64_t)4 * SLICE);
+}
+
+Test(slices, a_second_replica_outwaits_the_first)
+{
+    start_with_copies(2);
+    allow_one_slice(1);
+    cluster_crash(0);
+    cluster_wait_ms(12000);
+    cr_assert_lt(devices_total(COUNTER_sessions_adopted), DEVICES);
+    cluster_nodes[1].mesh->services->durable->adoption_barrier = 0;
+    cluster_wait_ms(3000);
+    cr_assert_eq(devices_total(COUNTER_sessions_adopted), DEVICES);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 0);
+}
+
+Test(slices, a_node_that_was_declared_dead_resolves_all_conflicts)
+{
+    start_with_copies(1);
+    cluster_stop(0);
+    devices_await_adoption(DEVICES);
+    cluster_go_on(0, true);
+    cluster_wait_ms(10000);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), DEVICES);
+    (void)devices_resume(0, device_of(DEVICES - 1));
+}
+
+Test(slices, a_long_iteration_does_not_expire_more_sessions)
+{
+    start_with_copies(0);
+    cluster_crash(1);
+    cluster_crash(2);
+    cluster_wait_ms((EXPIRY_S - 20) * UINT64_C(1000));
+    for (int i = 0; i < 500; i++) { /* inputs without a pull */
+        cluster_now_ns += 50 * MS_NS;
+        mesh_receive(cluster_nodes[0].mesh,
+                     &(struct mesh_input){.type = MESH_LAGGED,
+                                          .now_ns = cluster_now_ns,
+                                          .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS});
+    }
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), DEVICES);
+    cluster_wait_ms(3000);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
+}
