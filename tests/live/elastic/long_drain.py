@@ -58,7 +58,9 @@ def a_large_node_drains(mesh):
             pass  # it has exited
     threading.Thread(target=watch, daemon=True).start()
     leaving.signal(signal.SIGTERM)
+    began = time.monotonic()
     busy_ms = measure(writer, reader, lambda _: leaving.process.poll() is None)
+    took_s = time.monotonic() - began
     cluster.stop(leaving)
     cluster.agree()
     check(sum(cluster.gauges("sessions_offline")) >= SESSIONS, "the others host all sessions")
@@ -68,6 +70,8 @@ def a_large_node_drains(mesh):
     print(f"  {leaving.wait_log('drained .*').group()}; p99 {busy_ms:.1f} ms; "
           f"longest iterations {longest} ms", flush=True)
     cluster.kill(b, c)
+    check(max(longest) <= 50, "no iteration took over 50 ms of CPU time")
+    check(took_s <= 25, f"the node has drained within 25 s: {took_s:.1f}")
 
 
 run_tests([a_large_node_drains])

@@ -69,6 +69,16 @@ def leading_wildcards_over_retained_messages(nodes, size, measured):
     replay(nodes, size, measured, "+/{}/t", "+/{}/#")
 
 
+def leading_wildcards_one_at_a_time(nodes, size, measured):
+    reader, writer = connect(nodes[0], "reader", persistent=True), connect(nodes[0])
+    topics = [f"site{i}/{i}/t" for i in range(size)]
+    writer.publish_many([(topic, b"x") for topic in topics], retain=True)
+    with measured:
+        for i in range(size):
+            reader.subscribe(f"+/{i}/t")
+        expect_topics(reader, writer, topics)
+
+
 def groups_on_one_topic(nodes, size, measured):
     reader, writer = connect(nodes[0], "reader", persistent=True), connect(nodes[1])
     subscribe_all(reader, [f"$share/g{i}/jobs" for i in range(size)])
@@ -91,7 +101,8 @@ def offline_members(nodes, size, measured):
 
 
 LOADS = [filters_with_identifiers, one_subscription_at_a_time, filters_over_retained_messages,
-         leading_wildcards_over_retained_messages, groups_on_one_topic, offline_members]
+         leading_wildcards_over_retained_messages, leading_wildcards_one_at_a_time,
+         groups_on_one_topic, offline_members]
 
 
 def run(mesh, load, size, *words):

@@ -7,7 +7,7 @@ import os
 import signal
 import time
 
-from _mesh import BIN, check, outlast_cold_start, resident_bytes, wait_until
+from _mesh import BIN, outlast_cold_start, resident_bytes, wait_until
 from _mqtt_nodes import PORT, Nodes
 
 
@@ -18,12 +18,12 @@ def cpu_s(node):
 
 
 class Growth:
-    def __init__(self, mesh, devices, connected, procs=1):
+    def __init__(self, mesh, devices, connected, procs=1, *settings):
         self.mesh, self.devices, self.connected, self.procs = mesh, devices, connected, procs
         self.limit_s = 120 + devices / 100
         self.us_per_device, self.longest_ms = {}, 0
         self.nodes = Nodes(mesh, 3, f"sessions.max={devices}", "topics.max=2000000",
-                           "memory.inboxes=4GiB", "emit.timeout=2m")
+                           "memory.inboxes=4GiB", "emit.timeout=2m", *settings)
         print(f"{devices} devices, {connected} of them connected")
 
     def values(self, name):
@@ -45,10 +45,10 @@ class Growth:
         uptimes = self.values("uptime_s")
         self.wait(lambda: all(a > b for a, b in zip(self.values("uptime_s"), uptimes)),
                   "the nodes have updated their gauges")
-        longest_ms = [us // 1000 for us in self.values("longest_turn_cpu_us")]
+        longest_ms = [round(us / 1000, 1) for us in self.values("longest_turn_cpu_us")]
         self.longest_ms = max(self.longest_ms, *longest_ms)
         print(f"{name:>10}: {took_s:5.1f} s, {self.us_per_device[name]:5.1f} us per device; "
-              f"longest iterations {longest_ms} ms; "
+              f"longest iterations {longest_ms} ms; suspected {self.values('refutations')} times; "
               f"{[resident_bytes(node.pid) >> 20 for node in self.nodes]} MiB", flush=True)
 
     def start_bench(self):
@@ -81,11 +81,12 @@ class Growth:
             self.wait_replicated()
         with self.phase("checking"):  # it ends with a mass disconnect
             bench.signal(signal.SIGINT)
-            check(bench.wait_exit(self.limit_s) == 0, f"nothing is lost: {bench.out()}")
-            self.wait(lambda: sum(self.values("sessions_offline")) >= self.devices,
+            self.has_lost = bench.wait_exit(self.limit_s) != 0
+            self.wait(lambda: self.has_lost or sum(self.values("sessions_offline")) >= self.devices,
                       "all devices are offline")
         self.refutations += sum(self.values("refutations"))
-        print(f"{self.refutations} suspicions of live members;", json.loads(bench.out())["fleet"])
+        report = json.loads(bench.out())
+        print(f"{self.refutations} suspicions of live members;", report["fleet"], flush=True)
         for node in nodes:
             node.kill()
         return self

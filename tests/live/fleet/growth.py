@@ -2,11 +2,11 @@
 
 import _partitions
 from _growth import Growth
-from _mesh import run_tests
+from _mesh import check, run_tests
 
 
 def a_fleet_gains_and_loses_a_node(mesh):
-    Growth(mesh, 3000, 200).run()
+    check(not Growth(mesh, 3000, 200).run().has_lost, "nothing is lost")
 
 
 _partitions.enter_own_network()
