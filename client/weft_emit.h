@@ -34,6 +34,10 @@ WEFT_EXPORT struct weft_header weft_header_of(const char *name, const char *valu
 
 /* ---- emitting ---- */
 
+enum weft_emit_flag {
+    WEFT_EMIT_WITH_SENDER = 1, /* subscribers receive this session's authenticated principal */
+};
+
 /* All zero means the defaults. */
 struct weft_emit_options {
     enum weft_delivery delivery;
@@ -44,7 +48,8 @@ struct weft_emit_options {
     /* Discards the message, and a retained value, after this time: 1 s to 10 years. 0: never. */
     uint64_t ttl_ms;
     uint32_t timeout_ms;  /* 0: the client's request_timeout_ms */
-    uint64_t reserved[4]; /* must be 0 */
+    uint64_t flags;       /* bits of enum weft_emit_flag */
+    uint64_t reserved[3]; /* must be 0 */
 };
 
 /* Emits a message. The messages of one connection arrive in order, even across paths, but level 0
@@ -97,6 +102,8 @@ struct weft_emitted {
     bool is_retained;   /* it was emitted with `retain` */
     bool is_removed;    /* the topic was removed, and there is no value */
     bool is_redelivery; /* it may have been delivered before */
+    /* The sender, with WEFT_EMIT_WITH_SENDER, or a published message's author. Empty: unknown. */
+    struct weft_text principal;
 };
 
 /* Receives a message. Above level 0, it is acknowledged after the callback returns. If the program

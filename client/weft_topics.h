@@ -234,14 +234,33 @@ WEFT_EXPORT enum weft_error weft_publish(struct weft_client *client, const char 
 /* Replaces the value of a retained message, or erases the message if value is NULL. Erasure is
  * final. weft_history and replays then omit an erased message, and show a replaced one with its
  * original version, number, time and author. Needs the permission modify_topic.
- * The change is published as an amendment: a message that takes a number, counts toward the rule's
- * `last`, and is delivered only with WEFT_SUBSCRIBE_AMENDMENTS. The result has its version.
+ * The change is published as an amendment: a message that takes a number, and is delivered only
+ * with WEFT_SUBSCRIBE_AMENDMENTS. The result has its version.
  * Returns the same errors as weft_request. The result's error is WEFT_NO_SUCH_TOPIC if the message
  * is erased or not retained, and WEFT_VERSION_MISMATCH while a member is older than 0.4.0. */
 WEFT_EXPORT enum weft_error weft_amend(struct weft_client *client, const char *path,
                                        struct weft_version version, const struct weft_value *value,
                                        uint32_t timeout_ms, weft_topic_result_fn *callback,
                                        void *user);
+
+/* All zero means the defaults. */
+struct weft_publish_options {
+    /* Of a new message: the principal that a rule with `authors` records instead of the session's.
+     * Needs the permission publish_as, and a node of 0.5.0 or later. */
+    const char *author;
+    const struct weft_version *amends; /* replaces or erases that message, as weft_amend does */
+    /* With amends: succeeds even if the message is no longer retained, so that subscribers which
+     * still show it receive the amendment. */
+    bool notify;
+    uint32_t timeout_ms;  /* 0: the client's request_timeout_ms */
+    uint64_t reserved[4]; /* must be 0 */
+};
+
+/* Like weft_publish or weft_amend, with further options. options NULL: the defaults. */
+WEFT_EXPORT enum weft_error weft_publish_with(struct weft_client *client, const char *path,
+                                              const struct weft_value *value,
+                                              const struct weft_publish_options *options,
+                                              weft_topic_result_fn *callback, void *user);
 
 /* Sets the retention rule of a selector. If several match a path, the longest selector applies.
  * Needs the permission modify_topic for the whole selector.
@@ -456,6 +475,9 @@ WEFT_EXPORT const struct weft_topic_result *weft_publish_wait(struct weft_client
                                                               const char *path,
                                                               const struct weft_value *value,
                                                               uint32_t timeout_ms);
+WEFT_EXPORT const struct weft_topic_result *
+weft_publish_with_wait(struct weft_client *client, const char *path, const struct weft_value *value,
+                       const struct weft_publish_options *options);
 WEFT_EXPORT const struct weft_topic_result *
 weft_write_wait(struct weft_client *client, const char *path, const struct weft_value *value,
                 const struct weft_write_options *options);

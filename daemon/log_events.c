@@ -69,6 +69,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_BAD_FRAME .texts = {"address"}
 #define NOTICES_PAUSED .values = {"ms"}
 #define NOTICES_TOPICS_FULL .values = {"topics", "bytes", "bytes_max", "refused"}
+#define NOTICES_AMENDMENTS_OVER_LIMIT .texts = {"path", "principal"}
 #define NOTICES_HISTORY_EVICTED .values = {"messages", "paths", "path_bytes_max", "bytes_max"}
 #define NOTICES_LIMIT_REACHED NOTICES_OVER_LIMIT
 #define NOTICES_RETAIN_FAILED .texts = {"principal", "path"}, .is_rate_limited = true

@@ -180,6 +180,7 @@
     X(history_eviction_age_seconds,                                                                \
       "Seconds since messages were last evicted at memory.history; 0 if none were.")               \
     X(topics_expired, "Values that this node removed because their TTL ran out.")                  \
+    X(amendments_over_limit, "Amendments beyond 10,000 of a path, which count toward `last`.")     \
     X(messages_amended, "Messages that this node erased or replaced as their sequencer.")          \
     X(history_bytes, "Bytes of messages counted against memory.history.")                          \
     X(history_bytes_max, "The value of memory.history.")                                           \

@@ -275,6 +275,10 @@ enum mesh_denial {
       "The node has seen fewer members than writes.min_members for 10 s. It disconnects and "      \
       "refuses named sessions, and users of grants without view_mesh.",                            \
       "clients continue on other nodes; restore the network or the missing members")               \
+    /* texts: path, principal */                                                                   \
+    X(AMENDMENTS_OVER_LIMIT, warn, "amendments-over-limit", "path principal",                      \
+      "A history holds over 10,000 erasures and replacements. At most once per minute.",           \
+      "further edits evict the oldest messages; use append for text that changes continuously")    \
     /* texts: principal, address, why; values: id */                                               \
     X(LIMIT_REACHED, warn, "limit-reached", "principal address why session",                       \
       "A call or login was refused at the limit or quota that `why` names. At most once per "      \

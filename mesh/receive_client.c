@@ -201,6 +201,7 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_REFUSED:
     case KIND_MOVE:
     case KIND_RENEW:
+    case KIND_PERMISSIONS_CHANGED:
     case KIND_DONE:
     case KIND_EVENT:
     case KIND_RESULT:

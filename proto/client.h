@@ -48,6 +48,7 @@ struct client_hello {
     bool returns_at_once;  /* the client reconnects as soon as its connection is lost */
     bool takes_pieces;     /* the client understands `from` in UPDATE */
     bool takes_deltas;     /* the client understands `base_term` in UPDATE */
+    bool takes_rechecks;   /* the client wants PERMISSIONS_CHANGED */
     bool takes_large;      /* the client accepts frames of LARGE_FRAME_BYTES_MAX */
     bool takes_addresses;  /* the client wants a PONG with the nodes' addresses when one joins */
     struct span name;      /* at most one session of the principal has it; empty: none */

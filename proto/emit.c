@@ -1,6 +1,7 @@
 /* emit.c - field tables of the client messages for emitted messages. */
 #include "proto/emit.h"
 
+#include "proto/client.h"
 #include "proto/compiled.h"
 
 FIELDS(emit) = {
@@ -13,6 +14,7 @@ FIELDS(emit) = {
     FIELD(emit, 7, retain, BOOL, OPTIONAL, 0),
     FIELD(emit, 8, clears, BOOL, OPTIONAL, 0),
     FIELD(emit, 9, is_first, BOOL, OPTIONAL, 0),
+    FIELD(emit, 12, with_sender, BOOL, OPTIONAL, 0),
 };
 SCHEMA_COMPILED(emit); /* each emitted message */
 
@@ -37,6 +39,7 @@ FIELDS(emit_delivery) = {
     FIELD(emit_delivery, 6, ttl_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(emit_delivery, 7, is_retained, BOOL, OPTIONAL, 0),
     FIELD(emit_delivery, 8, clears, BOOL, OPTIONAL, 0),
+    FIELD(emit_delivery, 12, principal, TEXT, OPTIONAL, PRINCIPAL_BYTES_MAX),
     FIELD(emit_delivery, 16, position, UINT, OPTIONAL, UINT64_MAX),
     FIELD(emit_delivery, 17, delivery, UINT, OPTIONAL, UINT8_MAX),
     FIELD(emit_delivery, 18, age_ms, UINT, OPTIONAL, UINT64_MAX),

@@ -26,6 +26,7 @@ struct emit {
     uint8_t delivery;    /* enum emit_level */
     uint64_t key;        /* level 2: identifies retries until an ACK releases it; not 0 */
     uint64_t ttl_ms;     /* discarded if undelivered after this time; 0: never */
+    bool with_sender;    /* subscribers receive the session's principal */
     bool retain;         /* also stores the value as the path's topic value */
     bool clears;         /* with retain: removes the topic instead; the body is empty */
     bool is_first;       /* with a key: it is no retry, even if a crash has left that key behind */
@@ -49,7 +50,8 @@ struct emit_delivery {
     struct span path; /* empty with is_stub */
     uint8_t type;
     struct span headers;
-    uint64_t origin, seq; /* identify the message: the publisher's node, and a number there */
+    struct span principal; /* the sender, if it was emitted `with_sender` */
+    uint64_t origin, seq;  /* identify the message: the publisher's node, and a number there */
     uint64_t ttl_ms;
     bool is_retained;   /* it was emitted with `retain` */
     bool clears;        /* as in struct emit */

@@ -20,6 +20,7 @@
     X(11, RESPONSES, "handler to node, node to node, node to caller")                              \
     X(12, MOVE, "node to client")                                                                  \
     X(13, RENEW, "node to client")                                                                 \
+    X(14, PERMISSIONS_CHANGED, "node to client")                                                   \
     X(16, REQUEST, "caller to node, node to node, node to handler")                                \
     X(17, RESPONSE, "handler to node, node to node, node to caller")                               \
     X(18, CANCEL, "caller to node, node to node, node to handler")                                 \
@@ -142,6 +143,7 @@ enum kind {
     case KIND_GOODBYE:                                                                             \
     case KIND_MOVE:                                                                                \
     case KIND_RENEW:                                                                               \
+    case KIND_PERMISSIONS_CHANGED:                                                                 \
     case KIND_DONE:                                                                                \
     case KIND_REGISTER:                                                                            \
     case KIND_UNREGISTER:                                                                          \

@@ -37,6 +37,7 @@ FIELDS(topic_parts) = {
     FIELD(topic_parts, 26, is_emitted, BOOL, OPTIONAL, 0),
     FIELD(topic_parts, 27, delivery, UINT, OPTIONAL, UINT8_MAX),
     FIELD(topic_parts, 28, headers, GROUPS, OPTIONAL, EMIT_RETAINED_HEADERS_BYTES_MAX),
+    FIELD(topic_parts, 30, is_uncounted, BOOL, OPTIONAL, 0),
 };
 SCHEMA_COMPILED(topic_parts); /* several times for each message */
 

@@ -39,7 +39,7 @@
 
 enum {
     TOPIC_ENTRY_HEAD_BYTES = 39,
-    TOPIC_PARTS_BYTES_MAX = 4096, /* this version writes about 3,200 at most */
+    TOPIC_PARTS_BYTES_MAX = 4096, /* this version writes about 3,500 at most */
     TOPIC_ENTRY_BYTES_MAX = TOPIC_ENTRY_HEAD_BYTES + PATH_BYTES_MAX + 3 + 16 + 2 +
                             TOPIC_PARTS_BYTES_MAX + LARGE_MESSAGE_BYTES_MAX
 };
@@ -63,7 +63,7 @@ enum topic_entry_type {
 struct topic_parts {
     uint64_t number; /* MESSAGE: counts the path's messages. FLOOR: the last one that is gone */
     uint64_t at_ms;  /* MESSAGE: wall clock of the sequencer. SET: when ttl_ms was left */
-    struct span principal;     /* MESSAGE: the publisher; empty: not recorded */
+    struct span principal;     /* MESSAGE, emitted SET: the publisher; empty: not recorded */
     struct session_id session; /* MESSAGE: the publisher's session */
     uint64_t age_ms;           /* RULE: as in struct topic_rule */
     /* FLOOR: version, with n = 1, of the path's last removal, whose floor this one replaces */
@@ -83,6 +83,7 @@ struct topic_parts {
     bool is_keyed;       /* the producer stands for an idempotency key */
     bool is_unknown;     /* STUB: stands for what a crash of the whole cluster may have lost */
     bool is_erased;      /* AMENDMENT: it erases the target. STUB: stands for an erased message */
+    bool is_uncounted;   /* AMENDMENT, and its STUB: does not count toward the rule's `last` */
     bool is_emitted;     /* SET: a retained message, with the next two as in struct emit */
     uint8_t delivery;
     struct span headers;

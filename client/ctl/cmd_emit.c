@@ -35,6 +35,8 @@ static int read_options(const struct ctl *ctl, struct weft_header *headers,
                                           .headers = headers,
                                           .headers_count = ctl->repeated_count,
                                           .timeout_ms = ctl->timeout_ms};
+    if (ctl_flag(ctl, FLAG_WITH_SENDER) != NULL)
+        options->flags = WEFT_EMIT_WITH_SENDER;
     for (size_t i = 0; i < ctl->repeated_count; i++) {
         const char *text = ctl->repeated[i], *equals = strchr(text, '=');
         if (equals == NULL || equals == text)

@@ -34,10 +34,17 @@ int cmd_history_publish(struct ctl *ctl)
     if (code == EXIT_COMPLETE)
         code = ctl_connect(ctl);
     if (code == EXIT_COMPLETE) {
+        const struct weft_publish_options options = {.author = ctl_flag(ctl, FLAG_AUTHOR),
+                                                     .timeout_ms = ctl->timeout_ms};
         const struct weft_topic_result *result =
-            weft_publish_wait(ctl->client, ctl->words[0], &value.value, ctl->timeout_ms);
-        code = result->error == WEFT_OK ? cmd_topic_write_set(ctl, result)
-                                        : cmd_history_report_error(result->error, result->text);
+            weft_publish_with_wait(ctl->client, ctl->words[0], &value.value, &options);
+        if (result->error == WEFT_OK)
+            code = cmd_topic_write_set(ctl, result);
+        else if (result->error == WEFT_VERSION_MISMATCH && options.author != NULL)
+            code = cmd_topic_report_error(result->error,
+                                          values_text("--author needs a node of 0.5.0 or later"));
+        else
+            code = cmd_history_report_error(result->error, result->text);
     }
     values_input_clear(&value);
     return code;
@@ -48,8 +55,11 @@ int cmd_history_publish(struct ctl *ctl)
 static int amend_message(struct ctl *ctl, struct weft_version version,
                          const struct weft_value *value)
 {
+    const struct weft_publish_options options = {.amends = &version,
+                                                 .notify = ctl_flag(ctl, FLAG_NOTIFY) != NULL,
+                                                 .timeout_ms = ctl->timeout_ms};
     const struct weft_topic_result *result =
-        weft_amend_wait(ctl->client, ctl->words[0], version, value, ctl->timeout_ms);
+        weft_publish_with_wait(ctl->client, ctl->words[0], value, &options);
     if (result->error == WEFT_OK)
         return cmd_topic_write_set(ctl, result);
     if (result->error == WEFT_VERSION_MISMATCH)

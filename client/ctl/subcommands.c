@@ -253,6 +253,7 @@ static const struct argp_option topic_append_options[] = {
 };
 
 static const struct argp_option topic_publish_options[] = {
+    {"author", FLAG_AUTHOR, "NAME", 0, "publish on behalf of this user; needs publish_as", 0},
     {"type", FLAG_TYPE, "TYPE", 0, "type of VALUE: string (default), json, int64, double, binary",
      0},
     RETRY_OPTION,
@@ -265,6 +266,7 @@ static const struct argp_option topic_emit_options[] = {
     {"header", 'H', "NAME=VALUE", 0, "add a header; may be repeated", 0},
     {"delivery", FLAG_DELIVERY, "N", 0, "0 at most once (default), 1 at least once, 2 exactly once",
      0},
+    {"with-sender", FLAG_WITH_SENDER, NULL, 0, "subscribers receive your principal", 0},
     {"retain", FLAG_RETAIN, NULL, 0,
      "also store it as the topic's value; without VALUE, remove that", 0},
     {"ttl", FLAG_TTL, "TIME", 0, "discard it after this time, at least 1s", 0},
@@ -272,7 +274,16 @@ static const struct argp_option topic_emit_options[] = {
     {0},
 };
 
+static const struct argp_option topic_replace_options[] = {
+    {"type", FLAG_TYPE, "TYPE", 0, "type of VALUE: string (default), json, int64, double, binary",
+     0},
+    {"notify", FLAG_NOTIFY, NULL, 0, "notify subscribers even if it is no longer retained", 0},
+    RETRY_OPTION,
+    {0},
+};
+
 static const struct argp_option topic_erase_options[] = {
+    {"notify", FLAG_NOTIFY, NULL, 0, "notify subscribers even if it is no longer retained", 0},
     RETRY_OPTION,
     {0},
 };
@@ -629,7 +640,7 @@ static const struct subcommand subcommands[] = {
      "  weftctl topic replace chat/7 3-6731a0c19e02b7d4-17 'hello, world'\n\n"
      "The message keeps its version, number, time and author. VALUE - is standard input, "
      "unmodified. Exit 3: the message is erased or not retained.\n",
-     topic_publish_options, cmd_history_amend},
+     topic_replace_options, cmd_history_amend},
     {"topic", "keep", "SELECTOR", 1, 1, SUBCOMMAND_ACTION, "set a message retention rule",
      "  weftctl topic keep 'chat/**' --last 1000 --age 1d --authors\n"
      "  weftctl topic keep 'chat/test/**' --last 0\n\n"

@@ -648,6 +648,15 @@ const struct weft_topic_result *weft_emit_wait(struct weft_client *client, const
     return wait_for_topic(client, weft_emit(client, path, value, options, on_topic, NULL));
 }
 
+const struct weft_topic_result *weft_publish_with_wait(struct weft_client *client, const char *path,
+                                                       const struct weft_value *value,
+                                                       const struct weft_publish_options *options)
+{
+    if (!may_wait(client))
+        return &topic_in_callback;
+    return wait_for_topic(client, weft_publish_with(client, path, value, options, on_topic, NULL));
+}
+
 const struct weft_topic_result *weft_amend_wait(struct weft_client *client, const char *path,
                                                 struct weft_version version,
                                                 const struct weft_value *value, uint32_t timeout_ms)

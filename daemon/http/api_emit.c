@@ -96,6 +96,7 @@ const char *api_emit_encode(const struct api_params *params, struct api_message 
         emit->delivery = (uint8_t)params->delivery;
     const char *problem =
         api_params_have(params, PARAM_HEADERS) ? encode_headers(params, message) : NULL;
+    emit->with_sender = params->with_sender;
     return problem != NULL ? problem : api_values_encode(params, &emit->type, message);
 }
 
@@ -134,6 +135,8 @@ void api_emit_add_delivery(struct bytebuf *out, const struct emit_delivery *deli
         api_values_add(out, "value", delivery->type, value);
     if (delivery->headers.bytes > 0)
         add_headers(out, delivery->headers);
+    if (delivery->principal.bytes > 0)
+        json_write_text(out, "principal", delivery->principal);
     if (delivery->is_retained)
         json_write_bool(out, "isRetained", true);
     json_write_close(out, "}");

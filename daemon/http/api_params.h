@@ -56,6 +56,9 @@ enum param_type {
     X(DELIVERY, "delivery", NUMBER, delivery)                                                      \
     X(RETAIN, "retain", SWITCH, retain)                                                            \
     X(EMITTED, "emitted", SWITCH, emitted)                                                         \
+    X(AUTHOR, "author", TEXT, author)                                                              \
+    X(NOTIFY, "notify", SWITCH, notify)                                                            \
+    X(WITH_SENDER, "withSender", SWITCH, with_sender)                                              \
     X(WRITES, "writes", JSON, writes)                                                              \
     X(OP, "op", TEXT, op)
 
@@ -73,11 +76,12 @@ _Static_assert(PARAMS < 64, "sets of parameters are 64-bit masks");
 struct api_params {
     uint64_t names; /* a bit for each enum param */
     struct span path, value, type, selector, filter, room, properties, keys, sort, reason, after;
-    struct span add, remove, last_event_id, principal, records, headers, writes, op;
+    struct span add, remove, last_event_id, principal, records, headers, writes, op, author;
     uint64_t limit, last, expect_max, age_ms, timeout_ms, wait_ms, ttl_ms, delivery;
     struct session_id session;
     struct topic_version if_version, before, version;
     bool authors, dry_run, if_absent, pieces, late, amendments, retain, emitted;
+    bool notify, with_sender;
     enum value_type value_type; /* if `value` is the value itself; else 0 */
     uint8_t *texts;             /* decoded */
 };

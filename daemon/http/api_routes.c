@@ -77,6 +77,10 @@ static const char *encode_publish(const struct api_params *params, struct api_me
 {
     const char *errmsg = encode_set(params, message);
     message->of.set.mode = TOPIC_SET_MESSAGE;
+    message->of.set.author = params->author;
+    if (api_params_have(params, PARAM_AUTHOR) &&
+        (params->author.bytes == 0 || params->author.bytes > PRINCIPAL_BYTES_MAX))
+        return "author must have 1 to 256 bytes";
     return errmsg;
 }
 
@@ -85,6 +89,7 @@ static const char *encode_replace(const struct api_params *params, struct api_me
     const char *errmsg = encode_publish(params, message);
     struct topic_set *set = &message->of.set;
     set->amends = true;
+    set->notify = params->notify;
     set->term = params->version.term;
     set->instance = params->version.instance;
     set->n = params->version.n;
@@ -586,15 +591,17 @@ static const struct api_route routes[] = {
     {"append", false, BIT(PATH) | BIT(VALUE),
      BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(IF_VERSION) | BIT(TTL), encode_append,
      render_version},
-    {"publish", false, BIT(PATH) | BIT(VALUE), BIT(PATH) | BIT(VALUE) | BIT(TYPE), encode_publish,
-     render_version},
+    {"publish", false, BIT(PATH) | BIT(VALUE), BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(AUTHOR),
+     encode_publish, render_version},
     {"replace", false, BIT(PATH) | BIT(VERSION) | BIT(VALUE),
-     BIT(PATH) | BIT(VERSION) | BIT(VALUE) | BIT(TYPE), encode_replace, render_version},
-    {"erase", false, BIT(PATH) | BIT(VERSION), BIT(PATH) | BIT(VERSION), encode_erase,
+     BIT(PATH) | BIT(VERSION) | BIT(VALUE) | BIT(TYPE) | BIT(NOTIFY), encode_replace,
+     render_version},
+    {"erase", false, BIT(PATH) | BIT(VERSION), BIT(PATH) | BIT(VERSION) | BIT(NOTIFY), encode_erase,
      render_version},
     {"remove", false, BIT(SELECTOR), BIT(SELECTOR), encode_remove, render_removed},
     {"emit", false, BIT(PATH),
-     BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(HEADERS) | BIT(DELIVERY) | BIT(RETAIN) | BIT(TTL),
+     BIT(PATH) | BIT(VALUE) | BIT(TYPE) | BIT(HEADERS) | BIT(DELIVERY) | BIT(RETAIN) | BIT(TTL) |
+         BIT(WITH_SENDER),
      api_emit_encode, api_emit_render},
     {"batch", false, BIT(WRITES), BIT(WRITES), encode_nothing, render_nothing}, /* api_batch.h */
     {"fetch", true, BIT(SELECTOR), BIT(SELECTOR) | BIT(AFTER) | BIT(LIMIT), encode_fetch,

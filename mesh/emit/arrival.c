@@ -466,6 +466,7 @@ static void deliver_missed(struct emitter *emitter, const struct retained_value 
     const struct emit_delivery fields = {.path = value->path,
                                          .type = value->type,
                                          .headers = value->headers,
+                                         .principal = value->principal,
                                          .ttl_ms = value->ttl_ms,
                                          .is_retained = true};
     struct arrival arrival = {.emitter = emitter,

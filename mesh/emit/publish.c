@@ -6,6 +6,7 @@
 #include "mesh/emit/routing.h"
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/sessions/transport_traits.h"
 #include "mesh/topics/topics.h"
 #include "mesh/write_timeouts.h"
@@ -152,12 +153,17 @@ static enum error check_capacity(struct emitter *emitter, const struct emit *emi
 }
 
 /* Gives the message its identity. */
-static struct emit_delivery accept_message(struct emitter *emitter, const struct emit *emit)
+static struct emit_delivery accept_message(struct emitter *emitter, const struct session *session,
+                                           const struct emit *emit)
 {
+    struct span sender = {0};
+    if (emit->with_sender)
+        sender = session_table_principal(session);
     count(emitter->env.context, COUNTER_emit_accepted);
     return (struct emit_delivery){.path = emit->path,
                                   .type = emit->type,
                                   .headers = emit->headers,
+                                  .principal = sender,
                                   .origin = emitter->env.context->instance,
                                   .seq = ++emitter->seq,
                                   .ttl_ms = emit->ttl_ms,
@@ -202,7 +208,7 @@ enum error publish_internal(struct emitter *emitter, const struct session *sessi
     enum error code = check_message(emitter, session, &parsed, value, &text);
     if (code != ERROR_OK)
         return code;
-    const struct emit_delivery fields = accept_message(emitter, &parsed);
+    const struct emit_delivery fields = accept_message(emitter, session, &parsed);
     struct window_entry *entry = add_entry(emitter, session, &parsed, &fields, value);
     entry->token = token;
     entry->may_be_unstored = true; /* nobody could learn that a will was refused */
@@ -294,7 +300,7 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
         return refuse(text, ERROR_LIMIT_REACHED,
                       "the session has 65,536 unreleased keys, or the node has no memory for it");
 
-    struct emit_delivery fields = accept_message(emitter, emit);
+    struct emit_delivery fields = accept_message(emitter, session, emit);
     if (key != NULL && key->origin != 0) {
         fields.origin = key->origin;
         fields.seq = key->seq;
@@ -353,7 +359,7 @@ static enum error publish(struct emitter *emitter, struct session *session,
         return code;
     if (needs_window(emit))
         return publish_in_window(emitter, session, message, emit, key, text);
-    const struct emit_delivery fields = accept_message(emitter, emit);
+    const struct emit_delivery fields = accept_message(emitter, session, emit);
     send_once(emitter, session, &fields, message->body);
     if (is_awaited(message, emit))
         window_send_result(emitter, session, message->correlation, (struct emit_result){0});

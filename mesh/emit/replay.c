@@ -217,6 +217,7 @@ static bool send_value(struct emitter *emitter, struct replay *replay,
     const struct emit_delivery fields = {.path = value->path,
                                          .type = value->type,
                                          .headers = value->headers,
+                                         .principal = value->principal,
                                          .ttl_ms = value->ttl_ms,
                                          .is_retained = value->is_emitted};
     struct emit_message *message =

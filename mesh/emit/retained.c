@@ -163,6 +163,7 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
     struct retained_value value = {.value = emit_message_decode(message, &fields)};
     value.path = fields.path;
     value.type = fields.type;
+    value.principal = fields.principal;
     value.headers = fields.headers;
     value.level = message->level;
     value.sender = entry->sender;

@@ -26,6 +26,7 @@ enum feature {
     FEATURE_HINTS = 1 << 24,            /* stores and adopts hint queues */
     FEATURE_PAGES = 1 << 10,            /* lists sessions after a cursor */
     FEATURE_RETURNED_NOTICES = 1 << 11, /* repeats a missing-topic notice that is returned */
+    FEATURE_UNCOUNTED_EDITS = 1 << 29,  /* retains amendments in addition to a rule's `last` */
 };
 
 /* Sets of enum feature. */

@@ -75,6 +75,7 @@ static void take_login(struct sessions *sessions, struct session *session, struc
     session->supports_deltas = login->supports_deltas;
     session->can_move = login->can_move;
     session->takes_addresses = login->takes_addresses;
+    session->takes_rechecks = login->takes_rechecks;
     session->has_cookie = login->has_cookie;
     session->returns_at_once = login->returns_at_once;
     session->received_seq = session->acknowledged_seq = session->unacknowledged_bytes = 0;

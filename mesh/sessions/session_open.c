@@ -193,6 +193,7 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
     session->supports_deltas = hello->takes_pieces && hello->takes_deltas;
     session->can_move = hello->can_move;
     session->takes_addresses = hello->takes_addresses;
+    session->takes_rechecks = hello->takes_rechecks;
     session->has_cookie = opening->has_cookie;
     session->returns_at_once = hello->returns_at_once;
     session->owner = session_resume_owner(opening);

@@ -113,6 +113,7 @@ struct session {
     bool supports_deltas;     /* its client retains large values, and applies deltas to them */
     uint8_t transport;        /* enum mesh_transport; see transport_traits_of */
     bool can_move;            /* its client supports failover to other nodes */
+    bool takes_rechecks;      /* its client wants PERMISSIONS_CHANGED */
     bool takes_addresses;     /* its client wants those of members that join */
     bool returns_at_once;     /* its client reconnects as soon as its connection is lost */
     bool closes_at_limit;     /* as in HELLO */

@@ -268,7 +268,13 @@ static bool has_variable_segment(struct span entry)
     return false;
 }
 
-/* Refuses a text with variables or modify_grants while such a member is live, because the broad
+static bool names_permission(struct span entry, enum permission permission)
+{
+    struct span name = span_text(permissions_name(permission));
+    return entry.bytes >= name.bytes && span_equal(span_of(entry.data, name.bytes), name);
+}
+
+/* Refuses a text with variables or newer permissions while such a member is live, because the broad
  * permissions that the push is meant to replace would remain there. */
 static bool validate_for_members(const struct shared_config *config, struct span text,
                                  struct shared_error *error)
@@ -278,18 +284,20 @@ static bool validate_for_members(const struct shared_config *config, struct span
     while (member != NULL && shared_text_next(&text, &line)) {
         struct span words = line.rest, entry;
         while (line.kind == SHARED_LINE_ROLE && (entry = shared_text_word(&words)).bytes > 0) {
-            bool has_variable = has_variable_segment(entry);
-            if (!has_variable &&
-                !span_equal(entry, span_text(permissions_name(PERMISSION_MODIFY_GRANTS))))
+            bool is_publish_as = names_permission(entry, PERMISSION_PUBLISH_AS);
+            if (!is_publish_as && !has_variable_segment(entry) &&
+                !names_permission(entry, PERMISSION_MODIFY_GRANTS))
                 continue;
             error->line = line.number;
             strbuf_start(&error->message, "node ");
             strbuf_add(&error->message, member->name);
             strbuf_add(&error->message, " runs version ");
             strbuf_add(&error->message, member->version);
+            strbuf_add(&error->message, ", which does not know ");
             strbuf_add(&error->message,
-                       ", which does not know variables and modify_grants and would keep its "
-                       "previous permissions; upgrade or stop it first");
+                       is_publish_as ? "publish_as" : "variables and modify_grants");
+            strbuf_add(&error->message,
+                       " and would keep its previous permissions; upgrade or stop it first");
             return false;
         }
     }

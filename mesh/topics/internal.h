@@ -234,6 +234,7 @@ struct histories {
     uint64_t bytes;               /* accounted size of all messages */
     struct history *next_evicted; /* where the pass of eviction.c continues; NULL: at its end */
     struct hashmap amendments;    /* the tree slot of each target's current amendment */
+    uint64_t next_warning_ns;     /* no amendments-over-limit is logged before this time */
 };
 
 /* State of eviction.c. */

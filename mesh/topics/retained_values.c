@@ -99,6 +99,7 @@ void retained_values_write(struct topics *topics, const struct retained_value *v
         .delivery = value->level,
         .asker = value->sender,
         .headers = value->headers,
+        .principal = value->principal,
     };
     writes_set_own(topics, &set, value->value, token);
 }

@@ -6,7 +6,7 @@
 
 /* A topic's value, with the options of the EMIT that stored it. */
 struct retained_value {
-    struct span path, value, headers;
+    struct span path, value, headers, principal;
     struct session_id sender; /* of a value that is being written */
     uint64_t ttl_ms;          /* the time left; 0: it does not expire */
     uint8_t type;             /* enum value_type */

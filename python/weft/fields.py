@@ -32,6 +32,7 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (25, "closes_at_limit", "bool", False, False, 0),
         (26, "previous", "id", False, False, 0),
         (28, "takes_addresses", "bool", False, False, 0),
+        (35, "takes_rechecks", "bool", False, False, 0),
         (40, "takes_large", "bool", False, False, 0)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
@@ -179,7 +180,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (24, "is_erased", "bool", False, False, 0),
         (25, "is_emitted", "bool", False, False, 0),
         (26, "delivery", "uint", False, False, 255),
-        (27, "headers", "groups", False, False, 3072)],
+        (27, "headers", "groups", False, False, 3072),
+        (30, "notify", "bool", False, False, 0),
+        (31, "author", "text", False, True, 256)],
     "topic_remove": [
         (1, "selector", "text", False, False, 1024)],
     "topic_result": [
@@ -259,7 +262,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (6, "ttl_ms", "uint", False, False, 18446744073709551615),
         (7, "retain", "bool", False, False, 0),
         (8, "clears", "bool", False, False, 0),
-        (9, "is_first", "bool", False, False, 0)],
+        (9, "is_first", "bool", False, False, 0),
+        (12, "with_sender", "bool", False, False, 0)],
     "emit_header": [
         (1, "name", "text", False, False, 32768),
         (2, "value", "bytes", False, False, 32768)],
@@ -275,6 +279,7 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (6, "ttl_ms", "uint", False, False, 18446744073709551615),
         (7, "is_retained", "bool", False, False, 0),
         (8, "clears", "bool", False, False, 0),
+        (12, "principal", "text", False, False, 256),
         (16, "position", "uint", False, False, 18446744073709551615),
         (17, "delivery", "uint", False, False, 255),
         (18, "age_ms", "uint", False, False, 18446744073709551615),

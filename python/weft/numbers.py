@@ -37,7 +37,7 @@ def named(numbers: type[Named], number: int) -> Named | int:
 
 
 class Code(Number):
-    """What became of a call: 0 to 10 are outcomes of requests."""
+    """The result of a call; 0 to 10 are outcomes of requests."""
 
     OK = 0
     REJECTED = 1
@@ -132,7 +132,7 @@ class Type(Number):
 
 
 class Policy(Number):
-    """What becomes of a topic's updates that wait for a slow subscriber."""
+    """How a topic's updates are conflated for a slow subscriber."""
 
     CONFLATE = 0
     ALWAYS = 1
@@ -141,7 +141,7 @@ class Policy(Number):
 
 
 class Ended(Number):
-    """Why nothing more comes of a topic or selector."""
+    """Why the delivery of a topic or selector has ended."""
 
     REQUESTED = 1
     AUTHORIZATION = 2
@@ -158,7 +158,7 @@ class SessionState(Number):
 
 
 class MemberState(Number):
-    """What a node holds another one for."""
+    """A member's state, as a node sees it."""
 
     ALIVE = 1
     SUSPECT = 2
@@ -209,6 +209,7 @@ class Kind(Number):
     RESPONSES = 11
     MOVE = 12
     RENEW = 13
+    PERMISSIONS_CHANGED = 14
     REQUEST = 16
     RESPONSE = 17
     CANCEL = 18

@@ -109,18 +109,18 @@ def enums():
     first = r"^\| (?P<number>\d+) (?P<name>\w+)"
     verb = r"^\| (?P<number>\d+) (?P<name>[A-Z_]+) \|"
     out = [
-        ("Code", "What became of a call: 0 to 10 are outcomes of requests.",
+        ("Code", "The result of a call; 0 to 10 are outcomes of requests.",
          numbered(section("## Outcomes and errors"), ticked)),
         ("Reason", "Why a session ended.", numbered(section("## Close reasons"), ticked)),
         ("Verb", "What a COMMAND does.", numbered(PAGE, verb)),
         ("Type", "The type of a value.", numbered(table("| Value type |"), first)),
-        ("Policy", "What becomes of a topic's updates that wait for a slow subscriber.",
+        ("Policy", "How a topic's updates are conflated for a slow subscriber.",
          numbered(table("| Policy |"), first)),
-        ("Ended", "Why nothing more comes of a topic or selector.",
+        ("Ended", "Why the delivery of a topic or selector has ended.",
          numbered(table("| Reason |"), r"^\| (?P<number>\d+) `(?P<name>\w+)`")),
         ("SessionState", "Whether a session's client is connected.",
          told_in("session_row", "state")),
-        ("MemberState", "What a node holds another one for.", told_in("member_row", "state")),
+        ("MemberState", "A member's state, as a node sees it.", told_in("member_row", "state")),
         ("MemberEvent", "What happened to a node.", events(1)),
         ("SessionEvent", "What happened to a session.", events(2)),
     ]

@@ -9,6 +9,9 @@
 
 enum {
     RETAINED = 10000,
+    /* One more path has a rule without room to spare, so any amendment that counted would evict. */
+    FULL_PATH = CHECK_AMENDMENTS_PATHS - 1,
+    FULL_MESSAGES = 4,
     REPLAYED = 5,
     RECENT = 40,   /* writes among which a target is drawn, so that amendments often meet */
     CONTESTED = 4, /* a round's first writes, which both sides of a partition keep replacing */
@@ -19,7 +22,8 @@ enum {
 static struct span format_path(const struct check_amendments *check, uint32_t path,
                                char text[PATH_BYTES])
 {
-    snprintf(text, PATH_BYTES, "chat/%u/%u", check->round, path);
+    snprintf(text, PATH_BYTES, "chat/%u/%u%s", check->round, path,
+             path == FULL_PATH ? "/full" : "");
     return span_text(text);
 }
 
@@ -34,6 +38,7 @@ static void say(struct check_amendments *check, struct world *world, uint32_t cl
 void check_amendments_begin_round(struct check_amendments *check, bool is_storm)
 {
     check->round++;
+    check->full_messages = 0;
     check->first = check->count;
     check->is_storm = is_storm;
 }
@@ -41,7 +46,10 @@ void check_amendments_begin_round(struct check_amendments *check, bool is_storm)
 void check_amendments_keep(struct check_amendments *check, struct world *world, uint32_t client)
 {
     const struct topic_rule rule = {.selector = span_text("chat/**"), .last = RETAINED};
+    const struct topic_rule full = {.selector = span_text("chat/+/+/full"), .last = FULL_MESSAGES};
     check->has_rule = false;
+    if (world->older == NULL) /* older releases count amendments */
+        say(check, world, client, KIND_KEEP, 0, &topic_rule_schema, &full);
     say(check, world, client, KIND_KEEP, 1, &topic_rule_schema, &rule);
 }
 
@@ -100,6 +108,8 @@ void check_amendments_act(struct check_amendments *check, struct world *world, u
         write = (struct amendment_write){.kind = choice == 1 ? AMENDMENT_ERASE : AMENDMENT_REPLACE,
                                          .path = check->writes[message - 1].path,
                                          .message = message};
+    else if (path == FULL_PATH && ++check->full_messages > FULL_MESSAGES)
+        write.path = back % FULL_PATH;
     send_write(check, world, client, write);
 }
 

@@ -1,6 +1,7 @@
 /* check_amendments.h - checks that a node never serves a message again once it has delivered its
- * erasure, and that acknowledged amendments hold on all nodes (I60). Observers write, and subscribe
- * with amendments. Each round has paths of its own. A write's value is its number.
+ * erasure, and that acknowledged amendments hold on all nodes (I60), and evict nothing (I119).
+ * Observers write, and subscribe with amendments. Each round has paths of its own. A write's value
+ * is its number.
  * Memory: check_amendments_clear frees it. */
 #ifndef WEFT_TESTS_SIM_CHECK_AMENDMENTS_H
 #define WEFT_TESTS_SIM_CHECK_AMENDMENTS_H
@@ -9,7 +10,7 @@
 #include "tests/sim/faults.h"
 #include "tests/sim/sim_clients.h"
 
-enum { CHECK_AMENDMENTS_PATHS = 3 };
+enum { CHECK_AMENDMENTS_PATHS = 4 };
 
 enum amendment_kind { AMENDMENT_PUBLISH, AMENDMENT_REPLACE, AMENDMENT_ERASE };
 
@@ -34,6 +35,7 @@ struct check_amendments {
     uint32_t round, first; /* the round, and how many writes preceded it */
     bool is_storm;         /* acknowledged writes may be lost */
     bool has_rule;
+    uint32_t full_messages; /* published to this round's full path */
     uint32_t sweeps, fetches, open_fetches;
 };
 

@@ -41,6 +41,7 @@ export const KINDS = {
     ACK: { number: 79, table: 'emit_ack' },
     SUBSCRIPTIONS: { number: 80, table: '' },
     RENEW: { number: 13, table: '' },
+    PERMISSIONS_CHANGED: { number: 14, table: '' },
     REAUTHENTICATE: { number: 30, table: 'reauthenticate' },
     AUTHENTICATE: { number: 28, table: 'authenticate' },
     DECISION: { number: 29, table: 'decision' },
@@ -81,6 +82,7 @@ export const TABLES = {
         '25 closes_at_limit bool',
         '26 previous id',
         '28 takes_addresses bool',
+        '35 takes_rechecks bool',
         '40 takes_large bool',
     ],
     client_welcome: [
@@ -245,6 +247,8 @@ export const TABLES = {
         '25 is_emitted bool',
         '26 delivery uint 255',
         '27 headers groups 3072',
+        '30 notify bool',
+        '31 author? text 256',
     ],
     topic_remove: [
         '1 selector text 1024',
@@ -335,6 +339,7 @@ export const TABLES = {
         '7 retain bool',
         '8 clears bool',
         '9 is_first bool',
+        '12 with_sender bool',
     ],
     emit_header: [
         '1 name text 32768',
@@ -353,6 +358,7 @@ export const TABLES = {
         '6 ttl_ms uint',
         '7 is_retained bool',
         '8 clears bool',
+        '12 principal text 256',
         '16 position uint',
         '17 delivery uint 255',
         '18 age_ms uint',

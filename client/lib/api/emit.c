@@ -85,11 +85,13 @@ enum weft_error emit_init_draft(const struct weft_client *client, struct emit_dr
     draft->memory = NULL;
     draft->fields = (struct emit){.delivery = (uint8_t)options->delivery,
                                   .ttl_ms = options->ttl_ms,
+                                  .with_sender = (options->flags & WEFT_EMIT_WITH_SENDER) != 0,
                                   .retain = options->retain,
                                   .clears = options->retain && value == NULL};
     if (!arguments_normalize_path(path, &draft->fields.path))
         return last_error_path(client, path);
-    if (memcmp(options->reserved, defaults.reserved, sizeof defaults.reserved) != 0)
+    if ((options->flags & ~(uint64_t)WEFT_EMIT_WITH_SENDER) != 0 ||
+        memcmp(options->reserved, defaults.reserved, sizeof defaults.reserved) != 0)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "the reserved emit options are not 0; zero the struct first");
     if ((unsigned)options->delivery >= EMIT_LEVELS)

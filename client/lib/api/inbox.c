@@ -173,6 +173,7 @@ static void deliver(struct weft_client *client, const struct emit_delivery *fiel
         .is_retained = fields->is_retained,
         .is_removed = fields->clears,
         .is_redelivery = fields->is_redelivery,
+        .principal = client_text(fields->principal),
     };
     calls_value_decode(&message.value, fields->type, body);
     (void)emit_subscriptions_deliver(client, &audience, &message, after_claim);
@@ -182,17 +183,23 @@ static void deliver(struct weft_client *client, const struct emit_delivery *fiel
         inbox_send_ack(client);
 }
 
+static size_t measure_copy(const struct emit_delivery *fields, struct span body)
+{
+    return fields->path.bytes + fields->headers.bytes + fields->principal.bytes + body.bytes;
+}
+
 /* Appends a copy to the held messages. Returns false without memory. */
 static bool hold(struct inbox *inbox, const struct emit_delivery *fields, struct span body,
                  uint64_t claims)
 {
-    size_t bytes = fields->path.bytes + fields->headers.bytes + body.bytes;
+    size_t bytes = measure_copy(fields, body);
     struct inbox_held *held = malloc(sizeof *held + bytes);
     if (held == NULL)
         return false;
     *held = (struct inbox_held){
         .fields = *fields, .body = body, .generation = inbox->generation, .claims = claims};
-    struct span *const spans[] = {&held->fields.path, &held->fields.headers, &held->body};
+    struct span *const spans[] = {&held->fields.path, &held->fields.headers,
+                                  &held->fields.principal, &held->body};
     struct writer writer;
     writer_init(&writer, held->bytes, bytes);
     for (size_t i = 0; i < sizeof spans / sizeof spans[0]; i++) {
@@ -214,8 +221,7 @@ static void settle_held(struct weft_client *client, struct inbox_held *previous,
     *(previous == NULL ? &inbox->first : &previous->next) = held->next;
     if (inbox->last == held)
         inbox->last = previous;
-    inbox->held_bytes -=
-        sizeof *held + held->fields.path.bytes + held->fields.headers.bytes + held->body.bytes;
+    inbox->held_bytes -= sizeof *held + measure_copy(&held->fields, held->body);
     if (held->generation == inbox->generation)
         acknowledge(client, &held->fields, SLOT_CURRENT);
 }
@@ -324,7 +330,9 @@ bool inbox_on_update(struct weft_client *client, const struct topic_update *fiel
                      const struct weft_value *value)
 {
     const struct emit_audience audience = {.path = fields->path};
-    const struct weft_emitted message = {.path = client_text(fields->path), .value = *value};
+    const struct weft_emitted message = {.path = client_text(fields->path),
+                                         .value = *value,
+                                         .principal = client_text(fields->principal)};
     /* Snapshots, late messages and amendments are for the session's other subscriptions. */
     bool is_wanted =
         !fields->is_emitted && !fields->is_snapshot && !fields->is_late && fields->amends_term == 0;
@@ -338,7 +346,9 @@ bool inbox_on_update(struct weft_client *client, const struct topic_update *fiel
 bool inbox_on_removal(struct weft_client *client, struct span path)
 {
     const struct emit_audience audience = {.path = path};
-    const struct weft_emitted message = {
-        .path = client_text(path), .value.type = WEFT_BINARY, .is_removed = true};
+    const struct weft_emitted message = {.path = client_text(path),
+                                         .value.type = WEFT_BINARY,
+                                         .is_removed = true,
+                                         .principal = {"", 0}};
     return emit_subscriptions_deliver(client, &audience, &message, 0);
 }

@@ -341,22 +341,44 @@ enum weft_error weft_publish(struct weft_client *client, const char *path,
     return send_message(client, path, &fields, value, timeout_ms, callback, user);
 }
 
+enum weft_error weft_publish_with(struct weft_client *client, const char *path,
+                                  const struct weft_value *value,
+                                  const struct weft_publish_options *options,
+                                  weft_topic_result_fn *callback, void *user)
+{
+    static const struct weft_publish_options defaults;
+    if (options == NULL)
+        options = &defaults;
+    struct topic_set fields = {.mode = TOPIC_SET_MESSAGE, .notify = options->notify};
+    if (memcmp(options->reserved, defaults.reserved, sizeof defaults.reserved) != 0)
+        return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                              "the reserved publish options are not 0; zero the struct first");
+    if (options->author != NULL) {
+        fields.author = span_text(options->author);
+        if (fields.author.bytes == 0 || fields.author.bytes > PRINCIPAL_BYTES_MAX ||
+            !span_is_text(fields.author))
+            return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                                  "author must have 1 to 256 bytes of UTF-8");
+    }
+    if (options->amends != NULL) {
+        fields.amends = true;
+        fields.is_erased = value == NULL;
+        fields.term = options->amends->term;
+        fields.instance = options->amends->instance;
+        fields.n = options->amends->n;
+        if (fields.term == 0 || fields.n == 0)
+            return last_error_set(client, WEFT_INVALID_ARGUMENT,
+                                  "the version is not that of a message: its term or n is 0");
+    }
+    return send_message(client, path, &fields, value, options->timeout_ms, callback, user);
+}
+
 enum weft_error weft_amend(struct weft_client *client, const char *path,
                            struct weft_version version, const struct weft_value *value,
                            uint32_t timeout_ms, weft_topic_result_fn *callback, void *user)
 {
-    struct topic_set fields = {
-        .mode = TOPIC_SET_MESSAGE,
-        .term = version.term,
-        .instance = version.instance,
-        .n = version.n,
-        .amends = true,
-        .is_erased = value == NULL,
-    };
-    if (version.term == 0 || version.n == 0)
-        return last_error_set(client, WEFT_INVALID_ARGUMENT,
-                              "the version is not that of a message: its term or n is 0");
-    return send_message(client, path, &fields, value, timeout_ms, callback, user);
+    const struct weft_publish_options options = {.amends = &version, .timeout_ms = timeout_ms};
+    return weft_publish_with(client, path, value, &options, callback, user);
 }
 
 /* ---- retention rules ---- */

@@ -61,8 +61,14 @@ struct write {
     struct span emit; /* the encoded fields of an EMIT, whose `fields` have only lane and seq */
     uint64_t key;     /* of an EMIT of level 2 */
     struct span body;
-    uint8_t memory[]; /* the path, the fields of an EMIT, then the body */
+    uint8_t memory[]; /* the path, the fields of an EMIT, the body, then the author */
 };
+
+/* Returns the size of a write's `memory`. */
+static size_t measure_copy(const struct topic_set *fields, size_t emit_bytes, struct span body)
+{
+    return fields->path.bytes + emit_bytes + body.bytes + fields->author.bytes;
+}
 
 /* The unanswered writes to one path. */
 struct lane {
@@ -184,7 +190,7 @@ static void free_write(struct write *write)
     else
         leave_lane(retry, write);
     list_remove(&retry->writes, &write->link);
-    retry->bytes -= write->fields.path.bytes + write->emit.bytes + write->body.bytes;
+    retry->bytes -= measure_copy(&write->fields, write->emit.bytes, write->body);
     timer_heap_remove(timers, &write->timer);
     timer_heap_release(timers, 1);
     free(write->errmsg);
@@ -480,7 +486,7 @@ static enum weft_error check_limits(const struct weft_client *client, const stru
     if (error != WEFT_OK)
         return error;
     bool is_full = client->slots.used + retry->waiting >= client->options.in_flight_max ||
-                   retry->bytes + fields.path.bytes + emit_bytes + call->body.bytes >
+                   retry->bytes + measure_copy(&fields, emit_bytes, call->body) >
                        client->options.queue_bytes_max;
     return is_full ? WEFT_OVERLOADED : WEFT_OK;
 }
@@ -490,7 +496,7 @@ static struct write *copy_write(struct weft_client *client, const struct call *c
                                 const struct topic_set *fields, const struct emit *emit,
                                 size_t emit_bytes)
 {
-    size_t bytes = fields->path.bytes + emit_bytes + call->body.bytes;
+    size_t bytes = measure_copy(fields, emit_bytes, call->body);
     struct write *write = malloc(sizeof *write + bytes);
     if (write == NULL || !timer_heap_reserve(&client->context->timers, 1)) {
         free(write);
@@ -516,6 +522,8 @@ static struct write *copy_write(struct weft_client *client, const struct call *c
         schema_encode(&emit_schema, emit, &writer);
     write->body = span_of(writer.next, call->body.bytes);
     writer_span(&writer, call->body);
+    write->fields.author.data = writer.next;
+    writer_span(&writer, fields->author);
     write->fields.path = span_of(write->memory, fields->path.bytes);
     return write;
 }
@@ -552,7 +560,7 @@ enum weft_error write_retry_add(struct weft_client *client, const struct call *c
     if (has_lane)
         list_append(&lane_of(write)->writes, &write->lane_link);
     list_append(&retry->writes, &write->link);
-    retry->bytes += fields.path.bytes + emit_bytes + call->body.bytes;
+    retry->bytes += measure_copy(&fields, emit_bytes, call->body);
     retry->last_seq += call->kind == KIND_SET;
     retry->removals += !has_lane;
     begin_waiting(write);

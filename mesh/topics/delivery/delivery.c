@@ -336,6 +336,7 @@ struct retained_value delivery_retained_value(const struct topics *topics,
         value.is_emitted = true;
         value.level = parts.delivery;
         value.headers = parts.headers;
+        value.principal = parts.principal;
     }
     return value;
 }

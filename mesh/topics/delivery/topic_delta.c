@@ -13,10 +13,8 @@ enum {
 
 bool topic_delta_is_accepted(const struct topics *topics, const struct session *session)
 {
-    /* During a permission recheck, the session may have skipped changes. With a subscription to
-     * emitted messages, its client skips the UPDATEs of retained ones. */
-    return session->supports_deltas && session->emitted_subscriptions == 0 &&
-           subscriber_state_of(topics, session->slot)->past == NULL;
+    /* During a permission recheck, the session may have skipped changes. */
+    return session->supports_deltas && subscriber_state_of(topics, session->slot)->past == NULL;
 }
 
 /* Returns whether the topic's backoff and the node's rate limit (GCRA) allow a search. */

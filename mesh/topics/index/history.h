@@ -23,6 +23,9 @@ enum {
     HISTORY_MESSAGES_MAX = 10000, /* of one path */
     HISTORY_STUBS_MAX = 16,      /* of one path; the oldest goes, and what is below it is ignored */
     HISTORY_ATTEMPT_SCAN = 4096, /* messages searched for the first attempt of a retry */
+    /* Amendments that a path retains in addition to its messages. Even a superseded one keeps an
+     * entry of about 200 bytes, because a hole in a run would be reported as a lost message. */
+    HISTORY_UNCOUNTED_MAX = 10000,
     /* The `n` of a crash stub: more messages than a path gets between two writes of the file, so
      * that no lost number is reused. */
     HISTORY_CRASH_SPAN = 10 * 1000 * 1000,
@@ -31,12 +34,13 @@ enum {
 /* Bits of topic.marks. */
 enum history_mark {
     HISTORY_STUB = 1,
-    HISTORY_CRASH = 2,      /* a stub that stands for messages that a crash may have lost */
-    HISTORY_LATE = 4,       /* arrived below the delivery position, and is not yet reported */
-    HISTORY_RETRY = 8,      /* an earlier attempt may exist under a lower version */
-    HISTORY_DUPLICATE = 16, /* such an earlier attempt: hidden, and not counted as lost */
-    HISTORY_ERASED = 32,    /* has no payload any more: hidden, and not counted as lost */
-    HISTORY_AMENDMENT = 64, /* erases or replaces an earlier message, see amendments.h */
+    HISTORY_CRASH = 2,       /* a stub that stands for messages that a crash may have lost */
+    HISTORY_LATE = 4,        /* arrived below the delivery position, and is not yet reported */
+    HISTORY_RETRY = 8,       /* an earlier attempt may exist under a lower version */
+    HISTORY_DUPLICATE = 16,  /* such an earlier attempt: hidden, and not counted as lost */
+    HISTORY_ERASED = 32,     /* has no payload any more: hidden, and not counted as lost */
+    HISTORY_AMENDMENT = 64,  /* erases or replaces an earlier message, see amendments.h */
+    HISTORY_UNCOUNTED = 128, /* an amendment, possibly superseded, that `last` does not count */
 };
 
 /* A position in a history: a version and the number that was shown for it. */
@@ -57,6 +61,7 @@ struct history {
     struct topic *oldest, *newest; /* messages and stubs, linked by version */
     uint32_t count, stubs;         /* of messages; of stubs */
     uint64_t bytes;                /* accounted size of both */
+    uint32_t uncounted;            /* those of `count` with HISTORY_UNCOUNTED */
     struct topic_version dropped;  /* newest message lost to retention, not to REMOVE */
     struct topic_version removal;  /* the last one: entries up to it do not even count */
     struct history_cursor base;    /* the newest stub that was discarded */
@@ -91,6 +96,13 @@ struct history {
 static inline struct span history_path(const struct history *history)
 {
     return topic_tree_path(history->head);
+}
+
+/* Returns how many entries count toward the rule's `last`. */
+static inline uint32_t history_length(const struct history *history)
+{
+    const uint32_t most = HISTORY_UNCOUNTED_MAX;
+    return history->count - (history->uncounted < most ? history->uncounted : most);
 }
 
 /* Return the history of a path, in O(log topics), or of a key, in O(1); NULL if there is none. */

@@ -11,6 +11,7 @@
 #include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/index/history.h"
 #include "mesh/topics/read/snapshot_delivery.h"
+#include "proto/kind.h"
 
 void permission_recheck_init(struct topics *topics)
 {
@@ -29,10 +30,21 @@ static void pause_subscriber(struct subscriber *subscriber, const struct session
     subscriber->is_paused = true;
 }
 
+/* A refused subscription leaves no state here, so its client has to repeat it. The notice is only
+ * advisory and must not fill a queue: clients also retry periodically, and after a reconnect. */
+static void notify_client(struct topics *topics, struct session *session)
+{
+    const struct outgoing message = {.kind = KIND_PERMISSIONS_CHANGED};
+    if (session->takes_rechecks && session->phase == SESSION_PHASE_OPEN &&
+        !session->is_connection_lost && subscriber_state_has_space(session))
+        sessions_send(topics->sessions, session, &message);
+}
+
 void permission_recheck_schedule(struct topics *topics, struct session *session)
 {
     struct subscriber *subscriber = subscriber_state_of(topics, session->slot);
     struct past_permissions *past = topics->subscribers->past;
+    notify_client(topics, session);
     if (subscriber->first == NULL)
         return;
     subscriber_state_unfollow(subscriber);

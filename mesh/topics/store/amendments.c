@@ -7,16 +7,47 @@
 
 #include "mesh/topics/store/history_store.h"
 
-const struct topic *amendments_find_target(const struct topics *topics,
-                                           const struct history *history,
-                                           const struct topic_set *set)
+#define LOG_INTERVAL_NS (60000 * MS_NS)
+
+bool amendments_has_target(const struct topics *topics, const struct history *history,
+                           const struct topic_set *set)
 {
     const struct topic_version version = {
         .term = set->term, .instance = set->instance, .n = set->n};
-    if (history == NULL || !history->retains)
-        return NULL;
+    if (history == NULL)
+        return set->notify;
     const struct topic *target = topic_tree_find_message(&topics->tree, set->path, &version);
-    return target != NULL && history_is_listed(target) ? target : NULL;
+    if (!set->notify)
+        return history->retains && target != NULL && history_is_listed(target);
+    const struct topic_version *newest = &history->head->version;
+    unsigned marks = target == NULL ? 0 : target->marks;
+    if ((marks & (HISTORY_AMENDMENT | HISTORY_UNCOUNTED)) != 0 ||
+        (history_is_same_run(&version, newest) && version.n > newest->n))
+        return false;
+    const struct topic *current = history_find_amendment(topics, history, &version);
+    return set->is_erased || ((marks & HISTORY_ERASED) == 0 &&
+                              (current == NULL || !history_parts(current).is_erased)); /* (N2) */
+}
+
+void amendments_prepare(struct topics *topics, const struct history *history,
+                        const struct topic_set *set, struct topic_parts *parts)
+{
+    struct context *context = topics->context;
+    parts->amends_term = set->term;
+    parts->amends_instance = set->instance;
+    parts->amends_n = set->n;
+    parts->is_erased = set->is_erased;
+    parts->is_uncounted = features_of_all(&context->features, FEATURE_UNCOUNTED_EDITS);
+    topics->has_logged_parts = true; /* joiners must not get the original from the ring */
+    if (history == NULL || history->uncounted < HISTORY_UNCOUNTED_MAX)
+        return;
+    count(context, COUNTER_amendments_over_limit);
+    if (context->now_ns < topics->histories.next_warning_ns)
+        return;
+    const uint64_t values[4] = {0};
+    const struct span texts[3] = {set->path, set->principal};
+    topics->histories.next_warning_ns = context->now_ns + LOG_INTERVAL_NS;
+    outbox_notice(context->outbox, NOTICE_AMENDMENTS_OVER_LIMIT, values, texts);
 }
 
 /* Returns false if the message was dropped instead. */
@@ -41,6 +72,7 @@ static bool erase_message(struct topics *topics, struct topic *message)
                                       .seq = before.seq,
                                       .is_retry = before.is_retry,
                                       .is_keyed = before.is_keyed,
+                                      .is_uncounted = before.is_uncounted,
                                       .is_erased = true};
     history_forget_amendment(topics, message);
     message->marks |= HISTORY_ERASED;

@@ -7,16 +7,24 @@
  *
  * An amendment is newer than its target, and retention trims the oldest first. It therefore
  * outlives the target, and applies again if an old file or another log brings the original.
+ *
+ * Whether an amendment counts toward `last` is recorded in its entry, because all nodes must trim
+ * alike. Releases before 0.5.0 count each one. If a newer node did not count theirs, it could keep
+ * a message, or restore it from a file, whose erasure they have already trimmed.
  * Memory: 32 to 64 bytes of MEMORY_TABLES per target. */
 #ifndef WEFT_MESH_TOPICS_STORE_AMENDMENTS_H
 #define WEFT_MESH_TOPICS_STORE_AMENDMENTS_H
 
 #include "mesh/topics/index/history.h"
 
-/* Returns the message that a SET with `amends` names, or NULL if readers cannot get it. */
-const struct topic *amendments_find_target(const struct topics *topics,
-                                           const struct history *history,
-                                           const struct topic_set *set);
+/* Returns whether a SET with `amends` names a message that readers can get or, with `notify`, one
+ * that they may have received earlier. `history` may be NULL. */
+bool amendments_has_target(const struct topics *topics, const struct history *history,
+                           const struct topic_set *set);
+
+/* Fills in the parts of a new amendment, and reports if the path has too many. */
+void amendments_prepare(struct topics *topics, const struct history *history,
+                        const struct topic_set *set, struct topic_parts *parts);
 
 /* Applies a linked amendment to its target, or the current amendment to a linked message.
  * history_reserve_amendment must have succeeded for an amendment. Without memory, an entry that

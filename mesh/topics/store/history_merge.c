@@ -156,6 +156,7 @@ static void message_merged(struct topics *topics, struct history *history, struc
                                (is_retry ? HISTORY_RETRY : 0));
     if (entry_type != TOPIC_ENTRY_MESSAGE && !is_stub) {
         message->marks |= entry_type == TOPIC_ENTRY_STUB ? HISTORY_ERASED : HISTORY_AMENDMENT;
+        message->marks |= parts.is_uncounted ? HISTORY_UNCOUNTED : 0;
         history->has_amendments = true;
     }
     message->number = parts.number;
@@ -266,21 +267,10 @@ static bool may_publish(struct topics *topics, const struct topic *head,
         refuse(result, ERROR_TOPIC_EXISTS_MISMATCH,
                set->amends ? "the topic holds a value, not messages: use set or remove"
                            : "the topic holds a value: use set, or remove it before you publish");
-    else if (set->amends && amendments_find_target(topics, history, set) == NULL)
+    else if (set->amends && !amendments_has_target(topics, history, set))
         refuse(result, ERROR_NO_SUCH_TOPIC,
                "the path's history has no message with that version; it may be erased or trimmed");
     return result->code == ERROR_OK;
-}
-
-static void make_amendment(struct topics *topics, const struct topic_set *set,
-                           struct topic_entry *entry, struct topic_parts *parts)
-{
-    entry->type = TOPIC_ENTRY_AMENDMENT;
-    parts->amends_term = set->term;
-    parts->amends_instance = set->instance;
-    parts->amends_n = set->n;
-    parts->is_erased = set->is_erased;
-    topics->has_logged_parts = true; /* joiners must not get the original from the ring */
 }
 
 /* Returns whether the next message may follow the newest one directly, if this node wrote that. */
@@ -299,8 +289,10 @@ void history_merge_publish(struct topics *topics, const struct topic_set *set, s
     struct topic_entry entry = {.type = TOPIC_ENTRY_MESSAGE, .path = set->path, .value = body};
     if (!may_publish(topics, head, set, result))
         return;
-    if (set->amends)
-        make_amendment(topics, set, &entry, &parts);
+    if (set->amends) {
+        entry.type = TOPIC_ENTRY_AMENDMENT;
+        amendments_prepare(topics, history, set, &parts);
+    }
     if (history != NULL)
         parts.number = history_number(history) + 1;
     topic_entry_identify(&parts, set);
@@ -380,7 +372,7 @@ static void expire_by_age(struct topics *topics, struct history *history)
 static void seal_trimmed(struct topics *topics, struct history *history)
 {
     uint64_t hash = history->head->path_hash;
-    if (history->count >= history->last || history->dropped.term == 0 ||
+    if (history_length(history) >= history->last || history->dropped.term == 0 ||
         (history->floor != NULL &&
          topic_version_compare(&history->floor->version, &history->dropped) >= 0))
         return;

@@ -56,6 +56,11 @@ static void subtract_cost(struct topics *topics, const struct topic *message)
     topics->histories.bytes -= history_store_cost(message);
 }
 
+static uint32_t count_uncounted(const struct topic *entry)
+{
+    return (entry->marks & (HISTORY_UNCOUNTED | HISTORY_STUB)) == HISTORY_UNCOUNTED ? 1 : 0;
+}
+
 void history_store_drop(struct topics *topics, struct topic *entry)
 {
     struct history *history = entry->history;
@@ -64,6 +69,7 @@ void history_store_drop(struct topics *topics, struct topic *entry)
     *(entry->newer_message == NULL ? &history->newest : &entry->newer_message->older_message) =
         entry->older_message;
     (*(history_is_stub(entry) ? &history->stubs : &history->count))--;
+    history->uncounted -= count_uncounted(entry);
     topics->histories.entries--;
     subtract_cost(topics, entry);
     history_forget_amendment(topics, entry);
@@ -85,6 +91,7 @@ void history_store_link(struct topics *topics, struct history *history, struct t
     history->is_disordered = history->is_disordered || newer != NULL ||
                              topic_version_compare(&entry->version, &history->dropped) <= 0;
     (*(history_is_stub(entry) ? &history->stubs : &history->count))++;
+    history->uncounted += count_uncounted(entry);
     topics->histories.entries++;
     add_cost(topics, entry);
     if (older != NULL && history_is_stub(older) &&
@@ -194,7 +201,7 @@ static bool is_needed(const struct topics *topics, const struct history *history
                       const struct topic *oldest)
 {
     return topic_version_compare(&oldest->version, &history->delivered.version) > 0 ||
-           (may_lack_rule(topics, history) && history->count <= HISTORY_MESSAGES_MAX) ||
+           (may_lack_rule(topics, history) && history_length(history) <= HISTORY_MESSAGES_MAX) ||
            (!history->retains && history->count <= GRACE_MESSAGES && is_in_grace(topics, oldest));
 }
 
@@ -229,6 +236,7 @@ static bool reduce_to_stub(struct topics *topics, struct topic *message)
     history_forget_amendment(topics, message);
     if (!history_store_rewrite(topics, message, &parts, (struct span){0}))
         return false;
+    message->history->uncounted -= count_uncounted(message);
     message->marks |= HISTORY_STUB;
     message->history->count--;
     message->history->stubs++;
@@ -246,13 +254,19 @@ static void trim_message(struct topics *topics, struct history *history, struct 
         history_store_drop(topics, message);
 }
 
+/* A path without a rule retains no amendments either. */
+static bool has_excess(const struct history *history)
+{
+    return (history->retains ? history_length(history) : history->count) > history->last;
+}
+
 void history_store_trim(struct topics *topics, struct history *history)
 {
     struct topic *oldest;
     history_store_refresh_rule(topics, history);
     while ((oldest = history_oldest_message(history)) != NULL &&
            (topic_version_compare(&oldest->version, &history->dropped) <= 0 ||
-            (history->count > history->last && !is_needed(topics, history, oldest))))
+            (has_excess(history) && !is_needed(topics, history, oldest))))
         trim_message(topics, history, oldest);
     while (history->stubs > HISTORY_STUBS_MAX && history_is_stub(oldest = history->oldest) &&
            topic_version_compare(&oldest->version, &history->delivered.version) <= 0) {
@@ -261,7 +275,7 @@ void history_store_trim(struct topics *topics, struct history *history)
             (struct history_cursor){.version = oldest->version, .number = oldest->number};
         history_store_drop(topics, oldest);
     }
-    topics->histories.has_excess = topics->histories.has_excess || history->count > history->last;
+    topics->histories.has_excess = topics->histories.has_excess || has_excess(history);
 }
 
 void history_store_trim_until(struct topics *topics, struct history *history,
@@ -274,7 +288,7 @@ void history_store_trim_until(struct topics *topics, struct history *history,
 
 static uint32_t check_history(const struct history *history)
 {
-    uint32_t count = 0;
+    uint32_t count = 0, uncounted = 0;
     uint64_t bytes = 0;
     const struct topic *message = history->oldest;
     require(history_at(history->head) == history && history->key == history->head->key);
@@ -285,7 +299,9 @@ static uint32_t check_history(const struct history *history)
                               : topic_version_compare(&message->version, &newer->version) < 0);
         require((message->marks & HISTORY_ERASED) == 0 || topic_tree_value(message).bytes == 0);
         bytes += history_store_cost(message);
+        uncounted += count_uncounted(message);
     }
+    require(uncounted == history->uncounted);
     require(count == history->count + history->stubs && bytes == history->bytes);
     message = history->floor_is_removal ? history->oldest : history_oldest_message(history);
     require(history->floor == NULL || message == NULL ||

@@ -476,8 +476,10 @@ struct topic_entry topic_merge_entry_with_ttl(const struct topics *topics,
     if (!was_emitted && !expiry_index_has(topic))
         return stored_entry(topic);
     if (was_emitted && topic->is_emitted)
-        fields = (struct topic_parts){
-            .is_emitted = true, .delivery = stored.delivery, .headers = stored.headers};
+        fields = (struct topic_parts){.is_emitted = true,
+                                      .delivery = stored.delivery,
+                                      .headers = stored.headers,
+                                      .principal = stored.principal};
     if (expiry_index_has(topic)) {
         fields.at_ms = topics->context->wall_ms;
         fields.ttl_ms = expiry_index_left_ms(topics, topic);

@@ -13,7 +13,7 @@ enum {
      * drift. */
     TRANSIT_MS = 250,
     DRIFT_DIVISOR = 16,
-    FINGERPRINT_FIELDS_BYTES = PATH_BYTES_MAX + 128,
+    FINGERPRINT_FIELDS_BYTES = PATH_BYTES_MAX + PRINCIPAL_BYTES_MAX + 128,
 };
 
 const char *const dedup_unsupported =
@@ -51,6 +51,7 @@ static uint64_t fingerprint_of(const struct topic_set *set, struct span body)
                                       .expected_bytes = set->expected_bytes,
                                       .remove_with_session = set->remove_with_session,
                                       .ttl_ms = set->ttl_ms,
+                                      .author = set->author,
                                       .amends = set->amends,
                                       .is_erased = set->is_erased};
     uint8_t fields[FINGERPRINT_FIELDS_BYTES];

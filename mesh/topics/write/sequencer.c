@@ -56,6 +56,8 @@ const char *sequencer_validate(const struct topic_set *set, struct span body, en
     if (set->mode == TOPIC_SET_MESSAGE &&
         (set->policy != 0 || set->constraint != 0 || set->remove_with_session))
         return "a message is published without policy, constraint and remove_with_session";
+    if (set->author.bytes > 0 && (set->mode != TOPIC_SET_MESSAGE || set->amends))
+        return "only a new message has an author";
     if (set->expected_bytes > body.bytes ||
         (set->expected_bytes > 0 && set->constraint != TOPIC_CONSTRAINT_VALUE_IS))
         return "expected_bytes requires constraint 2, and counts bytes of the body";
@@ -240,6 +242,7 @@ static enum error write_entry(struct topics *topics, struct topic_entry *entry,
         parts.is_emitted = true;
         parts.delivery = set->delivery;
         parts.headers = set->headers;
+        parts.principal = set->principal;
     }
     topic_entry_identify(&parts, set);
     topics->has_logged_parts = true;

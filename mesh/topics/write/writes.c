@@ -91,13 +91,23 @@ static void reply_error(struct topics *topics, struct session *session, uint64_t
     pending_writes_reply(topics, session, correlation, &result);
 }
 
+/* Replaces the publisher by the author that it names, if it may. The field is cleared, so that a
+ * sequencer of any release records the author like any other principal. */
+static bool apply_author(const struct topics *topics, const struct session *session,
+                         struct topic_set *set)
+{
+    if (!sessions_is_permitted(topics->sessions, session, PERMISSION_PUBLISH_AS, set->path))
+        return false;
+    set->principal = set->author;
+    set->author = (struct span){0};
+    return true;
+}
+
 static void deny(struct topics *topics, struct session *session, uint64_t correlation,
-                 const struct topic_set *set)
+                 enum permission permission, struct span path)
 {
     struct strbuf text;
-    sessions_format_denied(topics->sessions, session,
-                           set->amends ? PERMISSION_MODIFY_TOPIC : PERMISSION_UPDATE_TOPIC,
-                           set->path, &text);
+    sessions_format_denied(topics->sessions, session, permission, path, &text);
     struct topic_result result = {.code = ERROR_ACCESS_DENIED, .text = strbuf_span(&text)};
     pending_writes_reply(topics, session, correlation, &result);
 }
@@ -235,7 +245,10 @@ enum error writes_set_from_session(struct topics *topics, struct session *sessio
         reply_error(topics, session, message->correlation, ERROR_NOT_READY,
                     sessions_grants_suspended);
     else if (set.rights == 0)
-        deny(topics, session, message->correlation, &set);
+        deny(topics, session, message->correlation,
+             set.amends ? PERMISSION_MODIFY_TOPIC : PERMISSION_UPDATE_TOPIC, set.path);
+    else if (set.author.bytes > 0 && !apply_author(topics, session, &set))
+        deny(topics, session, message->correlation, PERMISSION_PUBLISH_AS, set.path);
     else {
         sample_value(topics, session, &set,
                      span_of(message->body.data + set.expected_bytes,

@@ -237,8 +237,54 @@ Test(amendments, a_slow_reader_skips_no_message_because_of_them)
     EXPECT(reader, all);
 }
 
-Test(amendments, they_count_toward_last_and_trimming_frees_their_index)
+Test(amendments, they_evict_no_message_even_after_a_restart)
 {
+    cr_assert_eq(keep_last(clients[X], "**", 3), ERROR_OK);
+    (void)post("a");
+    struct topic_result b = post("b"), c = post("c");
+    for (uint32_t i = 0; i < 10; i++)
+        cr_assert_eq(amend(X, b, "B").code, ERROR_OK);
+    cr_assert_eq(amend(X, c, NULL).code, ERROR_OK);
+    expect_history(path, "aB");
+    struct span file = writers_save(T);
+    writers_kill(T);
+    writers_restart_with(T, file);
+    expect_history(path, "aB");
+    publish(path, "d");
+    expect_history(path, "Bd");
+    publish(path, "efg");
+    expect_history(path, "efg");
+    cr_assert_eq(cluster_nodes[T].mesh->topics->histories.amendments.count, 0);
+}
+
+static unsigned notify(struct topic_result target, const char *value)
+{
+    struct topic_set set = amendment_of(target, value);
+    set.notify = true;
+    return pubsub_set_as(clients[X], &set, value == NULL ? "" : value).code;
+}
+
+Test(amendments, notify_reaches_subscribers_without_a_retained_target)
+{
+    cr_assert_eq(keep_last(clients[X], "**", 1), ERROR_OK);
+    uint32_t reader = open_reader(T, 0, true);
+    struct topic_result a = post("a"), future = post("b");
+    future.n += 100;
+    cr_assert_eq(amend(X, a, NULL).code, ERROR_NO_SUCH_TOPIC);
+    cr_assert_eq(notify(a, "secret"), ERROR_OK);
+    cr_assert_eq(notify(a, NULL), ERROR_OK);
+    cr_assert_eq(notify(a, "back"), ERROR_NO_SUCH_TOPIC);
+    cr_assert_eq(notify(future, NULL), ERROR_NO_SUCH_TOPIC);
+    cluster_wait_ms(20);
+    EXPECT(reader, "a b =secret -");
+    expect_history(path, "b");
+    expect_in_no_file("secret");
+}
+
+Test(amendments, they_count_toward_last_on_all_nodes_if_the_sequencer_sees_an_older_member)
+{
+    features_member_joined(&cluster_nodes[S].mesh->topics->context->features,
+                           mesh_instance(cluster_nodes[T].mesh), "0.4.0");
     cr_assert_eq(keep_last(clients[X], "**", 3), ERROR_OK);
     (void)post("a");
     struct topic_result b = post("b");
