@@ -25,20 +25,20 @@ _OPTIONS = {"user": "principal", "username": "principal", "password": "credentia
 
 
 class Client(Logins, Messages, Emitter, Rooms, Grants):
-    """A session in the mesh.
+    """A session in a weft cluster.
 
         async with weft.Client("127.0.0.1:7310") as client:
             print(await client.request("hello", "Ada"))
 
-    If the connection is lost, the session goes on at the same node or at another one. README.md
-    says what becomes of calls under way."""
+    After a lost connection, the client resumes the session at the same node or fails over to
+    another. The Python guide describes the outcome of calls in flight."""
 
     def __init__(self, servers: str = "127.0.0.1:7310", options: Options = Options(),
                  **named: Any) -> None:
-        """servers: "host[:port],..", one or several. The client begins with any of them.
-        named: single options, such as principal="ada", in the place of those in `options`. `user`
-               and `username` mean `principal`, `password` and `token` mean `credentials`
-        Raises ValueError for servers or keys that can't be used."""
+        """Creates a client without connecting. Raises ValueError for invalid servers or keys.
+        servers: one or more "host[:port]", separated by commas; the first to try is random
+        named: individual options, such as principal="ada", which override `options`. `user` and
+            `username` are aliases of `principal`; `password` and `token` of `credentials`"""
         own = {_OPTIONS.get(name, name): value for name, value in named.items()}
         self._session = Session(servers, replace(options, **own))
         self._init_requests()
@@ -50,9 +50,9 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         self._task: asyncio.Task[None] | None = None
 
     async def open(self) -> None:
-        """Opens the session. Raises Closed if a node refuses it for good, and Error TIMEOUT if none
-        answers within the options' timeout. With the option `wait` it goes on. If the call is
-        cancelled, it leaves nothing behind, and can be made again."""
+        """Opens the session. Raises Closed if a node refuses it permanently, and Error TIMEOUT if
+        none responds within the client's timeout. With the option `wait`, it keeps trying. A
+        cancelled call can be repeated."""
         session = self._session
         if self._task is None:
             if session.closed.done():
@@ -82,14 +82,14 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
 
     async def login(self, principal: str, credentials: Secret | None = None, *,
                     timeout: Duration = 30) -> None:
-        """Goes on as another user, or renews the login of this one. The session gets that user's
-        roles. Raises Error ACCESS_DENIED if nothing has changed.
-        If the options have a function for credentials, it has to prove this user from now on, and
-        is asked if you name none here."""
+        """Reauthenticates the session, possibly as another principal, whose roles it receives.
+        Raises Error ACCESS_DENIED and leaves the session unchanged if the login is denied.
+        A credentials function must return this principal's credentials from now on; it is also
+        called if `credentials` is omitted."""
         await self._session.login(principal, credentials, seconds(timeout))
 
     async def close(self) -> None:
-        """Ends the session, also a durable one. Calls in flight end with CANCELLED."""
+        """Closes the session, even a durable one. Calls in flight fail with CANCELLED."""
         await self._close(False)
 
     async def detach(self) -> None:
@@ -107,7 +107,7 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
             stop()
 
     async def wait_closed(self) -> Closed:
-        """Waits until the session has ended for good. Returns why."""
+        """Waits until the session is closed permanently, and returns the reason."""
         return await asyncio.shield(self._session.closed)
 
     async def __aenter__(self) -> Client:

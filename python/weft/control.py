@@ -27,7 +27,7 @@ _ASK_ONE_NODE = {Verb.MEMBERS, Verb.HANDLERS, Verb.ROOMS, Verb.VERDICTS}
 
 @dataclass(frozen=True)
 class Matching:
-    """All sessions of the mesh that match a filter, for the calls that change sessions."""
+    """Targets all sessions in the cluster that match a filter."""
 
     filter: str
     dry_run: bool = False  # count them, change nothing
@@ -40,11 +40,10 @@ Target = SessionId | Matching
 
 
 class Control:
-    """The part of a client that controls sessions. Calls for many sessions say in their result
-    whether every node answered: is_complete.
+    """Session administration. A result's `is_complete` shows whether every node responded.
 
-    Those that change sessions take expect_max: if more sessions match, nothing is changed, and
-    Error LIMIT_REACHED is raised."""
+    Calls that modify sessions take `expect_max`: if more sessions match, they change nothing and
+    raise Error LIMIT_REACHED."""
 
     _session: Session
 
@@ -53,7 +52,7 @@ class Control:
     async def close_sessions(self, target: Target, reason: str = "", *, text: str = "",
                              expect_max: int | None = None, timeout: Duration = 0
                              ) -> Result[Previous]:
-        """Ends sessions. Their clients are told the reason, which can also be named `text`."""
+        """Closes sessions. Their clients receive `reason`, or its alias `text`."""
         return await self._change_sessions(Verb.CLOSE, target, expect_max, timeout,
                                            text=reason or text)
 
@@ -84,21 +83,21 @@ class Control:
     async def set_conflated(self, target: Target, is_conflated: bool, *,
                             expect_max: int | None = None, timeout: Duration = 0
                             ) -> Result[Previous]:
-        """Allows or forbids nodes to merge updates of a topic that wait for these sessions."""
+        """Enables or disables the conflation of topic updates queued for these sessions."""
         return await self._change_sessions(Verb.SET_CONFLATED, target, expect_max, timeout,
                                            is_conflated=is_conflated)
 
     async def subscribe_sessions(self, target: Target, selector: str, *,
                                  expect_max: int | None = None, timeout: Duration = 0
                                  ) -> Result[Previous]:
-        """Subscribes sessions to topics, as if their own clients had asked."""
+        """Subscribes sessions to a selector on behalf of their clients."""
         return await self._change_sessions(Verb.SUBSCRIBE, target, expect_max, timeout,
                                            selector=normal_selector(selector))
 
     async def unsubscribe_sessions(self, target: Target, selector: str, *,
                                    expect_max: int | None = None, timeout: Duration = 0
                                    ) -> Result[Previous]:
-        """Ends subscriptions of sessions. Their clients are told."""
+        """Unsubscribes sessions from a selector, and notifies their clients."""
         return await self._change_sessions(Verb.UNSUBSCRIBE, target, expect_max, timeout,
                                            selector=normal_path(selector))
 
@@ -129,13 +128,13 @@ class Control:
                             properties: str = "", sort: str = "", limit: int = 0,
                             after: SessionId | str | None = None, timeout: Duration = 0
                             ) -> Result[SessionRow]:
-        """Lists the sessions of the mesh that match a filter.
-        matching, or filter  which sessions
-        keys, or properties  what to tell of them, joined by ','; *F all fixed properties, *U all
-                             others; empty: all
-        sort   a property to sort by, on each node; empty: the oldest first
-        limit  most rows of each node, or of a page; 0: 100
-        after  requests a page: "" for the first, then the result's `next` until that is None"""
+        """Lists the sessions in the cluster that match a filter.
+        matching, or filter: the session filter
+        keys, or properties: the properties to return, separated by commas. *F selects all fixed
+            properties and *U all others; the default is both
+        sort: a property to sort by on each node; by default, the oldest come first
+        limit: the maximum number of rows per node, or per page; 0 means 100
+        after: requests a page: "" for the first, then the result's `next` until that is None"""
         page: dict[str, Any] = {} if after is None else {"is_paged": True}
         if page and sort:
             raise Error(Code.INVALID_ARGUMENT, "pages are ordered by id: give either after or sort")
@@ -151,8 +150,8 @@ class Control:
     async def get_session(self, session: SessionId, *, keys: str = "", properties: str = "",
                           subscriptions: int = 0, timeout: Duration = 0) -> SessionRow:
         """Returns one session with its properties.
-        keys, properties  as in list_sessions()
-        subscriptions     most of its subscriptions to tell, and then its rooms, too"""
+        keys, properties: as in list_sessions()
+        subscriptions: also return its rooms, and up to this many of its subscriptions"""
         result = await self._command(Verb.GET_PROPERTIES, SessionRow, timeout, session=session,
                                      keys=keys or properties, limit=subscriptions)
         return result.rows[0]
@@ -164,40 +163,41 @@ class Control:
         return (await self._command(Verb.MEMBERS, MemberRow, timeout, includes_gone=also_gone)).rows
 
     async def handlers(self, *, timeout: Duration = 0) -> list[HandlerRow]:
-        """Lists the mesh's handlers as this client's node knows them."""
+        """Lists the cluster's handlers from the directory of this client's node."""
         return (await self._command(Verb.HANDLERS, HandlerRow, timeout)).rows
 
     async def handler_stats(self, *, timeout: Duration = 0) -> Result[HandlerRow]:
-        """Asks every node what its handlers have done."""
+        """Returns the request statistics of the handlers on all nodes."""
         return await self._command(Verb.HANDLER_STATS, HandlerRow, timeout)
 
     async def status(self, *, timeout: Duration = 0) -> Result[StatusRow]:
-        """Asks every node how far it is."""
+        """Returns the readiness and replication status of every node."""
         return await self._command(Verb.STATUS, StatusRow, timeout)
 
     async def counters(self, node: str = "", *, timeout: Duration = 0) -> Result[CounterRow]:
-        """Asks a node, or all, for its counters."""
+        """Returns the counters of one node, or of all."""
         return await self._command(Verb.COUNTERS, CounterRow, timeout, node=node)
 
     async def log(self, node: str = "", *, age: Duration = 0, limit: int = 0, timeout: Duration = 0
                   ) -> list[LogRow]:
-        """Reads the last lines of a node's log, or of all. A node keeps 256.
-        age    no older ones; 0: all
-        limit  most lines of each node; 0: all"""
+        """Returns recent log lines of one node, or of all. Each node retains 256.
+        age: the maximum age; 0 means unlimited
+        limit: the maximum number of lines per node; 0 means unlimited"""
         result = await self._command(Verb.LOG_LINES, LogRow, timeout, node=node,
                                      age_ms=int(seconds(age) * 1000), limit=limit)
         return sorted(result.rows, key=lambda row: row.time)
 
     async def rooms(self, selector: str = "", *, limit: int = 0, timeout: Duration = 0
                     ) -> Result[RoomRow]:
-        """Lists the rooms in which somebody is, those with most users first; `total` counts them.
-        selector  which rooms; empty: all that this session may view
-        limit     most rows; 0: 100"""
+        """Lists occupied rooms, the largest first. The result's `total` counts all matches.
+        selector: restricts the rooms; by default, all that this session may view
+        limit: the maximum number of rows; 0 means 100"""
         return await self._command(Verb.ROOMS, RoomRow, timeout, limit=limit,
                                    selector=selector and normal_selector(selector))
 
     async def verdicts(self, node: str, *, timeout: Duration = 0) -> Result[VerdictRow]:
-        """Asks this client's node why it holds a member alive, suspect or dead."""
+        """Returns the observations by which this client's node considers a member alive, suspect or
+        dead."""
         return await self._command(Verb.VERDICTS, VerdictRow, timeout, node=node)
 
     async def _command(self, verb: Verb, record: type[Row], timeout: Duration, body: bytes = b"",

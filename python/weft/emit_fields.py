@@ -32,15 +32,16 @@ class Absent(Enum):
 
 @dataclass(frozen=True)
 class Will:
-    """What is emitted if the connection of a named session is lost. The fields are as in emit()."""
+    """The message that is emitted if a named session loses its connection. See emit()."""
 
     path: str
     value: Value | Absent = Absent.VALUE  # at most 32 KiB
-    delay: Duration = 0  # it waits this long, or until the session ends; returning cancels it
+    delay: Duration = 0  # at most until the session ends; reconnecting cancels the will
     headers: Headers = ()
     delivery: int = 0
     retain: bool = False
     ttl: Duration | None = None
+    with_sender: bool = False
 
 
 def check_delivery(delivery: object) -> None:
@@ -120,6 +121,7 @@ def named_encode(name: str, fresh: bool, expiry: Duration, will: Will | None) ->
         if will is not None:
             fields, body = emit_encode(will.path, will.value, will.headers, will.delivery,
                                        will.retain, will.ttl)
+            fields["with_sender"] = will.with_sender
             named.update(will=wire.groups_encode("emit", [fields]), will_value=body,
                          will_delay_s=_whole_seconds(will.delay))
     except Error as why:

@@ -36,7 +36,7 @@ class Emitter(Topics):
 
     async def emit(self, path: str, value: Value | Absent = Absent.VALUE, *, headers: Headers = (),
                    delivery: int = 0, retain: bool = False, ttl: Duration | None = None,
-                   timeout: Duration = 0) -> int:
+                   with_sender: bool = False, timeout: Duration = 0) -> int:
         """Sends a message to the subscriptions with `emitted`, through their nodes only. Returns
         the number of subscribers whose inbox was full. Requires weft 0.4.0.
         delivery  0: at most once. Without `retain`, the call returns once the message is queued,
@@ -45,8 +45,11 @@ class Emitter(Topics):
         headers   a dict, or pairs that may repeat a name: at most 32 KiB, or 3 KiB with `retain`
         retain    also store the value as the path's topic. Without a value, remove the topic
         ttl       discard the message if it is undelivered after this time, and expire a retained
-                  value: 1 s to 10 years"""
+                  value: 1 s to 10 years
+        with_sender  subscribers receive this session's authenticated principal"""
         fields, body = emit_encode(path, value, headers, delivery, retain, ttl)
+        if with_sender:
+            fields["with_sender"] = True
         self._session.check_emit()
         if delivery == 0 and not retain:
             await self._queue(fields, body)

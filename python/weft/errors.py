@@ -26,12 +26,12 @@ _NOT_RUN = frozenset({
 
 
 class Error(Exception):
-    """A call that did not do what was asked. `code` says why, `text` is for people. may_have_run:
-    perhaps it was done all the same, so repeating it may do it twice. retry_after: the session asks
-    for more than its node allows, or no handler could decide its login, and it may try again after
-    so many seconds; else None.
+    """A failed call. With the code TIMEOUT, it is also a TimeoutError.
 
-    With the code TIMEOUT it is a TimeoutError, too."""
+    code, text: the error code, and a readable explanation
+    may_have_run: the call may have been executed, so a retry could execute it twice
+    retry_after: seconds until a retry may succeed, if the session exceeded its rate limit or no
+        handler could decide its login; otherwise None"""
 
     def __new__(cls, code: int, *_: Any, **__: Any) -> Error:
         if cls is Error and code == Code.TIMEOUT:
@@ -54,7 +54,7 @@ class TimedOut(Error, TimeoutError):
 
 
 class Closed(Error):
-    """The session has ended for good, or none could be opened. `reason` says why it ended."""
+    """The session is closed permanently, or could not be opened. `reason` has the cause."""
 
     def __init__(self, reason: int, text: str = "", code: int = Code.SESSION_CLOSED) -> None:
         self.reason = named(Reason, reason)

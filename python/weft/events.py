@@ -23,12 +23,12 @@ SESSIONS, MEMBERS = 1, 2  # what LISTEN can listen to
 
 @dataclass(frozen=True)
 class SessionHappened:
-    """What happened to a session, anywhere in the mesh."""
+    """A session event from any node."""
 
     event: SessionEvent | int
     session: SessionId
-    sequence: int  # counts from 1. At 1 again, forget all sessions: the list begins anew
-    node: str = ""  # that hosts it
+    sequence: int  # from 1; restarting at 1 invalidates all earlier events
+    node: str = ""  # the hosting node
     zone: str = ""
     state: SessionState | int = 0
     reason: Reason | int | None = None  # why it was closed, if that is known
@@ -38,17 +38,17 @@ class SessionHappened:
 
 @dataclass(frozen=True)
 class MemberHappened:
-    """What happened to a node, as this client's node sees it."""
+    """A membership event, as observed by this client's node."""
 
     event: MemberEvent | int
     node: str
-    sequence: int  # counts from 1. At 1 again, forget all members: the list begins anew
+    sequence: int  # from 1; restarting at 1 invalidates all earlier events
     zone: str = ""
-    instance: int = 0  # another one after each start
+    instance: int = 0  # changes at each restart
 
 
 class Events:
-    """The part of a client that listens to the mesh."""
+    """Session and membership events."""
 
     _session: Session
 
@@ -61,11 +61,11 @@ class Events:
     async def listen_sessions(self, callback: Callable[[SessionHappened], Any], *,
                               matching: str = "all", filter: str = "", keys: str = "",
                               properties: str = "") -> Stop:
-        """Calls callback(event) with `opened` for each session that matches the filter, then with
-        each event, until unlisten_sessions() or the returned function: await stop(). The callback
-        may be async.
-        matching, or filter  which sessions
-        keys, or properties  what events tell of them, joined by ','; empty: all properties"""
+        """Calls callback(event) with `opened` for each existing session that matches, and then with
+        each event. The callback may be async. Returns an async function that stops listening, as
+        unlisten_sessions() does.
+        matching, or filter: the session filter
+        keys, or properties: the properties to include, separated by commas; by default, all"""
         return await self._listen(SESSIONS, callback, {"filter": filter or matching,
                                                        "keys": keys or properties}, "sessions")
 

@@ -35,7 +35,7 @@ CLAIMS_BYTES_MAX = 60000  # encoded; this only keeps the message's fields under 
 
 @dataclass(frozen=True)
 class Decision:
-    """What becomes of a login. Made by Login.allow(), deny() and abstain()."""
+    """The result of Login.allow(), deny() or abstain()."""
 
     code: int
     body: bytes = b""
@@ -45,13 +45,13 @@ class Decision:
 
 @dataclass(frozen=True)
 class Login:
-    """A client wants to open a session on any node of the mesh, or logs in again."""
+    """An authentication or reauthentication attempt at any node."""
 
     name: str  # of the handler
     principal: str  # as the client claims; may be empty
     credentials: bytes = field(repr=False)
     session: SessionId
-    properties: dict[str, str]  # those with $ are set by the node, the others the client offers
+    properties: dict[str, str]  # keys with $ are set by the node, the others by the client
     timeout: float  # seconds left to decide
 
     @property
@@ -62,13 +62,12 @@ class Login:
     def allow(self, *, principal: str | None = None, roles: Iterable[str] = (),
               properties: Mapping[str, str] | None = None, lasts: Duration | None = None,
               claims: Claims | None = None) -> Decision:
-        """Lets the client in, with these roles and properties.
-        principal  None: as claimed
-        lasts      for how long: before that is over, the client has to prove again who it is.
-                   None: for ever
-        claims     the values that `*{claim.NAME}` matches in permissions; at most 4 KiB. A claim
-                   that is None is left out
-        Raises Error INVALID_ARGUMENT for a role, key or claim that can't be one."""
+        """Accepts the login with these roles and properties. Raises Error INVALID_ARGUMENT for an
+        invalid role, key or claim.
+        principal: by default, the one that the client claims
+        lasts: the login's lifetime, within which the client must renew it; by default, unlimited
+        claims: the values that `*{claim.NAME}` matches in permissions; at most 4 KiB. A claim that
+            is None is omitted"""
         roles = [roles] if isinstance(roles, str) else list(roles)
         given = dict(properties or {})
         for what, names, rule in (("role", roles, _ROLE), ("key", given, _KEY)):
@@ -90,11 +89,11 @@ class Login:
             raise Error(Code.INVALID_ARGUMENT, str(why)) from None
 
     def deny(self) -> Decision:
-        """Turns the client away."""
+        """Rejects the login."""
         return Decision(DENY)
 
     def abstain(self) -> Decision:
-        """Leaves it to the next step of the node's auth.chain."""
+        """Defers to the next step of auth.chain."""
         return Decision(ABSTAIN)
 
 
@@ -105,18 +104,18 @@ def _lasts_ms(lasts: Duration | None) -> int:
 
 @dataclass(frozen=True)
 class Missing:
-    """A session has subscribed to a selector that matches no topic. The subscription stands: it
-    gets a topic that is created now."""
+    """A session has subscribed to a selector that matches no topic. The subscription remains, so it
+    receives a topic that is created later."""
 
     selector: str
     session: SessionId  # the subscriber
     properties: dict[str, str]
-    nodes: tuple[str, ...] = ()  # that passed it on
+    nodes: tuple[str, ...] = ()  # the nodes that forwarded the notice
     coalesced: int = 0  # notices of this selector that were left out since the last one
 
 
 class Logins(Requests):
-    """The part of a client that decides for the mesh."""
+    """Authentication and missing-topic handlers."""
 
     def _init_logins(self) -> None:
         self._deciding: dict[Work, asyncio.Task[None]] = {}
@@ -125,16 +124,17 @@ class Logins(Requests):
         self._session.left.append(self._forget_logins)
 
     async def handle_logins(self, name: str, decide: Callable[[Login], Any]) -> Stop:
-        """Decides the step `handler:NAME` of the nodes' setting auth.chain. decide(login) returns
-        login.allow(..), login.deny() or login.abstain(), or an awaitable of it. All else denies, an
-        exception too. Returns a function that ends this: await stop()."""
+        """Registers an authentication handler for the step `handler:NAME` of auth.chain.
+        decide(login) may be async, and returns login.allow(..), login.deny() or login.abstain().
+        Any other result or an exception denies the login. Returns an async function that
+        unregisters the handler."""
         must_be_callable(decide)
         return await self._serve(TO_LOGIN, name, decide)
 
     async def handle_missing(self, path: str, callback: Callable[[Missing], Any]) -> Stop:
-        """Calls callback(missing) for each subscription to the path or below it that matches no
-        topic. Of several handlers in the mesh one with the longest path is told. Returns a function
-        that ends this: await stop()."""
+        """Calls callback(missing) for each subscription at or below the path that matches no topic.
+        If several handlers match, one with the longest path is called. Returns an async function
+        that unregisters the handler."""
         path = normal_path(path)
         feed = Feed(self._session, callback, f"missing topics below {path}")
         try:

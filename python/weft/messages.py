@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from math import ceil
 
+from .debug import explain_history
 from .durations import Duration, seconds
 from .errors import Error, error_of
 from .numbers import Code, Kind
@@ -20,49 +21,57 @@ PUBLISH = 4  # mode of a SET
 
 @dataclass(frozen=True)
 class Rule:
-    """Which messages stay. keep() takes the same."""
+    """A retention rule, with the arguments of keep()."""
 
     selector: str
-    last: int = 0  # how many of each path; 0 with an age: any number
-    age: float | None = None  # seconds; None: for ever
+    last: int = 0  # messages per path; 0 with an age: unlimited
+    age: float | None = None  # seconds; None: unlimited
     authors: bool = False
 
 
 class Messages(Topics):
     """The part of a client that publishes messages."""
 
-    async def publish(self, path: str, value: Value, *, timeout: Duration = 0) -> Version:
-        """Sends a message to all that subscribe to the path: each gets it once, and in order. Needs
-        a path without a value. Returns the message's version."""
+    async def publish(self, path: str, value: Value, *, author: str | None = None,
+                      timeout: Duration = 0) -> Version:
+        """Publishes a message to the path's subscribers, in order, and returns its version. The
+        path must not have a value.
+        author: the principal that a rule with `authors` records instead of this session's.
+        Requires the permission publish_as"""
+        if author is not None and not (isinstance(author, str) and author):
+            raise Error(Code.INVALID_ARGUMENT, "author must be a string that is not empty")
         kind, body = value_encode(value)
-        fields = {"path": normal_path(path), "type": kind, "mode": PUBLISH}
+        fields = {"path": normal_path(path), "type": kind, "mode": PUBLISH, "author": author or ""}
         return version_of(await self._change(Kind.SET, fields, body, seconds(timeout)))
 
-    async def erase(self, path: str, version: Version | str, *, timeout: Duration = 0) -> Version:
+    async def erase(self, path: str, version: Version | str, *, notify: bool = False,
+                    timeout: Duration = 0) -> Version:
         """Erases a retained message, and returns the version of the amendment. Raises Error
-        NO_SUCH_TOPIC if the message is not retained or already erased. Requires modify_topic."""
-        return await self._amend(path, version, b"", True, timeout)
+        NO_SUCH_TOPIC if the message is not retained or already erased. Requires modify_topic.
+        notify: succeed even if the message is no longer retained, so that subscribers which still
+        show it receive the amendment"""
+        return await self._amend(path, version, b"", timeout, is_erased=True, notify=notify)
 
     async def replace(self, path: str, version: Version | str, value: Value, *,
-                      timeout: Duration = 0) -> Version:
+                      notify: bool = False, timeout: Duration = 0) -> Version:
         """Replaces the value of a retained message, which keeps its version, number, time and
         author. Otherwise like erase()."""
-        return await self._amend(path, version, value, False, timeout)
+        return await self._amend(path, version, value, timeout, notify=notify)
 
-    async def _amend(self, path: str, version: Version | str, value: Value, is_erased: bool,
-                     timeout: Duration) -> Version:
+    async def _amend(self, path: str, version: Version | str, value: Value, timeout: Duration,
+                     **flags: bool) -> Version:
         kind, body = value_encode(value)
         fields = {"path": normal_path(path), "type": kind, "mode": PUBLISH, "amends": True,
-                  "is_erased": is_erased, **Version.parse(version)._asdict()}
+                  **flags, **Version.parse(version)._asdict()}
         return version_of(await self._change(Kind.SET, fields, body, timeout))
 
     async def keep(self, selector: str, *, last: int | None = None, age: Duration | None = None,
                    authors: bool = False, timeout: Duration = 0) -> None:
-        """Says which messages stay for later. Of several rules for a path the one with the longest
-        selector holds. Without a rule none stays.
-        last     how many of each path, 10000 at most; 0 without `age`: none
-        age      for how long
-        authors  messages say who published them, to all that may read them"""
+        """Sets a retention rule. If several match a path, the longest selector applies. Without a
+        rule, no messages are retained.
+        last: the number of messages per path, at most 10000; 0 without `age` retains none
+        age: their maximum age
+        authors: record each message's author, visible to all its readers"""
         if last is None and age is None:
             raise Error(Code.INVALID_ARGUMENT, "specify `last` (how many messages to keep) or "
                         "`age` (for how long)")
@@ -95,9 +104,9 @@ class Messages(Topics):
 
     async def history(self, path: str, *, before: Version | str | None = None, limit: int = 100,
                       timeout: Duration = 0) -> list[Update]:
-        """Returns messages that were kept, the oldest first. limit 0: all of them.
-        before: only messages before this one. For the page before: the version of the first one
-        """
+        """Returns up to `limit` retained messages, the oldest first; 0 means all.
+        before: only messages before this version. To page backwards, pass that of the first
+            result"""
         updates: list[Update] = []
         term, instance, n = Version.parse(before) if before else Version()
         while True:
@@ -107,6 +116,8 @@ class Messages(Topics):
                 instance=instance, n=n)
             updates[:0] = [update_of({**row, "is_snapshot": True}, row.get("value", b""))
                            for row in page]
+            if self._session.options.debug and not updates and not before:
+                await explain_history(self._fetch_rows, normal_path(path))
             if is_last or len(updates) == limit:
                 return updates
             term, instance, n = updates[0].version

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+import sys
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
@@ -32,30 +33,30 @@ class Opened:
 
 @dataclass(frozen=True)
 class Withdrawn:
-    """The mesh has ended something that stood: the session may not have it any more, or another
-    one has ended it."""
+    """The cluster has ended a registration, because a permission was revoked or an operator
+    requested it."""
 
     what: str  # "handler", "subscription", "listener"; "room": this client is not in it any more
     path: str  # or selector; of a listener: "sessions", "members" or a room
-    error: Error | None = None  # what the node said, if anything
+    error: Error | None = None  # the node's error, if any
 
 
 @dataclass(frozen=True)
 class Options:
-    """All have a default. Times are in seconds. Callbacks may be async."""
+    """Client options, all with defaults. Times are in seconds. Callbacks may be async."""
 
     mesh: str = ""  # the cluster's name that the node must have; empty: any
     principal: str = ""  # the user's name; empty: anonymous
-    # What proves it, such as a password or token; or a function that returns it, also an async one.
-    # The function is asked before each connection, and before the login ends.
+    # A password or token, or a function that returns one and may be async.
+    # The function is called before each connection, and before the login expires.
     credentials: Secret | Callable[[], Secret | Awaitable[Secret]] = field(default=b"", repr=False)
     properties: Mapping[str, str] = field(default_factory=dict)  # offered: the node may drop them
     key_file: str | None = None  # your secret key, made by `weftctl key new`
     server_keys: str | None = None  # public keys of the nodes: files, folders or keys, with ','
-    timeout: float = 10.0  # of calls that name none, and of opening the first session
+    timeout: float = 10.0  # the default for calls, and the limit of open()
     connect_timeout: float = 5.0  # of one attempt at one address
     reconnect: float = 60.0  # how long the session outlives a lost connection
-    # Until a silent node is pinged; half as long again: it is given up. 0: 5, or 60 if the client
+    # Keepalive interval; the connection is dropped after 1.5 times this. 0: 5, or 60 if the client
     # knows no other node and lacks `retry`.
     silence: float = 0.0
     window: int = 1024  # messages that the node may send ahead of your callbacks
@@ -67,11 +68,11 @@ class Options:
     # Gets updates of topics that another session has subscribed this one to.
     pushed: Callable[[Any], Any] | None = None
     lost: Callable[[str], Any] | None = None  # the connection was lost, or an attempt failed: why
-    ended: Callable[[Withdrawn], Any] | None = None  # a right was withdrawn, for example
-    # What the certificates of wss:// are checked with: a file or folder of authorities (PEM), or
+    ended: Callable[[Withdrawn], Any] | None = None  # for example, after a revocation
+    # The trust store for wss://: a file or directory of CA certificates (PEM), or
     # your own ssl.SSLContext. None: the system's authorities.
     tls: ssl.SSLContext | str | None = None
-    wait: bool = False  # open() goes on until a node is there
+    wait: bool = False  # open() keeps trying until a node is reachable
     # Resends set, append, publish, erase and replace after a lost connection or node, in order,
     # until the call's timeout. Each is executed at most once. Requires weft 0.4.0 on all nodes.
     # It also resends emit at level 1, which may then be delivered twice, and at level 2 while the
@@ -88,6 +89,9 @@ class Options:
     # detach() discard it.
     will: Will | None = None
     deltas: bool = True  # False: the node sends large values whole, and the client keeps no copy
+    # Logs a hint if subscribe(), fetch() or history() finds nothing because the path holds another
+    # kind of data. It takes extra calls and subscriptions. The default is on under `python -X dev`.
+    debug: bool = sys.flags.dev_mode
 
     def __post_init__(self) -> None:
         """Takes a timedelta for a time, and None for a default. Raises ValueError, which names the

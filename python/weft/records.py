@@ -47,20 +47,20 @@ class Version(NamedTuple):
 
 @dataclass(frozen=True)
 class SessionRow:
-    """A session, anywhere in the mesh."""
+    """A session on any node."""
 
     id: SessionId = NOBODY
     state: SessionState | int = SessionState.ACTIVE
-    node: str = ""  # that hosts it
+    node: str = ""  # the hosting node
     properties: dict[str, str] = field(default_factory=dict)
-    is_conflated: bool = False  # updates of topics that wait for it may be merged
-    queue_messages: int = 0  # that wait for its client
+    is_conflated: bool = False  # its queued topic updates may be conflated
+    queue_messages: int = 0  # queued for its client
     queue_bytes: int = 0
-    conflated_total: int = 0  # updates merged away since it opened
+    conflated_total: int = 0  # updates conflated since it opened
     lag_ms: int = 0  # how long the oldest message has waited
-    epoch: int = 0  # counts its nodes, from 0
+    epoch: int = 0  # the number of moves to another node
     copies: int = 0  # other nodes that have its newest state
-    peak_calls: int = 0  # in its busiest second; 0: its node does not count them
+    peak_calls: int = 0  # per second; 0: its node does not measure it
     peak_bytes: int = 0  # the same
     # Only if get_session() was asked for subscriptions, and the node is newer than 0.2.0:
     subscriptions: tuple[str, ...] = ()  # selectors
@@ -73,25 +73,25 @@ class SessionRow:
 
 @dataclass(frozen=True)
 class MemberRow:
-    """A node, as the asked node sees it."""
+    """A cluster member, as observed by the queried node."""
 
     name: str = ""
     zone: str = ""
     version: str = ""
     address: str = ""
-    instance: int = 0  # another one after each start
+    instance: int = 0  # changes at each restart
     incarnation: int = 0
     state: MemberState | int = MemberState.ALIVE
     sessions: int = 0
     lag_us: int = 0
     rtt_us: int = 0
     is_self: bool = False  # it is the asked node
-    is_link_failed: bool = False  # it lives, but its link to the asked node does not work
+    is_link_failed: bool = False  # it is alive, but its link to the queried node has failed
 
 
 @dataclass(frozen=True)
 class HandlerRow:
-    """A handler's registration. The counts are there in handler_stats() only."""
+    """A handler's registration. Only handler_stats() fills in the counts."""
 
     kind: int = 1
     path: str = ""
@@ -108,7 +108,7 @@ class HandlerRow:
 
 @dataclass(frozen=True)
 class StatusRow:
-    """How far a node is. Nodes that agree have equal hashes."""
+    """A node's readiness and replication status. Converged nodes have equal hashes."""
 
     is_ready: bool = False
     members: int = 0
@@ -147,7 +147,7 @@ class LogRow:
 
 @dataclass(frozen=True)
 class RoomRow:
-    """A room in which somebody is."""
+    """An occupied room."""
 
     room: str = ""
     users: int = 0
@@ -168,7 +168,7 @@ class VerdictRow:
 
 @dataclass(frozen=True)
 class Previous:
-    """What a property was before it was changed. value None: the session did not have it."""
+    """A property's value before a change; None if the session did not have it."""
 
     key: str = ""
     value: str | None = None
@@ -176,7 +176,7 @@ class Previous:
 
 @dataclass(frozen=True)
 class NodeAnswer(Generic[Row]):
-    """What one node did or answered."""
+    """One node's result of a command."""
 
     node: str = ""
     instance: int = 0
@@ -193,8 +193,8 @@ class NodeAnswer(Generic[Row]):
 
 @dataclass(frozen=True)
 class Result(Generic[Row]):
-    """What became of a command. If it asked several nodes, `nodes` has the answer of each, and
-    `rows` the rows of all."""
+    """The result of a command. If it involved several nodes, `nodes` has the result of each, and
+    `rows` their combined rows."""
 
     session: SessionId = NOBODY
     node: str = ""
@@ -202,7 +202,7 @@ class Result(Generic[Row]):
     applied: int = 0
     failed: int = 0
     total: int = 0
-    removed: int = 0  # waiting updates that were merged away
+    removed: int = 0  # queued updates that were conflated
     nodes_asked: int = 0
     nodes_answered: int = 0
     is_complete: bool = False  # every live member answered
@@ -219,7 +219,7 @@ class Result(Generic[Row]):
 
 @dataclass(frozen=True)
 class TopicRow:
-    """A topic, as fetch() finds it."""
+    """A topic returned by fetch()."""
 
     path: str = ""
     type: Type | int = Type.BINARY

@@ -31,7 +31,7 @@ _NOT_SERVED = {Code.NO_HANDLER, Code.UNHANDLED}
 
 @dataclass(slots=True)
 class Request:
-    """A request that came in."""
+    """An incoming request."""
 
     path: str
     value: Any
@@ -43,13 +43,13 @@ class Request:
 
     @property
     def direct(self) -> bool:
-        """The same as is_direct."""
+        """Alias of is_direct."""
         return self.is_direct
 
 
 @dataclass(frozen=True)
 class Part:
-    """The outcome at one session that a request to a filter was sent to."""
+    """One session's response to request_matching()."""
 
     session: SessionId
     code: Code  # OK: there is a value
@@ -59,7 +59,7 @@ class Part:
 
 @dataclass(frozen=True)
 class Parts:
-    """The end of a request to a filter. code OK: there was a part for each session."""
+    """The result of request_matching(). With the code OK, every session has a part."""
 
     code: Code
     text: str = ""
@@ -87,7 +87,7 @@ _OK_FIELDS = {kind: wire.encode("response", {"outcome": Code.OK, "type": kind}) 
 
 
 class Requests:
-    """The part of a client that asks and answers."""
+    """Request/reply."""
 
     _session: Session
 
@@ -109,12 +109,12 @@ class Requests:
     async def request(self, path: str, value: Value = b"", *, to: SessionId | None = None,
                       timeout: Duration = 0, is_idempotent: bool = False, wait: Duration = 0
                       ) -> Any:
-        """Sends a request and returns the answer's value. Raises Error; its code says whether the
-        request was perhaps executed. If the call is cancelled, so is the request.
-        to             the session to ask, instead of any handler of the path
-        timeout        seconds, at most 300; 0: the client's
-        is_idempotent  it may be executed twice: the mesh tries again if a node is lost
-        wait           seconds to wait for a handler, if there is none; `timeout` begins behind"""
+        """Sends a request and returns the response's value. Raises Error, whose may_have_run shows
+        whether the request may have been executed. Cancelling the call cancels the request.
+        to: send it to this session instead of the path's handlers
+        timeout: in seconds, at most 300; 0 means the client's timeout
+        is_idempotent: it is safe to execute twice, so it is retried if a node is lost
+        wait: seconds to wait for a handler to register, before `timeout` starts"""
         timeout = seconds(timeout) or self._session.options.timeout
         kind, body = value_encode(value)
         fields = _request_fields(path, kind, timeout, is_idempotent, to)
@@ -133,10 +133,10 @@ class Requests:
     async def request_matching(self, matching: str = "", path: str = "", value: Value = b"", *,
                                filter: str = "", part: Callable[[Part], Any] | None = None,
                                timeout: Duration = 0) -> Parts:
-        """Sends a request to every session of the mesh that matches a filter, this one included.
-        matching, or filter: which sessions
-        part: gets each answer as it comes, may be async, and slows the senders down; else all
-        answers are in the result."""
+        """Sends a request to every session that matches a filter, including this one.
+        matching, or filter: the session filter
+        part: receives each response as it arrives, instead of the result. If it is async, it
+            applies backpressure to the responders"""
         session = self._session
         timeout = seconds(timeout) or session.options.timeout
         kind, body = value_encode(value)
@@ -180,15 +180,16 @@ class Requests:
     async def handle(self, path: str, handler: RequestHandler, *, is_direct: bool = False,
                      direct: bool = False, is_shared: bool = False, keys: str = "",
                      properties: str = "") -> Stop:
-        """Serves the path and everything below it, for the whole mesh, until unhandle() or the
-        returned function: await stop().
+        """Registers a cluster-wide handler for the path and its descendants. Returns an async
+        function that unregisters it, as unhandle() does.
 
-        handler(request) returns the answer, or an awaitable of it. Reject(text) refuses; any other
-        exception is HANDLER_ERROR for the caller. If the caller gives up, the handler is cancelled.
-        is_direct, or direct  serve requests to this session and exactly this path instead
-        is_shared             spread requests evenly over the path's handlers on all nodes
-        keys, or properties   those of the sender that requests come with: keys joined by ',', *F
-                              for all fixed ones, *U for all others"""
+        handler(request) returns the response, and may be async. Raising Reject(text) refuses the
+        request; any other exception becomes HANDLER_ERROR. The handler is cancelled if the caller
+        stops waiting.
+        is_direct, or direct: handle only requests addressed to this session and exactly this path
+        is_shared: distribute requests evenly among the path's handlers on all nodes
+        keys, or properties: the sender's properties to include, separated by commas. *F selects all
+            fixed properties and *U all others"""
         must_be_callable(handler)
         return await self._serve(TO_SESSION if is_direct or direct else TO_PATH, normal_path(path),
                                  handler, keys=keys or properties, is_shared=is_shared)
@@ -237,8 +238,8 @@ class Requests:
                 del self._stopping[key]
 
     async def unhandle(self, path: str, *, is_direct: bool = False, direct: bool = False) -> None:
-        """Stops serving exactly that path. The handler serves until the node has confirmed, and
-        requests that are at work are still answered."""
+        """Unregisters the handler of exactly this path. It serves until the node confirms, and
+        requests in progress still complete."""
         key = TO_SESSION if is_direct or direct else TO_PATH, normal_path(path)
         if key not in self._handlers:
             raise Error(Code.INVALID_ARGUMENT, f"this client does not serve {path}")

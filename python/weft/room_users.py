@@ -18,20 +18,20 @@ from .wire import SessionId
 
 @dataclass(frozen=True)
 class User:
-    """Somebody in a room."""
+    """A user in a room."""
 
     principal: str  # empty: anonymous
     sessions: int = 1  # of this user in the room
-    data: Any = None  # what the user's last session to speak has entered with
-    session: SessionId | None = None  # of an anonymous one, to tell them apart
+    data: Any = None  # from the session that last entered or updated
+    session: SessionId | None = None  # identifies an anonymous user
 
 
 @dataclass(frozen=True)
 class RoomEvent:
-    """What happened in a room."""
+    """A presence event."""
 
     event: str  # `list` with all, which comes first; then `entered`, `updated` and `left`
-    users: list[User]  # whom it is about. If the room is too large for names: none
+    users: list[User]  # the affected users; empty if the room is too large to list
     count: int  # of users in the room
 
 

@@ -120,8 +120,8 @@ class _Watcher:
 
 
 class Room:
-    """A room, made by Client.room(). Use it in `async with` to be in it, or call enter(). If
-    several such blocks use one room, the client leaves it when the last one ends."""
+    """A presence room, returned by Client.room(). Enter it with `async with` or enter(). If several
+    such blocks share a room, the client leaves when the last one ends."""
 
     def __init__(self, client: Rooms, path: str, data: Any) -> None:
         self.path = path
@@ -129,9 +129,9 @@ class Room:
         self._changing = asyncio.Lock()
 
     async def enter(self, data: Any = None) -> None:
-        """Enters the room, until leave(). At each node, and with a new session too. If this client
-        is in the room, it is an update.
-        data: what others see beside the user's name; None: what room() was given"""
+        """Enters the room until leave(), across reconnects and new sessions. Entering again updates
+        the data.
+        data: visible to other users; by default, the data passed to room()"""
         data = self._data if data is None else data
         if self._standing() is not None:
             await self.update(data)
@@ -142,8 +142,7 @@ class Room:
         await self._client._register(IN_ROOM, self, standing)
 
     async def update(self, data: Any) -> None:
-        """Changes what others see. Raises Error INVALID_ARGUMENT if this client is not in the room.
-        """
+        """Updates this user's data. Raises Error INVALID_ARGUMENT if it is not in the room."""
         async with self._changing:
             standing = self._standing()
             if standing is None:
@@ -187,12 +186,12 @@ class Room:
     def watch(self, *, settle: Duration = 0) -> AsyncGenerator[RoomEvent, None]: ...
 
     def watch(self, callback: Any = FOR_LOOP, *, settle: Duration = 0) -> Any:
-        """Calls callback(event) with a `list` of all who are in the room, then each time that some
-        have entered, changed or left. It may be async. To await this returns a function that ends
-        it: await stop(). This client need not be in the room.
-        Without a callback it is for `async for`. Leaving the loop ends it. The loop ends by itself
-        if the session may not watch the room any more.
-        settle: for how long a `left` is held back. Who returns meanwhile was never away"""
+        """Calls callback(event) with a `list` of all users, and then with each change, without
+        entering the room. The callback may be async. Awaiting the call returns an async function
+        that stops watching.
+        Without a callback, returns an async iterator. Leaving the loop stops watching, and losing
+        the permission ends the loop.
+        settle: delay `left` by this time, and omit it if the user returns meanwhile"""
         if callback is FOR_LOOP:
             return iterate(self._client._session, partial(self._begin, settle, True),
                            lambda _: False)
@@ -208,8 +207,7 @@ class Room:
         return watcher.feed, watcher.stop
 
     async def users(self, *, timeout: Duration = 0) -> list[User]:
-        """Returns who is in the room. Of a room with more users than the nodes' rooms.users_max it
-        returns only so many."""
+        """Returns the room's users, up to the setting rooms.users_max."""
         body = (await self._client._ask(Verb.ROOM_USERS, seconds(timeout), room=self.path,
                                         limit=ALL))[1]
         users = users_decode(wire.groups_decode("room_user", body))
@@ -247,7 +245,7 @@ class Room:
 
 
 class Rooms(Requests, Events, Control):
-    """The part of a client that is in rooms."""
+    """Presence."""
 
     def _init_rooms(self) -> None:
         self._watchers: dict[str, list[_Watcher]] = {}  # by room
@@ -257,8 +255,8 @@ class Rooms(Requests, Events, Control):
         self._session.resumed.append(self._compare_rooms)
 
     def room(self, path: str, data: Any = None) -> Room:
-        """Returns a room. That alone does nothing yet: see Room.
-        data: what others see beside this user's name, once this client is in it"""
+        """Returns a handle for a room, without entering it.
+        data: visible to other users once this client enters"""
         return Room(self, normal_path(path), data)
 
     def _tell_watchers(self, fields: dict[str, Any], message: Message) -> None:

@@ -21,6 +21,7 @@ from typing import Any, overload
 from . import wire
 from .callbacks import Stop, notify
 from .channel import Channel
+from .debug import explain_fetch, probe_emitted
 from .durations import Duration, seconds
 from .errors import Error, error_of
 from .feed import FOR_LOOP, Feed, iterate
@@ -83,6 +84,7 @@ class _Subscription:
         self.selector, self.feed, self.standing = selector, feed, standing
         self.last, self.late, self.amendments = wanted.last, wanted.late, wanted.amendments
         self.places = Places()
+        self.probe: asyncio.Task[None] | None = None  # with `debug`, until the first update
         self.held: dict[str, deque[_Told]] = {}  # what comes behind messages of the former node
         self.versions: dict[str, Version] = {}
         self.unseen: set[str] | None = None  # topics that a new node has not sent yet
@@ -91,6 +93,12 @@ class _Subscription:
         # While older values may come: the last version, and whether a value had it. At the same
         # version, a value is later than a removal.
         self.removed: dict[str, tuple[Version, bool]] = {}
+
+    def end_probe(self) -> None:
+        """Stops looking for emitted messages."""
+        if self.probe is not None:
+            self.probe.cancel()
+            self.probe = None
 
     def follow(self, told: _Told, is_early: bool, has_moved: bool) -> None:
         """Takes a message, or that some are missing.
@@ -204,17 +212,16 @@ class Topics:
                   if_absent: bool = False, if_value: Value | None = None,
                   if_version: Version | str | None = None, ttl: Duration | None = None,
                   timeout: Duration = 0) -> Version:
-        """Sets a topic and returns its new version. The topic keeps the type of its first value: a
-        number is converted to it, if it fits, and if Json() does not name another one.
-        Raises Error: OUTCOME_UNKNOWN, TIMEOUT and SESSION_CLOSED mean that it was perhaps set.
-        mode                 `create`: leave a topic as it is that exists with this definition;
-                             `update`: only if it exists
-        policy               for slow subscribers, when the topic is created
-        remove_with_session  remove the topic when this session ends
-        ttl                  remove the topic after this time. Each set replaces the TTL; None or 0:
-                             none
-        if_absent, if_value, if_version  only if the topic does not exist, has that value, or has
-                             that version; else UNSATISFIED_CONSTRAINT. At most one of them"""
+        """Sets a topic and returns its new version. A topic keeps the type of its first value, so a
+        number is converted to it if it fits and is not wrapped in Json(). After Error
+        OUTCOME_UNKNOWN, TIMEOUT or SESSION_CLOSED, the value may have been set.
+        mode: `create` leaves an existing topic with the same definition unchanged; `update` never
+            creates one
+        policy: the conflation policy for slow subscribers; applies when the topic is created
+        remove_with_session: remove the topic when this session ends
+        ttl: remove the topic after this time. Each set replaces the TTL; None or 0 clears it
+        if_absent, if_value, if_version: at most one condition, which raises UNSATISFIED_CONSTRAINT
+            unless the topic is absent, or has that value or version"""
         if mode not in MODES:
             raise Error(Code.INVALID_ARGUMENT, f"mode is {mode!r}, not one of {', '.join(MODES)}")
         path = normal_path(path)
@@ -281,10 +288,9 @@ class Topics:
     async def append(self, path: str, piece: str | bytes, *,
                      if_version: Version | str | None = None, ttl: Duration | None = None,
                      timeout: Duration = 0) -> Version:
-        """Adds to the end of a value: a text that is written while people read it, a log. Creates a
-        missing topic. Subscribers get what is new, and see the whole value.
-        if_version: only if the topic has this version. So an append can be repeated after
-        OUTCOME_UNKNOWN, and is added once
+        """Appends to a str or bytes value, such as streamed text or a log, and creates a missing
+        topic. Only the new part is transmitted, but subscribers receive the whole value.
+        if_version: append only if the topic has this version, which makes a retry safe
         ttl: remove the topic after this time. Applies only if this call creates it"""
         kind, body = value_encode(piece)
         if kind not in (Type.STRING, Type.BINARY):
@@ -339,13 +345,15 @@ class Topics:
 
     async def fetch(self, selector: str, *, limit: int = 0, after: str = "",
                     without_values: bool = False, timeout: Duration = 0) -> list[TopicRow]:
-        """Returns the topics that match, sorted by path. limit 0: all of them.
-        after: only paths that sort behind this one"""
+        """Returns up to `limit` matching topics, sorted by path; 0 means all.
+        after: only paths that sort after this one"""
         rows: list[TopicRow] = []
         while True:
             most = limit - len(rows) if limit else PAGE
             page, is_last = await self._fetch_page(selector, most, after, without_values, timeout)
             rows += page
+            if self._session.options.debug and not rows and not after:
+                await explain_fetch(self._fetch_rows, normal_path(selector))
             if is_last or len(rows) == limit:
                 return rows
             after = page[-1].path
@@ -403,28 +411,28 @@ class Topics:
                   late: bool = False, amendments: bool = False, emitted: bool = False,
                   delivery: int = 0, group: str = "", skip_own: bool = False, replay: str = "always"
                   ) -> Any:
-        """Calls callback(update) with the value of each topic that matches, then with each change
-        and message, until unsubscribe(). `a/+/c` has any one segment for the plus; `a/**` is
-        everything at and below a. If the callback is async, the next update waits for it, and a
-        node merges values that wait for long.
-        A selector can have several callbacks. To await this returns a function that ends this one:
-        await stop().
-        Without a callback it is for `async for`. Leaving the loop ends the subscription.
-        last: first come so many past messages of each path, 10000 at most. Then no message is
-        missed, also after a time away, unless `missed` says so
+        """Calls callback(update) with the value of each matching topic, and then with each change
+        and message. In a selector, `+` matches one segment and a final `**` everything at and
+        below. An async callback applies backpressure: later updates wait, and the node conflates
+        queued values.
+        A selector can have several callbacks. Awaiting the call returns an async function that ends
+        this subscription. Without a callback, it returns an async iterator; leaving the loop ends
+        the subscription.
+        last: replay up to this many retained messages per path, at most 10000. It also enables
+            recovery: after a reconnect, messages are either delivered or counted in `missed`
         late: after a partition, also deliver the other side's earlier messages, with `is_late`,
-        instead of counting them in `missed`
+            instead of counting them in `missed`
         amendments: also deliver erasures and replacements of messages, as updates with `amends`
         emitted: also deliver emitted messages. It excludes the three options above, and those below
-        require it. A leading wildcard then does not match a leading `$`
-        delivery: the highest level that is accepted. A message of level 1 or 2 is acknowledged when
-        the callback returns. If that raises, it gets the message again after 1 s, doubling to 30 s,
-        while later messages continue
+            require it. A leading wildcard then does not match a leading `$`
+        delivery: the highest level to accept. A message of level 1 or 2 is acknowledged when the
+            callback returns. If that raises, it is retried after 1 s, doubling to 30 s, while later
+            messages continue
         group: each emitted message goes to one member of the group with this name and selector
-        skip_own: omit this session's emitted messages, unless an overlapping subscription wants
-        them
-        replay: whether current values come first: `always`, `never`, or `if_new`: unless the
-        session has the subscription already"""
+        skip_own: omit this session's emitted messages, unless an overlapping subscription requests
+            them
+        replay: whether current values are delivered first: `always`, `never`, or `if_new` for a
+            subscription that the session did not have"""
         wanted, of_emitted = _Wanted(last, late, amendments), Wanted(delivery, group, skip_own,
                                                                      replay)
         if emitted and wanted != _Wanted(None, False, False):
@@ -472,6 +480,8 @@ class Topics:
         if has_wildcard(selector):
             self._patterns.add(selector)
         self._routes.clear()
+        if self._session.options.debug and not self._session.is_durable:  # it would keep the probe
+            subscription.probe = asyncio.create_task(probe_emitted(self._inbox, selector))
         try:
             await self._session.standings.begin(standing)
             if is_joining:
@@ -561,6 +571,7 @@ class Topics:
             del self._subscriptions[selector]
             self._patterns.discard(selector)
         subscription.feed.stop()
+        subscription.end_probe()
         self._routes.clear()
         for texts in self._texts.values():
             texts.forget_unwanted()
@@ -579,6 +590,8 @@ class Topics:
             found = [each for selector in (path, *selectors)
                      for each in self._subscriptions.get(selector, ())]
             self._routes[path] = found
+            for each in found:
+                each.end_probe()
         return found
 
     def _is_wanted(self, path: str) -> bool:
@@ -658,6 +671,7 @@ class Topics:
             return  # it was said again meanwhile, and goes on
         for subscription in sharing:
             subscription.feed.put(Update(selector, ended=reason), 0)
+            subscription.end_probe()
             self._session.standings.forget(subscription.standing)
             self._session.standings.withdrawn(subscription.standing)
         if sharing:

@@ -14,8 +14,8 @@ from .wire import SessionId
 
 @dataclass(slots=True)
 class Update:
-    """A topic's value or message. If there is no more of it, `ended` says why, and value is None.
-    """
+    """A topic's value or a message. If delivery has ended, `ended` has the reason, and value is
+    None."""
 
     path: str
     value: Any = None
@@ -24,12 +24,12 @@ class Update:
     is_resync: bool = False  # versions between the last value and this one may be missing
     ended: Ended | int | None = None
     # Of a message:
-    number: int = 0  # counts those of its path, from 1
+    number: int = 0  # its sequence number within the path, from 1
     time: float = 0.0  # when it was published, as of time.time()
-    # Who published it, if the path's rule says `authors`. Users without a name have a session only.
+    # The sender, with `authors` or `with_sender`. An anonymous publisher has only `session`.
     principal: str = ""
     session: SessionId | None = None
-    # So many messages before the next one are lost, and value is None. Only with `last`, or with
+    # The number of messages lost before the next one; value is None. Only with `last`, or with
     # `is_emitted` for level 0 messages.
     missed: int = 0
     is_unknown: bool = False  # `missed` is a guess: the cluster lost the end of the path's history
@@ -45,10 +45,10 @@ class Update:
     headers: tuple[Header, ...] = ()
     delivery: int = 0  # the lower of the message's and the subscription's level
     is_retained: bool = False  # emitted with `retain`; if that removed the topic, `ended` is set
-    is_redelivery: bool = False  # a callback, perhaps of an earlier process, may have had it
+    is_redelivery: bool = False  # it may have been delivered before, even to an earlier process
 
     def merged(self, later: Update) -> Update:
-        """Returns a later update of the same topic, as it is told in the place of both."""
+        """Returns the update that results from conflating this one with a later one."""
         return replace(later, is_snapshot=self.is_snapshot or later.is_snapshot, is_resync=True)
 
 
@@ -77,4 +77,5 @@ def emitted_update_of(fields: dict[str, Any], body: bytes, is_retry: bool) -> Up
         is_snapshot=fields.get("is_replay", False), ended=Ended.REMOVED if clears else None,
         is_emitted=True, headers=headers_decode(fields["headers"]) if "headers" in fields else (),
         delivery=fields.get("delivery", 0), is_retained=fields.get("is_retained", False),
+        principal=fields.get("principal", ""),
         is_redelivery=is_retry or fields.get("is_redelivery", False))

@@ -18,7 +18,7 @@ _DOUBLE = struct.Struct("<d")
 
 
 class Json:
-    """Makes any value a JSON value, also a text or a number: Json(5) instead of the int64 5."""
+    """Sends a value as JSON, even a string or a number: Json(5) instead of the int64 5."""
 
     __slots__ = ("value",)
 

@@ -32,7 +32,7 @@ class Malformed(Exception):
 
 
 class SessionId(NamedTuple):
-    """Identifies a session for ever. str() writes it as weftctl does; parse() reads that."""
+    """A session ID, which is never reused. str() formats it as weftctl does."""
 
     instance: int  # of the node that created the session
     serial: int
@@ -42,7 +42,7 @@ class SessionId(NamedTuple):
 
     @staticmethod
     def parse(text: str) -> SessionId:
-        """Reads an id. Raises ValueError if the text is none."""
+        """Parses the result of str(). Raises ValueError if the text is invalid."""
         match = _SESSION_ID.fullmatch(text)
         if match is None:
             raise ValueError(f"{text!r} is no session id: sixteen hexadecimal digits, a hyphen, "

@@ -1,31 +1,18 @@
 // react.mjs - the React hooks under StrictMode in Chromium, with real nodes. react/ has the page.
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test, { after, before } from 'node:test';
-import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { openBrowser } from './_browser.mjs';
-import { outlastColdStart, skip, until, withMesh } from './_mesh.mjs';
+import { outlastColdStart, until, withMesh } from './_mesh.mjs';
+import { bundle, CHROMIUM, installReact, pathOf } from './_react.mjs';
 import { openSite } from './_site.mjs';
 
-const CHROMIUM = '/usr/bin/chromium', FOLDER = join(process.env.WEFT_BIN, '..', 'react');
-if (!existsSync(CHROMIUM)) skip('chromium is not installed');
-
-const pathOf = relative => fileURLToPath(new URL(relative, import.meta.url));
-execFileSync('python3', ['-B', '-c',
-    'import npm, pathlib, sys; sys.exit(npm.install(*map(pathlib.Path, sys.argv[1:])))',
-    pathOf('react'), FOLDER], { cwd: pathOf('../lint'), stdio: 'inherit' });
+const FOLDER = installReact('react');
 writeFileSync(join(FOLDER, 'guide.jsx'),
     readFileSync(pathOf('../../docs/guides/react.md'), 'utf8').match(/```jsx\n(.*?)```/s)[1]);
-const [bundle] = createRequire(join(FOLDER, 'page.jsx'))('esbuild').buildSync({
-    entryPoints: [join(FOLDER, 'page.jsx')], bundle: true, write: false, jsx: 'automatic',
-    alias: { 'weft-client/react': pathOf('../../web/client/react.js') },
-    nodePaths: [join(FOLDER, 'node_modules')], external: ['ws'],
-    define: { 'process.env.NODE_ENV': '"development"' }, // only this build repeats effects
-}).outputFiles;
+const script = bundle(FOLDER, join(FOLDER, 'page.jsx'), 'development');
 
 let page, site;
 before(async () => {
@@ -70,7 +57,7 @@ async function setUp(mesh, ...names) {
     await page.clear();
     await page.open(site.origin);
     await page.until("document.title === 'site'");
-    await page.run(bundle.text);
+    await page.run(script);
     return { nodes, backend, urls: nodes.map(node => node.url) };
 }
 
@@ -150,6 +137,53 @@ test('messages are paged, amended and bounded', () => withMesh(async mesh => {
     await shows('few', { values: range(17, 20), hasOlder: true });
     await page.run('results.few.loadOlder()');
     await shows('few', { values: range(15, 20) });
+    hasNoWarnings();
+}));
+
+test('older messages continue from the backend', () => withMesh(async mesh => {
+    const { backend, urls } = await setUp(mesh, 'a'), stored = [];
+    await backend.keep('open/chat', { last: 2 });
+    for (const value of range(0, 7))
+        stored.push({ id: await backend.publish('open/chat', value), value });
+    await page.run(`show(${JSON.stringify(urls)}, { secret: 'ada' }, {
+        list: ['useMessages', 'open/chat', { pageSize: 3, max: 3, fetchOlder({ before, limit }) {
+            if (!window.isUp) throw new Error('down');
+            return ${JSON.stringify(stored)}.slice(0, before.value).slice(-limit);
+        } }] })`);
+    await shows('list', { status: 'ready', values: [5, 6], olderError: 'down', hasOlder: true });
+    await page.run('window.isUp = true; results.list.loadOlder()');
+    await shows('list', { values: range(2, 7), olderError: undefined, hasOlder: true });
+    for (const value of [7, 8]) await backend.publish('open/chat', value);
+    await shows('list', { values: range(3, 9) });
+    await page.run('results.list.loadOlder()');
+    await backend.erase('open/chat', stored[1].id, { notify: true });
+    await shows('list', { values: [0, ...range(2, 9)], hasOlder: false });
+    hasNoWarnings();
+}));
+
+test('hooks follow selectors and emitted messages', () => withMesh(async mesh => {
+    const { backend, urls } = await setUp(mesh, 'a');
+    const probes = { link: ['useConnection'], one: ['useTopicState', 'chat/+/unread'],
+        all: ['useTopics', 'chat/+/unread'], typing: ['useEmitted', 'chat/9/typing'],
+        devices: ['useEmitted', 'open/+', { max: 2 }] };
+    await grant(backend, 1, '7', '9');
+    await call('show', site.origin.replace('http', 'ws'), { secret: 'ada' }, probes); // no node
+    await shows('link', { status: 'connecting', failure: 'NOT_READY' });
+    await call('show', urls, { secret: 'ada' }, probes);
+    await shows('link', { status: 'open', failure: undefined });
+    for (const id of ['all', 'typing', 'devices']) await shows(id, { status: 'empty' });
+    await backend.set('chat/7/unread', 5);
+    await shows('one', { value: 5 });
+    await backend.set('chat/9/unread', 9);
+    await shows('one', { status: 'error', error: 'INVALID_ARGUMENT' });
+    await shows('all', { topics: { 'chat/7/unread': 5, 'chat/9/unread': 9 } });
+    for (const [value, name] of [...'abcc'].entries()) await backend.emit(`open/${name}`, value);
+    await backend.emit('chat/9/typing', 'x');
+    await shows('devices', { status: 'ready', latest: [1, 3] });
+    await shows('typing', { latest: ['x'] });
+    await grant(backend, 2, '7');
+    await shows('all', { status: 'ready', topics: { 'chat/7/unread': 5 } });
+    await shows('typing', { status: 'denied', latest: [] });
     hasNoWarnings();
 }));
 

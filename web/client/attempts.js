@@ -21,7 +21,7 @@ const HOME_DELAY_MS = 1250;
  * @property {() => number} patience as for Link
  * @property {(link: Link, answer: import('./codec.js').Incoming) => void} answered the search
  *     continues unless this calls end()
- * @property {(why: string, how?: 'refused' | 'silent') => void} failed
+ * @property {(why: string, how?: 'refused' | 'silent', cause?: unknown) => void} failed
  * @property {(error: any) => void} broke no attempt can succeed, because an option is wrong
  */
 
@@ -89,7 +89,8 @@ export class Attempts {
         return void (prepared ? this.#dial(attempt, prepared) : this.#resolve(attempt))
             .catch(error => {
                 if (this.#isOver) return;
-                if (error?.code === 'NOT_READY') this.#fail(attempt, error.message);
+                if (error?.code === 'NOT_READY')
+                    this.#fail(attempt, error.message, undefined, error.cause);
                 else this.#owner.broke(error);
             });
     }
@@ -135,10 +136,11 @@ export class Attempts {
         this.#overlap(attempt);
     }
 
-    /** @param {Attempt} attempt @param {string} why @param {'refused' | 'silent'} [how] */
-    #fail(attempt, why, how) {
+    /** @param {Attempt} attempt @param {string} why @param {'refused' | 'silent'} [how]
+     *  @param {unknown} [cause] */
+    #fail(attempt, why, how, cause) {
         this.#addresses.current = attempt.url;
-        this.#owner.failed(why, how);
+        this.#owner.failed(why, how, cause);
         this.#remove(attempt);
     }
 

@@ -2,6 +2,7 @@
 import { readPack, WANTS_ANSWER } from './codec.js';
 import { Calls } from './calls.js';
 import { Control } from './control.js';
+import { isDevelopment, probeEmitted } from './debug.js';
 import { after, milliseconds, pause } from './durations.js';
 import { Emitter, reportRefusal } from './emitter.js';
 import { errorName, mistake, WeftError } from './errors.js';
@@ -10,6 +11,7 @@ import { checkEvent, checkSelector } from './hints.js';
 import { Inbox } from './inbox.js';
 import { Logins } from './logins.js';
 import { Merging } from './merging.js';
+import { CALL_OPTIONS, warnOptions } from './options.js';
 import { Retries } from './retries.js';
 import { Room } from './room.js';
 import { Rooms } from './rooms.js';
@@ -28,6 +30,11 @@ const RETRY_MS = 20, RETRY_MAX_MS = 500;
 // Events of their own, as other libraries name them.
 const STATES = /** @type {Record<string, string | undefined>} */ (
     { connect: 'open', disconnect: 'disconnected', close: 'closed' });
+const SUBSCRIBE_OPTIONS = ['last', 'late', 'amendments', 'emitted', 'delivery', 'group', 'skipOwn',
+    'replay', ...CALL_OPTIONS];
+const REQUEST_OPTIONS = ['wait', 'idempotent', 'isIdempotent', 'to', 'onPart', ...CALL_OPTIONS];
+const HANDLE_OPTIONS = ['direct', 'isDirect', 'shared', 'isShared', 'properties', 'keys',
+    ...CALL_OPTIONS];
 const UNSERVED = new Set(['NO_HANDLER', 'UNHANDLED']);
 // Nothing was there to end, or it went with its node.
 const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSION_CLOSED']);
@@ -59,6 +66,9 @@ const ENDED = new Set(['NO_HANDLER', 'NO_SUCH_TOPIC', 'OUTCOME_UNKNOWN', 'SESSIO
  * @property {(what: string, path: string, error?: unknown) => void} ended
  * @property {(name: string, event: object) => void} emit
  * @property {(name: string) => boolean} isHeard whether a program listens to such events
+ * @property {boolean} [isDebug] see debug.js
+ * @property {(selector: string) => (() => void) | undefined} probe calls probeEmitted() if the
+ *     client debugs, except in a durable session, which would keep that subscription
  */
 
 /** @typedef {import('./weft.js').Client} ClientApi */
@@ -84,6 +94,7 @@ export class Client {
     /** @param {string | string[]} urls @param {import('./weft.js').Options} options */
     constructor(urls, options) {
         const wire = this.#wire;
+        wire.isDebug = options.debug ?? isDevelopment();
         this.#handlers = new Handlers(wire);
         this.#logins = new Logins(wire, this.#handlers);
         const rooms = new Rooms(wire), rosters = new Rosters(wire);
@@ -148,6 +159,8 @@ export class Client {
             hold: result => this.#session.hold(result),
             ended: (what, path, error) => this.#emit('ended', { what, path, error }),
             emit: (name, event) => this.#emit(name, event),
+            probe: selector => (this.#wire.isDebug && !this.#session.isDurable
+                ? probeEmitted(this.#inbox, selector) : undefined),
             isHeard: name => (this.#heard.get(name)?.size ?? 0) > 0,
         };
     }
@@ -235,6 +248,7 @@ export class Client {
      *  @param {Fields} to @param {(message: Incoming) => void} [part] */
     #ask(path, value, options, to, part) {
         if (typeof path !== 'string') throw mistake('the path must be a string');
+        warnOptions('request()', options, REQUEST_OPTIONS);
         const { signal, idempotent = options.isIdempotent ?? false } = options;
         const timeout = milliseconds(options.timeout ?? REQUEST_MS, 'timeout');
         const wire = toWire(value);
@@ -248,6 +262,7 @@ export class Client {
     /** @param {string} path @param {import('./weft.js').Answer} answer
      *  @param {import('./weft.js').HandleOptions} [options] */
     handle(path, answer, options) {
+        warnOptions('handle()', options, HANDLE_OPTIONS);
         return this.#handlers.handle(path, answer, options);
     }
 
@@ -268,6 +283,7 @@ export class Client {
         const options = loopOptions(more);
         const subscriptions = (options ?? more[1])?.emitted ? this.#inbox : this.#subscriptions;
         checkSelector(selector);
+        warnOptions('subscribe()', options ?? more[1], SUBSCRIBE_OPTIONS);
         if (!options) return subscriptions.subscribe(selector, more[0], more[1]);
         return iterate(this,
             (/** @type {(update: import('./weft.js').Update) => Promise<void>} */ then) =>
@@ -298,19 +314,20 @@ export class Client {
         return this.#topics.append(path, piece, options);
     }
 
-    /** @param {string} path @param {any} value @param {CallOptions} [options] */
+    /** @param {string} path @param {any} value
+     *  @param {import('./weft.js').PublishOptions} [options] */
     publish(path, value, options) {
         return this.#topics.publish(path, value, options);
     }
 
     /** @param {string} path @param {import('./weft.js').Version | string} version
-     *  @param {CallOptions} [options] */
+     *  @param {import('./weft.js').AmendOptions} [options] */
     erase(path, version, options) {
         return this.#topics.erase(path, version, options);
     }
 
     /** @param {string} path @param {import('./weft.js').Version | string} version
-     *  @param {any} value @param {CallOptions} [options] */
+     *  @param {any} value @param {import('./weft.js').AmendOptions} [options] */
     replace(path, version, value, options) {
         return this.#topics.replace(path, version, value, options);
     }
@@ -492,6 +509,8 @@ export class Client {
             return this.#handlers.request(message, connection);
         case 'RENEW':
             return void this.#renewLogin();
+        case 'PERMISSIONS_CHANGED':
+            return this.#emit('permissions', {});
         case 'AUTHENTICATE':
             return void this.#logins.decide(message, connection);
         case 'MISSING_TOPIC':

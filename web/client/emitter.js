@@ -11,7 +11,7 @@ import { CALL_OPTIONS, checkOptions } from './options.js';
 import { trimmed } from './updates.js';
 import { toWire } from './values.js';
 
-export const EMIT_OPTIONS = ['headers', 'delivery', 'retain', 'ttl'];
+export const EMIT_OPTIONS = ['headers', 'delivery', 'retain', 'ttl', 'withSender'];
 const OPTIONS = [...EMIT_OPTIONS, ...CALL_OPTIONS];
 const BINARY = 3;
 const HEADERS_BYTES_MAX = 32 * 1024, RETAINED_HEADERS_BYTES_MAX = 3 * 1024;
@@ -62,7 +62,7 @@ function writeHeaders(headers, bytesMax) {
 /** Returns the fields and body of an EMIT or a will. It checks what the node would, because level 0
  *  gets no answer. @param {string} given the path @param {any} value @param {EmitOptions} options
  *  @returns {{ fields: Fields, body: Uint8Array }} */
-export function writeEmit(given, value, { headers, delivery, retain, ttl }) {
+export function writeEmit(given, value, { headers, delivery, retain, ttl, withSender }) {
     const path = trimmed(given), clears = !!retain && value === undefined;
     if (NOT_A_PATH.test(path))
         throw new WeftError('INVALID_PATH', `"${path.slice(0, 100)}" is empty, or has a wildcard `
@@ -73,6 +73,7 @@ export function writeEmit(given, value, { headers, delivery, retain, ttl }) {
     const { type, body } = clears ? { type: BINARY, body: EMPTY } : toWire(value);
     const fields = {
         path, type, delivery: readDelivery(delivery), ttl_ms: ms, retain: !!retain, clears,
+        with_sender: !!withSender,
         headers: headers
             && writeHeaders(headers, retain ? RETAINED_HEADERS_BYTES_MAX : HEADERS_BYTES_MAX),
     };

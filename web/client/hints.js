@@ -5,11 +5,11 @@ const HINTS_MAX = 100; // a program may make selectors of what its users type
 
 const OPTIONS = new Set(['principal', 'credentials', 'properties', 'reconnect', 'inOrder',
     'connectTimeout', 'wait', 'retry', 'timeout', 'signal', 'WebSocket', 'name', 'fresh', 'expiry',
-    'will', 'deltas']);
+    'will', 'deltas', 'debug', 'onFailure']);
 const OTHER_OPTIONS = /** @type {Record<string, string>} */ ({
     user: 'principal', username: 'principal', password: 'credentials', token: 'credentials',
 });
-const EVENTS = new Set(['state', 'ended', 'pushed']);
+const EVENTS = new Set(['state', 'ended', 'pushed', 'permissions']);
 
 /** Says it once on the console. @param {string} text */
 export function hint(text) {

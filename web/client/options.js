@@ -1,6 +1,7 @@
-// options.js - validates the options of calls that delete or overwrite something. An ignored option
-// may be a condition or a dry run, so these calls reject what they do not know.
+// options.js - validates the options of calls. Those that delete or overwrite something reject
+// what they do not know, because it may be a condition or a dry run. The others only warn.
 import { mistake } from './errors.js';
+import { hint } from './hints.js';
 
 /** Every call takes these. */
 export const CALL_OPTIONS = ['timeout', 'signal'];
@@ -12,6 +13,14 @@ export function unknownOptions(options, known) {
     for (const name in options)
         if (options[name] !== undefined && !known.includes(name)) unknown.push(name);
     return unknown;
+}
+
+/** Warns once about each unknown option. @param {string} what names the call
+ *  @param {object | undefined} options @param {string[]} known */
+export function warnOptions(what, options, known) {
+    if (typeof options === 'object')
+        for (const name of unknownOptions(options, known))
+            hint(`${what} ignores the option "${name}". It takes ${known.join(', ')}`);
 }
 
 /** Throws INVALID_ARGUMENT unless `options` is absent or an object with known options only.

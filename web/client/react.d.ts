@@ -1,5 +1,6 @@
 // react.d.ts - hooks for React. Each begins when its component appears, and ends with it.
-import type { Client, JsonInput, Options, State, Update, User, WeftError } from './weft.js';
+import type { Client, JsonInput, Options, State, SubscribeOptions, Update, User,
+    WeftError } from './weft.js';
 
 /** Connects while it is mounted, and provides the client to the hooks below it. It reconnects when
  *  `urls` or an option other than a function changes. With `client`, it provides that one instead,
@@ -20,6 +21,9 @@ export interface Connection {
     principal?: string;
     /** Why the state is `closed`: ACCESS_DENIED for a refused login. Absent after close(). */
     error?: WeftError;
+    /** Why the last connection attempt failed, while the provider's own client keeps trying. If
+     *  the credentials function threw, `failure.cause` is that error. */
+    failure?: WeftError;
 }
 
 /** The statuses without data. `denied` is retried until access is granted. */
@@ -27,10 +31,28 @@ export type Pending = { status: 'loading' | 'empty'; error?: undefined }
     | { status: 'denied' | 'error'; error: WeftError };
 export type Status = Pending['status'] | 'ready';
 
-/** Follows a topic's value. */
+/** Follows a topic's value. A selector causes the status `error` once a second path matches. */
 export function useTopicState<T = any>(path: string): TopicState<T>;
 export type TopicState<T> = { status: 'ready'; value: T; error?: undefined }
     | Pending & { value?: undefined };
+
+/** Follows the values of all readable topics that match a selector, by path. */
+export function useTopics<T = any>(selector: string): TopicsState<T>;
+export type TopicsState<T> = ({ status: 'ready'; error?: undefined } | Pending)
+    & { values: ReadonlyMap<string, T> };
+
+/** Follows emitted messages, including those of MQTT devices. `latest` has the last one of each
+ *  path, beginning with retained values. */
+export function useEmitted<T = any>(selector: string, options?: EmittedOptions<T>): EmittedState<T>;
+export interface EmittedOptions<T = any>
+    extends Pick<SubscribeOptions, 'delivery' | 'skipOwn' | 'replay'> {
+    /** Receives every message, whereas a render may skip some. */
+    onMessage?: (value: T, update: Update) => unknown;
+    /** Beyond this many paths, those that appeared first are dropped. Default: 1000. */
+    max?: number;
+}
+export type EmittedState<T> = ({ status: 'ready'; error?: undefined } | Pending)
+    & { latest: ReadonlyMap<string, Omit<Update, 'value'> & { value: T }> };
 
 /** Follows who is in a room. With `data` this user is in it, too, as with useRoom. */
 export function useRoomState(path: string, data?: JsonInput): RoomState;
@@ -38,13 +60,25 @@ export type RoomState = ({ status: 'ready'; error?: undefined } | Pending)
     & { users: User[]; count: number };
 
 /** Follows the published messages of a path, and applies erasures and replacements. */
-export function useMessages<T = any>(path: string, options?: MessagesOptions): MessagesState<T>;
-export interface MessagesOptions {
+export function useMessages<T = any>(path: string, options?: MessagesOptions<T>): MessagesState<T>;
+export interface MessagesOptions<T = any> {
+    /** Reads from your backend where the retained history ends. Return the last `limit` messages
+     *  that precede `before`, the oldest first; fewer means that there are no more. Each `id` must
+     *  be the version that publish() returned, so that amendments find their message. */
+    fetchOlder?: (page: OlderPage<T>) => StoredMessage<T>[] | Promise<StoredMessage<T>[]>;
     /** How many retained messages are loaded at first and by each loadOlder(); 50. */
     pageSize?: number;
     /** Beyond this many messages, plus those from loadOlder(), the oldest are dropped; 1000. */
     max?: number;
 }
+export interface OlderPage<T = any> {
+    path: string;
+    /** The oldest message that is shown. If there is none, return the newest messages. */
+    before: Message<T> | undefined;
+    limit: number;
+    signal: AbortSignal;
+}
+export type StoredMessage<T = any> = Omit<Message<T>, 'path'>;
 export interface Message<T = any> extends
     Pick<Update, 'path' | 'type' | 'number' | 'time' | 'principal' | 'session' | 'amendedAt'> {
     /** The version as a string: a key for lists, and the argument of erase() and replace(). */
@@ -54,7 +88,7 @@ export interface Message<T = any> extends
 export type MessagesState<T> = ({ status: 'ready'; error?: undefined } | Pending) & {
     /** The oldest first. */
     messages: Message<T>[];
-    /** How many messages were lost while the client was away. */
+    /** How many messages were lost while the client was away. The list is then read again. */
     missed: number;
     hasOlder: boolean;
     isLoadingOlder: boolean;

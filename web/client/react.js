@@ -2,12 +2,16 @@
 import { createContext, createElement, useContext, useEffect, useMemo, useRef,
     useState } from 'react';
 import { WeftError } from './errors.js';
+import { hint } from './hints.js';
+import { warnOptions } from './options.js';
 import { claimPresence } from './presence.js';
 import { watchMessages } from './react.messages.js';
-import { isDenial, keepWatching, watchEnd, watchRoom, watchTopic } from './react.watchers.js';
+import { isDenial, keepWatching, severalPaths, watchEmitted, watchEnd, watchRoom, watchTopic,
+    watchTopics } from './react.watchers.js';
 import { connect } from './weft.js';
 
 const NOBODY = { users: [], count: 0 };
+const NO_VALUES = { values: new Map() }, NO_EMITTED = { latest: new Map() };
 const NO_MESSAGES = {
     messages: [], missed: 0, hasOlder: false, isLoadingOlder: false, loadOlder: async () => {},
 };
@@ -41,44 +45,58 @@ function useLatest(source, key, begin) {
     return latest && latest.source === source && latest.key === key ? latest : {};
 }
 
+/** Returns a reference to the options of the latest render, and a key that changes with them.
+ *  Functions are usually new closures in each render, so they do not change the key.
+ *  @template T @param {unknown} target @param {T} options @returns {[{ current: T }, string]} */
+function useOptions(target, options) {
+    const latest = useRef(options);
+    useEffect(() => {
+        latest.current = options;
+    });
+    return [latest, JSON.stringify([target, options], (_, value) =>
+        typeof value === 'function' ? true : value)];
+}
+
 // ---- the provider ----
 
 const Context = createContext(
     /** @type {{ client?: Client, connection: Connection } | undefined} */ (undefined));
 
-/** Opens a client unless the provider was given one. A credentials function is usually a new
- *  closure in each render, so the latest one is called, and a change does not reconnect.
- *  @param {import('./react.js').ProviderProps} props */
+/** Opens a client unless the provider was given one. Its value has the client, and the last
+ *  failure since it was open. @param {import('./react.js').ProviderProps} props */
 function useOwnClient(props) {
-    const { urls, options = {} } = props, latest = useRef(options);
-    useEffect(() => {
-        latest.current = options;
-    });
-    const key = JSON.stringify([urls, options], (_, value) =>
-        typeof value === 'function' ? true : value);
+    const { urls, options = {} } = props, [latest, key] = useOptions(urls, options);
     return useLatest(!('client' in props), key, async (_, { set, signal }) => {
-        const given = { wait: true, ...options, signal };
+        const own = /** @type {{ client?: Client }} */ ({});
+        const onFailure = (/** @type {WeftError} */ failure) => {
+            set({ ...own, failure });
+            latest.current.onFailure?.(failure);
+        };
+        const given = { wait: true, ...options, signal, onFailure };
         for (const name of /** @type {const} */ (['credentials', 'token', 'password']))
             if (typeof options[name] === 'function')
                 given[name] = () => /** @type {() => any} */ (latest.current[name])();
-        set(await connect(urls, given));
+        own.client = await connect(urls, given);
+        own.client.on('connect', () => set(own));
+        set(own);
     });
 }
 
 /** @type {typeof import('./react.js').WeftProvider} */
 export function WeftProvider(props) {
-    const own = useOwnClient(props), client = props.client ?? own.value;
+    const own = useOwnClient(props), client = props.client ?? own.value?.client;
+    const failure = own.value?.failure;
     const { value: change } = useLatest(client, '', async (weft, { set, signal }) => {
         signal.addEventListener('abort', weft.on('state', set));
         set({ state: weft.state });
     });
     const value = useMemo(() => ({ client, connection: {
         state: own.error ? 'closed' : client?.state ?? 'connecting',
-        error: own.error ?? change?.error, node: client?.node,
+        error: own.error ?? change?.error, failure, node: client?.node,
         get principal() { // login() changes it without an event
             return client?.principal;
         },
-    } }), [client, own.error, change]);
+    } }), [client, own.error, failure, change]);
     return createElement(Context.Provider, { value }, props.children);
 }
 
@@ -114,10 +132,26 @@ function useStatus(key, nothing, watcher) {
 export const useTopicState = path =>
     useStatus(path, {}, (client, sink) => watchTopic(client, path, sink));
 
+/** @type {typeof import('./react.js').useTopics} */
+export const useTopics = selector =>
+    useStatus(selector, NO_VALUES, (client, sink) => watchTopics(client, selector, sink));
+
+/** @type {typeof import('./react.js').useEmitted} */
+export function useEmitted(selector, options = {}) {
+    const [latest, key] = useOptions(selector, options);
+    return useStatus(key, NO_EMITTED, (client, sink) => watchEmitted(client, selector,
+        { ...options, onMessage: (...given) => latest.current.onMessage?.(...given) }, sink));
+}
+
 /** @type {typeof import('./react.js').useMessages} */
-export const useMessages = (path, { pageSize = 50, max = 1000 } = {}) =>
-    useStatus(`${pageSize} ${max} ${path}`, NO_MESSAGES,
-        (client, sink) => watchMessages(client, path, { pageSize, max }, sink));
+export function useMessages(path, options = {}) {
+    const { pageSize = 50, max = 1000, fetchOlder } = options;
+    const [latest, key] = useOptions(path, { pageSize, max, fetchOlder });
+    warnOptions('useMessages()', options, ['pageSize', 'max', 'fetchOlder']);
+    return useStatus(key, NO_MESSAGES, (client, sink) => watchMessages(client, path, {
+        pageSize, max, fetchOlder: fetchOlder && (page => latest.current.fetchOlder?.(page) ?? []),
+    }, sink));
+}
 
 /** @type {typeof import('./react.js').useRoomState} */
 export function useRoomState(path, data) {
@@ -152,7 +186,11 @@ function clearedAtEnd(client, sink) {
 /** @type {typeof import('./react.js').useTopic} */
 export const useTopic = (weft, path) => useValue(weft, path, async (client, sink) => {
     watchEnd(client, 'subscription', path, clearedAtEnd(client, sink));
-    await client.subscribe(path, sink.set, { signal: sink.signal, timeout: Infinity });
+    let first = '';
+    await client.subscribe(path, (value, update) => {
+        if ((first ||= update.path) !== update.path) hint(severalPaths(path));
+        sink.set(value);
+    }, { signal: sink.signal, timeout: Infinity });
 });
 
 /** @type {typeof import('./react.js').useRoom} */

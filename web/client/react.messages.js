@@ -1,16 +1,18 @@
 // react.messages.js - the list behind useMessages: pages of history, merged with live messages and
 // amendments. The subscription begins before the first page is read, so nothing falls in between.
+// Where the history ends, pages come from the application's backend. Those messages have no
+// `version`; they precede all others, in the backend's order.
 import { mistake, WeftError } from './errors.js';
 import { isNewer } from './places.js';
-import { errorOfGone, isDenial, watchEnd } from './react.watchers.js';
+import { errorOfGone, isDenial, watchAccess, watchEnd } from './react.watchers.js';
 
 /**
  * @typedef {import('./weft.js').Client} Client
  * @typedef {import('./weft.js').Update} Update
  * @typedef {import('./weft.js').Version} Version
  * @typedef {import('./react.watchers.js').Sink} Sink
- * @typedef {Update & { id: string, version: Version }} Message
- * @typedef {{ pageSize: number, max: number }} Limits
+ * @typedef {import('./react.js').Message & { version?: Version }} Message
+ * @typedef {import('./react.js').MessagesOptions & { pageSize: number, max: number }} Options
  */
 
 /** @param {Version | undefined} version */
@@ -19,65 +21,98 @@ const idOf = version => version?.toJSON?.() ?? '';
 /** @param {Update} update @returns {Message} */
 const messageOf = update => /** @type {Message} */ ({ ...update, id: idOf(update.version) });
 
+/** @param {Message} a @param {Message} b */
+const compare = ({ version: a }, { version: b }) =>
+    (a && b ? isNewer(a, b) ? 1 : -1 : Number(!!a) - Number(!!b));
+
 class MessageList {
-    /** Ascending by version. Replaced by each change, because React compares identities.
+    /** The oldest first. Replaced by each change, because React compares identities.
      *  @type {Message[]} */ #messages = [];
-    /** While a page is read: the amendments and removals since, which it may predate.
-     *  @type {Update[] | undefined} */ #changes;
-    /** Older messages precede this version. @type {Version | undefined} */ #before;
+    /** While a page is read: the amendments since, which it may predate. A read whose array is no
+     *  longer here is obsolete. @type {Update[] | undefined} */ #changes;
+    /** The history has unread messages before this version. @type {Version | undefined} */ #before;
     /** @type {WeftError | undefined} */ #olderError;
     #isLoaded = false;
-    #hasOlder = false;
+    #hasStored = false; // the backend may have older messages
     #missed = 0;
-    #capacity;
-    #pageSize;
-    #read;
+    #capacity = 0;
+    #client;
+    #path;
+    #options;
     #sink;
 
-    /** @param {(before: Version | undefined, limit: number) => Promise<Update[]>} read
-     *  @param {Limits} limits @param {Sink} sink */
-    constructor(read, { pageSize, max }, sink) {
-        this.#read = read;
-        this.#pageSize = pageSize;
-        this.#capacity = Math.max(max, pageSize);
+    /** @param {Client} client @param {string} path @param {Options} options @param {Sink} sink */
+    constructor(client, path, options, sink) {
+        this.#client = client;
+        this.#path = path;
+        this.#options = options;
         this.#sink = sink;
+        watchAccess(client, path, sink, () => !this.#messages.at(-1)?.version);
     }
 
-    async loadFirst() {
-        await this.#loadPage();
-        this.#isLoaded = true;
-        this.#report();
+    /** Reads the newest page. Until it arrives, the hook keeps its previous result. */
+    loadFirst() {
+        const { max, pageSize, fetchOlder } = this.#options;
+        this.#capacity = Math.max(max, pageSize);
+        this.#before = undefined;
+        this.#isLoaded = false;
+        this.#hasStored = !!fetchOlder;
+        return this.#load();
     }
 
     loadOlder = async () => {
-        if (this.#changes || !this.#hasOlder || this.#sink.signal.aborted) return;
-        const loading = this.#loadPage();
+        const hasOlder = this.#before || this.#hasStored;
+        if (hasOlder && !this.#changes && !this.#sink.signal.aborted) await this.#load();
+    };
+
+    /** Reads a page from the history, and fills it up from the backend. Each read asks for one
+     *  message more than it needs, to learn whether there are older ones. */
+    async #load() {
+        const changes = this.#changes = /** @type {Update[]} */ ([]), isFirst = !this.#isLoaded;
+        const { pageSize, fetchOlder } = this.#options, { signal, fail } = this.#sink;
+        const path = this.#path, add = (/** @type {Message[]} */ page) => {
+            this.#merge(page);
+            if (!isFirst) this.#capacity += page.length;
+            for (const change of changes) this.#amend(change);
+        };
+        let left = pageSize;
         this.#olderError = undefined;
         this.#report();
         try {
-            await loading;
-        } catch (error) {
-            this.#olderError = /** @type {WeftError} */ (error);
-            if (isDenial(this.#olderError)) this.#sink.fail(error);
+            if (isFirst || this.#before) {
+                const read = await this.#client.history(path,
+                    { signal, timeout: Infinity, before: this.#before, limit: left + 1 });
+                if (this.#changes !== changes) return;
+                this.#before = read.length > left ? read[1].version : undefined;
+                this.#messages = this.#messages.filter(message => !this.#isUnread(message));
+                this.#isLoaded = true;
+                add(read.slice(-left).map(messageOf));
+                left -= read.length;
+            }
+            if (left > 0 && this.#hasStored && fetchOlder) {
+                const [before] = this.#messages;
+                if (before) this.#report();
+                const read = await fetchOlder({ path, before, limit: left + 1, signal });
+                if (this.#changes !== changes) return;
+                const shown = new Set(this.#messages.map(({ id }) => id));
+                this.#hasStored = read.length > left;
+                add(read.slice(-left).filter(({ id }) => !shown.has(id))
+                    .map(message => ({ ...message, path, version: undefined })));
+            }
+        } catch (cause) {
+            if (this.#changes !== changes) return;
+            this.#olderError = cause instanceof WeftError ? cause
+                : new WeftError('HANDLER_ERROR', `fetchOlder failed: ${cause}`, { cause });
+            if (!this.#isLoaded || (this.#before && isDenial(this.#olderError))) fail(cause);
         }
+        this.#changes = undefined;
         this.#report();
-    };
+    }
 
-    /** Reads one message more than a page, to learn whether there are older ones. */
-    async #loadPage() {
-        const changes = this.#changes = /** @type {Update[]} */ ([]);
-        try {
-            const read = await this.#read(this.#before, this.#pageSize + 1);
-            if (changes.some(({ gone }) => gone)) return; // later messages have arrived live
-            const page = read.slice(-this.#pageSize).map(messageOf);
-            this.#hasOlder = read.length > page.length;
-            this.#before = page[0]?.version ?? this.#before;
-            this.#merge(page);
-            if (this.#isLoaded) this.#capacity += page.length;
-            for (const change of changes) this.#amend(change);
-        } finally {
-            this.#changes = undefined;
-        }
+    /** Returns whether a message belongs to an older page, so that showing it would leave a gap.
+     *  @param {{ version?: Version }} message */
+    #isUnread({ version }) {
+        return version && this.#before && isNewer(this.#before, version);
     }
 
     /** @param {Update} update */
@@ -87,26 +122,26 @@ class MessageList {
             ? new WeftError('OUTCOME_UNKNOWN', 'the end of the history is lost')
             : errorOfGone(update);
         if (error) return this.#sink.fail(error);
-        if (update.missed) {
-            this.#missed += update.missed;
-        } else if (update.amends || update.gone) {
+        if (update.missed || update.gone) { // a gap may hide the erasure of any shown message
+            this.#missed += update.missed ?? 0;
+            this.#messages = [];
+            void this.loadFirst();
+        } else if (update.amends) {
             this.#changes?.push(update);
-            if (update.amends) this.#amend(update);
-            else [this.#messages, this.#hasOlder] = [[], false];
-        } else if (update.number !== undefined) { // else it is a value
+            this.#amend(update);
+        } else if (update.number && (this.#changes || !this.#isUnread(update))) { // not a value
             this.#merge([messageOf(update)]);
         }
         this.#report();
     }
 
-    /** Adds messages that ascend by version. They replace those with the same version.
+    /** Adds messages that are in order. They replace those with the same ID.
      *  @param {Message[]} more */
     #merge(more) {
-        const last = this.#messages.at(-1), all = [...this.#messages, ...more];
-        const isAppended = !last || more.length === 0 || isNewer(more[0].version, last.version);
-        this.#messages = isAppended ? all
-            : [...new Map(all.map(message => [message.id, message])).values()]
-                .sort((a, b) => isNewer(a.version, b.version) ? 1 : -1);
+        const shown = this.#messages, last = shown.at(-1), ids = new Set(more.map(({ id }) => id));
+        const others = shown.filter(({ id }) => !ids.has(id));
+        const isAppended = !last || more.length === 0 || compare(more[0], last) > 0;
+        this.#messages = isAppended ? [...others, ...more] : [...more, ...others].sort(compare);
     }
 
     /** Erases or replaces a message. @param {Update} amendment */
@@ -124,27 +159,26 @@ class MessageList {
         if (this.#messages.length > this.#capacity && !this.#changes) {
             this.#messages = this.#messages.slice(-this.#capacity);
             this.#before = this.#messages[0].version;
-            this.#hasOlder = true;
+            this.#hasStored = !!this.#options.fetchOlder;
         }
+        const hasOlder = !!this.#before || this.#hasStored;
         this.#sink.set({
-            status: this.#messages.length > 0 || this.#hasOlder ? 'ready' : 'empty',
-            messages: this.#messages, missed: this.#missed, hasOlder: this.#hasOlder,
+            status: this.#messages.length > 0 || hasOlder ? 'ready' : 'empty',
+            messages: this.#messages, missed: this.#missed, hasOlder,
             isLoadingOlder: this.#changes !== undefined, olderError: this.#olderError,
             loadOlder: this.loadOlder,
         });
     }
 }
 
-/** Reports a path's messages. @param {Client} client @param {string} path @param {Limits} limits
+/** Reports a path's messages. @param {Client} client @param {string} path @param {Options} options
  *  @param {Sink} sink */
-export async function watchMessages(client, path, limits, sink) {
-    const options = { signal: sink.signal, timeout: Infinity };
-    if (!Number.isInteger(limits.pageSize) || limits.pageSize < 1 || !(limits.max >= 1))
+export async function watchMessages(client, path, options, sink) {
+    if (!Number.isInteger(options.pageSize) || options.pageSize < 1 || !(options.max >= 1))
         throw mistake('pageSize must be a positive integer, and max at least 1');
-    const list = new MessageList(
-        (before, limit) => client.history(path, { ...options, before, limit }), limits, sink);
+    const list = new MessageList(client, path, options, sink);
     watchEnd(client, 'subscription', path, sink);
     await client.subscribe(path, (_, update) => list.take(update),
-        { ...options, last: 0, late: true, amendments: true });
+        { signal: sink.signal, timeout: Infinity, last: 0, late: true, amendments: true });
     await list.loadFirst();
 }

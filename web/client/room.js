@@ -3,6 +3,7 @@ import { readGroups } from './codec.js';
 import { userOf } from './differences.js';
 import { mistake } from './errors.js';
 import { iterate, loopOptions, trimmed } from './updates.js';
+import { CALL_OPTIONS, warnOptions } from './options.js';
 import { isOldNode } from './rooms.js';
 import { VERBS } from './wire.js';
 
@@ -46,6 +47,7 @@ export class Room {
     /** @param {any[]} words a function and options, as for subscribe() @returns {any} */
     watch(...words) {
         const { client, rosters } = this.#subjects, { path } = this, options = loopOptions(words);
+        warnOptions('watch()', options ?? words[1], ['settle', ...CALL_OPTIONS]);
         if (!options) return rosters.watch(path, words[0], words[1]);
         return iterate(client,
             (/** @type {(event: RoomEvent) => Promise<void>} */ then) =>

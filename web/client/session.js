@@ -198,7 +198,7 @@ export class Session {
             patience: () => Math.max(SERVICE_PATIENCE_MS, Math.min(this.#owner.patience(),
                 this.#addresses.hasOthers ? this.#patience : PATIENCE_MS)),
             answered: (link, answer) => this.#answered(link, answer),
-            failed: (why, how) => this.#failed(why, how),
+            failed: (why, how, cause) => this.#failed(why, how, cause),
             broke: error => (this.state === 'open' ? this.#search?.end() : this.#finish(error)),
         }, node);
     }
@@ -269,7 +269,8 @@ export class Session {
                 await Promise.race([credentials(), tooLate]));
         } catch (error) {
             const why = /** @type {any} */ (error)?.message ?? error;
-            throw new WeftError('NOT_READY', `the credentials function failed: ${why}`);
+            throw new WeftError('NOT_READY', `the credentials function failed: ${why}`,
+                { cause: error });
         } finally {
             clearTimeout(timer);
         }
@@ -289,8 +290,8 @@ export class Session {
                 version_min: 1, version_max: 1, client_type: 'javascript',
                 environment: (globalThis.navigator?.userAgent ?? 'Node').slice(0, 300),
                 ...user, takes_packs: true, takes_pieces: true, takes_deltas: deltas,
+                reconnect_ms: this.#reconnectMs, takes_rechecks: true,
                 takes_large: true,
-                reconnect_ms: this.#reconnectMs,
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
                 previous: (this.#named && this.id) || undefined,
             },
@@ -299,9 +300,17 @@ export class Session {
         };
     }
 
-    /** Notes a failed attempt. @param {string} why @param {'refused' | 'silent'} [how] */
-    #failed(why, how) {
-        if (this.state !== 'open') this.failure = why;
+    /** Passes a failed attempt to the program, outside the state change that is in progress.
+     *  @param {string} code @param {string} why @param {unknown} [cause] */
+    #reportFailure(code, why, cause) {
+        this.failure = why;
+        queueMicrotask(() => this.#options.onFailure?.(new WeftError(code, why, { cause })));
+    }
+
+    /** Notes a failed attempt. @param {string} why @param {'refused' | 'silent'} [how]
+     *  @param {unknown} [cause] */
+    #failed(why, how, cause) {
+        if (this.state !== 'open') this.#reportFailure('NOT_READY', why, cause);
         if (this.state !== 'connecting' || how !== 'refused' || !this.#addresses.refuse()) return;
         const page = globalThis.location ? ` Its origin is ${globalThis.location.origin}.` : '';
         this.#finish(new WeftError('ACCESS_DENIED', `This page may not connect: ${why}.${page}`));
@@ -425,6 +434,7 @@ export class Session {
             // A retry delay means that no authentication handler could decide.
             this.#addresses.delay(retryAfter ? retryAfter * (1 + Math.random())
                 : DENIED_PAUSES_MS[this.#denials++]);
+            this.#reportFailure(name, text);
             this.#lost(`${name}: ${text ?? ''}`, false);
         } else {
             this.#finish(new WeftError(name, text, { retry_after_ms: retryAfter }));

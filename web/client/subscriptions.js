@@ -28,7 +28,8 @@ const PLACES_BYTES_MAX = 256 * 1024, ALL_PLACES_BYTES_MAX = 4 * 1024 * 1024;
  * @typedef {import('./codec.js').Incoming} Incoming
  * @typedef {{ selector: string, pattern: RegExp | null, then: Watcher, isReady: boolean,
  *             told: Map<string, Told>, places: Places, last?: number, isBehind?: boolean,
- *             late?: boolean, amendments?: boolean, held: Incoming[] }} Subscription
+ *             late?: boolean, amendments?: boolean, held: Incoming[],
+ *             endProbe?: () => void }} Subscription
  *     isBehind: until SUBSCRIBE is done, the node's messages are left out: they come again.
  *     held: messages of the new node while two nodes send
  * @typedef {{ version: Version, round: number, isGone?: boolean, isRemoval?: boolean }} Told
@@ -112,6 +113,7 @@ export class Subscriptions {
         const sharing = this.#subscriptions.get(path) ?? new Set();
         this.#subscriptions.set(path, sharing.add(subscription));
         if (subscription.pattern) this.#patterns.add(subscription);
+        subscription.endProbe = this.#wire.probe(path);
         return stand({
             begin: async () => {
                 await this.#say(path, last === undefined ? [] : [subscription],
@@ -166,6 +168,7 @@ export class Subscriptions {
     #drop(subscription) {
         const sharing = this.#subscriptions.get(subscription.selector);
         this.#patterns.delete(subscription);
+        subscription.endProbe?.();
         const isThere = sharing?.delete(subscription) ?? false;
         if (sharing?.size === 0) this.#subscriptions.delete(subscription.selector);
         for (const path of subscription.told.keys()) { // of others the node sends no more changes
@@ -252,7 +255,8 @@ export class Subscriptions {
 
     /** @param {Subscription} subscription @param {import('./codec.js').Fields} fields
      *  @param {Uint8Array | Whole} body */
-    #tell({ then }, fields, body) {
+    #tell({ then, endProbe }, fields, body) {
+        endProbe?.();
         const update = updateOf(fields, body);
         this.#wire.tell(then, update.value, update);
     }

@@ -1,9 +1,9 @@
 // topics.js - reading, setting and removing topics.
 import { readGroups } from './codec.js';
+import { explainFetch, explainHistory } from './debug.js';
 import { milliseconds } from './durations.js';
 import { mistake, WeftError } from './errors.js';
-import { hint } from './hints.js';
-import { CALL_OPTIONS, checkOptions, readCount, unknownOptions } from './options.js';
+import { CALL_OPTIONS, checkOptions, readCount, unknownOptions, warnOptions } from './options.js';
 import { updateOf } from './updates.js';
 import { convert, fromWire, toWire, typeName } from './values.js';
 import { versionFields, versionOf } from './versions.js';
@@ -17,9 +17,11 @@ const TTL_MS_MAX = 2 ** 32 * 1000;
 const SET_OPTIONS = ['policy', 'mode', 'ifAbsent', 'ifVersion', 'ifValue', 'removeWithSession',
     'ttl', ...CALL_OPTIONS];
 const APPEND_OPTIONS = ['ifVersion', 'ttl', ...CALL_OPTIONS];
+const PUBLISH_OPTIONS = ['author', ...CALL_OPTIONS], AMEND_OPTIONS = ['notify', ...CALL_OPTIONS];
 const RULE_OPTIONS = ['last', 'age', 'authors', 'selector']; // keep() takes a result of rules()
 
 /**
+ * @typedef {import('./weft.js').AmendOptions} AmendOptions
  * @typedef {import('./weft.js').CallOptions} CallOptions
  * @typedef {import('./weft.js').FetchOptions} FetchOptions
  * @typedef {import('./weft.js').SetOptions} SetOptions
@@ -139,41 +141,43 @@ export class Topics {
         return versionOf(fields);
     }
 
-    /** Sends a message to all that subscribe to the path.
-     *  @param {string} path @param {any} value @param {CallOptions} [options] */
+    /** @param {string} path @param {any} value
+     *  @param {import('./weft.js').PublishOptions} [options] */
     async publish(path, value, options) {
         // It overwrites nothing, so options of other systems, such as `qos`, are only reported.
-        for (const name of unknownOptions(options, CALL_OPTIONS)) {
+        for (const name of unknownOptions(options, PUBLISH_OPTIONS))
             if (/^if[A-Z_]/.test(name)) throw mistake(`publish() takes no condition: "${name}"`);
-            hint(`publish() ignores the option "${name}". It takes ${CALL_OPTIONS.join(', ')}`);
-        }
-        const { type, body } = toWire(value);
-        const { fields } = await this.#wire.call('SET', { path, type, mode: PUBLISH }, body,
+        warnOptions('publish()', options, PUBLISH_OPTIONS);
+        const { type, body } = toWire(value), author = options?.author;
+        if (author !== undefined && (typeof author !== 'string' || !author))
+            throw mistake('author must be a string that is not empty');
+        const { fields } = await this.#wire.call('SET', { path, type, mode: PUBLISH, author }, body,
             options);
         return versionOf(fields);
     }
 
-    /** @param {string} path @param {Version | string} version @param {CallOptions} [options] */
+    /** @param {string} path @param {Version | string} version @param {AmendOptions} [options] */
     async erase(path, version, options) {
-        checkOptions('erase()', options, CALL_OPTIONS);
+        checkOptions('erase()', options, AMEND_OPTIONS);
         return this.#amend({ path, is_erased: true }, version, '', options);
     }
 
     /** @param {string} path @param {Version | string} version @param {any} value
-     *  @param {CallOptions} [options] */
+     *  @param {AmendOptions} [options] */
     async replace(path, version, value, options) {
-        checkOptions('replace()', options, CALL_OPTIONS);
+        checkOptions('replace()', options, AMEND_OPTIONS);
         if (value === undefined) throw mistake('replace() takes a path, a version and a value');
         return this.#amend({ path }, version, value, options);
     }
 
     /** Publishes an amendment. @param {import('./codec.js').Fields} fields
      *  @param {Version | string} version of its target @param {any} value
-     *  @param {CallOptions} [options] */
+     *  @param {AmendOptions} [options] */
     async #amend(fields, version, value, options) {
         const target = versionFields(version ?? '', 'version'), { type, body } = toWire(value);
         const answer = await this.#wire.call('SET',
-            { ...fields, ...target, type, mode: PUBLISH, amends: true }, body, options);
+            { ...fields, ...target, type, mode: PUBLISH, amends: true, notify: options?.notify },
+            body, options);
         return versionOf(answer.fields);
     }
 
@@ -207,6 +211,7 @@ export class Topics {
      *  @param {string} path @param {import('./weft.js').HistoryOptions} [options]
      *  @returns {Promise<import('./weft.js').Update[]>} */
     async history(path, options = {}) {
+        warnOptions('history()', options, ['before', 'limit', ...CALL_OPTIONS]);
         const { limit = 100 } = options;
         let { before } = options, isWhole = false;
         /** @type {import('./weft.js').Update[]} */
@@ -222,11 +227,14 @@ export class Topics {
             before = updates[0]?.version;
             isWhole = page.length === 0 || page.length >= (fields.total ?? 0);
         }
+        if (this.#wire.isDebug && updates.length === 0 && !options.before)
+            explainHistory(this, path).catch(() => {});
         return updates;
     }
 
     /** @param {string} selector @param {FetchOptions} [options] */
     async fetch(selector, options = {}) {
+        warnOptions('fetch()', options, ['limit', 'after', 'values', 'depth', ...CALL_OPTIONS]);
         const { limit = 100, after = '', values = true, depth = 0 } = options;
         const { total, rows } = await this.#read(
             { selector, after, without_values: !values, depth }, limit, options);
@@ -236,6 +244,7 @@ export class Topics {
             bytes: row.value_bytes ?? 0, version: versionOf(row), messages: row.number ?? 0,
             ...row.ttl_ms && { ttl: row.ttl_ms },
         }));
+        if (this.#wire.isDebug && total === 0) explainFetch(this.#wire, selector).catch(() => {});
         return { total, topics };
     }
 

@@ -55,6 +55,7 @@ export function emittedUpdateOf(fields, body, isRetry) {
         isRetained: !!fields.is_retained, isRedelivery: isRetry || !!fields.is_redelivery,
         headers: fields.headers ? readGroups(fields.headers, 'emit_header').map(headerOf) : [],
     };
+    if (fields.principal) update.principal = fields.principal;
     if (clears) update.gone = 'removed';
     return update;
 }

@@ -1,4 +1,4 @@
-// weft.d.ts - all that the JavaScript client offers.
+// weft.d.ts - the public API of the JavaScript client.
 
 export type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
 /** What can be sent as JSON. Unlike `Json` it accepts interfaces, classes and readonly arrays. */
@@ -11,7 +11,7 @@ interface JsonObject {
 }
 /** An object of type P whose fields all have type T. Unlike `Record` it accepts interfaces. */
 type FieldsOf<P, T> = object & { [K in keyof P]: T };
-/** string, bigint (int64) and bytes (binary) have types of their own; all else is JSON. */
+/** Strings, bigints (int64) and bytes (binary) have their own wire types; anything else is JSON. */
 export type Value = JsonInput | bigint | Bytes | Typed;
 export type Bytes = ArrayBuffer | ArrayBufferView;
 export type Type = 'json' | 'string' | 'binary' | 'int64' | 'double';
@@ -19,55 +19,54 @@ export interface Typed {
     type: Type;
     value: any;
 }
-/** Gives a value another type than its own, for example typed('double', 4.2). */
+/** Overrides a value's wire type, as in typed('double', 4.2). */
 export function typed(type: Type, value: any): Typed;
 export type SessionId = string;
 /** Ends a handler, subscription or listener. Resolves when the node has confirmed it; a handler
  *  serves until then. */
 export type Stop = () => Promise<void>;
-/** Milliseconds, or a text such as '500ms', '5s', '2m', '1h' or '1d'. */
+/** Milliseconds, or a string such as '500ms', '5s', '2m', '1h' or '1d'. */
 export type Duration = number | string;
 
-/** Every call takes these. Calls that delete or overwrite something reject unknown options. */
+/** Options of every call. Calls that delete or overwrite something reject unknown options. */
 export interface CallOptions {
-    /** The call then rejects with TIMEOUT. */
+    /** The call rejects with TIMEOUT after this time. */
     timeout?: Duration;
-    /** When it is aborted the call rejects at once, with CANCELLED and the name of the signal's
-     *  reason (`AbortError`). A handler, subscription or listener ends then, also later. */
+    /** Aborting rejects the call immediately, with the code CANCELLED and the name of the signal's
+     *  reason (`AbortError`). It also ends an established handler, subscription or listener. */
     signal?: AbortSignal;
 }
 
-/**
- * Opens a session at one of these addresses. Without one, at the server of the page: options may
- * then come first. Afterwards the client reconnects by itself. Rejects if there is no session in
- * time, or if a node refuses it for a reason that will not change.
- */
+/** Opens a session at one of the URLs, and reconnects automatically from then on. Without URLs, it
+ *  connects to the page's own server, and the options may be the first argument. Rejects on a
+ *  timeout, or if a node refuses the session permanently. */
 export function connect<P extends FieldsOf<P, string> = Record<string, string>>(
     urls?: string | string[] | Options<P>, options?: Options<P>): Promise<Client>;
 export function connect(urls?: string | string[] | Options, options?: Options): Promise<Client>;
 
-/** An aborted `signal` calls `detach()`, also later. `timeout` is `connectTimeout`. */
+/** Aborting `signal` at any time calls `detach()`. `timeout` is an alias of `connectTimeout`. */
 export interface Options<P = Record<string, string>> extends CallOptions {
     principal?: string;
-    /** A secret, or a function that gets a fresh one: before each connection, and before the login
-     *  ends. If it fails, or takes more than 10 s, it is asked again later. If a reconnect is
-     *  denied, it is asked three more times, over 13 s, before the client closes. */
+    /** A password or token, or a function that returns a fresh one. The function is called before
+     *  each connection and before the login expires, and is retried if it throws or takes over 10
+     *  s. If a reconnect is denied, it is called three more times, over 13 s, before the client
+     *  closes. */
     credentials?: string | Uint8Array | (() => Secret | Promise<Secret>);
-    /** The same as `principal`. */
+    /** Alias of `principal`. */
     user?: string;
     username?: string;
-    /** The same as `credentials`. */
+    /** Alias of `credentials`. */
     token?: Options['credentials'];
     password?: Options['credentials'];
-    /** What others may select this session by. */
+    /** Session properties, which filters can match. */
     properties?: P;
-    /** For how long the session waits for this client when the connection is lost; 60000 ms. */
+    /** How long the session can be resumed after a lost connection. Default: 60 s. */
     reconnect?: Duration;
-    /** Begins with the first address. Otherwise with any, so that clients spread. */
+    /** Tries the URLs in order. By default the first one is random, to spread the load. */
     inOrder?: boolean;
-    /** How long connect() may take; 10000 ms. */
+    /** Time limit of connect(). Default: 10 s. */
     connectTimeout?: Duration;
-    /** Goes on until a node is there. */
+    /** Keeps trying until a node is reachable, instead of timing out. */
     wait?: boolean;
     /** Resends `set`, `append`, `publish`, `erase` and `replace` after a lost connection or node,
      *  in order, until the call's timeout. Each is executed at most once. Requires weft 0.4.0 on
@@ -83,25 +82,33 @@ export interface Options<P = Record<string, string>> extends CallOptions {
     expiry?: Duration;
     /** With `name`: the first connection discards the existing session. */
     fresh?: boolean;
-    /** With `name`: is emitted if the connection is lost, but not after `close` or `detach`. */
+    /** With `name`: a message that is emitted if the connection is lost, but not after `close` or
+     *  `detach`. */
     will?: Will;
     /** false: the node sends large values whole, and the client keeps no copy of them. */
     deltas?: boolean;
-    /** Another WebSocket class, for example one that sends cookies. */
+    /** Receives each failed connection attempt that the client retries. If the credentials function
+     *  threw, `cause` is that error. */
+    onFailure?: (failure: WeftError) => void;
+    /** Logs a hint if subscribe(), fetch() or history() finds nothing because the path holds
+     *  another kind of data. It takes extra calls and subscriptions. Default: whether NODE_ENV is
+     *  'development'. */
+    debug?: boolean;
+    /** A custom WebSocket implementation, for example one that sends cookies. */
     WebSocket?: typeof WebSocket;
 }
 export interface Will extends Omit<EmitOptions, keyof CallOptions> {
     path: string;
     /** At most 32 KiB. */
     value?: Value;
-    /** It waits this long, or until the session ends. Returning meanwhile cancels it. */
+    /** Delays the will by this time, or until the session ends. Reconnecting cancels it. */
     delay?: Duration;
 }
 export type Secret = string | Uint8Array | undefined;
 
 export interface Client {
     readonly id: SessionId;
-    /** The name of the node that has the session. */
+    /** The name of the node that hosts the session. */
     readonly node: string;
     readonly mesh: string;
     /** The session's user as the node authenticated it, also from a token; '' if anonymous. With a
@@ -112,39 +119,43 @@ export interface Client {
     readonly resumed: boolean;
     /** Why the last connection failed. */
     readonly failure: string;
-    /** Offered properties that the node did not take. */
+    /** The keys of `properties` that the node did not accept. */
     readonly droppedProperties: string[];
     readonly control: Control;
 
-    /** Calls `then` with each event; returns a function that ends that. */
+    /** Adds an event listener, and returns a function that removes it. */
     on(name: 'state', then: (state: State) => void): () => void;
-    /** The states `open` and `disconnected`, which come again and again, and `closed`. */
+    /** Shorthands for the states `open` and `disconnected`, which can recur, and `closed`. */
     on(name: 'connect' | 'disconnect' | 'close', then: (state: State) => void): () => void;
+    /** The session's permissions may have changed, so a denied call may now succeed. Changes during
+     *  a disconnection are not reported. */
+    on(name: 'permissions', then: () => void): () => void;
     on(name: 'ended', then: (ended: Ended) => void): () => void;
-    /** Topics that operators subscribe this session to, unless its own subscriptions have them. */
+    /** Updates from subscriptions that an operator made for this session, unless one of its own
+     *  subscriptions matches. */
     on(name: 'pushed', then: (update: Update) => void): () => void;
 
-    /** Sends a request to the handler of a path, and resolves with its answer. */
+    /** Sends a request to the handler of a path, and resolves with the response. */
     request<T = any>(path: string, value?: Value, options?: RequestOptions): Promise<T>;
     /** Sends a request to all sessions that match a filter. */
     requestMatching(filter: string, path: string, value?: Value,
         options?: RequestMatchingOptions): Promise<Matched>;
-    /** Serves a path and all below it. Resolves with a function that ends that. */
+    /** Registers a request handler for a path and its descendants. Resolves with a function that
+     *  unregisters it. */
     handle(path: string, answer: Answer, options?: HandleOptions): Promise<Stop>;
 
-    /** Decides the step `handler:NAME` of the nodes' setting `auth.chain`. Whatever is no decision
-     *  denies, so does an error. */
+    /** Registers an authentication handler for the step `handler:NAME` of `auth.chain`. The login
+     *  is denied if `decide` throws or returns anything but a Decision. */
     handleLogins(name: string, decide: (login: Login) => Decision | Promise<Decision>,
         options?: CallOptions): Promise<Stop>;
-    /** Calls `then` for each subscription to the path or below it that matches no topic. What is
-     *  set now is delivered. */
+    /** Calls `then` for each subscription at or below the path that matches no topic. If the
+     *  callback creates the topic, the subscriber receives it. */
     handleMissing(path: string, then: (missing: Missing) => unknown,
         options?: CallOptions): Promise<Stop>;
 
     /** Calls `then` with the value of each matching topic, then with each change and message. */
     subscribe(selector: string, then: Watcher, options?: SubscribeOptions): Promise<Stop>;
-    /** The same for `for await`. Leaving the loop ends the subscription. If the subscription ends,
-     *  so does the loop. */
+    /** Subscribes as an async iterator. Leaving the loop ends the subscription, and vice versa. */
     subscribe(selector: string, options?: SubscribeOptions): AsyncGenerator<Update, void, void>;
     /** Ends the subscriptions of a durable session that have no callback, discards their messages,
      *  and resolves with them. Until then their messages are held, and can block all others. Call
@@ -154,41 +165,41 @@ export interface Client {
      *  without `retain` it resolves once queued, later if the node is behind, and a refusal is only
      *  logged. `dropped` counts subscribers whose inbox was full. Requires weft 0.4.0. */
     emit(path: string, value?: Value, options?: EmitOptions): Promise<{ dropped: number }>;
-    /** A room is a path. It is there while somebody is in it. */
+    /** Returns a handle for the presence room at a path. A room exists while it has users. */
     room(path: string): Room;
-    /** Adds to the end of a value: a text that is written while people read it, a log. Creates a
-     *  missing topic. Subscribers get what is new, and see the whole value. */
+    /** Appends to a string or binary value, such as streamed text or a log, and creates a missing
+     *  topic. Only the new part is transmitted, but subscribers receive the whole value. */
     append(path: string, piece: string | Uint8Array, options?: AppendOptions): Promise<Version>;
-    /** Sends a message to all that subscribe to the path: each gets it once. Needs a path without
-     *  a value. */
-    publish(path: string, value: Value, options?: CallOptions): Promise<Version>;
+    /** Publishes a message to the path's subscribers, in order. The path must not have a value. */
+    publish(path: string, value: Value, options?: PublishOptions): Promise<Version>;
     /** Erases a retained message. Resolves with the version of the amendment. Rejects with
      *  NO_SUCH_TOPIC if the message is not retained or already erased. Requires `modify_topic`. */
-    erase(path: string, version: Version | string, options?: CallOptions): Promise<Version>;
+    erase(path: string, version: Version | string, options?: AmendOptions): Promise<Version>;
     /** Replaces the value of a retained message, which keeps its version, number, time and author.
      *  Otherwise like `erase`. */
     replace(path: string, version: Version | string, value: Value,
-        options?: CallOptions): Promise<Version>;
-    /** Says which messages stay for later. Of several rules for a path the longest selector holds.
-     *  Without a rule none stays. */
+        options?: AmendOptions): Promise<Version>;
+    /** Sets a retention rule. If several match a path, the longest selector applies. Without a
+     *  rule, no messages are retained. */
     keep(selector: string, rule: Keeping, options?: CallOptions): Promise<void>;
     /** Removes the rule of exactly this selector. */
     unkeep(selector: string, options?: CallOptions): Promise<void>;
     rules(options?: CallOptions): Promise<Rule[]>;
-    /** Reads messages that were kept, the oldest first. */
+    /** Reads a path's retained messages, the oldest first. */
     history(path: string, options?: HistoryOptions): Promise<Update[]>;
-    /** Sets a topic on all nodes, and creates it if it is not there. A number gets the type that
-     *  the topic has. */
+    /** Sets a topic's value on all nodes, and creates a missing topic. A number is converted to the
+     *  topic's existing type. */
     set(path: string, value: Value, options?: SetOptions): Promise<Version>;
     /** Reads topics once, in the order of their paths. */
     fetch(selector: string, options?: FetchOptions): Promise<{ total: number; topics: Topic[] }>;
-    /** Removes topics. Resolves with their number. */
+    /** Removes the matching topics, and resolves with their count. */
     remove(selector: string, options?: CallOptions): Promise<number>;
 
-    /** Goes on under another name. */
+    /** Reauthenticates the session, possibly as another principal. */
     login(principal: string, credentials: string | Uint8Array,
         options?: CallOptions): Promise<void>;
-    /** Ends the session. Resolves when the node has all that was said, or does not answer. */
+    /** Closes the session. Resolves when the node has received all pending messages, or has stopped
+     *  responding. */
     close(): Promise<void>;
     /** Like `close`, but a durable session remains. Messages whose callbacks have not finished
      *  are delivered again. */
@@ -197,18 +208,19 @@ export interface Client {
 
 export interface State {
     state: 'connecting' | 'open' | 'disconnected' | 'closed';
-    /** open: it is the same session as before; and it misses nothing that was meant for it. */
+    /** With `open`: the previous session was resumed. With `recovered`, it also lost no
+     *  messages. */
     resumed?: boolean;
     recovered?: boolean;
-    /** disconnected: what happened. */
+    /** With `disconnected`: the cause. */
     why?: string;
-    /** closed: the reason; absent after close(). */
+    /** With `closed`: the cause; absent after close(). */
     error?: WeftError;
 }
 
-/** Something that stood was ended by the mesh, for example because a right was withdrawn. */
+/** The cluster has ended a registration, for example because a permission was revoked. */
 export interface Ended {
-    /** room: the session is not in it any more. listener: also one to a room. */
+    /** `room`: the session was removed from the room. `listener` includes room watchers. */
     what: 'handler' | 'subscription' | 'listener' | 'room';
     path: string;
     error?: WeftError;
@@ -218,12 +230,12 @@ export class WeftError extends Error {
     constructor(code: string, message?: string, more?: { cause?: unknown });
     /** A name from docs/reference/errors.md, for example NO_HANDLER or TIMEOUT. */
     code: string;
-    /** Whether the call was perhaps carried out. */
+    /** Whether the call may have been executed despite the error. */
     mayHaveRun: boolean;
-    /** With LIMIT_REACHED: the session asks for more than it may, until so many ms have passed.
-     *  With ACCESS_DENIED: no handler could decide the login, which may succeed after that time. */
+    /** Milliseconds after which a retry may succeed. With LIMIT_REACHED, the session exceeded its
+     *  rate limit. With ACCESS_DENIED, no authentication handler could decide the login. */
     retryAfter: number | undefined;
-    /** Where the mistake in a filter is, from 1. */
+    /** The position of a syntax error in a filter, from 1. */
     line: number | undefined;
     column: number | undefined;
     /** Why the session was closed. */
@@ -231,18 +243,19 @@ export class WeftError extends Error {
 }
 
 export interface RequestOptions extends CallOptions {
-    /** 10000 ms; at most 300000. */
+    /** Default: 10 s; at most 5 minutes. */
     timeout?: Duration;
-    /** For how long to try again while nobody handles the path; 0. `timeout` is for each try. */
+    /** How long to retry while the path has no handler. `timeout` applies to each attempt. Default:
+     *  0. */
     wait?: Duration;
-    /** May be carried out twice. If a node is lost, another one is asked. */
+    /** The request is safe to execute twice, so it is retried elsewhere if a node is lost. */
     idempotent?: boolean;
     isIdempotent?: boolean;
-    /** Asks this session, whichever handlers serve the path. */
+    /** Sends the request to this session instead of the path's handlers. */
     to?: SessionId;
 }
 export interface RequestMatchingOptions extends Omit<RequestOptions, 'to' | 'wait'> {
-    /** Gets each answer as it comes; `parts` then stays empty. */
+    /** Receives each response as it arrives; `parts` then stays empty. */
     onPart?: (part: Part) => unknown;
 }
 export interface Matched {
@@ -252,53 +265,53 @@ export interface Matched {
 }
 export interface Part {
     session: SessionId;
-    /** OK, or why this session has no answer. */
+    /** OK, or the error code for this session. */
     outcome: string;
     value?: any;
     message: string;
 }
 
-/**
- * Its result is the answer. If it throws a WeftError with the code REJECTED, the caller gets that;
- * any other error is HANDLER_ERROR there.
- */
+/** A request handler, whose result is the response. A WeftError with the code REJECTED is passed to
+ *  the caller; any other exception becomes HANDLER_ERROR. */
 export type Answer = (value: any, request: IncomingRequest) => unknown;
 export interface IncomingRequest {
     path: string;
-    /** Of the value. */
+    /** The value's wire type. */
     type: Type;
     sender: SessionId;
-    /** Those of the sender that `handle` asked for. */
+    /** The sender's properties that were requested in `handle`. */
     properties: Record<string, string>;
-    /** Aborted when nobody waits for the answer any more. */
+    /** Aborted when the caller no longer waits for the response. */
     signal: AbortSignal;
 }
 export interface HandleOptions extends KeysOptions {
-    /** Only requests to this session, by exactly this path. Needs no permission. */
+    /** Handles only requests addressed to this session and exactly this path. Requires no
+     *  permission. */
     direct?: boolean;
     isDirect?: boolean;
-    /** Requests go to all handlers of the path in turn, not to the nearest. */
+    /** Distributes requests round-robin among the path's handlers, instead of preferring the
+     *  nearest. */
     shared?: boolean;
     isShared?: boolean;
 }
-/** Which properties of sessions to read; none: all, but for handlers none. */
+/** Selects the session properties to return. The default is all, or none for handlers. */
 export interface KeysOptions extends CallOptions {
     properties?: string[];
-    /** The same. */
+    /** Alias of `properties`. */
     keys?: string[];
 }
 
-/** A client wants to open a session on any node, or logs in again. */
+/** An authentication or reauthentication attempt at any node. */
 export interface Login {
-    /** Of the handler. */
+    /** The name of the authentication handler. */
     name: string;
-    /** As the client claims. */
+    /** The principal that the client claims; not verified. */
     principal: string;
     credentials: Uint8Array;
     /** The credentials as text. */
     secret: string;
     session: SessionId;
-    /** Those with $ are set by the node, the others the client offers. */
+    /** Keys that begin with $ are set by the node, and the others by the client. */
     properties: Record<string, string>;
     /** Milliseconds left to decide. */
     timeout: number;
@@ -306,11 +319,11 @@ export interface Login {
         allowance?: Allowance<P>): Decision;
     allow(allowance?: Allowance): Decision;
     deny(): Decision;
-    /** Leaves it to the next step of `auth.chain`. */
+    /** Defers to the next step of `auth.chain`. */
     abstain(): Decision;
 }
 export interface Allowance<P = Record<string, string>> {
-    /** As claimed, if it is absent. */
+    /** Default: the principal that the client claims. */
     principal?: string;
     roles?: string[];
     properties?: P;
@@ -318,22 +331,22 @@ export interface Allowance<P = Record<string, string>> {
      *  integers. A claim that is null or undefined is left out. */
     claims?: Record<string, GrantValue | readonly GrantValue[] | ReadonlySet<GrantValue> | null
         | undefined>;
-    /** For how long the login holds. The client is asked to renew it in time; without an answer it
-     *  is logged out. Absent: for ever. */
+    /** The login's lifetime. The client must renew it in time, or its session is closed. Default:
+     *  unlimited. */
     lasts?: Duration;
 }
-/** Made by allow(), deny() and abstain(). */
+/** The result of allow(), deny() or abstain(). */
 export interface Decision {
     code: number;
 }
 export interface Missing {
     selector: string;
-    /** That subscribed, and its properties. */
+    /** The subscribing session. */
     session: SessionId;
     properties: Record<string, string>;
-    /** Names of the nodes that passed it on. */
+    /** The names of the nodes that forwarded the notice. */
     nodes: string[];
-    /** How many notices of this selector were left out since the last one. */
+    /** The number of notices for this selector that were suppressed since the last one. */
     coalesced: number;
 }
 
@@ -344,48 +357,53 @@ export type Header = [name: string, value: string | Uint8Array];
 export interface EmitOptions extends CallOptions {
     /** Pairs may repeat a name. At most 32 KiB, or 3 KiB with `retain`. */
     headers?: Readonly<Record<string, Header[1]>> | Iterable<Readonly<Header>>;
-    /** 0. At 1 and 2 the call resolves when all interested nodes have the message. */
+    /** At levels 1 and 2, the call resolves when all interested nodes have the message. Default:
+     *  0. */
     delivery?: Delivery;
     /** Also stores the value as the path's topic. Without a value, removes the topic. */
     retain?: boolean;
+    /** Subscribers receive this session's authenticated principal as `principal`. */
+    withSender?: boolean;
     /** The message is discarded if undelivered after this time, and a retained value expires; 1 s
      *  to 10 years. */
     ttl?: Duration;
 }
 
-/** While a promise that it returned is pending, the node sends less, and merges what waits. An
- *  emitted message of level 1 or 2 is acknowledged when it returns or its promise resolves. If it
- *  fails, it gets the message again after 1 s, doubling to 30 s, while later messages continue. */
+/** A subscription callback. Returning a promise applies backpressure: the node slows down and
+ *  conflates queued values. An emitted message of level 1 or 2 is acknowledged when the callback
+ *  completes. If it fails, it is retried after 1 s, doubling to 30 s, while later messages
+ *  continue. */
 export type Watcher = (value: any, update: Update) => unknown;
 export interface Update {
     value?: any;
     path: string;
-    /** Of the value. */
+    /** The value's wire type. */
     type?: Type;
     /** Absent when the topic is gone, and with `isEmitted`. */
     version?: Version;
     isSnapshot?: boolean;
     /** Values before this one may be missing. */
     isResync?: boolean;
-    /** The value is undefined, because of this: removed, authorization or back_pressure. */
+    /** Why the topic is no longer delivered: removed, authorization or back_pressure. The value is
+     *  undefined. */
     gone?: string;
-    /** Of a message, as the next four: counts those of its path, from 1. */
+    /** A published message's sequence number within its path, from 1. */
     number?: number;
-    /** When it was published, in ms since 1970. */
+    /** When the message was published, in Unix milliseconds. */
     time?: number;
-    /** Who published it, as their node knows them, if the path's rule says `authors`. Users without
-     *  a name have a session only. */
+    /** The authenticated sender, if the path's retention rule has `authors` or the message was
+     *  emitted `withSender`. An anonymous publisher has only `session`. */
     principal?: string;
     session?: SessionId;
-    /** The value is undefined, and so many messages before the next one are lost. Comes only if the
-     *  subscription has `last`, or with `isEmitted` for level 0 messages. */
+    /** The number of messages that were lost before the next one; the value is undefined. Reported
+     *  only with `last`, or with `isEmitted` for level 0 messages. */
     missed?: number;
     /** `missed` is a guess, because the cluster lost the end of the path's history. */
     isUnknown?: boolean;
     /** A message from the other side of a partition, older than one that was already delivered.
-     *  Comes only if the subscription has `late`. */
+     *  Sent only if the subscription has `late`. */
     isLate?: boolean;
-    /** This is an amendment: its value replaces that of the message with this version. Comes only
+    /** This is an amendment: its value replaces that of the message with this version. Sent only
      *  if the subscription has `amendments`. */
     amends?: Version;
     /** With `amends`: that message is erased, and the value is undefined. */
@@ -399,12 +417,12 @@ export interface Update {
     delivery?: Delivery;
     /** It was emitted with `retain`. If that removed the topic, `gone` is set. */
     isRetained?: boolean;
-    /** A callback, perhaps of an earlier process, may have had it. */
+    /** The message may have been delivered before, possibly to an earlier process. */
     isRedelivery?: boolean;
 }
 export interface SubscribeOptions extends CallOptions {
-    /** First tells so many past messages of each path; 0 to 10000. Then no message is missed, also
-     *  after a time away, unless `missed` says so. */
+    /** Replays up to this many retained messages per path, from 0 to 10000. It also enables
+     *  recovery: after a reconnect, messages are either delivered or counted in `missed`. */
     last?: number;
     /** After a partition, also delivers the other side's earlier messages, with `isLate`, instead
      *  of counting them in `missed`. */
@@ -414,81 +432,92 @@ export interface SubscribeOptions extends CallOptions {
     /** Also delivers emitted messages. It excludes the three options above, and the four below
      *  require it. A leading wildcard then does not match a leading `$`. */
     emitted?: boolean;
-    /** The highest level that is accepted; 0. */
+    /** The highest delivery level to accept. Default: 0. */
     delivery?: Delivery;
     /** Each emitted message goes to one member of the group with this name and selector. A group
      *  receives nothing else. */
     group?: string;
     /** Omits this session's emitted messages, unless an overlapping subscription wants them. */
     skipOwn?: boolean;
-    /** Whether current values come first; 'always'. if_new: unless the session has the
-     *  subscription already. */
+    /** Whether current values are delivered first; with 'if_new', only if the session did not have
+     *  the subscription. Default: 'always'. */
     replay?: 'always' | 'if_new' | 'never';
 }
+export interface PublishOptions extends CallOptions {
+    /** The principal that a rule with `authors` records instead of this session's. Requires the
+     *  permission `publish_as`. */
+    author?: string;
+}
+export interface AmendOptions extends CallOptions {
+    /** Succeeds even if the message is no longer retained, so that subscribers which still show it
+     *  receive the amendment. */
+    notify?: boolean;
+}
 export interface Keeping {
-    /** How many messages of each path stay; 10000 at most. 0 without `age`: none. */
+    /** The number of messages to retain per path, at most 10000. 0 without `age` retains none. */
     last?: number;
-    /** For how long they stay. */
+    /** The maximum age of retained messages. */
     age?: Duration;
-    /** Messages say who published them, to all that may read them. */
+    /** Records each message's author, visible to all its readers. */
     authors?: boolean;
 }
 export interface Rule extends Keeping {
     selector: string;
     last: number;
-    /** In ms; absent: for ever. */
+    /** In milliseconds; absent if unlimited. */
     age?: number;
     authors: boolean;
 }
 export interface HistoryOptions extends CallOptions {
-    /** Only messages before this one. For the page before: the version of the first one here. */
+    /** Returns only messages before this version. To page backwards, pass that of the first
+     *  result. */
     before?: Version | string;
-    /** 100; Infinity: all. */
+    /** The maximum number of results, or Infinity. Default: 100. */
     limit?: number;
 }
 
-/** Who is there, on all nodes. A user with several sessions is one user. */
+/** Cluster-wide presence. A user with several sessions counts once. */
 export interface Room {
     readonly path: string;
-    /** Is in the room until `leave`, also after a lost connection. Others see `data` beside the
-     *  user's name. Again: an update. */
+    /** Enters the room until `leave`, across reconnects. `data` is visible to other users; entering
+     *  again updates it. */
     enter(data?: JsonInput): Promise<void>;
     update(data: JsonInput): Promise<void>;
-    /** Never fails. Without a connection it waits for one. */
+    /** Leaves the room, after reconnecting if necessary. Never rejects. */
     leave(): Promise<void>;
-    /** Calls `then` with a list of all users, then with what changes. Does not enter the room. */
+    /** Calls `then` with the list of users, and then with each change. Does not enter the room. */
     watch(then: (event: RoomEvent) => unknown, options?: WatchOptions): Promise<Stop>;
-    /** The same for `for await`. */
+    /** Watches the room as an async iterator. */
     watch(options?: WatchOptions): AsyncGenerator<RoomEvent, void, void>;
-    /** All, or as many as the nodes name of a large room. */
+    /** Lists the room's users, up to the setting `rooms.users_max`. */
     users(options?: RoomsOptions): Promise<User[]>;
     /** Counts users, not sessions. */
     count(options?: CallOptions): Promise<number>;
 }
 export interface User {
-    /** As the node knows it: nobody can use another one's. Absent: a session without a name. */
+    /** The authenticated principal; absent for an anonymous user. */
     principal?: string;
-    /** Only of a user without a name. */
+    /** Identifies an anonymous user. */
     session?: SessionId;
-    /** How many the user has in the room. */
+    /** The number of the user's sessions in the room. */
     sessions: number;
-    /** From the session that spoke last. */
+    /** The data of the session that last entered or updated. */
     data: any;
 }
 export interface RoomEvent {
-    /** list: forget what you knew. A room that is too large for names tells a list without users,
-     *  again whenever `count` changes. */
+    /** `list` replaces all earlier state. A room that is too large to list sends a `list` without
+     *  users whenever `count` changes. */
     event: 'list' | 'entered' | 'updated' | 'left';
-    /** Whom it is about: all, or one and more. */
+    /** The affected users; with `list`, all of them. */
     users: User[];
-    /** How many are in the room now. */
+    /** The current number of users. */
     count: number;
 }
 export interface RoomsOptions extends CallOptions {
     limit?: number;
 }
 export interface WatchOptions extends CallOptions {
-    /** For so long users may be gone until `left` is told. Who comes back was never away; 0. */
+    /** Delays `left` by this time, and omits it if the user returns meanwhile. Default: 0. */
     settle?: Duration;
 }
 
@@ -502,34 +531,34 @@ export interface Version {
     n: number | bigint;
 }
 export interface SetOptions extends CallOptions {
-    /** What may be left out for slow subscribers. Counts when the topic is created. */
+    /** The conflation policy for slow subscribers. Applies when the topic is created. */
     policy?: 'conflate' | 'always' | 'off' | 'unsubscribe';
-    /** create: leaves a topic as it is; update: does not create one. */
+    /** `create` leaves an existing topic unchanged; `update` never creates one. */
     mode?: 'set' | 'create' | 'update';
     /** At most one of these three conditions. */
     ifAbsent?: boolean;
     ifVersion?: Version | string;
     ifValue?: Value;
-    /** The topic is removed when this session is over. */
+    /** The topic is removed when this session ends. */
     removeWithSession?: boolean;
     /** The topic is removed after this time. Each `set` replaces the TTL; absent or 0: none. */
     ttl?: Duration;
 }
 export interface AppendOptions extends CallOptions {
-    /** Only if the topic has this version. So an append can be repeated, and is added once. */
+    /** Appends only if the topic has this version, which makes a retry safe. */
     ifVersion?: Version | string;
     /** The topic is removed after this time. Applies only if this call creates it. */
     ttl?: Duration;
 }
 export interface FetchOptions extends CallOptions {
-    /** 100; Infinity: all. */
+    /** The maximum number of results, or Infinity. Default: 100. */
     limit?: number;
-    /** The last path of the page before. */
+    /** The last path of the previous page. */
     after?: string;
     /** false: paths and versions only. */
     values?: boolean;
-    /** Shows topics as folders: of all below the same path of so many segments only the first one
-     *  comes. Also tells of paths that have messages. */
+    /** Returns only the first topic under each prefix of this many segments, like a directory
+     *  listing. Includes paths that have messages. */
     depth?: number;
 }
 export interface Topic {
@@ -549,15 +578,15 @@ export interface Topic {
 export type Target = SessionId | { filter: string; matching?: undefined }
     | { matching: string; filter?: undefined };
 export interface ChangeOptions extends CallOptions {
-    /** Counts what matches, and changes nothing. */
+    /** Counts the matching sessions without changing them. */
     dryRun?: boolean;
     /** Changes nothing anywhere if more sessions match, or if a node does not answer. */
     expectMax?: number;
 }
 export interface CloseOptions extends ChangeOptions {
-    /** What the sessions are told. */
+    /** The explanation that the clients receive. */
     text?: string;
-    /** The same. */
+    /** Alias of `text`. */
     reason?: string;
 }
 export interface Changed {
@@ -571,18 +600,18 @@ export interface Changed {
 export interface ListOptions extends KeysOptions {
     /** Requests a page: '' for the first, then the result's `next` until that is absent. */
     after?: SessionId | '';
-    /** Rows of each node, or of a page; 100. */
+    /** The maximum number of rows per node, or per page. Default: 100. */
     limit?: number;
     /** Sorts by this property. */
     sort?: string;
 }
 
 export interface SessionOptions extends KeysOptions {
-    /** Also tells its rooms, and so many of the selectors that it subscribes to. */
+    /** Also returns the session's rooms, and up to this many of its subscriptions. */
     subscriptions?: number;
 }
 
-/** For operators: looks at the mesh and at all sessions, and changes them. */
+/** Administration: inspects the cluster, and lists and modifies sessions. */
 export interface Control {
     sessions(filter?: string, options?: ListOptions):
         Promise<Changed & { rows: SessionRow[]; next?: SessionId }>;
@@ -605,20 +634,20 @@ export interface Control {
     /** Reads one page of grant records, ordered by principal. Requires `view_session`. */
     grants(options?: GrantsOptions): Promise<GrantsPage>;
 
-    /** alsoGone: with those that left or died lately; true. */
+    /** Lists the nodes. Unless `alsoGone` is false, it includes those that recently left or
+     *  failed. */
     members(options?: CallOptions & { alsoGone?: boolean }): Promise<MemberRow[]>;
     handlers(options?: CallOptions): Promise<HandlerRow[]>;
     status(options?: CallOptions): Promise<StatusRow[]>;
-    /** By node, then by name: sums since the node started. */
+    /** Returns the counters by node and name, as totals since each node started. */
     counters(node?: string, options?: CallOptions): Promise<Record<string, Record<string, number>>>;
-    /** What nodes have logged lately, the oldest line first: lost nodes, failed logins, who closed
-     *  sessions. Needs the rights `view_mesh` and `view_session`. */
+    /** Returns the nodes' recent log lines, the oldest first. Requires `view_mesh` and
+     *  `view_session`. */
     log(options?: LogOptions): Promise<LogRow[]>;
-    /** Those that somebody is in, the fullest first; 100, or as many as `limit` says. Without a
-     *  selector all. */
+    /** Lists occupied rooms, the largest first, up to `limit` (default: 100). */
     rooms(selector?: string, options?: RoomsOptions): Promise<{ total: number; rooms: RoomRow[] }>;
 
-    /** First tells of each session that matches, then of what happens to it. */
+    /** Calls `then` for each existing session that matches, and then for each session event. */
     onSessions(filter: string, then: (event: SessionEvent) => unknown,
         options?: KeysOptions): Promise<Stop>;
     onMembers(then: (event: MemberEvent) => unknown, options?: CallOptions): Promise<Stop>;
@@ -645,9 +674,9 @@ export interface GrantsResult {
 export interface GrantsOptions extends CallOptions {
     /** Only this record. */
     principal?: string;
-    /** The last principal of the page before. */
+    /** The last principal of the previous page. */
     after?: string;
-    /** 100; at most 1000. */
+    /** Default: 100; at most 1000. */
     limit?: number;
 }
 export interface GrantsPage {
@@ -667,7 +696,7 @@ export interface SessionRow {
     conflated: number;
     lagMs: number;
     copies: number;
-    /** In its busiest second; 0: its node does not count them. */
+    /** The peak per second; 0 if the node does not measure it. */
     peakCalls: number;
     peakBytes: number;
     /** Emitted messages of levels 1 and 2 that are not acknowledged. */
@@ -675,8 +704,8 @@ export interface SessionRow {
     inboxBytes: number;
     /** In ms, if the session is durable: as granted, or the time left while it is disconnected. */
     expiry: number;
-    /** Only if session() was asked for `subscriptions`, as the next two. Nodes up to 0.2.0 tell
-     *  none. */
+    /** This field and the next two require the option `subscriptions`, and a node newer than
+     *  0.2.0. */
     subscriptions?: string[];
     subscriptionsTotal?: number;
     rooms?: string[];
@@ -719,22 +748,22 @@ export interface StatusRow {
     topics: number;
     topicsFull: number;
     behind: number;
-    /** Of the shared configuration: those that are current. Several: they conflict. */
+    /** The current versions of the shared configuration; several indicate a conflict. */
     configVersions: string[];
-    /** They are not in force on this node: its own files do not fit. */
+    /** The node has rejected the shared configuration, because it conflicts with its own files. */
     isConfigRefused: boolean;
 }
 export interface LogOptions extends CallOptions {
-    /** Only of this node. */
+    /** Reads only this node's log. */
     node?: string;
-    /** Only lines that are not older; 0: all that nodes keep. */
+    /** The maximum age of the lines; 0 means unlimited. */
     age?: Duration;
-    /** So many lines of each node, the newest; 0: all. */
+    /** The maximum number of lines per node, preferring the newest; 0 means unlimited. */
     limit?: number;
 }
 export interface LogRow {
     node: string;
-    /** Counts the node's lines. */
+    /** The line's sequence number on its node. */
     number: number;
     /** In ms since 1970, by the node's clock. */
     time: number;
@@ -749,9 +778,10 @@ export interface MemberEvent {
 }
 export interface SessionEvent extends MemberEvent {
     session: SessionId;
-    /** Of a session that has ended, or whose node is lost: as they were last. */
+    /** For a closed or unreachable session, these are the last known values. */
     properties: Record<string, string>;
     reason: string;
-    /** Found by a comparison: events of this session before this one may be missing. */
+    /** The event results from a resynchronization, so earlier events of this session may be
+     *  missing. */
     isResync: boolean;
 }

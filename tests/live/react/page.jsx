@@ -2,11 +2,11 @@
 // records every status that was committed.
 import { StrictMode, useEffect } from 'react';
 import { createRoot } from 'react-dom/client';
-import { useConnection, useMessages, useRoomState, useTopicState,
+import { useConnection, useEmitted, useMessages, useRoomState, useTopics, useTopicState,
     WeftProvider } from 'weft-client/react';
 import { App } from './guide.jsx';
 
-const HOOKS = { useConnection, useMessages, useRoomState, useTopicState };
+const HOOKS = { useConnection, useEmitted, useMessages, useRoomState, useTopics, useTopicState };
 const root = createRoot(document.body.appendChild(document.createElement('main')));
 window.results = {};
 window.statuses = {};
@@ -22,6 +22,9 @@ function Probe({ id, hook, words }) {
     return <pre id={id}>{JSON.stringify({
         status, value, values: messages?.map(message => message.value), hasOlder, node, principal,
         users: users?.map(user => user.principal).sort(), error: error?.code,
+        failure: result.failure?.code, olderError: result.olderError?.cause.message,
+        topics: result.values && Object.fromEntries(result.values),
+        latest: result.latest && [...result.latest.values()].map(update => update.value),
     })}</pre>;
 }
 
