@@ -11,6 +11,8 @@ function(weft_files name)
     endforeach()
   endforeach()
   list(FILTER files EXCLUDE REGEX "\\.d\\.ts$|/(tsconfig|package)\\.json$")
+  # The chat has its own server, and holds node_modules once it is built.
+  list(FILTER files EXCLUDE REGEX "^examples/chat/")
   set(source "${CMAKE_BINARY_DIR}/${name}.c")
   set(paths ${files})
   list(TRANSFORM paths PREPEND "${PROJECT_SOURCE_DIR}/")

@@ -29,6 +29,7 @@ def main():
         print(f"SKIPPED: {why}")
         return SKIPPED
     shutil.copytree(ROOT / "web/client", tools / "node_modules/weft-client", dirs_exist_ok=True)
+    chat = [shutil.copy(path, tools) for path in (ROOT / "examples/chat").glob("*.tsx")]
     programs = tools / "node_modules/.bin"
     commands = [
         [programs / "tsc", "-p", "web/tsconfig.json"],
@@ -38,7 +39,7 @@ def main():
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
          "tests/web/types.ts"],
         [programs / "tsc", "--strict", "--noEmit", "--target", "es2022", "--module", "nodenext",
-         "--jsx", "react-jsx", tools / "types.tsx"],
+         "--jsx", "react-jsx", tools / "types.tsx", *chat],
         [programs / "eslint", "--config", tools / "eslint.config.js", *JUDGED],
         ["node", tools / "bundle.mjs", ROOT / "web/client"],
         ["node", tools / "react.mjs", ROOT],

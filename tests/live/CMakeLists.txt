@@ -7,13 +7,15 @@ if(NOT TARGET weftd)
 endif()
 
 set(common TIMEOUT 300 SUBDIRECTORIES FIXTURES mqttjs npm oidc react runtimes)
-set(heavy allocations attack authentication browser browser_tokens chaos dashboard directory
+set(heavy chat_example
+  allocations attack authentication browser browser_tokens chaos dashboard directory
   draining fanout filter_commands hostile javascript_emit keys_load membership metrics_cost
   node_losses publishing oidc_login react released_mesh released_tools resume slow_reader weftbench
   weftbench_emit)
 # Those that mix programs of earlier releases with today's (tests/release/).
 set(released control_released_commands control_released_logins_and_pages hints_released_hints
   safety_released_views
+  chat_released_edits
   released_append released_expiry released_files released_grants released_hooks
   released_http released_library released_logins released_mesh released_restarts released_rooms
   released_ctl_emit released_durable released_emit released_scripts released_tools shared_released
@@ -34,6 +36,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring
       shop mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies web_slow
+      chat_example chat_long_offline
       library_deltas library_examples library_retry libraries_of_others node_losses ${released})
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;

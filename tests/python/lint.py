@@ -12,7 +12,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SKIPPED = 77
 # Each group is checked by itself, as its modules find each other by their folder.
 TYPED = [["python/weft"], ["examples/shop"], ["examples/http/price.py", "docs/pictures/peers.py"],
-         ["tests/lint/structure.py"],
+         ["examples/chat/backend.py"], ["tests/lint/structure.py"],
          ["packaging/references.py"],
          [f"bench/peers/{name}.py"
           for name in ("deliveries", "http_calls", "returning", "scaling", "web_threads")]]

@@ -122,8 +122,13 @@ class MessageList {
             ? new WeftError('OUTCOME_UNKNOWN', 'the end of the history is lost')
             : errorOfGone(update);
         if (error) return this.#sink.fail(error);
-        if (update.missed || update.gone) { // a gap may hide the erasure of any shown message
-            this.#missed += update.missed ?? 0;
+        if (update.gone) { // all later messages arrive live
+            this.#messages = [];
+            this.#changes = this.#before = undefined;
+            this.#hasStored = !!this.#options.fetchOlder;
+            this.#isLoaded = true;
+        } else if (update.missed) { // a gap may hide the erasure of any shown message
+            this.#missed += update.missed;
             this.#messages = [];
             void this.loadFirst();
         } else if (update.amends) {

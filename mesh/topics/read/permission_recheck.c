@@ -44,7 +44,8 @@ void permission_recheck_schedule(struct topics *topics, struct session *session)
 {
     struct subscriber *subscriber = subscriber_state_of(topics, session->slot);
     struct past_permissions *past = topics->subscribers->past;
-    notify_client(topics, session);
+    if (!topics->grants.is_suspended)
+        notify_client(topics, session);
     if (subscriber->first == NULL)
         return;
     subscriber_state_unfollow(subscriber);

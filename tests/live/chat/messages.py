@@ -7,16 +7,17 @@ import logging.handlers
 import urllib.error
 import urllib.request
 
+import _web
 from _mesh import check, run_tests, wait_until
 from _python import LIMIT_S, weft
 
 PERMISSIONS = {"*": ["read", "update", "modify", "view_mesh", "publish_as:chat/**"]}
 SETTINGS = ("--set", "auth.chain=allow", "--set", f"permissions={json.dumps(PERMISSIONS)}",
-            "--set", "web.port=0", "--set", "web.api=true")
+            "--set", "web.api=true")
 
 
 def start(mesh, name, *seeds):
-    node = mesh.start(name, *SETTINGS, seeds=seeds)
+    node = _web.start(mesh, name, *SETTINGS, seeds=seeds)
     mesh.wait_ready(node)
     return node
 
@@ -26,7 +27,8 @@ def connect(node, **options):
 
 
 def post(node, call, **fields):
-    request = urllib.request.Request(f"http://{node.web}/api/{call}", json.dumps(fields).encode(),
+    request = urllib.request.Request(f"http://127.0.0.1:{node.web}/api/{call}",
+                                     json.dumps(fields).encode(),
                                      {"Content-Type": "application/json"})
     try:
         return urllib.request.urlopen(request, timeout=LIMIT_S).status
