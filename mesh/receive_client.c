@@ -221,7 +221,6 @@ KIND_CASES_OF_GOSSIP:
     case KIND_DELIVER:
     case KIND_SUBSCRIPTIONS:
         return ERROR_INVALID_MESSAGE; /* only nodes send these */
-        break;
     }
     return skip_unknown_kind(mesh, message);
 }

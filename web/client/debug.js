@@ -45,10 +45,12 @@ export async function explainFetch(wire, selector) {
         hint(`"${selector}" has messages, not a value. Use history(), \`last\` or useMessages()`);
 }
 
-/** Explains why history() found no message. @param {Topics} topics @param {string} given */
-export async function explainHistory(topics, given) {
+/** Explains why history() found no message. @param {Wire} wire @param {Topics} topics
+ *  @param {string} given */
+export async function explainHistory(wire, topics, given) {
     const path = trimmed(given);
-    if ((await topics.fetch(path, { values: false })).total)
+    // fetch() would explain its own empty result, and blame the program if a message has arrived.
+    if ((await wire.call('FETCH', { selector: path, without_values: true })).fields.total)
         hint(`"${path}" has a value, not messages. Use fetch() or useTopicState()`);
     else if (!(await topics.rules()).some(({ selector }) =>
         selectorPattern(selector)?.test(path) ?? selector === path))

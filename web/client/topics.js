@@ -228,7 +228,7 @@ export class Topics {
             isWhole = page.length === 0 || page.length >= (fields.total ?? 0);
         }
         if (this.#wire.isDebug && updates.length === 0 && !options.before)
-            explainHistory(this, path).catch(() => {});
+            explainHistory(this.#wire, this, path).catch(() => {});
         return updates;
     }
 

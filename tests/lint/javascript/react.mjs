@@ -182,6 +182,15 @@ await loadPage('one', 'ready: b,c', ['UPDATE', line('one', 2), 'b'],
 await loadPage('two', 'ready: c', ['UPDATE', line('two', 2), 'b'],
     ['UNSUBSCRIBED', { path: 'two', reason: 4 }], ['UPDATE', line('two', 4), 'c']);
 
+// A gap may hide an erasure, so the list is read again. The old one stays until then.
+await loadPage('three', 'ready: a,b');
+await says('ready: a,b',
+    { kind: 'MISSED', fields: { path: 'three', count: 5, term: 1, instance: 1, n: 7, number: 7 } },
+    { kind: 'UPDATE', fields: line('three', 8), body: text('h') });
+await says('ready: h,i', { kind: 'TOPICS', correlation: (await mesh.heard('FETCH')).correlation,
+    fields: { code: 0, total: 2 },
+    body: writeGroups([line('three', 8, text('h')), line('three', 9, text('i'))], 'topic_row') });
+
 // Nothing stale stays when a subscription or the session ends.
 await restart(Price, { weft, path: 'oat' });
 await says('2.10', price('oat', 1, '2.10'));
