@@ -155,9 +155,6 @@ EXTRA = {
     "wrong masking": Case(ignored(message()._replace(flips_mask=True)), VIOLATION),
     "wrong masking of a Ping": Case([Frame(PING, flips_mask=True)], VIOLATION),
     "text": Case([Frame(TEXT, b"text")], (1003,)),
-    "too large": Case([Frame(BINARY, bytes(2 * MIB + 1024))], (1009,)),
-    "too large in fragments": Case([Frame(BINARY, bytes(2 * MIB), False),
-                                    Frame(CONTINUATION, bytes(1024))], (1009,)),
     "top bit of the length": Case([Frame(BINARY, announced=1 << 63)], VIOLATION),
     "reserved opcode, payload pending": Case([Frame(3, announced=1 << 40)], VIOLATION),
     "empty fragments": Case([Frame(BINARY, b"", False), Frame(CONTINUATION, b"", False),
@@ -169,3 +166,10 @@ EXTRA = {
         [message(limit + more) for limit in (125, 65535) for more in range(15, 45)],
         chunk=PER_FRAME),
 }
+
+
+def too_large(limit):
+    """Returns the cases for a receiver whose frames may have so many MiB."""
+    return {"too large": Case([Frame(BINARY, bytes(limit * MIB + 1024))], (1009,)),
+            "too large in fragments": Case([Frame(BINARY, bytes(limit * MIB), False),
+                                            Frame(CONTINUATION, bytes(1024))], (1009,))}

@@ -22,7 +22,7 @@ from _tls import ECDSA, Pair  # noqa: E402
 from _web import need_port, start  # noqa: E402
 from _websocket import HELLO, frame, messages, wire  # noqa: E402
 from _websocket_cases import (AUTOBAHN, BINARY, CLOSE, DROPPED, ECHO, EXTRA, PONG,  # noqa: E402
-                              Frame, close, message, ping)
+                              Frame, close, message, ping, too_large)
 
 
 def masked(payload, mask):
@@ -245,7 +245,7 @@ def ping_while_blocked(connection):
     connection.expect_close((1000,))
 
 
-def run_suite(name, session, more):
+def run_suite(name, session, limit_mib, more):
     """session(is_narrow) is a context manager for a Connection whose peer answers requests to ECHO.
     more: further checks by name, as functions."""
     def of_case(case):
@@ -257,7 +257,7 @@ def run_suite(name, session, more):
             ping_while_blocked(connection)
 
     checks = {title: lambda case=case: of_case(case)
-              for title, case in {**AUTOBAHN, **EXTRA}.items()}
+              for title, case in {**AUTOBAHN, **EXTRA, **too_large(limit_mib)}.items()}
     checks.update({"Ping while blocked": blocked, **more})
     failures = {}
     for title, function in checks.items():
@@ -322,7 +322,7 @@ def check_client(mesh, name, run_client):
             check(connection.next_event() is None, "the client disconnects without HELLO")
 
     for scheme in ("ws", "wss"):
-        run_suite(f"{name}, {scheme}", session,
+        run_suite(f"{name}, {scheme}", session, 17,
                   {f"response with {each}": lambda each=each: rejects(each)
                    for each in BAD_RESPONSES})
 
@@ -409,7 +409,7 @@ def the_node_conforms(mesh):
                        "a SET in the same write as Close takes effect")
 
     for scheme in ("ws", "wss"):
-        run_suite(f"node, {scheme}", session, {"a message before Close": message_before_close})
+        run_suite(f"node, {scheme}", session, 2, {"a message before Close": message_before_close})
 
 
 need_port()
