@@ -296,7 +296,7 @@ static bool json_read_name(struct json_reader *reader)
     if (json_is_duplicate(reader, &member))
         return json_fail_at(reader, member.position, "duplicate name in this object");
     if (reader->scan->count == JSON_MEMBERS_MAX)
-        return json_fail_at(reader, member.position, "more than 1024 names");
+        return json_fail_at(reader, member.position, "more than 4096 names");
     reader->scan->members[reader->scan->count++] = member;
     if (!json_skip_blanks(reader))
         return false;

@@ -11,7 +11,7 @@
 enum {
     JSON_BYTES_MAX = 1024 * 1024,
     JSON_DEPTH_MAX = 32,
-    JSON_MEMBERS_MAX = 1024, /* of the whole text, so of each object too */
+    JSON_MEMBERS_MAX = 4096, /* of the whole text, so of each object too */
     JSON_NUMBER_BYTES_MAX = 32,
 };
 

@@ -60,6 +60,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_LOGIN_DENIED .texts = {"principal", "address", "step"}, .is_rate_limited = true
 #define NOTICES_TOKEN_DENIED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_LOGIN_REFUSED .texts = {"principal", "address", "why"}, .is_rate_limited = true
+#define NOTICES_FOREIGN_PREFIX .texts = {"principal", "name", "topic"}, .is_rate_limited = true
 #define NOTICES_CLAIMS_DROPPED                                                                     \
     .texts = {"principal", "claim"}, .values = {"count"}, .is_rate_limited = true
 #define NOTICES_SESSIONS_FULL                                                                      \

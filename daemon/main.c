@@ -153,6 +153,10 @@ static void report_start(struct loop *loop, const struct ports *ports)
         logger_text(&line, "mqtt", more[GATEWAY_MQTT].address);
     if (more[GATEWAY_MQTT_TLS].address[0] != '\0')
         logger_text(&line, "mqtts", more[GATEWAY_MQTT_TLS].address);
+    if (more[GATEWAY_MQTT_WS].address[0] != '\0')
+        logger_text(&line, "ws", more[GATEWAY_MQTT_WS].address);
+    if (more[GATEWAY_MQTT_WSS].address[0] != '\0')
+        logger_text(&line, "wss", more[GATEWAY_MQTT_WSS].address);
     logger_end(&line);
 }
 

@@ -14,6 +14,9 @@ static void format_exported_value(const struct config *config, enum config_key k
                                   char text[CONFIG_VALUE_BYTES])
 {
     config_get(config, key, text);
+    enum { SHOWN_BYTES = 32 * 1024 }; /* released clients decode no longer value */
+    if (strlen(text) >= SHOWN_BYTES)
+        memcpy(text, "(too long to show)", sizeof("(too long to show)"));
     if (key == CONFIG_RANDOM_SEED && config->random_seed != 0)
         memcpy(text, "(secret)", sizeof("(secret)"));
 }
@@ -170,7 +173,7 @@ static bool check_bound_host(const struct loop *loop, const struct config *fresh
 {
     const struct config *now = loop->config;
     bool is_web_open = config_accepts_web_sessions(now) && !address_is_loopback(now->web_host);
-    bool is_mqtt_open = now->mqtt_on && !address_is_loopback(now->mqtt_host);
+    bool is_mqtt_open = config_exposed_mqtt_host(now) != NULL;
     if ((address_is_loopback(now->host) && !is_web_open && !is_mqtt_open) ||
         (config_has_auth(fresh) && config_has_permissions(fresh)))
         return true;
@@ -178,7 +181,7 @@ static bool check_bound_host(const struct loop *loop, const struct config *fresh
                        "host %.100s stays reachable from the network until the node is restarted, "
                        "and without auth and permissions every client would have all permissions",
                        is_web_open    ? now->web_host
-                       : is_mqtt_open ? now->mqtt_host
+                       : is_mqtt_open ? config_exposed_mqtt_host(now)
                                       : now->host);
 }
 

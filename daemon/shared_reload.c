@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/permission_hint.h"
 #include "daemon/loop.h"
 #include "daemon/reload.h"
 #include "daemon/storage/shared_file.h"
@@ -497,15 +498,28 @@ static bool shared_fresh_make(struct loop *loop, struct shared_fresh *fresh, str
                         "or ask another operator to push it");
 }
 
-static void log_unknown_lines(struct loop *loop, const struct strbuf *unknown)
+static void log_warning(struct loop *loop, const char *text)
 {
-    char text[CONFIG_WARNING_BYTES];
     struct logger_line line;
-    if (!format_unknown_warning(unknown, text))
-        return;
     logger_begin(&loop->logger, &line, LOGGER_WARN, "config", clock_wall_ms());
     logger_text(&line, "why", text);
     logger_end(&line);
+}
+
+static void log_doubtful_lines(struct loop *loop, const struct shared_acl *acl,
+                               const struct strbuf *unknown)
+{
+    char text[CONFIG_WARNING_BYTES];
+    if (format_unknown_warning(unknown, text))
+        log_warning(loop, text);
+    for (uint32_t i = 0, logged = 0; i < acl->permissions_count && logged < CONFIG_WARNINGS_MAX;
+         i++) {
+        const struct mesh_permission *given = &acl->permissions[i];
+        if (!permission_hint_format(given->role, given->entry, loop->config->mqtt_on, text))
+            continue;
+        log_warning(loop, text);
+        logged++;
+    }
 }
 
 /* Validates and applies the documents, and takes ownership of them. The core then rechecks all
@@ -520,7 +534,7 @@ static bool apply_documents(struct loop *loop, uint64_t number, struct shared_bl
         keyring_destroy(&fresh.keyring);
         return false;
     }
-    log_unknown_lines(loop, &fault->message);
+    log_doubtful_lines(loop, fresh.acl, &fault->message);
     shared_block_clear(&shared->current);
     shared->current = *documents;
     *documents = (struct shared_block){.block = NULL};

@@ -8,6 +8,7 @@
 #include "mesh/sessions/permissions.h"
 #include "mesh/sessions/properties.h"
 #include "proto/envelope.h"
+#include "proto/hash.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -85,6 +86,7 @@ void mesh_config_defaults(struct mesh_config *config)
         .auth_step_timeout_ms = 2000, /* people wait for their login */
         .anonymous_roles = "",
         .client_properties = "",
+        .non_mqtt_roles = "",
         .permissions = &allow_all,
         .permissions_count = 1,
         .rooms_grace_ms = 15000,       /* covers a page reload, or a phone's network change */
@@ -209,6 +211,11 @@ bool mesh_config_validate(const struct mesh_config *config, char errmsg[MESH_CON
                            "backslashes, brackets and commas, and not *; found ");
     strbuf_add_span(&message, span_text(config->anonymous_roles));
     return format_error(errmsg, "auth.anonymous_roles", &message);
+}
+
+uint64_t mesh_config_user_fingerprint(struct span principal)
+{
+    return hash_fnv1a(HASH_FNV1A_SEED, principal);
 }
 
 bool mesh_config_is_revoked(const struct mesh_config *config, uint64_t credential)

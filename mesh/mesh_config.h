@@ -130,6 +130,8 @@ struct mesh_config {
     bool auth_missing_denies;      /* a step without a registered handler denies; else abstains */
     bool trusts_anonymous;         /* properties offered by anonymous clients are accepted */
     uint32_t auth_grace_ms;        /* a session outlives its login's expiry by this much */
+    bool prefers_certificates;     /* a certificate overrides the user name and password */
+    const char *non_mqtt_roles;    /* a,b: other clients need one of them; empty: they need none */
     const char *anonymous_roles;   /* a,b; may be empty */
     const char *client_properties; /* property keys accepted from every client: a,b */
     const struct mesh_permission *permissions;
@@ -198,6 +200,9 @@ static inline bool mesh_config_lists(const struct span *principals, uint32_t cou
     }
     return false;
 }
+
+/* Returns the fingerprint that `revoked` lists once a user is deleted, whatever its password. */
+uint64_t mesh_config_user_fingerprint(struct span principal);
 
 /* Returns whether `revoked` lists the fingerprint. O(log count). */
 bool mesh_config_is_revoked(const struct mesh_config *config, uint64_t credential);

@@ -80,6 +80,7 @@ enum mesh_password {
     X(OTHER_PRINCIPAL, "a renewal cannot change the principal")                                    \
     X(TOO_LONG, "the credentials exceed 4 KiB, which only the step jwt accepts")                   \
     X(TOO_MANY_CLAIMS, "the claims exceed 4 KiB")                                                  \
+    X(MQTT_ONLY, "a client with these roles may connect only over MQTT")                           \
     X(REVOKED, "the session's credential was revoked")
 
 enum mesh_denial {
@@ -234,6 +235,12 @@ enum mesh_denial {
       "A new session was refused at `sessions.max`. `offline` sessions have no connection. At "    \
       "most 20 lines per minute.",                                                                 \
       "close unused sessions with weftctl session close, add nodes, or raise sessions.max")        \
+    /* texts: principal, name, topic */                                                            \
+    X(FOREIGN_PREFIX, warn, "mqtt-prefix", "principal name topic",                                 \
+      "An MQTT client used a prefix of EMQX, which is an ordinary level here. At most 20 lines "   \
+      "per minute.",                                                                               \
+      "use $share/GROUP/TOPIC instead of $queue/TOPIC; $delayed/ delays nothing, so publish to "   \
+      "the topic itself")                                                                          \
     /* texts: principal, claim; values: count */                                                   \
     X(CLAIMS_DROPPED, warn, "claims-dropped", "principal claim count",                             \
       "A login had claim values that cannot match a path segment. `claim` names the first. At "    \

@@ -76,6 +76,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 18, placement, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 19, overrides, BYTES, OPTIONAL, UINT16_MAX),
     FIELD(durable_record, 20, will_limit_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 24, has_password, BOOL, OPTIONAL, 0),
     FIELD(durable_record, 30, absent_copy, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_record);
@@ -87,6 +88,7 @@ FIELDS(durable_name) = {
     FIELD(durable_name, 4, base_version, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_name, 5, is_durable, BOOL, OPTIONAL, 0),
     FIELD(durable_name, 6, is_fresh, BOOL, OPTIONAL, 0),
+    FIELD(durable_name, 7, is_certified, BOOL, OPTIONAL, 0),
 };
 SCHEMA(durable_name);
 

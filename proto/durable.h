@@ -115,6 +115,7 @@ struct durable_record {
     uint64_t number; /* as in struct durable_name */
     bool is_fresh;
     bool is_connected;
+    bool has_password;               /* it ends when its user is deleted */
     uint32_t expiry_s, will_delay_s; /* as in HELLO */
     uint16_t window;
     struct span will, will_value;
@@ -144,7 +145,8 @@ struct durable_name {
     uint32_t base_epoch;   /* of the replica from which this node adopted the session .. */
     uint64_t base_version; /* .. and its version */
     bool is_durable;
-    bool is_fresh; /* the session was opened to discard an older one */
+    bool is_fresh;     /* the session was opened to discard an older one */
+    bool is_certified; /* its client has a certificate, so a token cannot take the name */
 };
 
 /* A block of the sessions file: channel u8, run_ms u64, wall_ms u64, then groups of durable_op. */

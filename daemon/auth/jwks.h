@@ -1,7 +1,7 @@
 /* jwks.h - caches the keys at jwt.jwks_url, and schedules their fetches on a worker thread.
  *
  *     every 10 minutes        to notice withdrawn keys
- *     on demand               for a token with an unknown key; at most once in 10 seconds
+ *     on demand               for a token that no key verifies; at most once in 10 seconds
  *     after a failure         with exponential backoff; the old keys stay valid for 24 hours
  *
  * Memory: a key set is immutable and reference-counted by the loop alone, like struct

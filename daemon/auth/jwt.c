@@ -113,14 +113,12 @@ static const struct jwt_key *find_signer(const struct jwt_keys *keys, struct key
     return NULL;
 }
 
-/* Returns whether the provider may have a key that this node lacks. A bad signature without a kid
- * is final, so that forged tokens count as failed logins. */
-static bool may_lack_key(const struct jwt_policy *policy, const struct jwt_keys *fetched,
-                         const struct key_search *search)
+/* Returns whether the provider may have a key that this node lacks. Some replace a key and keep its
+ * kid, or use none, so any bad signature can mean that. */
+static bool may_lack_key(const struct jwt_policy *policy, const struct key_search *search)
 {
     bool is_symmetric = (jwt_algorithm_set_of(JWT_SECRET) >> search->algorithm & 1) != 0;
-    return policy->source.url[0] != '\0' && !is_symmetric && !search->has_found_kid &&
-           (search->kid[0] != '\0' || !search->has_tried || fetched == NULL);
+    return policy->source.url[0] != '\0' && !is_symmetric;
 }
 
 /* The header only chooses among the keys: URLs and keys in it are ignored. */
@@ -147,7 +145,9 @@ static bool verify_signature(const struct jwt_policy *policy, const struct jwt_k
         verdict->fingerprint = key->fingerprint;
         return true;
     }
-    verdict->needs_key = may_lack_key(policy, fetched, &search);
+    verdict->needs_key = may_lack_key(policy, &search);
+    verdict->is_key_known =
+        search.has_found_kid || (kid[0] == '\0' && search.has_tried && fetched != NULL);
     if (search.has_tried)
         return deny(verdict, "signature");
     if (kid[0] == '\0')

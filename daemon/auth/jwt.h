@@ -15,6 +15,7 @@ struct jwt_verdict {
     int64_t left_ms;                /* VALID: until it expires */
     uint64_t fingerprint;           /* VALID: of the key that signed it */
     bool needs_key;                 /* WRONG: a newer key from jwt.jwks_url might verify it */
+    bool is_key_known;              /* .. but only if it has replaced the one that was tried */
     char warning[JWT_ERRMSG_BYTES]; /* VALID: which claim has an unusable form; empty: none */
     const char *refresh_marker;     /* VALID: the claim that marks a refresh token; NULL: none */
     char principal[PRINCIPAL_BYTES_MAX + 1];

@@ -288,16 +288,22 @@ static void report_verdict(struct jwt_verifier *verifier, struct jwt_job *job,
                      verdict->left_ms, verdict->fingerprint);
 }
 
-/* Keeps a copy of the request until a fetch ends, or else reports NOT_READY. */
-static void await_fetch(struct jwt_verifier *verifier, const struct jwt_request *request,
-                        struct core_input *core)
+/* Keeps a copy of the request until a fetch ends. If it cannot wait, an unknown key is NOT_READY,
+ * and a bad signature is final, so that forged tokens count as failed logins. */
+static void await_fetch(struct jwt_verifier *verifier, struct jwt_job *job, struct core_input *core,
+                        struct input_batch *batch)
 {
+    const struct jwt_request *request = &job->request;
     bool can_wait = core->now_ns < request->deadline_ns && jwks_demand(&verifier->jwks, core) &&
                     verifier->waiting_count < JWT_VERIFIER_WAITING_MAX;
     struct jwt_request *copy = can_wait ? malloc(sizeof(*copy)) : NULL;
     if (copy != NULL) {
         *copy = *request;
         verifier->waiting[verifier->waiting_count++] = copy;
+        return;
+    }
+    if (job->verdict.is_key_known) {
+        report_verdict(verifier, job, core, batch);
         return;
     }
     core_input_count(core, COUNTER_tokens_deferred, 1);
@@ -321,7 +327,7 @@ static void job_finish(struct jwt_verifier *verifier, struct jwt_job *job, bool 
     if (!is_done)
         report_unchecked(core, job->request.number);
     else if (needs_key && (set == NULL || set->fetch <= job->request.fetches))
-        await_fetch(verifier, &job->request, core);
+        await_fetch(verifier, job, core, batch);
     else
         report_verdict(verifier, job, core, batch);
     sodium_memzero(job->request.token, job->request.token_bytes);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "daemon/auth/password_verify.h"
 #include "proto/client.h"
 
 enum { HASHER_ROLES_BYTES = 4096 };
@@ -40,8 +41,8 @@ static bool has_memory_for(const char *hash)
 static void verify_password(void *job_in)
 {
     struct password_job *job = job_in;
-    bool matches = crypto_pwhash_str_verify(job->hash, (const char *)job->credentials,
-                                            job->credentials_bytes) == 0;
+    bool matches =
+        password_verify_matches(job->hash, span_of(job->credentials, job->credentials_bytes));
     job->is_unchecked = !matches && !has_memory_for(job->hash);
     job->is_correct = matches && job->has_user;
     sodium_memzero(job->credentials, sizeof(job->credentials));

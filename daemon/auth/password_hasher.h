@@ -1,4 +1,4 @@
-/* password_hasher.h - verifies Argon2id passwords on low-priority worker threads.
+/* password_hasher.h - verifies passwords on low-priority worker threads.
  * The core queues logins and submits at most MESH_PASSWORDS_AT_ONCE per thread, so a client that
  * leaves the queue costs nothing. If it leaves during its check, the cache serves its next attempt.
  * Memory: that many jobs, locked and excluded from core dumps. Passwords are wiped after the

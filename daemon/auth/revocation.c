@@ -25,14 +25,16 @@ static void list_accepted(struct revocation *revocation, const struct users *use
     uint32_t lines_count = shared == NULL ? 0 : shared->users_count;
     uint32_t keys_count = jwt == NULL ? 0 : jwt->keys.count;
     uint32_t fetched_count = fetched == NULL ? 0 : fetched->count;
-    uint64_t *list = list_new(users->count + lines_count + keys_count + fetched_count);
+    uint64_t *list = list_new(2 * (users->count + lines_count) + keys_count + fetched_count);
     size_t count = 0;
     for (size_t i = 0; i < users->count; i++) {
         const struct user *user = &users->rows[i];
+        list[count++] = mesh_config_user_fingerprint(user->principal);
         if (shared_acl_find(lines, lines_count, user->principal) == NULL)
             list[count++] = users_fingerprint(user->principal, span_text(user->hash));
     }
     for (uint32_t i = 0; i < lines_count; i++) {
+        list[count++] = mesh_config_user_fingerprint(lines[i].name);
         if (lines[i].proof.bytes > 0)
             list[count++] = users_fingerprint(lines[i].name, lines[i].proof);
     }

@@ -3,7 +3,8 @@
  * Each credential has a 64-bit fingerprint, which a session keeps from its login. After a change of
  * the users or keys, the fingerprints that disappeared are passed to the core, which ends those
  * sessions. A list of revoked credentials, rather than of valid ones, lets a session move to a node
- * whose own files never had its user.
+ * whose own files never had its user. Each user also has a fingerprint of its name alone, by which
+ * the core distinguishes a deletion from a new password.
  * Memory: 8 bytes for each accepted and each revoked credential, on the heap. */
 #ifndef WEFT_DAEMON_AUTH_REVOCATION_H
 #define WEFT_DAEMON_AUTH_REVOCATION_H
@@ -13,7 +14,7 @@
 
 /* Earlier revocations only keep replicas of ended sessions from being resumed. Beyond this number
  * they are dropped at the next change. */
-enum { REVOCATION_KEPT_MAX = USERS_MAX };
+enum { REVOCATION_KEPT_MAX = 2 * USERS_MAX };
 
 struct revocation {
     uint64_t *accepted, *revoked; /* ascending */

@@ -63,35 +63,26 @@ static bool users_unquote(char **word)
     return true;
 }
 
-/* Parses `mark` and the number after it, and advances *text. Saturates at UINT32_MAX. */
-static bool parse_number(const char **text, const char *mark, uint32_t *number)
-{
-    size_t bytes = strlen(mark);
-    if (strncmp(*text, mark, bytes) != 0 || (*text)[bytes] < '0' || (*text)[bytes] > '9')
-        return false;
-    char *end;
-    errno = 0;
-    unsigned long long value = strtoull(*text + bytes, &end, 10);
-    *number = errno != 0 || value > UINT32_MAX ? UINT32_MAX : (uint32_t)value;
-    *text = end;
-    return true;
-}
-
 const char *users_validate_hash(const char *hash)
 {
-    uint32_t memory_kib = 0, passes = 0, lanes = 0;
-    const char *rest = hash;
-    if (strlen(hash) >= USERS_HASH_BYTES_MAX ||
-        !parse_number(&rest, "$argon2id$v=19$m=", &memory_kib) ||
-        !parse_number(&rest, ",t=", &passes) || !parse_number(&rest, ",p=", &lanes) || *rest != '$')
+    static const char start[] = "$argon2id$v=19$m=";
+    struct password_hash parsed;
+    if (strlen(hash) >= crypto_pwhash_STRBYTES || strncmp(hash, start, sizeof start - 1) != 0)
         return "the second word is not an Argon2id hash ($argon2id$v=19$m=..,t=..,p=1$..); "
                "`weftctl passwd` generates one";
-    if (memory_kib > USERS_MEMORY_KIB_MAX || passes > USERS_PASSES_MAX || lanes != 1)
-        return "this hash is too expensive to verify: m must be at most 262144, t at most 10, and "
-               "p 1";
-    if (crypto_pwhash_str_needs_rehash(hash, passes, (size_t)memory_kib * 1024) != 0)
+    const char *errmsg = password_line_parse_hash(hash, &parsed);
+    if (errmsg == NULL && crypto_pwhash_str_needs_rehash(hash, parsed.iterations,
+                                                         (size_t)parsed.memory_kib * 1024) != 0)
         return "the hash is damaged; `weftctl passwd` generates a new one";
-    return NULL;
+    return errmsg;
+}
+
+/* Returns whether the second word begins like weft's hashes. The principal may then have colons. */
+static bool has_own_form(const char *line)
+{
+    line += strcspn(line, " \t");
+    line += strspn(line, " \t\"");
+    return strncmp(line, "$argon2", strlen("$argon2")) == 0;
 }
 
 static const char *validate_name(const char *name)
@@ -102,14 +93,18 @@ static const char *validate_name(const char *name)
 /* Adds a line's user. Returns an error message; NULL if the line is valid or empty. */
 static const char *parse_line(struct users *users, char *line, unsigned number)
 {
-    bool is_text = span_is_text(span_text(line));
-    char *name = next_word(&line);
-    if (name == NULL || name[0] == '#')
+    struct password_hash parsed;
+    char *name = NULL;
+    line += strspn(line, " \t");
+    if (line[0] == '\0' || line[0] == '#')
         return NULL;
-    if (!is_text)
+    if (!span_is_text(span_text(line)))
         return "this is not valid UTF-8; save the file as UTF-8";
+    bool is_imported = !has_own_form(line) && password_line_split(line, &name, &line);
+    if (!is_imported)
+        name = next_word(&line);
     char *hash = next_word(&line), *roles = next_word(&line);
-    if (hash == NULL)
+    if (name == NULL || hash == NULL)
         return "expected PRINCIPAL HASH [ROLE,ROLE..], separated by spaces";
     /* Spreadsheets quote words with commas, so every hash. Quotes are then no part of a name. */
     if (users_unquote(&hash)) {
@@ -118,7 +113,7 @@ static const char *parse_line(struct users *users, char *line, unsigned number)
     }
     const char *errmsg = validate_name(name);
     if (errmsg == NULL)
-        errmsg = users_validate_hash(hash);
+        errmsg = is_imported ? password_line_parse_hash(hash, &parsed) : users_validate_hash(hash);
     if (errmsg != NULL)
         return errmsg;
     if (next_word(&line) != NULL)

@@ -1,14 +1,16 @@
 /* users.h - the users file (auth.users_file), with one line per user:
  *
  *   PRINCIPAL HASH [ROLE,ROLE..]        # separated by blanks; # begins a comment line
+ *   PRINCIPAL:HASH [ROLE,ROLE..]        # mosquitto's form, with the hashes of password_line.h
  *
- * HASH is Argon2id, as `weftctl passwd` writes it. Its parameters determine the cost of a check.
+ * `weftctl passwd` writes Argon2id hashes. Their parameters determine the cost of a check.
  * Memory: the file's text and a row for each line, on the heap. */
 #ifndef WEFT_DAEMON_AUTH_USERS_H
 #define WEFT_DAEMON_AUTH_USERS_H
 
 #include <stdbool.h>
 
+#include "common/password_line.h"
 #include "common/text_file.h"
 #include "daemon/config/config.h"
 #include "mesh/shared_config/shared_acl.h"
@@ -16,9 +18,7 @@
 enum {
     USERS_FILE_BYTES_MAX = 32 * 1024 * 1024,
     USERS_MAX = 100000,
-    USERS_HASH_BYTES_MAX = 128,        /* with its NUL, as libsodium has it */
-    USERS_MEMORY_KIB_MAX = 256 * 1024, /* libsodium's MODERATE; each check allocates it */
-    USERS_PASSES_MAX = 10,
+    USERS_HASH_BYTES_MAX = PASSWORD_HASH_BYTES_MAX,
 };
 
 struct user {
@@ -39,7 +39,7 @@ struct users {
 bool users_read(struct users *users, const char *path, struct config_error *error);
 void users_clear(struct users *users);
 
-/* Returns an error message if a hash is malformed or too expensive to check; otherwise NULL. */
+/* Returns an error message unless the hash is Argon2id in a form that every release verifies. */
 const char *users_validate_hash(const char *hash);
 
 /* Returns the row of that principal; NULL if there is none. O(log users). */

@@ -65,7 +65,7 @@
       "A node's address does not work because of its name, port or key. At most once per "         \
       "minute.",                                                                                   \
       "retrying; check the address, the firewall and that the other node is running")              \
-    X(info, "listening", "clients gossip forward web mqtt mqtts",                                  \
+    X(info, "listening", "clients gossip forward web mqtt mqtts ws wss",                           \
       "The advertised addresses, and the web and MQTT ports that are enabled.", "")                \
     X(warn, "log-dropped", "lines",                                                                \
       "Log lines were dropped, because logging never blocks the node.",                            \

@@ -39,7 +39,7 @@ static bool parse_role(struct config_permissions *permissions, size_t *used, con
         if (!is_valid)
             break;
         if (permissions->count == CONFIG_PERMISSIONS_MAX)
-            return config_permissions_fail(errmsg, "more than 1024 entries");
+            return config_permissions_fail(errmsg, "more than 8192 entries");
         permissions->entries[permissions->count++] = (struct mesh_permission){
             .role = name,
             .entry = copy_word(permissions, used, entry->valuestring),
@@ -60,7 +60,7 @@ static bool parse_permissions(struct config_permissions *permissions, const cJSO
             errmsg, "expected an object, such as {\"viewer\": [\"view_session\"]}");
     if (!cJSON_PrintPreallocated((cJSON *)(uintptr_t)root, permissions->text,
                                  sizeof(permissions->text), false))
-        return config_permissions_fail(errmsg, "more than 32 KiB");
+        return config_permissions_fail(errmsg, "more than 256 KiB");
     const cJSON *role = NULL;
     cJSON_ArrayForEach(role, root)
     {
@@ -83,7 +83,7 @@ bool config_permissions_read(struct config_permissions *permissions, const char 
                              char errmsg[CONFIG_ERRMSG_BYTES])
 {
     if (strlen(text) >= CONFIG_PERMISSIONS_BYTES)
-        return config_permissions_fail(errmsg, "more than 32 KiB");
+        return config_permissions_fail(errmsg, "more than 256 KiB");
     cJSON *root = json_scan_parse(text, errmsg, CONFIG_ERRMSG_BYTES);
     if (root == NULL)
         return false;
@@ -91,7 +91,7 @@ bool config_permissions_read(struct config_permissions *permissions, const char 
     bool is_valid = fresh == NULL ? config_permissions_fail(errmsg, "no memory")
                                   : parse_permissions(fresh, root, errmsg);
     if (is_valid) {
-        memset(permissions, 0, sizeof(*permissions));
+        permissions->count = 0;
         is_valid = parse_permissions(permissions, root, errmsg);
     }
     cJSON_Delete(root);
@@ -587,8 +587,29 @@ bool config_accepts_web_sessions(const struct config *config)
 
 bool config_has_plain_mqtt(const struct config *config)
 {
-    return config->mqtt_on && (address_is_loopback(config->mqtt_host) || config->insecure ||
-                               config->mqtt_proxies[0] != '\0');
+    const char *host = config_plain_mqtt_host(config);
+    return config->mqtt_on && strcmp(host, "none") != 0 &&
+           (address_is_loopback(host) || config->insecure || config->mqtt_proxies[0] != '\0');
+}
+
+const char *config_plain_mqtt_host(const struct config *config)
+{
+    return config->mqtt_plain_host[0] != '\0' ? config->mqtt_plain_host : config->mqtt_host;
+}
+
+const char *config_exposed_mqtt_host(const struct config *config)
+{
+    const char *hosts[] = {config->mqtt_host, config->mqtt_plain_host, config->mqtt_ws_address,
+                           config->mqtt_wss_address};
+    for (size_t i = 0; config->mqtt_on && i < sizeof(hosts) / sizeof(hosts[0]); i++) {
+        struct address address;
+        bool is_off = hosts[i][0] == '\0' ||
+                      (hosts[i] == config->mqtt_plain_host && strcmp(hosts[i], "none") == 0);
+        if (!is_off &&
+            (!address_parse(hosts[i], 0, &address) || !address_is_loopback(address.host)))
+            return hosts[i];
+    }
+    return NULL;
 }
 
 void config_apply_reloadable(struct config *config)
@@ -602,6 +623,7 @@ void config_apply_reloadable(struct config *config)
     mesh->auth_missing_denies = strcmp(config->on_missing, "deny") == 0;
     mesh->anonymous_roles = config->anonymous_roles;
     mesh->client_properties = config->client_properties;
+    mesh->non_mqtt_roles = config->non_mqtt_roles;
     mesh->rooms_everyone = config->rooms_everyone;
     mesh->rebalance_exclude = config->rebalance_exclude;
     mesh->permissions = config->permissions.entries;

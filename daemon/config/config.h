@@ -17,8 +17,8 @@
  * into it, so it must not be copied. */
 
 enum {
-    CONFIG_PERMISSIONS_BYTES = 32 * 1024,
-    CONFIG_PERMISSIONS_MAX = 1024, /* entries; the core's limit */
+    CONFIG_PERMISSIONS_BYTES = 256 * 1024,
+    CONFIG_PERMISSIONS_MAX = 8192, /* entries; the core's limit */
     CONFIG_ERRMSG_BYTES = MESH_CONFIG_ERRMSG_BYTES,
 };
 
@@ -116,9 +116,11 @@ enum config_type {
       "empty, no client can connect.")                                                             \
     X(ANONYMOUS_ROLES, "auth.anonymous_roles", LIST_OF, anonymous_roles, 0, 4095,                  \
       "Up to 32 roles for sessions without a principal.")                                          \
+    X(NON_MQTT_ROLES, "auth.non_mqtt_roles", LIST_OF, non_mqtt_roles, 0, 4095,                     \
+      "If set, only logins with one of these roles may use protocols other than MQTT.")            \
     X(USERS_FILE, "auth.users_file", PATH, users_file, 0, 255,                                     \
       "File of users and password hashes for the step `users`. `weftctl passwd` generates its "    \
-      "lines.")                                                                                    \
+      "lines, and those of a mosquitto password file are valid too.")                              \
     X(STEP_TIMEOUT, "auth.step_timeout", DURATION, mesh.auth_step_timeout_ms, 10, 30000,           \
       "How long a login waits for an authentication handler.")                                     \
     X(ON_TIMEOUT, "auth.on_timeout", TEXT, on_timeout, 1, 16,                                      \
@@ -139,9 +141,10 @@ enum config_type {
     X(CLIENT_PROPERTIES, "auth.client_properties", LIST_OF, client_properties, 0, 4095,            \
       "Up to 128 property keys that every client may set itself. Other offered properties are "    \
       "dropped and reported to the client.")                                                       \
-    X(PERMISSIONS, "permissions", LISTS, permissions, 2, 32767,                                    \
+    X(PERMISSIONS, "permissions", LISTS, permissions, 2, 262143,                                   \
       "Permissions by role: up to 63 roles besides `*`, and 1,024 entries. The role `*` "          \
-      "matches every session, and the permission `*` allows everything.")                          \
+      "matches every session, and the permission `*` allows everything. `user NAME` in place of "  \
+      "a role applies to one principal.")                                                          \
     X(LIMITS, "limits", RATES, limits, 2, 16383,                                                   \
       "Rate limits for up to 64 roles. They override `sessions.calls_per_second` and "             \
       "`sessions.bytes_per_second`.")                                                              \
@@ -392,6 +395,13 @@ enum config_type {
     X(MQTT_PORT, "mqtt.port", NUMBER, mqtt_port, 0, 65535,                                         \
       "Unencrypted port; 0 selects a free one. On a non-loopback address it opens only with "      \
       "`mqtt.proxies` or `insecure`.")                                                             \
+    X(MQTT_PLAIN_HOST, "mqtt.plain_host", TEXT, mqtt_plain_host, 0, 253,                           \
+      "Name or address for `mqtt.port`, if it differs from `mqtt.host`. `none` closes that port.") \
+    X(MQTT_WS_ADDRESS, "mqtt.ws_address", TEXT, mqtt_ws_address, 0, 255,                           \
+      "`HOST:PORT` of an unencrypted listener for MQTT over WebSocket alone, which accepts pages " \
+      "of any origin. A non-loopback address requires `insecure`.")                                \
+    X(MQTT_WSS_ADDRESS, "mqtt.wss_address", TEXT, mqtt_wss_address, 0, 255,                        \
+      "Like `mqtt.ws_address`, encrypted with `web.certificate`.")                                 \
     X(MQTT_TLS_PORT, "mqtt.tls_port", NUMBER, mqtt_tls_port, 0, 65535,                             \
       "TLS port, which opens with `mqtt.certificate`; 0 selects a free one.")                      \
     X(MQTT_CERTIFICATE, "mqtt.certificate", PATH, mqtt_certificate, 0, 255,                        \
@@ -401,6 +411,12 @@ enum config_type {
     X(MQTT_CLIENT_CA, "mqtt.client_ca", PATH, mqtt_client_ca, 0, 255,                              \
       "Authorities that issue client certificates for the step `certificate`, and optionally "     \
       "their revocation lists, in PEM.")                                                           \
+    X(MQTT_REQUIRE_CERTIFICATE, "mqtt.require_certificate", SWITCH, mqtt_requires_certificate, 0,  \
+      1,                                                                                           \
+      "Refuses clients of `mqtt.tls_port` that have no certificate. Without the step "             \
+      "`certificate`, they also need their password or token.")                                    \
+    X(MQTT_USE_IDENTITY, "mqtt.use_identity_as_username", SWITCH, mesh.prefers_certificates, 0, 1, \
+      "Replaces a client's user name by the common name of its certificate.")                      \
     X(MQTT_PROXIES, "mqtt.proxies", LIST_OF, mqtt_proxies, 0, 4095,                                \
       "Up to 64 addresses and networks of load balancers. They must send a PROXY protocol "        \
       "header.")                                                                                   \
@@ -491,7 +507,7 @@ struct config {
     uint32_t reload_interval_ms;
     char seeds[CONFIG_LIST_BYTES];
     char auth_chain[CONFIG_LIST_BYTES], anonymous_roles[CONFIG_LIST_BYTES];
-    char client_properties[CONFIG_LIST_BYTES];
+    char client_properties[CONFIG_LIST_BYTES], non_mqtt_roles[CONFIG_LIST_BYTES];
     struct config_permissions permissions; /* points into itself: do not copy */
     struct role_limits limits, quotas;     /* the same */
     struct address seed[MESH_SEEDS_MAX];   /* `seeds`, parsed; mesh.seeds of them */
@@ -521,7 +537,9 @@ struct config {
     char web_cookie[CONFIG_TEXT_BYTES], web_proxies[CONFIG_LIST_BYTES];
     char web_names[CONFIG_LIST_BYTES], web_origins[CONFIG_LIST_BYTES];
     char web_certificate[CONFIG_TEXT_BYTES], web_certificate_key[CONFIG_TEXT_BYTES];
-    bool mqtt_on, mqtt_websocket;
+    bool mqtt_on, mqtt_websocket, mqtt_requires_certificate;
+    char mqtt_plain_host[CONFIG_TEXT_BYTES];
+    char mqtt_ws_address[CONFIG_TEXT_BYTES], mqtt_wss_address[CONFIG_TEXT_BYTES];
     uint32_t mqtt_port, mqtt_tls_port, mqtt_keepalive_max;
     uint32_t mqtt_receive_max, mqtt_inflight_max, mqtt_aliases_max;
     char mqtt_host[CONFIG_TEXT_BYTES], mqtt_proxies[CONFIG_LIST_BYTES];
@@ -594,6 +612,10 @@ bool config_accepts_web_sessions(const struct config *config);
 
 /* Returns whether mqtt.port opens: MQTT is on, and may be unencrypted on its host. */
 bool config_has_plain_mqtt(const struct config *config);
+const char *config_plain_mqtt_host(const struct config *config);
+
+/* Returns the address of an MQTT listener that other machines can reach; NULL: none. */
+const char *config_exposed_mqtt_host(const struct config *config);
 
 /* Copies the reloadable settings into config->mesh. Call it after config_set of such a key. */
 void config_apply_reloadable(struct config *config);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "common/permission_hint.h"
 #include "proto/envelope.h"
 
 static bool check_names(const struct config *config, struct config_error *error)
@@ -286,6 +287,40 @@ static void warn_handler_lockout(struct config *config)
                 (int)strcspn(handler, ","), handler);
 }
 
+/* Warns of entries in an MQTT broker's syntax. Returns whether there are any. */
+static bool warn_foreign_syntax(struct config *config)
+{
+    char hint[PERMISSION_HINT_BYTES];
+    unsigned found = 0;
+    for (uint32_t i = 0; i < config->permissions.count && found < CONFIG_WARNINGS_MAX / 2; i++) {
+        const struct mesh_permission *given = &config->permissions.entries[i];
+        if (!permission_hint_format(given->role, given->entry, config->mqtt_on, hint))
+            continue;
+        config_warn(config, "%s", hint);
+        found++;
+    }
+    return found > 0;
+}
+
+/* Warns if a token gets a device's permissions merely by having its name as the subject. */
+static void warn_shared_names(struct config *config)
+{
+    if (!mesh_config_has_step(&config->mesh, "certificate") ||
+        !mesh_config_has_step(&config->mesh, "jwt"))
+        return;
+    for (uint32_t i = 0; i < config->permissions.count; i++) {
+        const struct mesh_permission *given = &config->permissions.entries[i];
+        if (strncmp(given->role, "user ", strlen("user ")) != 0 &&
+            (strcmp(given->role, "*") != 0 || strstr(given->entry, "$Principal") == NULL))
+            continue;
+        config_warn(config,
+                    "permissions: %.100s of %.64s also applies to a token whose subject is the "
+                    "name in a certificate; give the paths of devices to the role certificate",
+                    given->entry, given->role);
+        return;
+    }
+}
+
 /* Warns of the first segment that looks like a variable but is a literal, such as $team. */
 static void warn_literal_variables(struct config *config)
 {
@@ -474,6 +509,28 @@ static bool check_web(struct config *config, struct config_error *error)
     "private "                                                                                     \
     "network, \"insecure\": true)"
 
+static bool check_mqtt_websocket(const struct config *config, bool is_tls,
+                                 struct config_error *error)
+{
+    enum config_key key = is_tls ? CONFIG_MQTT_WSS_ADDRESS : CONFIG_MQTT_WS_ADDRESS;
+    const char *text = is_tls ? config->mqtt_wss_address : config->mqtt_ws_address;
+    struct address address;
+    if (!config->mqtt_on || text[0] == '\0')
+        return true;
+    if (!address_parse(text, 0, &address) || text[strspn(text, "0123456789")] == '\0')
+        return config_fail_key(config, key, error,
+                               "%s is '%.100s'; it must be HOST:PORT, as in 0.0.0.0:9001",
+                               config_key_name(key), text);
+    if (is_tls)
+        return (config->web_on && config->web_certificate[0] != '\0') ||
+               config_fail_key(config, key, error,
+                               "mqtt.wss_address also requires the web port with web.certificate");
+    return address_is_loopback(address.host) || config->insecure ||
+           config_fail_key(config, key, error,
+                           "mqtt.ws_address is not encrypted; use mqtt.wss_address, or on a "
+                           "private network add \"insecure\": true");
+}
+
 /* Beyond loopback, MQTT needs auth and permissions, and encryption unless `insecure` is set. */
 static bool check_mqtt(const struct config *config, struct config_error *error)
 {
@@ -491,15 +548,25 @@ static bool check_mqtt(const struct config *config, struct config_error *error)
         return config_fail_key(config, CONFIG_MQTT_CLIENT_CA, error,
                                "mqtt.client_ca also requires mqtt.certificate and "
                                "mqtt.certificate_key");
+    enum config_key needs_ca = config->mqtt_requires_certificate ? CONFIG_MQTT_REQUIRE_CERTIFICATE
+                                                                 : CONFIG_MQTT_USE_IDENTITY;
+    if ((config->mqtt_requires_certificate || config->mesh.prefers_certificates) &&
+        config->mqtt_client_ca[0] == '\0')
+        return config_fail_key(config, needs_ca, error, "%s also requires mqtt.client_ca",
+                               config_key_name(needs_ca));
+    if (!check_mqtt_websocket(config, false, error) || !check_mqtt_websocket(config, true, error))
+        return false;
+    const char *exposed = config_exposed_mqtt_host(config);
     bool is_private = config_has_plain_mqtt(config) ||
-                      (has_certificate && config->origins[CONFIG_MQTT_PORT] == CONFIG_DEFAULT);
-    if (!config->mqtt_on || address_is_loopback(config->mqtt_host) ||
-        (is_private && has_auth && has_permissions))
+                      strcmp(config->mqtt_plain_host, "none") == 0 ||
+                      (has_certificate && config->origins[CONFIG_MQTT_PORT] == CONFIG_DEFAULT &&
+                       config->mqtt_plain_host[0] == '\0');
+    if (exposed == NULL || (is_private && has_auth && has_permissions))
         return true;
     return config_fail_key(config, CONFIG_MQTT_HOST, error,
                            "anyone who can reach %.100s can connect over MQTT%s; add these lines "
                            "to the configuration, with your own values:%s%s%s",
-                           config->mqtt_host, is_private ? "" : ", and mqtt.port is not encrypted",
+                           exposed, is_private ? "" : ", and mqtt.port is not encrypted",
                            is_private ? "" : CONFIG_LINE_MQTT_CERTIFICATE,
                            has_auth ? "" : CONFIG_LINE_AUTH,
                            has_permissions ? "" : CONFIG_LINE_PERMISSIONS);
@@ -512,7 +579,7 @@ static void warn_mqtt(struct config *config)
     if (has_step && !has_ca)
         config_warn(config, "the step certificate of auth.chain has no effect without "
                             "mqtt.client_ca");
-    if (has_ca && !has_step)
+    if (has_ca && !has_step && !config->mqtt_requires_certificate)
         config_warn(config, "mqtt.client_ca is set, but auth.chain has no step certificate: "
                             "clients can log in without one");
     if (config->mqtt_on && config->topics_file[0] == '\0')
@@ -599,7 +666,9 @@ bool config_check_all(struct config *config, struct config_error *error)
                                "expect is %u, but gossip.members_max allows only %u",
                                config->mesh.expect, gossip->members_max);
     warn_readable_secrets(config);
-    warn_literal_variables(config);
+    if (!warn_foreign_syntax(config))
+        warn_literal_variables(config);
+    warn_shared_names(config);
     warn_unset_claims(config);
     warn_handler_lockout(config);
     warn_weak_grants(config);

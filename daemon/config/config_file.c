@@ -96,7 +96,7 @@ static const char *describe_type(enum config_type type)
     case CONFIG_DURATION:
         return "a string such as \"250ms\" or \"10s\"";
     case CONFIG_LISTS:
-        return "an object of lists of strings, of at most 32 KiB";
+        return "an object of lists of strings, of at most 256 KiB";
     case CONFIG_RATES:
         return "an object of limits by role, such as {\"guest\": {\"calls_per_second\": 10}}";
     case CONFIG_TEXT:

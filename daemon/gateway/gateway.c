@@ -114,6 +114,8 @@ bool gateway_check(struct config *config, struct access_tokens *tokens, struct c
         (certificate_is_configured(config, CERTIFICATE_MQTT) &&
          !certificate_read(&mqtt, config, error)))
         return false;
+    if (mqtt.client_ca.warning[0] != '\0')
+        config_warn(config, "%s", mqtt.client_ca.warning);
     certificate_clear(&mqtt);
     if (!config->web_on)
         return true;
@@ -281,6 +283,12 @@ static void gateway_renew(struct gateway *gateway, struct gateway_certificate *c
     bool is_valid = certificate_read(&certificate->current, config, &error);
     bool is_published = strcmp(error.text, certificate->refused.text) == 0;
     certificate->refused = error;
+    if (certificate->published_pair != NULL && certificate->current.client_ca.warning[0] != '\0' &&
+        certificate->current.pair != certificate->published_pair) {
+        logger_begin(logger, &line, LOGGER_WARN, "config", wall_ms);
+        logger_text(&line, "why", certificate->current.client_ca.warning);
+        logger_end(&line);
+    }
     if (certificate->current.pair != certificate->published_pair)
         publish_certificate(gateway, certificate, logger, wall_ms);
     if (is_valid || is_published)
@@ -402,7 +410,8 @@ static void gateway_share_settings(struct gateway *gateway, const struct config 
     for (unsigned i = 0; i < GATEWAY_PORTS; i++)
         gateway->ports[i].options.counters =
             i == GATEWAY_WEB ? &gateway->counters : &gateway->mqtt.listener_counters;
-    gateway->mqtt.needs_proxy = !config->insecure && !address_is_loopback(config->mqtt_host);
+    gateway->mqtt.needs_proxy =
+        !config->insecure && !address_is_loopback(config_plain_mqtt_host(config));
     mqtt_shared_configure(&gateway->mqtt, config);
     shared->identity = (struct node_identity){.name = config->name,
                                               .cluster = config->cluster,

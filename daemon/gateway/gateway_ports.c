@@ -15,9 +15,32 @@ struct port_settings {
     struct listener_options options;
 };
 
+static struct port_settings settings_of_websocket(const struct config *config, bool is_tls)
+{
+    const char *address = is_tls ? config->mqtt_wss_address : config->mqtt_ws_address;
+    enum config_key key = is_tls ? CONFIG_MQTT_WSS_ADDRESS : CONFIG_MQTT_WS_ADDRESS;
+    return (struct port_settings){
+        .is_on = config->mqtt_on && address[0] != '\0',
+        .purpose = "MQTT over WebSocket",
+        .host = address,
+        .proxies = config->web_proxies,
+        .host_key = key,
+        .port_key = key,
+        .proxies_key = CONFIG_WEB_PROXIES,
+        .options = {.name = FRONTENDS_MQTT_WEBSOCKET,
+                    .expects_proxy_header = config->web_proxy_protocol,
+                    .has_tls = is_tls,
+                    .requires_tls = is_tls,
+                    .certificate = CERTIFICATE_WEB},
+    };
+}
+
 static struct port_settings settings_of(const struct config *config, unsigned kind)
 {
     bool is_tls = kind == GATEWAY_MQTT_TLS;
+    bool has_own_host = !is_tls && config->mqtt_plain_host[0] != '\0';
+    if (kind == GATEWAY_MQTT_WS || kind == GATEWAY_MQTT_WSS)
+        return settings_of_websocket(config, kind == GATEWAY_MQTT_WSS);
     if (kind == GATEWAY_WEB)
         return (struct port_settings){
             .is_on = config->web_on,
@@ -37,10 +60,10 @@ static struct port_settings settings_of(const struct config *config, unsigned ki
         .is_on = is_tls ? config->mqtt_on && config->mqtt_certificate[0] != '\0'
                         : config_has_plain_mqtt(config),
         .purpose = is_tls ? "MQTT over TLS" : "MQTT",
-        .host = config->mqtt_host,
+        .host = has_own_host ? config->mqtt_plain_host : config->mqtt_host,
         .proxies = config->mqtt_proxies,
         .port = is_tls ? config->mqtt_tls_port : config->mqtt_port,
-        .host_key = CONFIG_MQTT_HOST,
+        .host_key = has_own_host ? CONFIG_MQTT_PLAIN_HOST : CONFIG_MQTT_HOST,
         .port_key = is_tls ? CONFIG_MQTT_TLS_PORT : CONFIG_MQTT_PORT,
         .proxies_key = CONFIG_MQTT_PROXIES,
         .options = {.name = FRONTENDS_MQTT,
@@ -56,7 +79,8 @@ static bool resolve_host(const struct config *config, const struct port_settings
 {
     const char *reason = NULL, *key = config_key_name(settings->host_key);
     struct address name;
-    if (!address_parse(settings->host, 0, &name) || name.port != 0)
+    bool includes_port = settings->host_key == settings->port_key;
+    if (!address_parse(settings->host, 0, &name) || (name.port != 0 && !includes_port))
         return config_fail_key(config, settings->host_key, error,
                                "%s is '%.100s'; it must be a name or an address to listen on, "
                                "without a port (%s)",
@@ -66,7 +90,7 @@ static bool resolve_host(const struct config *config, const struct port_settings
         address_resolve(&name, address, 1, &reason) == 0)
         return config_fail_key(config, settings->host_key, error,
                                "%s '%.200s' does not resolve: %s", key, settings->host, reason);
-    address->port = (uint16_t)settings->port;
+    address->port = includes_port ? name.port : (uint16_t)settings->port;
     return true;
 }
 

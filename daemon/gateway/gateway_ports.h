@@ -7,7 +7,14 @@
 #include "daemon/config/config.h"
 #include "daemon/stream/connection.h"
 
-enum gateway_port_kind { GATEWAY_WEB, GATEWAY_MQTT, GATEWAY_MQTT_TLS, GATEWAY_PORTS };
+enum gateway_port_kind {
+    GATEWAY_WEB,
+    GATEWAY_MQTT,
+    GATEWAY_MQTT_TLS,
+    GATEWAY_MQTT_WS,
+    GATEWAY_MQTT_WSS,
+    GATEWAY_PORTS
+};
 
 struct gateway_port {
     int fd; /* until the first I/O thread takes it; -1: none */

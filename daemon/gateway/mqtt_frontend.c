@@ -1,5 +1,6 @@
 #include "daemon/gateway/mqtt_frontend.h"
 
+#include "daemon/gateway/frontends.h"
 #include "daemon/gateway/native.h"
 #include "daemon/http/http_access.h"
 #include "daemon/http/http_server.h"
@@ -409,9 +410,25 @@ static size_t on_stream_input(struct client_connection *connection, uint8_t *dat
     return on_input(connection, data, bytes, is_last);
 }
 
+/* MQTT's own WebSocket ports accept any origin, as other brokers do. They ignore cookies, so a page
+ * of another site cannot act as the browser's user. */
+static void upgrade_on_own_port(struct client_connection *connection,
+                                const struct http_request *request)
+{
+    connection->peer = http_access_client_address(connection, request);
+    if (!connection_admits_session(connection))
+        connection_evict(connection);
+    else if (create_client(connection, (struct span){0}))
+        http_server_upgrade(connection, connection_io(connection)->session_thread);
+}
+
 static void on_handshake(struct client_connection *connection, struct http_request *request)
 {
     struct io_context *io = connection_io(connection);
+    if (strcmp(connection->listener->name, FRONTENDS_MQTT_WEBSOCKET) == 0) {
+        upgrade_on_own_port(connection, request);
+        return;
+    }
     if (!atomic_load(&io->mqtt->shared->takes_websockets)) { /* like any unknown subprotocol */
         connection->application = &pages_frontend;
         pages_frontend.open(connection, request);

@@ -46,6 +46,20 @@ bool certificate_is_configured(const struct config *config, enum certificate_use
                                   : config->mqtt_on && config->mqtt_certificate[0] != '\0';
 }
 
+/* Removes the indentation of text that was pasted from YAML, and the byte-order marks of files that
+ * were concatenated. OpenSSL would silently skip such a block, even a revocation list. */
+static void certificate_unindent(struct text_file *file)
+{
+    size_t used = 0;
+    for (size_t i = 0; i < file->bytes; i++) {
+        bool is_at_start = used == 0 || file->text[used - 1] == '\n';
+        if (!is_at_start || strchr(" \t\xef\xbb\xbf\xc2\xa0", file->text[i]) == NULL)
+            file->text[used++] = file->text[i];
+    }
+    file->text[used] = '\0';
+    file->bytes = used;
+}
+
 static bool certificate_load(struct certificate_file *file, enum keystore_side side,
                              struct config_error *error)
 {
@@ -58,6 +72,8 @@ static bool certificate_load(struct certificate_file *file, enum keystore_side s
     bool is_read = keystore_check_permissions(fd, path, side, errmsg) &&
                    text_file_read(fd, path, CERTIFICATE_FILE_BYTES_MAX, &file->content, errmsg);
     close(fd);
+    if (is_read)
+        certificate_unindent(&file->content);
     return is_read || config_fail(error, "%s", errmsg);
 }
 
@@ -177,35 +193,6 @@ static bool certificate_set_rules(SSL_CTX *tls, enum certificate_use use)
            SSL_CTX_set_cipher_list(tls, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1;
 }
 
-/* Requests a certificate from clients. One without continues, and auth.chain decides; one that
- * these authorities have not issued, or have revoked, fails the handshake. */
-static bool certificate_verify_clients(SSL_CTX *pair, const struct certificate_file *file,
-                                       struct config_error *error)
-{
-    bool has_password = false;
-    X509_STORE *store = SSL_CTX_get_cert_store(pair);
-    BIO *text = BIO_new_mem_buf(file->content.text, (int)file->content.bytes);
-    STACK_OF(X509_INFO) *all =
-        text == NULL ? NULL
-                     : PEM_X509_INFO_read_bio(text, NULL, certificate_no_password, &has_password);
-    unsigned long flags = X509_V_FLAG_PARTIAL_CHAIN; /* an intermediate authority is enough */
-    int authorities = 0;
-    bool is_stored = true;
-    for (int i = 0; i < sk_X509_INFO_num(all) && is_stored; i++) {
-        const X509_INFO *entry = sk_X509_INFO_value(all, i);
-        authorities += entry->x509 != NULL;
-        flags |= entry->crl != NULL ? X509_V_FLAG_CRL_CHECK : 0;
-        is_stored = (entry->x509 == NULL || X509_STORE_add_cert(store, entry->x509) == 1) &&
-                    (entry->crl == NULL || X509_STORE_add_crl(store, entry->crl) == 1);
-    }
-    sk_X509_INFO_pop_free(all, X509_INFO_free);
-    BIO_free(text);
-    SSL_CTX_set_verify(pair, SSL_VERIFY_PEER, NULL);
-    return (authorities > 0 && is_stored && X509_STORE_set_flags(store, flags) == 1) ||
-           config_fail(error, "%s: %.300s is damaged or contains no certificate; expected PEM",
-                       config_key_name(file->key), file->path);
-}
-
 /* Returns the pair, ready for use; NULL with an error. */
 static SSL_CTX *certificate_join(const struct certificate_parts *parts, enum certificate_use use,
                                  const struct certificate_file files[FILES],
@@ -224,12 +211,10 @@ static SSL_CTX *certificate_join(const struct certificate_parts *parts, enum cer
         const char *reason = ERR_reason_error_string(ERR_peek_last_error());
         (void)config_fail(error, "OpenSSL refuses %.300s: %s", files[FILE_CHAIN].path,
                           reason == NULL ? "no memory" : reason);
-    } else if (files[FILE_CLIENT_CA].path[0] == '\0' ||
-               certificate_verify_clients(pair, &files[FILE_CLIENT_CA], error)) {
-        return pair;
+        SSL_CTX_free(pair);
+        return NULL;
     }
-    SSL_CTX_free(pair);
-    return NULL;
+    return pair;
 }
 
 static uint64_t certificate_seconds(const ASN1_TIME *time)
@@ -258,7 +243,7 @@ static void certificate_list_names(X509 *own, char names[CERTIFICATE_NAMES_BYTES
     GENERAL_NAMES_free(all);
 }
 
-static bool certificate_take(struct certificate *certificate,
+static bool certificate_take(struct certificate *certificate, const struct config *config,
                              const struct certificate_file files[FILES], struct config_error *error)
 {
     const struct certificate_file *chain = &files[FILE_CHAIN], *key = &files[FILE_KEY];
@@ -267,8 +252,18 @@ static bool certificate_take(struct certificate *certificate,
                             certificate_read_key(&key->content, key->path, &parts, error)
                         ? certificate_join(&parts, certificate->use, files, error)
                         : NULL;
+    const struct certificate_file *authorities = &files[FILE_CLIENT_CA];
+    struct client_ca client_ca = {.warning = ""};
+    if (pair != NULL && authorities->path[0] != '\0' &&
+        !client_ca_load(&client_ca, pair, authorities->content.text, config)) {
+        (void)config_fail(error, "%s: %.300s is damaged or contains no certificate; expected PEM",
+                          config_key_name(authorities->key), authorities->path);
+        SSL_CTX_free(pair);
+        pair = NULL;
+    }
     if (pair != NULL) {
         certificate_clear(certificate);
+        certificate->client_ca = client_ca;
         certificate->pair = pair;
         certificate->begins_s = certificate_seconds(X509_get0_notBefore(parts.own));
         certificate->ends_s = certificate_seconds(X509_get0_notAfter(parts.own));
@@ -294,7 +289,7 @@ bool certificate_read(struct certificate *certificate, const struct config *conf
     certificate_hash(files, digest);
     bool is_known =
         certificate->pair != NULL && memcmp(digest, certificate->digest, sizeof(digest)) == 0;
-    is_valid = is_valid && (is_known || certificate_take(certificate, files, error));
+    is_valid = is_valid && (is_known || certificate_take(certificate, config, files, error));
     for (size_t i = 0; i < FILES; i++)
         text_file_clear(&files[i].content);
     return is_valid;

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "daemon/config/config.h"
+#include "daemon/stream/client_ca.h"
 
 enum {
     CERTIFICATE_FILE_BYTES_MAX = 256 * 1024,
@@ -25,6 +26,7 @@ struct certificate {
     uint64_t begins_s, ends_s;                /* since 1970 */
     char names[CERTIFICATE_NAMES_BYTES];      /* the first ones, joined by commas */
     uint8_t digest[CERTIFICATE_DIGEST_BYTES]; /* of all files */
+    struct client_ca client_ca;
 };
 
 /* Returns whether the configuration has that certificate, for a port that is on. */

@@ -68,6 +68,7 @@ static void allow_password(struct auth *auth, struct login *login, struct span r
     struct span culprit, principal = span_of(login->principal, login->principal_bytes);
     enum error error = login_result_make(&result, principal, roles, (struct span){0}, &culprit);
     result.credential = credential;
+    result.has_password = true;
     if (error == ERROR_OK)
         auth_allowed(auth, login, &result);
     else
@@ -215,12 +216,26 @@ static void deny_claim(struct auth *auth, const struct claim *claim)
                    span_text(denial_message(sessions_chain(auth->env.sessions), claim)));
 }
 
-/* Checks a principal that the chain allows. If it is denied all the same, returns the name of the
+static bool may_use_transport(const struct mesh_config *config, const struct session *session,
+                              struct span roles)
+{
+    struct span required = span_text(config->non_mqtt_roles);
+    bool is_allowed = required.bytes == 0 || session->transport == MESH_TRANSPORT_MQTT;
+    while (!is_allowed && required.bytes > 0)
+        is_allowed = roles_text_has(roles, span_split(&required, ','));
+    return is_allowed;
+}
+
+/* Checks a login that the chain allows. If it is denied all the same, returns the name of the
  * check, for the log, and sets *denial. Otherwise returns NULL. */
 static const char *denial_of(const struct auth *auth, const struct claim *claim,
-                             struct span principal, enum mesh_denial *denial)
+                             const struct login_result *result, enum mesh_denial *denial)
 {
     const struct mesh_config *config = auth->env.context->config;
+    struct span principal = login_result_principal(result);
+    *denial = DENIAL_MQTT_ONLY;
+    if (!may_use_transport(config, claim->session, login_result_roles(result)))
+        return "auth.non_mqtt_roles";
     *denial = DENIAL_BANNED;
     if (mesh_config_lists(config->denied, config->denied_count, principal))
         return "shared configuration";
@@ -246,7 +261,7 @@ static void log_dropped_claims(struct auth *auth, const struct login_result *res
 static void admit_claim(struct auth *auth, const struct claim *claim, struct login_result *result)
 {
     enum mesh_denial denial;
-    const char *step = denial_of(auth, claim, login_result_principal(result), &denial);
+    const char *step = denial_of(auth, claim, result, &denial);
     if (step != NULL) {
         report_denial(auth, claim, span_text(step), denial);
         deny_claim(auth, claim);
@@ -653,9 +668,13 @@ void auth_hello(struct auth *auth, const struct opening *opening, bool is_limite
         .owner_roles = opening->owner_roles,
         .renewal = {.is_one = is_resumed, .is_uncounted = is_resumed, .is_resumed = is_resumed},
     };
-    if (transport_traits_of(claim.session->transport)->has_default_credentials &&
-        chain->count == 1 && auth_chain_has(chain, AUTH_STEP_ANONYMOUS))
+    const struct transport_traits *traits = transport_traits_of(claim.session->transport);
+    if (traits->has_default_credentials && chain->count == 1 &&
+        auth_chain_has(chain, AUTH_STEP_ANONYMOUS))
         claim.principal = claim.credentials = (struct span){0};
+    if (traits->has_certificates && claim.owner.bytes > 0 &&
+        auth->env.context->config->prefers_certificates)
+        claim.principal = claim.owner;
     begin_login(auth, &claim, is_limited);
 }
 

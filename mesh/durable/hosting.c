@@ -62,8 +62,7 @@ static bool outlives(const struct durable *durable, const struct session *sessio
     if (session->reason == CLOSE_REASON_CLOSED_BY_CLIENT)
         return session->terms->detaches;
     return session->reason != CLOSE_REASON_CLOSED_BY_CONTROLLER &&
-           !mesh_config_lists(config->banned, config->banned_count,
-                              session_table_principal(session));
+           !session_terms_is_barred(config, session);
 }
 
 void hosting_end(struct durable *durable, struct named *named, enum close_reason reason)
@@ -186,8 +185,7 @@ bool hosting_disconnected(struct durable *durable, struct named *named)
     struct recipient *recipient = named_recipient(durable, named);
     const struct mesh_config *config = durable->env.context->config;
     if (!host->is_over) {
-        if (mesh_config_lists(config->banned, config->banned_count,
-                              session_table_principal(session)))
+        if (session_terms_is_barred(config, session))
             will_drop(durable, named);
         if (session->reason == CLOSE_REASON_CLOSED_BY_CONTROLLER)
             session->is_retired = true;
@@ -396,6 +394,11 @@ void hosting_advance(struct durable *durable, struct named *named)
     if (host->is_connected) {
         advance_connected(durable, named);
         return;
+    }
+    /* The session may have been adopted from a node that never learned of this. */
+    if (session_terms_is_barred(durable->env.context->config, named->session)) {
+        will_drop(durable, named);
+        hosting_end(durable, named, CLOSE_REASON_ACCESS_DENIED);
     }
     if (host->taker.instance != 0 && host->taker.is_fresh)
         hosting_end(durable, named, CLOSE_REASON_REPLACED);

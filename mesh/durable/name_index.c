@@ -122,7 +122,9 @@ bool name_index_register(struct durable *durable, const struct named *named,
     uint8_t value[VALUE_BYTES_MAX];
     struct writer writer;
     writer_init(&writer, value, sizeof value);
-    schema_encode(&durable_name_schema, name, &writer);
+    struct durable_name listed = *name;
+    listed.is_certified = named->session != NULL && session_terms_is_certified(named->session);
+    schema_encode(&durable_name_schema, &listed, &writer);
     struct directory_entry entry = entry_of(named, &named->key);
     entry.value = span_of(value, sizeof value - writer.left);
     return directory_put(durable->env.directory, &entry) == ERROR_OK;

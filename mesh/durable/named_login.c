@@ -14,6 +14,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/session_routes.h"
 #include "mesh/node/peer_clock.h"
+#include "mesh/queue/outbox.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_capacity.h"
@@ -406,6 +407,31 @@ static bool try_login(struct durable *durable, struct named_login *login)
     return named == NULL;
 }
 
+/* Returns whether a token claims the session of a device with a certificate. Users may choose the
+ * subjects of their tokens, and nodes have no list of the names in certificates. */
+static bool impersonates_device(struct durable *durable, const struct named_login *login)
+{
+    const struct session *session = login->session;
+    bool has_token = session->credential != 0 && !session->terms->has_password;
+    if (!has_token || session_terms_is_certified(session))
+        return false;
+    const struct named *named = named_find_key(durable, &login->key);
+    const struct name_holders holders = name_index_find(durable, &login->key, login->id);
+    return (named != NULL && session_terms_is_certified(named->session)) ||
+           holders.live.name.is_certified ||
+           (holders.lost.name.is_certified && may_be_adopted(durable, login, &holders.lost));
+}
+
+static void deny_impersonation(struct durable *durable, struct named_login *login)
+{
+    static const char why[] = "a client with a certificate has this principal and session name";
+    struct span texts[3] = {[2] = span_text(why)};
+    (void)properties_find(&login->session->properties, subject_key_text(KEY_PRINCIPAL), &texts[0]);
+    (void)properties_find(&login->session->properties, subject_key_text(KEY_CLIENT_IP), &texts[1]);
+    outbox_notice(durable->env.context->outbox, NOTICE_TOKEN_DENIED, NULL, texts);
+    refuse(durable, login, ERROR_ACCESS_DENIED, why);
+}
+
 void named_login_advance(struct durable *durable, struct named_login *login)
 {
     struct client_refused closed;
@@ -415,6 +441,8 @@ void named_login_advance(struct durable *durable, struct named_login *login)
                                   &closed)) {
         sessions_reject_with(durable->env.sessions, login->session, &closed);
         named_login_destroy(durable, login);
+    } else if (impersonates_device(durable, login)) {
+        deny_impersonation(durable, login);
     } else if (durable->stage >= DURABLE_LEAVING) {
         refuse(durable, login, ERROR_NOT_READY,
                "this node is leaving the cluster; try another one");

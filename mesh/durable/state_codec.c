@@ -60,6 +60,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .number = host->name.number,
         .is_fresh = host->name.is_fresh,
         .is_connected = host->is_connected,
+        .has_password = terms->has_password,
         .expiry_s = terms->expiry_s,
         .will_delay_s = terms->will_delay_s,
         .window = named->session->window,

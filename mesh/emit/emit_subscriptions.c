@@ -8,6 +8,7 @@
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/downgrades.h"
 #include "mesh/emit/following.h"
+#include "mesh/emit/foreign_prefix.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
 #include "mesh/emit/replies.h"
@@ -259,8 +260,8 @@ static bool may_join(const struct emitter *emitter, const struct session *sessio
 {
     if (emit_is_system(text))
         return recipient_may_read_events(emitter, session);
-    return permissions_cover(sessions_permissions(emitter->env.sessions), &session->permissions,
-                             PERMISSION_READ_TOPIC, text);
+    return permissions_cover_emitted(sessions_permissions(emitter->env.sessions),
+                                     &session->permissions, text);
 }
 
 /* Sets the options and the directory entry. Returns false, with the old options, at a limit. */
@@ -477,6 +478,8 @@ void emit_subscriptions_from_session(struct emitter *emitter, struct session *se
     uint64_t correlation = message->correlation;
     enum error code;
     const char *errmsg = validate(&parsed, &code);
+    if (errmsg == NULL)
+        foreign_prefix_check(emitter->env.context, session, parsed.selector);
     if (errmsg != NULL) {
         sessions_send_error(sessions, session, correlation, code, span_text(errmsg));
     } else if (message->kind == KIND_UNSUBSCRIBE) {

@@ -1,6 +1,7 @@
 /* publish.c - a refused message reaches no subscriber: all checks precede routing. */
 #include "mesh/emit/publish.h"
 
+#include "mesh/emit/foreign_prefix.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/retained.h"
 #include "mesh/emit/routing.h"
@@ -118,6 +119,7 @@ static enum error check_message(struct emitter *emitter, const struct session *s
         return refuse(text, code, errmsg);
     if (emit_is_system(emit->path))
         return refuse(text, ERROR_ACCESS_DENIED, "only nodes emit under " EMIT_SYSTEM_PREFIX);
+    foreign_prefix_check(emitter->env.context, session, emit->path);
     if (!is_permitted(emitter, session, PERMISSION_UPDATE_TOPIC, emit->path))
         return deny(emitter, session, PERMISSION_UPDATE_TOPIC, emit->path, text);
     if (needs_window(emit) && !topics_has_min_members(emitter->env.topics))

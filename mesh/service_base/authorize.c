@@ -149,6 +149,10 @@ bool authorize_command(const struct service_env *env, const struct session *sess
                        const struct command *command, struct strbuf *errmsg)
 {
     enum permission needed = authorize_of_command(command->verb);
+    /* The MQTT front end sends this to authorize $SYS, and discards the rows. */
+    if (command->verb == COMMAND_MEMBERS && session->transport == MESH_TRANSPORT_MQTT &&
+        !has_permission(session, needed))
+        needed = PERMISSION_VIEW_STATS;
     if (command->verb == COMMAND_EXPLAIN && authorize_is_about_self(session, command))
         return true;
     /* Log lines and explanations concern both nodes and sessions. */

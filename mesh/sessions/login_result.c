@@ -4,11 +4,12 @@
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/session_terms.h"
 
 static void init_result(struct login_result *login)
 {
     login->changes.set.count = login->changes.set.user_count = 0;
-    login->has_end = login->is_renewal = login->has_too_many_claims = false;
+    login->has_end = login->is_renewal = login->has_too_many_claims = login->has_password = false;
     login->claims.bytes = login->claims.dropped = 0;
     login->credential = 0;
 }
@@ -169,6 +170,8 @@ enum error login_result_apply(struct sessions *sessions, struct session *session
     if (session->credential != login->credential)
         sessions_changed(sessions, session, SESSION_CHANGED_RECORD);
     session->credential = login->credential;
+    if (session->terms != NULL)
+        session->terms->has_password = login->has_password;
     reauth_begin(sessions, session, renewal);
     return ERROR_OK;
 }

@@ -16,6 +16,7 @@ struct login_result {
     int64_t left_ms;
     /* The principal is unchanged: apply only what differs from the previous login. */
     bool is_renewal;
+    bool has_password;   /* as in struct session_terms */
     uint64_t credential; /* as in struct session */
 };
 

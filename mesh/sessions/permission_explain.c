@@ -42,7 +42,7 @@ static const struct permission_variable *find_failing(const struct permission_qu
             if (has_segment(question, rule, i))
                 continue;
             first = failing++ == 0 ? i : first;
-            could_match = permissions_variable(permissions, rule, i)->source != VARIABLE_PRINCIPAL;
+            could_match = !permissions_is_builtin(permissions_variable(permissions, rule, i));
         }
         if (!could_match || failing == 0 || failing >= fewest)
             continue;
@@ -82,9 +82,12 @@ static void write_text(struct writer *writer, const char *text)
 static void write_entry(const struct permission_question *question, uint32_t role,
                         struct writer *writer)
 {
-    const struct permission_role *named = &question->permissions->roles[role];
+    const struct permission_role *roles = question->permissions->roles;
     write_text(writer, "  ");
-    writer_span(writer, span_of(named->name, named->bytes));
+    if (role == PERMISSIONS_ROLES_MAX)
+        write_text(writer, "this user");
+    else
+        writer_span(writer, span_of(roles[role].name, roles[role].bytes));
     write_text(writer, "  ");
     write_text(writer, permissions_name(question->permission));
 }
@@ -122,12 +125,12 @@ static void write_variable(const struct permission_question *question,
     struct strbuf line;
     strbuf_start(&line, "      ");
     add_variable(&line, variable);
-    if (variable->source == VARIABLE_PRINCIPAL)
+    if (permissions_is_builtin(variable))
         strbuf_add(&line, is_match ? " is " : " is not ");
     else
         strbuf_add(&line, is_match ? " has " : " lacks ");
     strbuf_add_span(&line, permissions_segment(rule, index, question->path));
-    if (!is_match && variable->source != VARIABLE_PRINCIPAL) {
+    if (!is_match && !permissions_is_builtin(variable)) {
         uint32_t values = value_set_count(permissions_values(question->set, variable),
                                           span_of(variable->name, variable->bytes));
         strbuf_add(&line, " (");
@@ -188,11 +191,18 @@ void permission_explain_details(const struct permission_question *question, stru
         write_text(writer, permissions_name(question->permission));
         write_text(writer, "\n");
     }
+    uint32_t bit = 1U << question->permission;
+    bool is_by_user = (question->set->granted & bit) != 0;
     for (uint32_t i = 0; i < permissions->roles_count; i++) {
-        if ((question->set->roles >> i & permissions->roles[i].granted >> question->permission &
-             1) == 0)
+        if ((question->set->roles >> i & 1) == 0 ||
+            (permissions->roles[i].summary.granted & bit) == 0)
             continue;
+        is_by_user = false;
         write_entry(question, i, writer);
+        write_text(writer, "  (allows it)\n");
+    }
+    if (is_by_user) {
+        write_entry(question, PERMISSIONS_ROLES_MAX, writer);
         write_text(writer, "  (allows it)\n");
     }
     if (!write_rules(question, true, record, writer) ||

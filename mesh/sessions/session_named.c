@@ -140,6 +140,7 @@ struct session *session_named_restore(struct sessions *sessions,
         return NULL;
     }
     session->id = id;
+    session->terms->has_password = record->has_password;
     sessions->opening--;
     session_table_update_permissions(sessions, session);
     open_offline(sessions, session);
@@ -160,6 +161,7 @@ bool session_named_update(struct sessions *sessions, struct session *session,
         return false;
     }
     session_table_free_terms(sessions, former);
+    session->terms->has_password = record->has_password;
     session_table_principals_remove(sessions, session);
     properties_clear(&session->properties, memory);
     session->properties = restored;

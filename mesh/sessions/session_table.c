@@ -235,12 +235,14 @@ struct permission_set session_table_resolve(struct sessions *sessions, struct sp
 
 void session_table_update_permissions(struct sessions *sessions, struct session *session)
 {
-    struct span roles = {0}, claims = {0};
+    struct span roles = {0}, claims = {0}, name = {0};
+    properties_find(&session->properties, subject_key_text(KEY_NAME), &name);
     properties_find(&session->properties, subject_key_text(KEY_ROLES), &roles);
     properties_find(&session->properties, subject_key_text(KEY_CLAIMS), &claims);
     permissions_set_clear(&session->permissions);
     session->permissions =
         session_table_resolve(sessions, session_table_principal(session), roles, claims);
+    permissions_set_name(sessions->permissions, &session->permissions, name);
     quotas_assign(&sessions->quotas, session);
     rate_limits_configure(sessions, session);
 }

@@ -49,3 +49,20 @@ struct span session_terms_name(const struct session *session)
     (void)properties_find(&session->properties, subject_key_text(KEY_NAME), &name);
     return name;
 }
+
+bool session_terms_is_barred(const struct mesh_config *config, const struct session *session)
+{
+    if (config->banned_count == 0 && config->revoked_count == 0)
+        return false;
+    struct span principal = session_table_principal(session);
+    return mesh_config_lists(config->banned, config->banned_count, principal) ||
+           (session->terms->has_password &&
+            mesh_config_is_revoked(config, mesh_config_user_fingerprint(principal)));
+}
+
+bool session_terms_is_certified(const struct session *session)
+{
+    struct span roles;
+    return properties_find(&session->properties, subject_key_text(KEY_ROLES), &roles) &&
+           roles_text_has(roles, span_text(AUTH_CHAIN_CERTIFICATE_ROLE));
+}

@@ -286,6 +286,7 @@ static bool validate_for_members(const struct shared_config *config, struct span
         while (line.kind == SHARED_LINE_ROLE && (entry = shared_text_word(&words)).bytes > 0) {
             bool is_publish_as = names_permission(entry, PERMISSION_PUBLISH_AS);
             if (!is_publish_as && !has_variable_segment(entry) &&
+                !names_permission(entry, PERMISSION_VIEW_STATS) &&
                 !names_permission(entry, PERMISSION_MODIFY_GRANTS))
                 continue;
             error->line = line.number;

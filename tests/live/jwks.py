@@ -45,6 +45,16 @@ def rotation_needs_no_restart_and_withdrawal_ends_sessions(mesh):
     check(status(a, new.token()) == 401 and status(a, local.token()) == 200, "jwt.keys remains")
 
 
+def a_new_key_needs_no_new_kid(mesh):
+    for kid in ("main", ""):
+        server, new = KeyServer(Key(kid)), Key(kid)
+        a = start_node(mesh, {"jwks_url": server.url})
+        a.wait_log(" jwks-keys ")
+        server.publish(new)
+        wait_status(a, new.token(), 200, "a bad signature causes a fetch")
+        check(status(a, Key(kid).token()) == 401, "a forged token is denied, not deferred")
+
+
 def unknown_keys_are_throttled(mesh):
     key = Key("k")
     server = KeyServer(key)
@@ -152,7 +162,8 @@ def a_missing_libcurl_is_reported_at_startup(mesh):
 
 if __name__ == "__main__":
     need_port()
-    run_tests([rotation_needs_no_restart_and_withdrawal_ends_sessions, unknown_keys_are_throttled,
+    run_tests([a_new_key_needs_no_new_kid,
+               rotation_needs_no_restart_and_withdrawal_ends_sessions, unknown_keys_are_throttled,
                cached_keys_outlast_bad_responses,
                a_node_that_starts_during_an_outage_defers_token_logins,
                https_needs_a_trusted_certificate,

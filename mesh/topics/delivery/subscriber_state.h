@@ -17,7 +17,7 @@ struct dropped {
 };
 
 /* Permissions that sessions were last checked against, retained until their rechecks finish. Up to
- * PASTS changes can be in progress; one more first completes the oldest. 45 KiB each once used. */
+ * PASTS changes can be in progress; one more first completes the oldest. */
 enum { PASTS = 4 };
 struct past_permissions {
     uint32_t rechecks; /* sessions whose recheck is due */

@@ -16,7 +16,8 @@
 void permission_recheck_init(struct topics *topics)
 {
     topics->subscribers->past = &topics->subscribers->pasts[0];
-    topics->subscribers->past->permissions = *sessions_permissions(topics->sessions);
+    permissions_copy(&topics->subscribers->past->permissions,
+                     sessions_permissions(topics->sessions));
 }
 
 /* Suspended grants revoke nothing: updates stop, because the session lacks the permission, and the
@@ -94,7 +95,7 @@ void permission_recheck_config_changed(struct topics *topics)
         all->past = &all->pasts[(all->past - all->pasts + 1) % PASTS];
         finish_rechecks(topics, all->past);
     }
-    all->past->permissions = *sessions_permissions(topics->sessions);
+    permissions_copy(&all->past->permissions, sessions_permissions(topics->sessions));
 }
 
 void permission_recheck_cancel(struct subscriber *subscriber)

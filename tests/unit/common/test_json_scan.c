@@ -119,7 +119,7 @@ Test(json_scan, depth_is_limited)
 Test(json_scan, names_and_numbers_and_bytes_are_limited)
 {
     size_t used = 0;
-    static char many[40000];
+    static char many[16 * JSON_MEMBERS_MAX];
     for (unsigned i = 0; i <= JSON_MEMBERS_MAX; i++)
         used +=
             (size_t)snprintf(many + used, sizeof(many) - used, "%c\"n%u\":1", i > 0 ? ',' : '{', i);

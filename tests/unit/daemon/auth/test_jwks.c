@@ -148,9 +148,18 @@ Test(jwks, tokens_that_no_new_key_can_help_are_denied_without_a_fetch)
     cr_expect_eq(verify(VECTOR_NONE_TOKEN), MESH_PASSWORD_WRONG);
     cr_expect_eq(verify(VECTOR_CONFUSED_TOKEN), MESH_PASSWORD_WRONG);
     cr_expect_eq(verify(VECTOR_RS512_TOKEN), MESH_PASSWORD_WRONG);
-    cr_expect_eq(verify(VECTOR_ALTERED_TOKEN), MESH_PASSWORD_WRONG);
-    cr_expect_eq(verify(NEW_TOKEN "A"), MESH_PASSWORD_WRONG);
     cr_expect_eq(fetches(), 1);
+}
+
+Test(jwks, bad_signatures_cause_one_fetch_and_are_never_deferred)
+{
+    body = VECTOR_JWK_SET;
+    run(0);
+    for (unsigned i = 0; i < 3; i++) {
+        cr_expect_eq(verify(VECTOR_ALTERED_TOKEN), MESH_PASSWORD_WRONG);
+        cr_expect_eq(verify(NEW_TOKEN "A"), MESH_PASSWORD_WRONG);
+    }
+    cr_expect_eq(fetches(), 2);
 }
 
 Test(jwks, a_periodic_fetch_reports_withdrawn_keys)

@@ -84,7 +84,7 @@ Test(config_file, roles_under_permissions_are_no_keys)
             "weft.json:3:3: permissions: role c: expected a list of strings, such as "
             "[\"view_session\"]");
     refused("{\"permissions\": [\"*\"]}",
-            "weft.json:1:2: permissions must be an object of lists of strings, of at most 32 KiB");
+            "weft.json:1:2: permissions must be an object of lists of strings, of at most 256 KiB");
 }
 
 Test(config_file, wrong_kinds_are_refused_with_line_and_column)

@@ -346,3 +346,60 @@ Test(permissions, take_the_name_once_in_a_selector)
     cr_expect(may_read("ada", "my$Principal/x"), "a part of a segment is a plain text");
     cr_expect_not(may_read("ada", "myada/x"));
 }
+
+static bool may_read_as(const char *principal, const char *name, const char *path)
+{
+    static struct permissions copy;
+    permissions_copy(&copy, &permissions);
+    struct permission_set set = permissions_resolve(&copy, span_text(""), span_text(principal));
+    permissions_set_name(&copy, &set, span_text(name));
+    return permissions_allow(&copy, &set, PERMISSION_READ_TOPIC, span_text(path));
+}
+
+Test(permissions, entries_of_a_user_apply_to_nobody_else)
+{
+    COMPILE({"user ada", "read:a"}, {"user b/c d", "read:b"}, {"*", "read:all"},
+            {"user ada", "update:c"}, {"user ada", "read:d"}, {"user root", "read"});
+    cr_assert(may_read_as("ada", "", "a") && may_read_as("ada", "", "d"));
+    cr_assert(may_read_as("ada", "", "all") && may_read_as("root", "", "c"));
+    cr_assert(may_read_as("b/c d", "", "b"));
+    cr_assert_not(may_read_as("ada", "", "b") || may_read_as("ada", "", "c"));
+    cr_assert_not(may_read_as("", "ada", "a") || may("\"ada\"", PERMISSION_READ_TOPIC, "a"));
+}
+
+Test(permissions, users_are_limited)
+{
+    static struct mesh_permission entries[PERMISSIONS_USERS_MAX + 1];
+    static char users[PERMISSIONS_USERS_MAX + 1][16];
+    struct strbuf why;
+    for (unsigned i = 0; i <= PERMISSIONS_USERS_MAX; i++) {
+        snprintf(users[i], sizeof users[i], "user %u", i);
+        entries[i] = (struct mesh_permission){users[i], "read:a"};
+    }
+    cr_assert_not(permissions_validate(entries, PERMISSIONS_USERS_MAX + 1, &why));
+    compile(entries, PERMISSIONS_USERS_MAX);
+    cr_assert(may_read_as("2047", "", "a") && !may_read_as("2048", "", "a"));
+}
+
+Test(permissions, names_are_neither_wildcards_nor_the_empty_level)
+{
+    static const char *const odd[] = {"", "+", "#", "**", "#e", "x/y", "x#s"};
+    COMPILE({"*", "read:c/*{name}/**"}, {"*", "read:$Principal/u"});
+    cr_assert(may_read_as("ada", "x", "c/x/y"));
+    for (size_t i = 0; i < sizeof odd / sizeof odd[0]; i++)
+        cr_assert_not(may_read_as("x", odd[i], "c/x/y") || may_read_as("x", odd[i], "c/#e") ||
+                      may_read_as("x", odd[i], "c/x#s"));
+    cr_assert_not(may_read_as("#e", "", "#e/u"));
+}
+
+Test(permissions, unreserved_excludes_dollar_topics)
+{
+    COMPILE({"*", "read:*{unreserved}/**"});
+    const struct permission_set set =
+        permissions_resolve(&permissions, span_text(""), span_text(""));
+    cr_assert(may_read_as("", "", "a") && may_read_as("", "", "#e/$a"));
+    cr_assert_not(may_read_as("", "", "$a/b"));
+    cr_assert(permissions_cover_emitted(&permissions, &set, span_text("**")));
+    cr_assert_not(permissions_cover_emitted(&permissions, &set, span_text("$a/**")));
+    cr_assert_not(permissions_cover(&permissions, &set, PERMISSION_READ_TOPIC, span_text("+/b")));
+}
