@@ -21,7 +21,7 @@ static const struct {
     {"$delayed/", "EMQX's $delayed/ is an ordinary level here, and delays nothing; permit and "
                   "publish to the topic itself"},
     {"$share/", "a shared subscription needs the permission for its topic, without $share/GROUP/"},
-    {"$SYS/", "the statistics under $SYS need the permission view_stats"},
+    {"$SYS/", "under $SYS, statistics need the permission view_stats, and events view_session"},
 };
 
 /* Writes the selector in weft's syntax. Returns whether that differs. */

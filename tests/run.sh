@@ -31,7 +31,8 @@ analysers="clang clang-format clang-tidy cppcheck libclang-rt-dev mypy flake8 py
 if [ "$scope" != quick ]; then
     packages="$packages g++ abigail-tools chromium golang-go default-jdk-headless ruby prometheus
         haproxy nginx libnginx-mod-stream python3-requests libwebsockets-dev libwebsockets-evlib-uv
-        libuv1-dev python3-yaml mount mosquitto-clients python3-paho-mqtt libpaho-mqtt-dev"
+        libuv1-dev python3-yaml mount mosquitto mosquitto-clients python3-paho-mqtt
+        libpaho-mqtt-dev"
     type -P npm >/dev/null || packages="$packages npm" # Node.js from elsewhere brings its own
     if [ "$(id -u)" -ne 0 ] && ! sudo -n true 2>/dev/null; then # sudo will ask for a password
         packages="$packages $analysers"

@@ -335,8 +335,7 @@ static void add_admin_files(struct setup *setup, const char *full_path)
 
 /* ---- writing ---- */
 
-/* Creates the directory, or accepts an empty one. Returns false with errno. */
-static bool claim_folder(const char *path)
+bool cmd_init_claim_folder(const char *path)
 {
     const struct dirent *entry;
     if (mkdir(path, MODE_DIRECTORY) == 0)
@@ -413,7 +412,7 @@ static int create_setup(const struct ctl *ctl, struct setup *setup)
     const char *errmsg = generate_secrets(setup);
     if (errmsg != NULL)
         return output_error_report("INTERNAL", "%s", errmsg);
-    if (!claim_folder(setup->folder) || realpath(setup->folder, full_path) == NULL)
+    if (!cmd_init_claim_folder(setup->folder) || realpath(setup->folder, full_path) == NULL)
         return output_error_report("INVALID_ARGUMENT",
                                    "cannot use %s: %s; init needs a new or empty directory",
                                    setup->folder, strerror(errno));

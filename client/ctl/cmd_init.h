@@ -6,4 +6,7 @@
 
 int cmd_init_run(struct ctl *ctl);
 
+/* Creates a private directory, or accepts an empty one. Returns false with errno. */
+bool cmd_init_claim_folder(const char *path);
+
 #endif

@@ -14,6 +14,7 @@
 #include "client/ctl/cmd_hold.h"
 #include "client/ctl/cmd_init.h"
 #include "client/ctl/cmd_key.h"
+#include "client/ctl/cmd_migrate.h"
 #include "client/ctl/cmd_node.h"
 #include "client/ctl/cmd_rebalance.h"
 #include "client/ctl/cmd_req.h"
@@ -393,6 +394,12 @@ static const struct argp_option init_options[] = {
     {"dns-name", FLAG_DNS_NAME, "NAME", 0, "under which clients reach the cluster", 0},
     {"min-members", FLAG_MIN_MEMBERS, "N", 0, "set writes.min_members", 0},
     {"data-dir", FLAG_DATA_DIR, "PATH", 0, "for the nodes' data (default /var/lib/weft)", 0},
+    {0},
+};
+
+static const struct argp_option migrate_options[] = {
+    {"out", FLAG_FOLDER, "DIR", 0, "a new or empty directory for the result", 0},
+    {"cluster", FLAG_CLUSTER_FOLDER, "DIR", 0, "extend this node directory of `weftctl init`", 0},
     {0},
 };
 
@@ -793,6 +800,11 @@ static const struct subcommand subcommands[] = {
      "DIR/admin has the password, the public keys and the certificate authority. DIR must be new "
      "or empty. No node is contacted.\n",
      init_options, cmd_init_run},
+    {"migrate", "mosquitto", "FILE", 1, 1, SUBCOMMAND_ACTION, "convert a mosquitto configuration",
+     "  weftctl migrate mosquitto /etc/mosquitto/mosquitto.conf --out node\n\n"
+     "Writes weft.json, the users and the certificates, and lists what it could not translate. "
+     "The result never permits more than the original. No node is contacted.\n",
+     migrate_options, cmd_migrate_mosquitto},
     {"key", "new", "NAME", 1, 1, SUBCOMMAND_ACTION, "create a key pair for a node or a client",
      "  weftctl key new eu-a                     for a node: NAME is the node's name\n"
      "  weftctl key new ana --roles trader       for a client: NAME is its principal\n\n"

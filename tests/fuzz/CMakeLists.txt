@@ -24,6 +24,8 @@ foreach(source IN LISTS sources)
   if(name MATCHES "^(backup_shard|block_file|jwt|http_.*|mqtt_.*)$"
       OR name MATCHES "^(proxy_header|role_limits|state_file|ws_parser)$")
     weft_existing(more weft_daemon)
+  elseif(name STREQUAL "mosquitto")
+    weft_existing(more weft_ctl weft_daemon)
   elseif(name STREQUAL "websocket")
     weft_existing(more weft_inside)
   endif()
