@@ -355,7 +355,6 @@ struct emitter {
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
     struct list shrinking, loaded;
     uint64_t held_bytes;                /* see holdback.h */
-    uint64_t large_ns;                  /* see emit_admit_copy */
     struct list sending, acknowledging; /* peers */
     struct emit_peer *selected;
     uint64_t transfers_made, forwards_made;
@@ -535,15 +534,17 @@ static inline struct span emit_selector_text(const struct local_selector *select
 }
 
 /* Returns whether a message may be copied into a queue now. Copying a large one for all of its
- * receivers at once would keep the node from answering probes. A byte counts as a nanosecond. */
+ * receivers at once would keep the node from answering probes. Other input stops at the work
+ * budget, so it cannot use up twice that and starve these. */
 static inline bool emit_admit_copy(struct emitter *emitter, const struct emit_message *message)
 {
-    const uint64_t now_ns = emit_now_ns(emitter), burst_ns = 8 * MS_NS;
+    enum { BYTES_PER_WORK = 40 }; /* it is copied again on its way to the socket */
+    struct context *context = emitter->env.context;
     if (message == NULL || message->bytes <= CLIENT_MESSAGE_BYTES_MAX)
         return true;
-    if (emitter->large_ns > now_ns + burst_ns)
+    if (outbox_work(context->outbox) > 2 * (uint64_t)context->config->work_budget)
         return false;
-    emitter->large_ns = (emitter->large_ns > now_ns ? emitter->large_ns : now_ns) + message->bytes;
+    outbox_charge(context->outbox, message->bytes / BYTES_PER_WORK);
     return true;
 }
 
