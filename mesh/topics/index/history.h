@@ -62,12 +62,17 @@ struct history {
     uint32_t count, stubs;         /* of messages; of stubs */
     uint64_t bytes;                /* accounted size of both */
     uint32_t uncounted;            /* those of `count` with HISTORY_UNCOUNTED */
-    struct topic_version dropped;  /* newest message lost to retention, not to REMOVE */
-    struct topic_version removal;  /* the last one: entries up to it do not even count */
-    struct history_cursor base;    /* the newest stub that was discarded */
-    bool is_disordered;            /* history_order_numbers must run before numbers are read */
-    bool has_retries;              /* a message with HISTORY_RETRY has arrived */
-    bool has_amendments;           /* an amendment or an erased message has arrived */
+    /* Those of `count` and `uncounted` above `after`, which each trim advances to `delivered`. */
+    struct history_pending {
+        struct topic_version after;
+        uint32_t count, uncounted;
+    } pending;
+    struct topic_version dropped; /* newest message lost to retention, not to REMOVE */
+    struct topic_version removal; /* the last one: entries up to it do not even count */
+    struct history_cursor base;   /* the newest stub that was discarded */
+    bool is_disordered;           /* history_order_numbers must run before numbers are read */
+    bool has_retries;             /* a message with HISTORY_RETRY has arrived */
+    bool has_amendments;          /* an amendment or an erased message has arrived */
     bool floor_is_removal;
     struct topic *floor; /* its entry of type FLOOR; NULL: none */
     uint64_t floor_number;
@@ -98,11 +103,13 @@ static inline struct span history_path(const struct history *history)
     return topic_tree_path(history->head);
 }
 
-/* Returns how many entries count toward the rule's `last`. */
+/* Returns how many entries count toward the rule's `last`. Undelivered ones do not, because readers
+ * would lose an old message before they can see the new one. */
 static inline uint32_t history_length(const struct history *history)
 {
     const uint32_t most = HISTORY_UNCOUNTED_MAX;
-    return history->count - (history->uncounted < most ? history->uncounted : most);
+    uint32_t uncounted = history->uncounted - history->pending.uncounted;
+    return history->count - history->pending.count - (uncounted < most ? uncounted : most);
 }
 
 /* Return the history of a path, in O(log topics), or of a key, in O(1); NULL if there is none. */

@@ -223,6 +223,7 @@ static void floor_merged(struct topics *topics, struct history *history, struct 
     }
     trim_history(topics, history);
     live_delivery_advance(topics, history, LIVE_DELIVERY_NORMAL);
+    trim_history(topics, history); /* what it has delivered counts from now on */
 }
 
 void history_merge_commit(struct topics *topics, struct topic *topic, uint8_t entry_type)

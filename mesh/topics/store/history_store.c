@@ -61,6 +61,15 @@ static uint32_t count_uncounted(const struct topic *entry)
     return (entry->marks & (HISTORY_UNCOUNTED | HISTORY_STUB)) == HISTORY_UNCOUNTED ? 1 : 0;
 }
 
+/* Adds an entry to the pending counts, or removes it with a `sign` of -1, if it belongs there. */
+static void count_pending(struct history_pending *pending, const struct topic *entry, int sign)
+{
+    if (history_is_stub(entry) || topic_version_compare(&entry->version, &pending->after) <= 0)
+        return;
+    pending->count += (uint32_t)sign;
+    pending->uncounted += (uint32_t)sign * count_uncounted(entry);
+}
+
 void history_store_drop(struct topics *topics, struct topic *entry)
 {
     struct history *history = entry->history;
@@ -70,6 +79,7 @@ void history_store_drop(struct topics *topics, struct topic *entry)
         entry->older_message;
     (*(history_is_stub(entry) ? &history->stubs : &history->count))--;
     history->uncounted -= count_uncounted(entry);
+    count_pending(&history->pending, entry, -1);
     topics->histories.entries--;
     subtract_cost(topics, entry);
     history_forget_amendment(topics, entry);
@@ -92,6 +102,7 @@ void history_store_link(struct topics *topics, struct history *history, struct t
                              topic_version_compare(&entry->version, &history->dropped) <= 0;
     (*(history_is_stub(entry) ? &history->stubs : &history->count))++;
     history->uncounted += count_uncounted(entry);
+    count_pending(&history->pending, entry, 1);
     topics->histories.entries++;
     add_cost(topics, entry);
     if (older != NULL && history_is_stub(older) &&
@@ -237,6 +248,7 @@ static bool reduce_to_stub(struct topics *topics, struct topic *message)
     if (!history_store_rewrite(topics, message, &parts, (struct span){0}))
         return false;
     message->history->uncounted -= count_uncounted(message);
+    count_pending(&message->history->pending, message, -1);
     message->marks |= HISTORY_STUB;
     message->history->count--;
     message->history->stubs++;
@@ -254,6 +266,24 @@ static void trim_message(struct topics *topics, struct history *history, struct 
         history_store_drop(topics, message);
 }
 
+/* Removes what was delivered since the last call from the pending counts. */
+static void advance_pending(const struct topics *topics, struct history *history)
+{
+    struct history_pending *pending = &history->pending;
+    const struct topic_version *delivered = &history->delivered.version;
+    if (topic_version_compare(delivered, &pending->after) <= 0)
+        return;
+    if (history->newest == NULL ||
+        topic_version_compare(&history->newest->version, delivered) <= 0) {
+        *pending = (struct history_pending){.after = *delivered};
+        return;
+    }
+    for (const struct topic *at = history_message_after(topics, history, &pending->after);
+         at != NULL && topic_version_compare(&at->version, delivered) <= 0; at = at->newer_message)
+        count_pending(pending, at, -1);
+    pending->after = *delivered;
+}
+
 /* A path without a rule retains no amendments either. */
 static bool has_excess(const struct history *history)
 {
@@ -264,6 +294,7 @@ void history_store_trim(struct topics *topics, struct history *history)
 {
     struct topic *oldest;
     history_store_refresh_rule(topics, history);
+    advance_pending(topics, history);
     while ((oldest = history_oldest_message(history)) != NULL &&
            (topic_version_compare(&oldest->version, &history->dropped) <= 0 ||
             (has_excess(history) && !is_needed(topics, history, oldest))))
@@ -288,6 +319,7 @@ void history_store_trim_until(struct topics *topics, struct history *history,
 
 static uint32_t check_history(const struct history *history)
 {
+    struct history_pending pending = history->pending;
     uint32_t count = 0, uncounted = 0;
     uint64_t bytes = 0;
     const struct topic *message = history->oldest;
@@ -300,8 +332,9 @@ static uint32_t check_history(const struct history *history)
         require((message->marks & HISTORY_ERASED) == 0 || topic_tree_value(message).bytes == 0);
         bytes += history_store_cost(message);
         uncounted += count_uncounted(message);
+        count_pending(&pending, message, -1);
     }
-    require(uncounted == history->uncounted);
+    require(uncounted == history->uncounted && pending.count == 0 && pending.uncounted == 0);
     require(count == history->count + history->stubs && bytes == history->bytes);
     message = history->floor_is_removal ? history->oldest : history_oldest_message(history);
     require(history->floor == NULL || message == NULL ||

@@ -257,6 +257,23 @@ Test(amendments, they_evict_no_message_even_after_a_restart)
     cr_assert_eq(cluster_nodes[T].mesh->topics->histories.amendments.count, 0);
 }
 
+Test(amendments, unconfirmed_messages_and_edits_evict_nothing_yet)
+{
+    const struct topic_set message = {.path = span_text(path), .mode = TOPIC_SET_MESSAGE};
+    cr_assert_eq(keep_last(clients[X], "**", 1), ERROR_OK);
+    struct topic_result a = post("a");
+    cluster_wait_ms(100);
+    writers_silence(S, true);
+    (void)writers_send(clients[S], amendment_of(a, "a"), "a");
+    (void)writers_send(clients[S], message, "b");
+    (void)writers_send(clients[S], message, "c");
+    expect_history(path, "a");
+    writers_silence(S, false);
+    cluster_release();
+    cluster_wait_ms(100);
+    expect_history(path, "c");
+}
+
 static unsigned notify(struct topic_result target, const char *value)
 {
     struct topic_set set = amendment_of(target, value);
