@@ -77,8 +77,9 @@ struct hosted_part {
     bool has_will_key; /* the directory has `will_key` */
     bool must_place;   /* it needs replicas before anything commits */
     bool is_unreplicated;
-    bool is_member;  /* it is not durable, and has had a group at level 1 or 2 */
-    bool has_ousted; /* `adopted_from` will be informed */
+    bool is_member;    /* it is not durable, and has had a group at level 1 or 2 */
+    uint8_t reprieves; /* of its expiry, in a row, for a member that has not responded */
+    bool has_ousted;   /* `adopted_from` will be informed */
     struct name_key will_key;
     uint32_t settling;     /* logins and transfers that await a commit and a barrier */
     uint32_t arriving;     /* the transfers among them */

@@ -29,6 +29,7 @@ enum {
     RELAY_MS = 2500,    /* other members have relayed the log of an unresponsive one by then */
     SILENT_MS = 500,    /* less than a fresh login on that member waits for this node */
     REPRIEVE_MS = 2000, /* between attempts to expire a session that may be in use elsewhere */
+    REPRIEVES_MAX = 8,  /* a member that is not declared dead by then is reachable through others */
     REPORTED_BYTES_MAX = 32 * 1024 * 1024, /* for all absent nodes, which may never return */
 };
 
@@ -40,6 +41,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     host->is_connected = true;
     host->connected_ns = durable_now_ns(durable);
     host->is_will_out = false;
+    host->reprieves = 0;
     host->adopted_from = host->expires_ns = host->will_ns = host->grace_ns = 0;
     session->terms->will_limit_ns = 0;
     host->taker.instance = 0;
@@ -344,7 +346,7 @@ static bool enforce_tombstone(struct durable *durable, struct named *named)
 
 /* Returns whether the client may be using another copy of the session, behind a partition. If this
  * one expired, the messages that it has accepted meanwhile would be lost without a sign. */
-static bool may_be_in_use(const struct durable *durable, const struct named *named)
+static bool may_be_in_use(const struct durable *durable, struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);
     const struct durable_peer *peer = durable_peer_of(durable, named->host.absent_copy);
@@ -354,9 +356,14 @@ static bool may_be_in_use(const struct durable *durable, const struct named *nam
     if (!has_messages || named->host.is_ending || named->host.absent_copy == 0 ||
         durable->env.context->config->hint_window_ms == 0)
         return false;
-    if (peer == NULL || !peer->is_member)
+    if (peer == NULL || !peer->is_member) {
+        named->host.reprieves = 0;
         return lost_nodes_may_return(&durable->env, named->host.absent_copy);
-    return !peer_sync_is_current(durable, peer) || named->host.contested_ns != 0;
+    }
+    if (named->host.contested_ns != 0)
+        return true;
+    return (peer->out.has_failed || !peer_sync_is_current(durable, peer)) &&
+           named->host.reprieves++ < REPRIEVES_MAX;
 }
 
 static void expire_session(struct durable *durable, struct named *named)

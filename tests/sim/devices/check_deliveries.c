@@ -34,6 +34,9 @@ static void record_debt(struct fleet *fleet, const struct device *device, struct
         receipt->slot = (uint8_t)i;
         receipt->level = level;
         receipt->confirmed_ns = slot->confirmed_ns;
+        receipt->located_ns = fleet->incidents.period_ns;
+        if (device->state != DEVICE_OPEN && device->opened_ns < receipt->located_ns)
+            receipt->located_ns = device->opened_ns;
     }
 }
 
@@ -281,6 +284,23 @@ static bool may_have_expired(const struct fleet *fleet, const struct device *dev
             device->lazy_ns >= since_ns || fleet->incidents.disturbed_ns >= since_ns);
 }
 
+/* Returns whether a node of this message or of this session was lost or cut off. Failures of other
+ * nodes excuse nothing, however many there are. */
+static bool was_exposed(const struct fleet *fleet, const struct device *device,
+                        const struct entry *entry, uint32_t nodes)
+{
+    uint64_t since_ns = entry->receipts[device->index].located_ns;
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
+        if (node == device->node || device->left_ns[node] >= since_ns)
+            nodes |= NODE_BIT(node);
+    }
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
+        if (incidents_any_apart(&fleet->incidents, nodes, node, since_ns))
+            return true;
+    }
+    return incidents_any_lost(&fleet->incidents, nodes, since_ns);
+}
+
 static enum waiver partition_waiver(const struct fleet *fleet, const struct device *device,
                                     const struct entry *entry)
 {
@@ -291,7 +311,7 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
     const struct receipt *receipt = &entry->receipts[device->index];
     if (!device->is_durable)
         return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;
-    if (incidents->damaged_ns >= since_ns)
+    if (incidents->damaged_ns >= since_ns && was_exposed(fleet, device, entry, nodes))
         return WAIVER_BEYOND;
     if (incidents->partition_ns < since_ns)
         return WAIVER_NONE;

@@ -362,6 +362,7 @@ void device_connect(struct fleet *fleet, struct device *device, uint32_t node, b
         device->must_refresh = true;
     }
     device->state = DEVICE_CONNECTING;
+    device->left_ns[device->node] = world->now_ns;
     device->node = node;
     device->life = world->nodes[node].life;
     device->visit++;

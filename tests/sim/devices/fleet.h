@@ -128,7 +128,8 @@ struct device {
     uint64_t changed_ns;      /* when it began, or its subscriptions changed */
     uint64_t discarded_ns;    /* when the last durable one was discarded */
     bool is_discard_unsure;   /* a failure coincided with that */
-    uint64_t forfeited_ns;    /* when one was lost under a waiver */
+    uint64_t left_ns[INCIDENTS_NODES_MAX]; /* when it last turned from that node to another */
+    uint64_t forfeited_ns;                 /* when one was lost under a waiver */
     struct slot slots[SLOTS];
     struct inflight inflight[FLEET_INFLIGHT_MAX];
     uint32_t inflight_count;
