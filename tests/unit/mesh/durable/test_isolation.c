@@ -207,3 +207,64 @@ Test(isolation, does_not_merge_a_discarded_session_into_the_fresh_one)
     cluster_wait_ms(15000);
     EXPECT_VALUES(fresh, "");
 }
+
+Test(isolation, a_copy_that_no_client_has_resumed_cancels_no_message)
+{
+    devices_start(2);
+    uint32_t device = devices_subscriber(0, 2);
+    uint32_t publisher = devices_open(1, DURABLE(.name = "source", .has_will = true));
+    fall_silent();
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    for (int i = 0; i < 150 && cluster_count(0, COUNTER_wills_emitted) == 0; i++) {
+        cluster_say(device, KIND_PONG, 0, NULL, NULL, (struct span){0});
+        cluster_wait_ms(100);
+    }
+    cr_assert_eq(cluster_count(0, COUNTER_wills_emitted), 1);
+    end_silence();
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(device, "1");
+}
+
+Test(isolation, a_session_that_was_discarded_behind_a_cut_link_is_not_resumed)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(0, 1));
+    devices_emit(emitters_open(0), 1, "old");
+    cluster_break_forward(0, 1);
+    cluster_break_forward(1, 0);
+    cluster_wait_ms(5000);
+    cluster_hold(2, 0, CHANNEL_FORWARD); /* which delays the new name */
+    cluster_disconnect(devices_open(1, DURABLE(.is_fresh = true)));
+    uint32_t device = devices_hello(0, DURABLE());
+    cluster_wait_ms(300);
+    end_silence();
+    cluster_wait_ms(3000);
+    cluster_mend_forward(0, 1);
+    cluster_mend_forward(1, 0);
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "");
+}
+
+Test(isolation, a_returning_host_merges_an_inbox_that_newer_messages_have_overtaken)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(0, 1));
+    devices_emit(emitters_open(1), 1, "1");
+    devices_emit(emitters_open(2), 1, "1");
+    cluster_cut_off(0);
+    cluster_wait_ms(15000);
+    uint32_t adopter = cluster_count(1, COUNTER_sessions_adopted) == 1 ? 1 : 2;
+    uint32_t publisher = emitters_open(3 - adopter);
+    devices_emit(publisher, 1, "2");
+    cluster_stop(adopter);
+    EMIT(publisher, "jobs/a", "3", .delivery = 1);
+    cluster_wait_ms(20000);
+    cluster_heal(0);
+    cluster_wait_ms(20000);
+    uint32_t device = devices_resume(0, DURABLE());
+    cluster_wait_ms(100);
+    cr_assert_not_null(strchr(devices_values(device), '2'));
+}
