@@ -30,6 +30,7 @@ enum {
     SILENT_MS = 500,    /* less than a fresh login on that member waits for this node */
     REPRIEVE_MS = 2000, /* between attempts to expire a session that may be in use elsewhere */
     REPRIEVES_MAX = 8,  /* a member that is not declared dead by then is reachable through others */
+    RETURN_MS = 12000,  /* a node that has returned has adopted its orphans by then */
     REPORTED_BYTES_MAX = 32 * 1024 * 1024, /* for all absent nodes, which may never return */
 };
 
@@ -362,7 +363,11 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
     }
     if (named->host.contested_ns != 0)
         return true;
-    return (peer->out.has_failed || !peer_sync_is_current(durable, peer)) &&
+    /* A node that lacked members adopts its older copy only now, and a client may resume that. */
+    uint64_t returned_ns = durable->env.lost_nodes->returned_ns;
+    bool may_adopt = durable->env.context->config->min_members > 1 && peer->lost_ns != 0 &&
+                     durable_now_ns(durable) - returned_ns < RETURN_MS * MS_NS;
+    return (may_adopt || peer->out.has_failed || !peer_sync_is_current(durable, peer)) &&
            named->host.reprieves++ < REPRIEVES_MAX;
 }
 

@@ -78,6 +78,17 @@ void check_names_watch(struct fleet *fleet, struct device *device)
         device->is_discard_unsure = fleet->incidents.disturbed_ns >= device->discarded_ns;
 }
 
+/* Returns whether the losses of this period may have left fewer than writes.min_members nodes. */
+static bool may_lack_members(const struct fleet *fleet)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    uint32_t left = 0;
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
+        left += world_is_running(fleet->world, node) &&
+                !incidents_any_lost(incidents, NODE_BIT(node), incidents->period_ns);
+    return fleet->world->min_members > 1 && left < fleet->world->min_members;
+}
+
 void check_names_failed(struct fleet *fleet, const struct device *device, const char *what,
                         unsigned code)
 {
@@ -87,7 +98,7 @@ void check_names_failed(struct fleet *fleet, const struct device *device, const 
     bool has_cause =
         fleet_has_node_failed(fleet, device->node, device->life) || incidents->impaired != 0 ||
         fleet_split_since(fleet, since_ns) != WAIVER_NONE || device->stale_ns >= since_ns ||
-        device->slow_ns >= device->attempt_ns ||
+        device->slow_ns >= device->attempt_ns || may_lack_members(fleet) ||
         (device->state != DEVICE_OPEN &&
          (incidents->disturbed_ns >= since_ns || incidents->joining_ns >= device->attempt_ns));
     fleet_verify(fleet, PROMISE_SERVICE, has_cause, WAIVER_NONE,
