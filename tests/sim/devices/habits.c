@@ -61,7 +61,8 @@ static void draw_name(struct fleet *fleet, struct device *device)
     device->reuses_ids = device->protocol != PROTOCOL_NATIVE && fleet_chance(fleet, 50);
     if (device->protocol == PROTOCOL_MQTT3)
         return;
-    if (device->index != 0 && device->expiry_s > 0 && fleet_chance(fleet, 12))
+    if (device->index != 0 && device->expiry_s > 0 &&
+        fleet_chance(fleet, fleet->world->has_splits ? 30 : 12))
         device->expiry_s = 2 + fleet_draw(fleet, 3);
     if (fleet_chance(fleet, 40))
         device->will_delay_s = 1 + fleet_draw(fleet, 5);
@@ -79,6 +80,9 @@ static void draw_device(struct fleet *fleet, struct device *device)
     if (device->is_twin)
         return;
     device->is_steady = device->index == 0 || fleet_chance(fleet, 25);
+    /* Its copy on the other side of a split then outlasts the expiry interval. */
+    if (fleet->world->has_splits && device->expiry_s > 0 && device->expiry_s < LONG_EXPIRY_S)
+        device->is_steady = device->is_steady || device->index % 2 == 1;
     device->is_publisher = device->index == 1 || fleet_chance(fleet, 70);
     device->retained_level = (uint8_t)fleet_draw(fleet, 3);
     if (device->protocol != PROTOCOL_MQTT3) {

@@ -1,5 +1,6 @@
 #include "tests/sim/devices/rounds.h"
 
+#include "tests/sim/devices/device.h"
 #include "tests/sim/devices/habits.h"
 #include "tests/sim/devices/settle.h"
 #include "tests/sim/disk_topics.h"
@@ -220,6 +221,32 @@ static void cut_sides(struct fleet *fleet, uint32_t side,
             cut_from(fleet, node, ~side, true, change);
 }
 
+/* Sends devices of these nodes away for half of a split, so that full inboxes are cut off. */
+static void leave_backlogs(struct fleet *fleet, uint32_t side)
+{
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        struct device *device = &fleet->devices[i];
+        if (device->state != DEVICE_OPEN || device->is_steady || device->is_twin ||
+            device->expiry_s < SPLIT_MS / 1000 || (side & NODE_BIT(device->node)) == 0 ||
+            fleet_chance(fleet, 30))
+            continue;
+        device_leave(fleet, device, ENDING_CLEAN);
+        device->return_ns = fleet->world->now_ns + SPLIT_MS / 2 * MS_NS;
+    }
+    run(fleet, 500);
+    rush(fleet);
+}
+
+/* Prefers a node of the larger side that has hints. */
+static uint32_t draw_victim(struct world *world, uint32_t side, uint32_t except)
+{
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        if ((side & NODE_BIT(node)) == 0 && world_is_running(world, node) &&
+            core_counter(world->nodes[node].core, COUNTER_hints) > 0)
+            return node;
+    return movers_draw_node(world, except);
+}
+
 /* Cuts off up to half of the nodes, for long enough that messages become hints. Meanwhile a node of
  * the other side may crash with its hints. */
 static void split(struct fleet *fleet, uint32_t node)
@@ -228,11 +255,12 @@ static void split(struct fleet *fleet, uint32_t node)
     uint32_t side = NODE_BIT(node), running = count_running(world);
     while ((uint32_t)__builtin_popcount(side) < running / 2)
         side |= NODE_BIT(movers_draw_node(world, node));
+    leave_backlogs(fleet, side);
     world_note(world, "the smaller side is 0x%x", side);
     incidents_impair(&fleet->incidents, world, UINT32_MAX);
     cut_sides(fleet, side, world_cut);
     run(fleet, SPLIT_MS + fleet_draw(fleet, SPLIT_MS));
-    uint32_t victim = movers_draw_node(world, node);
+    uint32_t victim = draw_victim(world, side, node);
     if ((side & NODE_BIT(victim)) == 0 && running > 2 && world->copies > 0 &&
         running - running / 2 >= world->min_members) {
         world_crash(world, victim);

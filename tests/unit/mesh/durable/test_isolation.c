@@ -268,3 +268,21 @@ Test(isolation, a_returning_host_merges_an_inbox_that_newer_messages_have_overta
     cluster_wait_ms(100);
     cr_assert_not_null(strchr(devices_values(device), '2'));
 }
+
+Test(isolation, a_session_does_not_expire_while_its_replica_is_silent)
+{
+    devices_start(3);
+    uint32_t device = devices_open(0, (struct device){.expiry_s = 4});
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    uint32_t publisher = emitters_open(0);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_disconnect(device);
+    for (int i = 0; i < 80; i++) { /* its clients show the node that it is not alone */
+        EMIT(publisher, "other", "1", .delivery = 0);
+        cluster_wait_ms(100);
+    }
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 1);
+    cluster_wait_ms(20000); /* the members stay alive, so they have adopted nothing */
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
+}
