@@ -275,10 +275,25 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
     }
 }
 
+static bool has_departed(const struct durable *durable, uint64_t instance)
+{
+    const struct durable_peer *peer = durable_peer_of(durable, instance);
+    return peer != NULL ? peer->is_gone : !lost_nodes_may_return(&durable->env, instance);
+}
+
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance)
 {
-    if (!lost_nodes_may_return(&durable->env, named->host.absent_copy))
+    if (instance != 0 && !has_departed(durable, instance) &&
+        !lost_nodes_may_return(&durable->env, named->host.absent_copy))
         named->host.absent_copy = instance;
+}
+
+void named_review_absent_copy(struct durable *durable, struct named *named)
+{
+    if (named->host.absent_copy == 0 || !has_departed(durable, named->host.absent_copy))
+        return;
+    named->host.absent_copy = 0;
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
 }
 
 void named_store(struct durable *durable, struct named *named)

@@ -80,6 +80,9 @@ void named_store(struct durable *durable, struct named *named);
 /* Records that a lost or silent node has a copy of a hosted session. */
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance);
 
+/* Forgets that node if it has left the cluster. */
+void named_review_absent_copy(struct durable *durable, struct named *named);
+
 void named_mark_unsaved(struct durable *durable, struct named *named);
 void named_drop_from_file(struct durable *durable, struct named *named);
 

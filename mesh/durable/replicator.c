@@ -205,6 +205,7 @@ static void review_holders(struct durable *durable, struct named *named)
     if (named->session == NULL)
         return;
     prune_holders(durable, named);
+    named_review_absent_copy(durable, named);
     replicator_place_later(durable, named);
 }
 
