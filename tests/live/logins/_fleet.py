@@ -33,8 +33,6 @@ async def fail_over(mesh, first, second, count):
         writer.close()
         return await log_in(second, number)
 
-    watcher = connect(second, "watcher")
-    watcher.subscribe("status/#")
     devices = await asyncio.gather(*(log_in(first, number) for number in range(count)))
     first.signal(signal.SIGTERM)
     began = time.monotonic()
@@ -45,7 +43,6 @@ async def fail_over(mesh, first, second, count):
     took = time.monotonic() - began
     while mesh.counters(second)["sessions_offline"] > 0:  # these still have wills
         await asyncio.sleep(0.5)
-    expect_messages(watcher, watcher, [])
     return took
 
 
@@ -54,9 +51,12 @@ def stop_node_of_fleet(mesh, count, *pairs):
     hashes = {f"d{number}": hash_of(f"d{number}", 65536) for number in range(count)}
     hashing_s = time.process_time() - began
     first, second = cluster(mesh, 2, *write_users(mesh, hashes), *settings(*pairs))
+    watcher = connect(second, "watcher")
+    watcher.subscribe("status/#")
     took = asyncio.run(asyncio.wait_for(fail_over(mesh, first, second, count), 120 + count))
     counters = mesh.counters(second)
     print(f"  {count} devices in {took:.1f} s, with {counters['passwords_hashed']} hashes and "
           f"{counters['cpu_ms'] / 1000:.1f} s of CPU; hashing alone takes {hashing_s:.1f} s")
+    expect_messages(watcher, watcher, [])
     check(count >= 0.8 * counters["passwords_hashed"], "at least 80% of the hashes admit a device")
     check(counters["wills_postponed"] > 0, "the logins outlast the grace period")
