@@ -62,6 +62,7 @@ nav:
       - operations/backup.md
       - operations/monitoring.md
       - operations/upgrading.md
+      - operations/tracing.md
       - operations/troubleshooting.md
   - Reference:
       - reference/configuration.md

@@ -7,6 +7,8 @@
 #include "daemon/exit_code.h"
 #include "mesh/shared_config/shared_text.h"
 #include "mesh/shared_config/shared_versions.h"
+#include "proto/hash.h"
+#include "proto/trace.h"
 
 enum { NOTICES_FIELDS = 5, NOTICES_LINES_BYTES = 2048 };
 
@@ -16,6 +18,7 @@ struct notice_form {
     const char *texts[3];               /* in the order of the line: texts first, */
     const char *values[NOTICES_FIELDS]; /* then values; NULL: not shown */
     bool is_rate_limited;               /* triggered by clients; also omits empty texts */
+    bool is_per_connection;             /* not kept for LOG_LINES; also omits empty texts */
 };
 
 static const struct notice_form forms[] = {
@@ -57,6 +60,13 @@ static const struct notice_form forms[] = {
 #define NOTICES_OVER_LIMIT .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_SESSION_OPENED .texts = {"principal"}
 #define NOTICES_SESSION_CLOSED .texts = {"reason"}
+#define NOTICES_CLIENT_CONNECTED .texts = {NULL, "state", "why"}, .is_per_connection = true
+#define NOTICES_CLIENT_DISCONNECTED .texts = {NULL, "reason", "why"}, .is_per_connection = true
+#define NOTICES_CONNECTION_CLOSED .texts = {NULL, "reason", "why"}, .is_rate_limited = true
+#define NOTICES_HANDSHAKE_FAILED NOTICES_CONNECTION_CLOSED
+#define NOTICES_PUBLISH_REFUSED .texts = {"path", "reason", "why"}, .is_rate_limited = true
+#define NOTICES_SUBSCRIBE_REFUSED NOTICES_PUBLISH_REFUSED
+#define NOTICES_TRACE_STARTED .texts = {"filter", "client", "topic"}, .is_rate_limited = true
 #define NOTICES_LOGIN_DENIED .texts = {"principal", "address", "step"}, .is_rate_limited = true
 #define NOTICES_TOKEN_DENIED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_LOGIN_REFUSED .texts = {"principal", "address", "why"}, .is_rate_limited = true
@@ -105,12 +115,6 @@ static const struct notice_form forms[] = {
 #define NOTICES_MESH_REFUSED .texts = {"by", "why"}
     NOTICE_LIST(NOTICES_FORM)
 #undef NOTICES_FORM
-};
-
-static const char *const denials[] = {
-#define NOTICES_DENIAL(name, text) [DENIAL_##name] = (text),
-    DENIAL_LIST(NOTICES_DENIAL)
-#undef NOTICES_DENIAL
 };
 
 static const char *channel_name(uint64_t channel)
@@ -182,12 +186,18 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
     case NOTICE_OVER_LIMIT:
     case NOTICE_SESSION_OPENED:
     case NOTICE_SESSION_CLOSED:
+    case NOTICE_CLIENT_CONNECTED:
+    case NOTICE_CLIENT_DISCONNECTED:
+    case NOTICE_CONNECTION_CLOSED:
+    case NOTICE_PUBLISH_REFUSED:
+    case NOTICE_SUBSCRIBE_REFUSED:
+    case NOTICE_TRACE_STARTED:
     case NOTICE_SESSIONS_UNHOSTED:
     case NOTICE_BAD_VALUE:
         add_session_id(line, "session", notice->values);
         break;
     case NOTICE_LOGIN_DENIED:
-        logger_text(line, "why", denials[notice->values[0]]);
+        logger_text(line, "why", mesh_denial_text(notice->values[0]));
         if (!span_equal(notice->texts[2], span_text("end")))
             line->hint = ""; /* a step denied the login, so `why` is the whole explanation */
         break;
@@ -235,17 +245,52 @@ void log_events_sweep(struct log_events *log_events, struct logger *logger, uint
     }
 }
 
-/* Applies the rate limit of that code, and counts a suppressed line. */
-static bool admit_line(struct log_events *log_events, enum mesh_notice_code code, uint64_t now_ns)
+/* Returns whether the notice's client is new in this window, and there was space to note that. */
+static bool note_client(struct log_events *log_events, const struct mesh_notice *notice)
 {
+    uint32_t *clients = log_events->quotas[notice->code].clients;
+    uint32_t *count = &log_events->quotas[notice->code].clients_count;
+    uint64_t hash = hash_fnv1a(HASH_FNV1A_SEED, notice->client[0]);
+    hash = hash_fnv1a(hash_fnv1a(hash + 1, notice->client[1]) + 1, trace_host(notice->client[2]));
+    for (uint32_t i = 0; i < *count; i++) {
+        if (clients[i] == (uint32_t)hash)
+            return false;
+    }
+    if (*count == LOG_EVENTS_CLIENTS_MAX)
+        return false;
+    clients[(*count)++] = (uint32_t)hash;
+    return true;
+}
+
+/* Applies the rate limit of the notice's code, and counts a suppressed line. */
+static bool admit_line(struct log_events *log_events, const struct mesh_notice *notice,
+                       uint64_t now_ns)
+{
+    enum mesh_notice_code code = notice->code;
     if (now_ns >= log_events->quotas[code].ends_ns) {
         log_events->quotas[code].ends_ns = now_ns + 60 * CLOCK_S_NS;
-        log_events->quotas[code].lines = 0;
+        log_events->quotas[code].lines = log_events->quotas[code].clients_count = 0;
     }
-    bool is_admitted = log_events->quotas[code].lines < LOG_EVENTS_PER_MINUTE;
+    bool is_admitted =
+        note_client(log_events, notice) || log_events->quotas[code].lines < LOG_EVENTS_PER_MINUTE;
     log_events->quotas[code].lines += is_admitted;
     log_events->quotas[code].suppressed += !is_admitted;
     return is_admitted;
+}
+
+/* Names the client, as far as the event's own texts do not. */
+static void add_client(struct logger_line *line, const struct mesh_notice *notice)
+{
+    static const char *const keys[] = {"principal", "name", "address"};
+    const char *const *texts = forms[notice->code].texts;
+    for (size_t i = 0; i < 3; i++) {
+        bool is_needed = notice->client[i].bytes > 0;
+        for (size_t j = 0; j < 3 && is_needed; j++)
+            is_needed =
+                texts[j] == NULL || notice->texts[j].bytes == 0 || strcmp(texts[j], keys[i]) != 0;
+        if (is_needed)
+            logger_span(line, keys[i], notice->client[i]);
+    }
 }
 
 void log_events_write(struct log_events *log_events, struct logger *logger,
@@ -253,12 +298,15 @@ void log_events_write(struct log_events *log_events, struct logger *logger,
 {
     const struct notice_form *form = &forms[notice->code];
     struct logger_line line;
-    if (form->is_rate_limited && !admit_line(log_events, notice->code, now_ns))
+    if (form->is_rate_limited && !admit_line(log_events, notice, now_ns))
         return;
     logger_begin(logger, &line, form->level, form->event, wall_ms);
     line.hint = form->hint;
+    if (form->is_per_connection)
+        line.fields.capacity = 0; /* they would displace all other lines of the copy */
+    bool omits_empty = form->is_rate_limited || form->is_per_connection;
     for (size_t i = 0; i < sizeof(form->texts) / sizeof(form->texts[0]); i++) {
-        if (form->texts[i] != NULL && (!form->is_rate_limited || notice->texts[i].bytes > 0))
+        if (form->texts[i] != NULL && (!omits_empty || notice->texts[i].bytes > 0))
             logger_span(&line, form->texts[i], notice->texts[i]);
     }
     for (size_t i = 0; i < NOTICES_FIELDS; i++) {
@@ -266,6 +314,7 @@ void log_events_write(struct log_events *log_events, struct logger *logger,
             logger_number(&line, form->values[i], notice->values[i]);
     }
     add_special_fields(&line, notice);
+    add_client(&line, notice);
     logger_end(&line);
 }
 

@@ -1,6 +1,7 @@
 /* log_events.h - maps the core's notices to log events and their fields.
- * Events that clients can trigger at will are rate-limited to LOG_EVENTS_PER_MINUTE lines, plus one
- * that counts the suppressed lines.
+ * Events that clients can trigger at will are rate-limited to LOG_EVENTS_PER_MINUTE lines. After
+ * that, only clients without a line in this minute get one, so that a noisy client cannot hide the
+ * others. A last line counts the suppressed ones.
  * Memory: the struct, initially zeroed. */
 #ifndef WEFT_DAEMON_LOG_EVENTS_H
 #define WEFT_DAEMON_LOG_EVENTS_H
@@ -8,7 +9,7 @@
 #include "daemon/base/logger.h"
 #include "mesh/output.h"
 
-enum { LOG_EVENTS_PER_MINUTE = 20 };
+enum { LOG_EVENTS_PER_MINUTE = 20, LOG_EVENTS_CLIENTS_MAX = 20 };
 
 enum notices_code {
 #define NOTICES_CODE(name, ...) NOTICES_##name,
@@ -21,7 +22,8 @@ struct log_events {
     struct {
         uint64_t ends_ns; /* end of the current window; 0: none */
         uint32_t lines, suppressed;
-    } quotas[NOTICES_CODES]; /* by code */
+        uint32_t clients_count, clients[LOG_EVENTS_CLIENTS_MAX]; /* hashes of those logged */
+    } quotas[NOTICES_CODES];                                     /* by code */
 };
 
 void log_events_write(struct log_events *log_events, struct logger *logger,

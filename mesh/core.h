@@ -48,7 +48,8 @@ struct mesh {
     uint32_t synced_topics;                /* as last logged */
     enum mesh_address_limit address_limit; /* address limit of the client frame being read */
     uint32_t lag_us;                       /* event loop lag, as last reported by the daemon */
-    bool has_new_addresses; /* membership changed since sessions got the address list */
+    bool has_new_addresses;     /* membership changed since sessions got the address list */
+    uint64_t drops, dropped_ns; /* for report_inboxes: the last sum, and when it changed */
     struct client_moves moves;
 };
 

@@ -147,6 +147,17 @@
     X(commands_applied, "Times that a command was applied to a session on this node.")             \
     X(backups_failed, "Cluster backups that this node abandoned.")                                 \
     X(commands_incomplete, "Commands by filter whose result was incomplete.")                      \
+    X(traces_started, "Traces, and samples of `weftctl topic top`, that began on this node.")      \
+    X(traces_ended, "Traces and samples that their caller stopped, or no longer polled.")          \
+    X(traces_refused, "Traces and samples refused because 16 were running.")                       \
+    X(trace_events_lost, "Events that a trace selected, but that did not fit between two polls.")  \
+    X(tls_handshakes_failed, "TLS handshakes on the web and MQTT ports that failed.")              \
+    X(certificate_ends_s, "Earliest expiry of a server certificate; 0 without one.") \
+    X(client_ca_ends_s, "Earliest expiry of an authority in mqtt.client_ca; 0 without one.")       \
+    X(revocation_list_ends_s, "Earliest expiry of a CRL in mqtt.client_ca; 0 without one.")        \
+    X(emit_drop_age_seconds, "Time since a message of level 1 or 2 was dropped; 0 if none was.")   \
+    X(session_inbox_messages_max, "The value of sessions.inbox_messages.")                         \
+    X(session_inbox_bytes_max, "The value of sessions.inbox_bytes.")                               \
     X(commands_refused, "Commands refused because too many were waiting for other nodes.")         \
     X(session_overrides_dropped,                                                                   \
       "Controllers' changes of ended sessions that were not kept for a lost node, at a limit.")    \

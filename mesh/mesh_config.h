@@ -150,6 +150,7 @@ struct mesh_config {
     const struct mesh_prefix_quota *prefix_quotas;
     uint32_t quotas_count, prefix_quotas_count;
     bool inbox_drops_oldest;       /* a full inbox drops its oldest message instead of a new one */
+    bool logs_connections;         /* each connect and disconnect is logged */
     bool only_counts_rates;        /* calls over these limits are counted, but executed */
     bool rebalances;               /* a change of the members starts a round */
     uint32_t rebalance_rate;       /* clients per second, in the cluster */

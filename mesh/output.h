@@ -89,6 +89,16 @@ enum mesh_denial {
 #undef DENIAL_ENUM
 };
 
+static inline const char *mesh_denial_text(uint64_t denial)
+{
+    static const char *const texts[] = {
+#define DENIAL_TEXT(name, text) (text),
+        DENIAL_LIST(DENIAL_TEXT)
+#undef DENIAL_TEXT
+    };
+    return texts[denial];
+}
+
 /* Events for the log: X(NAME, level, event, keys, meaning, hint), each below a comment on what its
  * texts and values hold. daemon/log_events.c makes log lines of them, the simulator its trace.
  * The last three columns are those of LOG_CATALOG_LIST in daemon/base/log_catalog.h. */
@@ -150,7 +160,7 @@ enum mesh_denial {
       "A peer sent 16 invalid frames in 10 s.",                                                    \
       "the peer sent invalid frames and is banned for 60 s; check its version and log")            \
     /* texts: by, principal, reason; values: ids of asker and session */                           \
-    X(CLOSED, info, "closed", "by principal reason asker session",                                 \
+    X(CLOSED, info, "closed", "by principal reason asker session name address",                    \
       "A client closed a session. `by` is its principal, absent if anonymous, and `asker` is "     \
       "its session. At most 20 lines per minute.", "")                                             \
     /* texts: by, filter, reason; values: asker, sessions */                                       \
@@ -158,13 +168,13 @@ enum mesh_denial {
       "A client closed this node's sessions that match a filter. At most 20 lines per minute.",    \
       "")                                                                                          \
     /* as CLOSED and CLOSED_MATCHING */                                                            \
-    X(DISCONNECTED, info, "disconnected", "by principal reason asker session",                     \
+    X(DISCONNECTED, info, "disconnected", "by principal reason asker session name address",        \
       "A client ended a session's connection. At most 20 lines per minute.", "")                   \
     X(DISCONNECTED_MATCHING, info, "disconnected", "by filter reason sessions asker",              \
       "A client disconnected this node's sessions that match a filter. At most 20 lines per "      \
       "minute.", "")                                                                               \
     /* as CLOSED; the last text is +ROLE,-ROLE */                                                  \
-    X(ROLES_CHANGED, info, "roles-changed", "by principal roles asker session",                    \
+    X(ROLES_CHANGED, info, "roles-changed", "by principal roles asker session name address",       \
       "A client changed a session's roles, shown as `+admin,-guest`. At most 20 lines per "        \
       "minute.", "")                                                                               \
     /* as CLOSED_MATCHING, as above */                                                             \
@@ -172,10 +182,10 @@ enum mesh_denial {
       "A client changed the roles of this node's sessions that match a filter. At most 20 "        \
       "lines per minute.", "")                                                                     \
     /* texts: principal, address, why; values: id, messages */                                     \
-    X(QUEUE_FULL, info, "queue-full", "principal address why messages session",                    \
+    X(QUEUE_FULL, info, "queue-full", "principal address why messages session name",               \
       "A session was closed as a slow consumer. At most 20 lines per minute.", "")                 \
     /* texts: principal, address, why; values: id */                                               \
-    X(COMMAND_REFUSED, info, "command-refused", "principal address why session",                   \
+    X(COMMAND_REFUSED, info, "command-refused", "principal address why session name",              \
       "Too many commands were waiting for other nodes. At most 20 lines per minute.", "")          \
     /* texts: why; values: id */                                                                   \
     X(COMMAND_FORGOTTEN, info, "command-forgotten", "why session",                                 \
@@ -187,7 +197,7 @@ enum mesh_denial {
     X(BACKUP_FAILED, warn, "backup-failed", "why",                                                 \
       "This node abandoned its part of a cluster backup.", "")                                     \
     /* texts: principal, address, why; values: id */                                               \
-    X(MESSAGE_TOO_LARGE, warn, "message-too-large", "principal address why session",               \
+    X(MESSAGE_TOO_LARGE, warn, "message-too-large", "principal address why session name",          \
       "A message above 1 MiB was refused, or withheld from a client that cannot take it.",         \
       "set messages.max_bytes alike on all nodes, and upgrade older nodes and clients")            \
     /* texts: node, path */                                                                        \
@@ -195,28 +205,50 @@ enum mesh_denial {
       "A value or message above 1 MiB was not sent to a node of an older release.",                \
       "upgrade that node; until then, its clients lack the value")                                 \
     /* texts: principal, address, why; values: id */                                               \
-    X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session",                   \
+    X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session name",              \
       "Requests, results or notices did not fit into a session's queue; the session stays open. "  \
       "At most 20 lines per minute.", "")                                                          \
     /* texts: node, path, why; values: id */                                                       \
-    X(HANDLER_UNRESPONSIVE, info, "handler-unresponsive", "node path why session",                 \
+    X(HANDLER_UNRESPONSIVE, info, "handler-unresponsive",                                          \
+      "node path why session principal name address",                                              \
       "A handler session has stopped answering, so this node prefers other handlers. The "         \
       "session's own node adds one of its paths. At most 20 lines per minute.", "")                \
     /* texts: node, path; values: id */                                                            \
-    X(HANDLER_RECOVERED, info, "handler-recovered", "node path session",                           \
+    X(HANDLER_RECOVERED, info, "handler-recovered", "node path session principal name address",    \
       "An unresponsive handler session has answered again. At most 20 lines per minute.", "")      \
     /* texts: principal, address, why; values: id */                                               \
-    X(OVER_LIMIT, info, "over-limit", "principal address why session",                             \
+    X(OVER_LIMIT, info, "over-limit", "principal address why session name",                        \
       "A session exceeded its rate limit. Logged once per session. At most 20 lines per "          \
       "minute.", "")                                                                               \
     /* texts: principal; values: id high, low */                                                   \
-    X(SESSION_OPENED, debug, "session-opened", "principal session",                                \
+    X(SESSION_OPENED, debug, "session-opened", "principal session name address",                   \
       "A session was opened.", "")                                                                 \
     /* texts: reason; values: id high, low */                                                      \
-    X(SESSION_CLOSED, debug, "session-closed", "reason session",                                   \
+    X(SESSION_CLOSED, debug, "session-closed", "reason session principal name address",            \
       "A session was closed.", "")                                                                 \
+    /* these six: texts: path, reason, why; values: id */                                          \
+    X(CLIENT_CONNECTED, info, "client-connected", "state why session principal name address",      \
+      "With `log.connections`: a client has connected to a `new`, `resumed` or `moved` session.",  \
+      "")                                                                                          \
+    X(CLIENT_DISCONNECTED, info, "client-disconnected",                                            \
+      "reason why session principal name address",                                                 \
+      "With `log.connections`: a client's connection has ended.", "")                              \
+    X(CONNECTION_CLOSED, info, "connection-closed", "reason why session principal name address",   \
+      "The node ended a connection, as after a takeover or a keepalive timeout. Once per minute "  \
+      "for each client and reason.", "")                                                           \
+    X(HANDSHAKE_FAILED, info, "handshake-failed", "reason why principal address",                  \
+      "A TLS handshake failed. `principal` is the unverified name in the client's certificate. "   \
+      "Once per minute for each client and reason.", "")                                           \
+    X(PUBLISH_REFUSED, info, "publish-refused", "path reason why session principal name address",  \
+      "A message or value was refused. Once per minute for each client, reason and path.", "")     \
+    X(SUBSCRIBE_REFUSED, info, "subscribe-refused",                                                \
+      "path reason why session principal name address",                                            \
+      "A subscription was refused. Once per minute for each client, reason and selector.", "")     \
+    /* texts: filter, client, topic; values: id */                                                 \
+    X(TRACE_STARTED, info, "trace-started", "filter client topic session principal name address",  \
+      "A session of this node began to trace others. At most 20 lines per minute.", "")            \
     /* texts: principal, address, step; values: denial */                                          \
-    X(LOGIN_DENIED, info, "login-denied", "principal address step why",                            \
+    X(LOGIN_DENIED, info, "login-denied", "principal address step why name",                       \
       "A step of `auth.chain` denied a login. With `step=end`, all steps abstained and the "       \
       "line has a hint. `principal` is `?` unless the node knows it from its users file, a "       \
       "key or a session, because it could be a misplaced password. At most 20 lines per "          \
@@ -224,14 +256,14 @@ enum mesh_denial {
       "every step of auth.chain abstained; check the client's credentials, or add a step that "    \
       "accepts them")                                                                              \
     /* texts: principal, address, why */                                                           \
-    X(TOKEN_DENIED, info, "login-denied", "principal address why step",                            \
+    X(TOKEN_DENIED, info, "login-denied", "principal address why step name",                       \
       "The step `jwt` rejected a token for the reason in `why`. At most 20 lines per minute.",     \
       "")                                                                                          \
     /* texts: principal, address, why */                                                           \
-    X(LOGIN_REFUSED, info, "login-refused", "principal address why",                               \
+    X(LOGIN_REFUSED, info, "login-refused", "principal address why name",                          \
       "A login was refused at the limit that `why` names. At most 20 lines per minute.", "")       \
     /* texts: principal, address; values: limit, offline */                                        \
-    X(SESSIONS_FULL, warn, "sessions-full", "principal address limit offline",                     \
+    X(SESSIONS_FULL, warn, "sessions-full", "principal address limit offline name",                \
       "A new session was refused at `sessions.max`. `offline` sessions have no connection. At "    \
       "most 20 lines per minute.",                                                                 \
       "close unused sessions with weftctl session close, add nodes, or raise sessions.max")        \
@@ -242,7 +274,7 @@ enum mesh_denial {
       "use $share/GROUP/TOPIC instead of $queue/TOPIC; $delayed/ delays nothing, so publish to "   \
       "the topic itself")                                                                          \
     /* texts: principal, claim; values: count */                                                   \
-    X(CLAIMS_DROPPED, warn, "claims-dropped", "principal claim count",                             \
+    X(CLAIMS_DROPPED, warn, "claims-dropped", "principal claim count name address",                \
       "A login had claim values that cannot match a path segment. `claim` names the first. At "    \
       "most 20 lines per minute.",                                                                 \
       "claim names have 1 to 64 letters, digits, _ or -; values have 1 to 255 bytes without / "    \
@@ -253,7 +285,7 @@ enum mesh_denial {
       "once per minute.",                                                                          \
       "give the node more memory, or use password hashes with a lower memory cost")                \
     /* texts: path, why; values: session; once a minute */                                         \
-    X(BAD_VALUE, warn, "bad-value", "path why session",                                            \
+    X(BAD_VALUE, warn, "bad-value", "path why session principal name address",                     \
       "A client set a topic to invalid UTF-8 or JSON. At most once per minute; "                   \
       "`topic_values_unreadable` counts such values.",                                             \
       "subscribers may fail to decode this value; fix the publisher or use the type binary")       \
@@ -287,11 +319,11 @@ enum mesh_denial {
       "A history holds over 10,000 erasures and replacements. At most once per minute.",           \
       "further edits evict the oldest messages; use append for text that changes continuously")    \
     /* texts: principal, address, why; values: id */                                               \
-    X(LIMIT_REACHED, warn, "limit-reached", "principal address why session",                       \
+    X(LIMIT_REACHED, warn, "limit-reached", "principal address why session name",                  \
       "A call or login was refused at the limit or quota that `why` names. At most once per "      \
       "minute for each tenant and limit.", "")                                                     \
     /* texts: principal, path; values: id */                                                       \
-    X(RETAIN_FAILED, warn, "retain-failed", "principal path session",                              \
+    X(RETAIN_FAILED, warn, "retain-failed", "principal path session name address",                 \
       "A retained message was delivered but not stored, so the path keeps its previous value. At " \
       "most once per minute for each tenant.",                                                     \
       "the topic store is full; remove topics, or raise memory.topics or topics.quotas")           \
@@ -300,7 +332,7 @@ enum mesh_denial {
       "A value was refused at the quota of a path prefix. At most once per minute and prefix.",    \
       "the prefix has used up its quota; remove topics below it, or raise topics.quotas")          \
     /* texts: principal, limit; values: id, messages */                                            \
-    X(INBOX_FULL, warn, "inbox-full", "principal limit messages session",                          \
+    X(INBOX_FULL, warn, "inbox-full", "principal limit messages session name address",             \
       "An emitted message was dropped because a session's inbox was full. At most once per "       \
       "minute for each tenant and limit.",                                                         \
       "the subscriber is slow or offline; speed it up, or raise sessions.inbox_messages, "         \
@@ -399,6 +431,7 @@ struct mesh_notice {
     enum mesh_notice_code code;
     uint64_t values[5]; /* outbox_notice sets the first four */
     struct span texts[3];
+    struct span client[3]; /* the principal, name and address of the client that it is about */
 };
 
 struct mesh_output {

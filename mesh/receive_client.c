@@ -14,6 +14,7 @@
 #include "mesh/requests/responses.h"
 #include "mesh/sessions/keepalive.h"
 #include "mesh/sessions/large_messages.h"
+#include "mesh/sessions/message_tap.h"
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_open.h"
 #include "mesh/shared_config/shared_push.h"
@@ -154,6 +155,31 @@ static enum error handle_control(struct mesh *mesh, struct session *session,
     return is_accepted ? ERROR_OK : keepalive_receive(mesh->sessions, session, message);
 }
 
+/* Counts a publish, and lets a refusal name the message's path until end_call. */
+static void begin_call(struct mesh *mesh, struct session *session, const struct message *message)
+{
+    mesh->sessions->tracer.caller = session;
+    mesh->sessions->tracer.call = message;
+    if (session != NULL)
+        session->stats.received += message->kind == KIND_EMIT || message->kind == KIND_SET;
+}
+
+static void end_call(struct mesh *mesh)
+{
+    mesh->sessions->tracer.caller = NULL;
+    mesh->sessions->tracer.call = NULL;
+}
+
+static enum error handle_pubsub(struct mesh *mesh, struct session *session,
+                                const struct message *message, bool is_emitted)
+{
+    begin_call(mesh, session, message);
+    enum error error = is_emitted ? emitter_from_session(mesh->services->emitter, session, message)
+                                  : topics_from_session(mesh->topics, session, message);
+    end_call(mesh);
+    return error;
+}
+
 static enum error dispatch_message(struct mesh *mesh, struct session *session,
                                    const struct message *message)
 {
@@ -178,14 +204,13 @@ static enum error dispatch_message(struct mesh *mesh, struct session *session,
     case KIND_GOODBYE:
         return handle_control(mesh, session, message);
     case KIND_EMIT:
+    case KIND_SET:
+        return handle_pubsub(mesh, session, message, message->kind == KIND_EMIT);
     case KIND_ACK:
         return emitter_from_session(mesh->services->emitter, session, message);
     case KIND_SUBSCRIBE:
     case KIND_UNSUBSCRIBE:
-        return emitter_is_subscription(message)
-                   ? emitter_from_session(mesh->services->emitter, session, message)
-                   : topics_from_session(mesh->topics, session, message);
-    case KIND_SET:
+        return handle_pubsub(mesh, session, message, emitter_is_subscription(message));
     case KIND_REMOVE:
     case KIND_FETCH:
     case KIND_KEEP:
@@ -276,7 +301,9 @@ static struct session *accept_message(struct mesh *mesh, struct session *session
 {
     count(&mesh->context, COUNTER_client_messages_in);
     keepalive_acknowledge(mesh->sessions, session, message);
-    if (receive_single_kind(message->kind) != 0 && pack_count(message) > 0)
+    uint32_t packed = receive_single_kind(message->kind) != 0 ? pack_count(message) : 0;
+    message_tap_received(mesh->sessions, session, message, packed);
+    if (packed > 0)
         return process_pack(mesh, session, connection, message);
     return process_message(mesh, session, connection, message);
 }
@@ -381,7 +408,10 @@ static bool begin_frame(struct mesh *mesh, const struct mesh_input *input, struc
     }
     if (session == NULL) {
         *frame = first;
+        mesh->sessions->tracer.address = input->address;
+        begin_call(mesh, NULL, &message);
         handle_hello(mesh, input, &message);
+        end_call(mesh);
         session = sessions_of_connection(mesh->sessions, input->connection);
         if (is_unopened(session) && frame->left > 0) {
             reject_early_frame(mesh, input,
@@ -397,8 +427,13 @@ static bool begin_frame(struct mesh *mesh, const struct mesh_input *input, struc
 static struct session *reject_over_limit(struct mesh *mesh, struct session *session,
                                          uint32_t connection, const struct message *message)
 {
+    begin_call(mesh, session, message);
     if (emitter_reports_rejection(mesh->services->emitter, session, message))
         rate_limits_reject(mesh->sessions, session, message);
+    else
+        client_events_call_failed(mesh->sessions, session, ERROR_LIMIT_REACHED,
+                                  span_text("the session exceeds its rate limit"));
+    end_call(mesh);
     return pump_events(mesh, session, connection, message);
 }
 
@@ -422,6 +457,8 @@ static struct session *apply_rate_limit(struct mesh *mesh, const struct mesh_inp
 {
     count(&mesh->context, COUNTER_client_messages_in);
     keepalive_acknowledge(mesh->sessions, session, message);
+    message_tap_received(mesh->sessions, session, message,
+                         message->kind == KIND_REQUESTS ? pack_count(message) : 0);
     return verdict == BACKLOG_SPLIT ? split_pack(mesh, input, session, message)
                                     : reject_over_limit(mesh, session, input->connection, message);
 }
@@ -478,6 +515,8 @@ static bool process_messages(struct mesh *mesh, const struct mesh_input *input,
     struct message message;
     enum error error;
     size_t left = frame->left;
+    if (session != NULL)
+        rate_limits_advance(&session->rate, context_now_s(&mesh->context));
     for (; session != NULL && message_next(frame, &message, &error); left = frame->left) {
         if (left - frame->left > CLIENT_MESSAGE_BYTES_MAX &&
             refuse_large(mesh, session, &message)) {

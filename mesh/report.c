@@ -249,6 +249,21 @@ void report_deferred_command(struct mesh *mesh)
     commands_deferred_reply(&mesh->services->commands, &reply);
 }
 
+void report_inboxes(struct mesh *mesh)
+{
+    struct context *context = &mesh->context;
+    uint64_t *counters = context->counters;
+    uint64_t drops = counters[COUNTER_emit_dropped_inbox] + counters[COUNTER_hints_dropped];
+    if (drops != mesh->drops)
+        mesh->dropped_ns = context->now_ns;
+    mesh->drops = drops;
+    if (drops > 0)
+        counters[COUNTER_emit_drop_age_seconds] =
+            1 + (context->now_ns - mesh->dropped_ns) / (1000 * MS_NS);
+    counters[COUNTER_session_inbox_messages_max] = context->config->inbox_messages;
+    counters[COUNTER_session_inbox_bytes_max] = context->config->inbox_bytes;
+}
+
 void report_totals(struct mesh *mesh)
 {
     const struct outbox_totals *totals = outbox_totals(mesh->context.outbox);

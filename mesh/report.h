@@ -22,6 +22,9 @@ void report_deferred_command(struct mesh *mesh);
 /* Implements mesh_get_stats. */
 void report_stats(struct mesh *mesh, struct mesh_stats *stats);
 
+/* Refreshes the gauges of the inboxes' limits and losses. Call it about once a second. */
+void report_inboxes(struct mesh *mesh);
+
 /* Copies the outbox's totals to the counters. */
 void report_totals(struct mesh *mesh);
 

@@ -60,7 +60,7 @@ static void print_events(void)
 /* Labels whose values depend on the node are empty. */
 static void print_metrics(void)
 {
-    static struct node_stats stats = {.certificate_ends_s = 1};
+    static struct node_stats stats = {.certificate_ends_s = 1, .mqtt_certificate_ends_s = 1};
     const struct node_identity identity = {.name = "", .cluster = "", .zone = ""};
     struct bytebuf out = {0};
     for (enum counter counter = 0; counter < COUNTERS; counter++)

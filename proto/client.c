@@ -31,6 +31,7 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 25, closes_at_limit, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 26, previous, ID, OPTIONAL, 0),
     FIELD(client_hello, 28, takes_addresses, BOOL, OPTIONAL, 0),
+    FIELD(client_hello, 34, keepalive_s, UINT, OPTIONAL, UINT16_MAX),
     FIELD(client_hello, 35, takes_rechecks, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 40, takes_large, BOOL, OPTIONAL, 0),
 };

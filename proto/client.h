@@ -60,6 +60,7 @@ struct client_hello {
     uint16_t window;            /* unacknowledged deliveries allowed; 0: 1,024 */
     bool closes_at_limit;       /* from a front end whose protocol cannot refuse a single message */
     struct session_id previous; /* with a name: the session whose connection was lost */
+    uint16_t keepalive_s;       /* from a front end that enforces it; only for display */
 };
 
 /* KIND_WELCOME, the answer to HELLO. Body: groups of struct node_address: all known members, this

@@ -7,10 +7,13 @@
 
 #include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
+#include "client/ctl/session_stats.h"
 #include "client/ctl/values.h"
+#include "client/lib/wait.h"
 #include "client/weft_control.h"
 #include "client/weft_emit.h"
 #include "client/weft_rooms.h"
+#include "proto/command.h"
 
 const char *cmd_session_state_name(enum weft_session_state state)
 {
@@ -146,8 +149,12 @@ int cmd_session_get(struct ctl *ctl)
     if (code != EXIT_COMPLETE)
         return code;
     const char *keys = ctl_flag(ctl, FLAG_KEYS);
-    const struct weft_result *result = weft_get_session_wait(
-        ctl->client, id, keys, keys == NULL ? SELECTORS_LIMIT : 0, ctl->timeout_ms);
+    struct command command = {.verb = COMMAND_GET_PROPERTIES,
+                              .session = {id.instance, id.serial},
+                              .keys = span_text(keys),
+                              .limit = keys == NULL ? SELECTORS_LIMIT : 0,
+                              .with_details = keys == NULL};
+    const struct weft_result *result = wait_command(ctl->client, &command, ctl->timeout_ms);
     if (result->error != WEFT_OK)
         return output_error_result(result);
     struct weft_rows rows = result->rows, again = result->rows;
@@ -161,6 +168,11 @@ int cmd_session_get(struct ctl *ctl)
     if (keys == NULL)
         fill_subscriptions(entry, &subscriptions);
     cJSON *shown = rows_by_key(entry);
+    session_stats_fill(entry, result->rows);
+    if (keys == NULL)
+        session_stats_fill_details(entry, result->rows);
+    if (keys == NULL && ctl->output.format != OUTPUT_CSV) /* scripts keep the rows that they know */
+        session_stats_add_rows(shown, entry);
     char inbox[112] = "", footer[208];
     describe_inbox(result->rows, row.state, inbox, sizeof inbox);
     (void)snprintf(footer, sizeof footer, "moves between nodes: %u, copies on other nodes: %u%s",

@@ -6,6 +6,8 @@
 
 #include "client/ctl/cmd_session.h"
 #include "client/ctl/coverage.h"
+#include "client/ctl/session_stats.h"
+#include "client/ctl/trace_rows.h"
 #include "client/ctl/values.h"
 #include "client/weft_control.h"
 
@@ -20,6 +22,9 @@ static const char keys_otherwise[] = CTL_DEFAULT_KEYS;
 /* Returns the text that a listing is sorted by. */
 static const char *sort_text(const cJSON *entry, const char *key)
 {
+    const struct session_stat *stat = session_stats_find(key);
+    if (stat != NULL)
+        return trace_rows_text(entry, stat->column.name);
     bool is_own = strcmp(key, "id") == 0 || strcmp(key, "state") == 0 || strcmp(key, "node") == 0;
     const cJSON *holder = is_own ? entry : cJSON_GetObjectItemCaseSensitive(entry, "properties");
     const cJSON *cell = cJSON_GetObjectItemCaseSensitive(holder, key);
@@ -31,35 +36,34 @@ struct sortable {
     const char *text;
     size_t order; /* the original order, for equal keys */
     cJSON *entry;
+    bool is_descending; /* by text */
 };
 
 static int compare_sessions(const void *left, const void *right)
 {
     const struct sortable *a = left, *b = right;
-    int order = a->metric == b->metric ? strcmp(a->text, b->text) : a->metric < b->metric ? 1 : -1;
+    int by_text = a->is_descending ? strcmp(b->text, a->text) : strcmp(a->text, b->text);
+    int order = a->metric == b->metric ? by_text : a->metric < b->metric ? 1 : -1;
     if (order != 0)
         return order;
     return a->order < b->order ? -1 : a->order > b->order;
 }
 
-/* Returns the session's queue lag, peak calls per second or inbox length if that is the sort key,
+/* Returns the session's queue lag or numeric statistic if that is the sort key,
  * else 0. A disconnected session does not count as slow. */
 static double sort_metric(const cJSON *entry, const char *key)
 {
-    const cJSON *calls = cJSON_GetObjectItemCaseSensitive(entry, "peak_calls");
-    if (strcmp(key, "$Calls") == 0)
-        return calls == NULL ? 0 : calls->valuedouble;
-    const cJSON *inbox = cJSON_GetObjectItemCaseSensitive(entry, "inbox_messages");
-    if (strcmp(key, "$Inbox") == 0)
-        return inbox == NULL ? 0 : inbox->valuedouble;
+    const struct session_stat *stat = session_stats_find(key);
+    if (stat != NULL)
+        return trace_rows_number(entry, stat->column.name);
     const cJSON *lag = cJSON_GetObjectItemCaseSensitive(entry, "lag_ms");
     const cJSON *state = cJSON_GetObjectItemCaseSensitive(entry, "state");
     bool is_active = cJSON_IsString(state) && strcmp(state->valuestring, "active") == 0;
     return strcmp(key, "$Lag") == 0 && lag != NULL && is_active ? lag->valuedouble : 0;
 }
 
-/* Sorts the entries by the key, unless it is NULL, and keeps the first `limit`. $Lag, $Calls and
- * $Inbox sort in descending order, as on the nodes. */
+/* Sorts the entries by the key, unless it is NULL, and keeps the first `limit`. $Lag and the
+ * statistics sort in descending order, as on the nodes. */
 static void sort_and_truncate(cJSON *entries, const char *key, size_t limit)
 {
     size_t count = (size_t)cJSON_GetArraySize(entries);
@@ -67,7 +71,8 @@ static void sort_and_truncate(cJSON *entries, const char *key, size_t limit)
     if (list != NULL) {
         for (size_t i = 0; i < count; i++) {
             cJSON *entry = cJSON_DetachItemFromArray(entries, 0);
-            list[i] = (struct sortable){sort_metric(entry, key), sort_text(entry, key), i, entry};
+            list[i] = (struct sortable){sort_metric(entry, key), sort_text(entry, key), i, entry,
+                                        session_stats_find(key) != NULL};
         }
         qsort(list, count, sizeof *list, compare_sessions);
         for (size_t i = 0; i < count; i++)
@@ -111,6 +116,21 @@ static void add_column(struct columns *columns, const char *key, bool is_wide)
             (struct output_column){key, key, "properties", OUTPUT_TEXT, is_wide};
 }
 
+static void add_stat_column(struct columns *columns, const struct session_stat *stat, bool is_wide)
+{
+    for (size_t i = 0; i < columns->count; i++) {
+        struct output_column *column = &columns->list[i];
+        if (column->inside == NULL && strcmp(column->name, stat->column.name) == 0) {
+            column->is_wide &= is_wide;
+            return;
+        }
+    }
+    if (columns->count == OUTPUT_COLUMNS_MAX)
+        return;
+    columns->list[columns->count] = stat->column;
+    columns->list[columns->count++].is_wide = is_wide;
+}
+
 static void add_found_columns(struct columns *columns, const cJSON *entries, bool are_fixed)
 {
     for (const cJSON *entry = entries->child; entry != NULL; entry = entry->next) {
@@ -121,32 +141,33 @@ static void add_found_columns(struct columns *columns, const cJSON *entries, boo
     }
 }
 
-/* Adds the sessions' peak rates, if their nodes measure them. */
+/* Adds the sessions' peak rates, if they have rate limits. */
 static void add_peaks(struct columns *columns, const cJSON *entries)
 {
     const cJSON *entry = entries->child;
-    while (entry != NULL && !cJSON_HasObjectItem(entry, "peak_calls"))
+    while (entry != NULL && !cJSON_HasObjectItem(entry, "peak_kib"))
         entry = entry->next;
     if (entry == NULL || columns->count + 2 > OUTPUT_COLUMNS_MAX)
         return;
-    columns->list[columns->count++] =
-        (struct output_column){"peak_calls", "CALLS/S", NULL, OUTPUT_NUMBER, true};
+    add_stat_column(columns, session_stats_find("$Calls"), true);
     columns->list[columns->count++] =
         (struct output_column){"peak_kib", "KIB/S", NULL, OUTPUT_NUMBER, true};
 }
 
 /* Adds the optional columns, and returns how many. */
-static size_t add_optional_columns(struct columns *columns, bool shows_name)
+static size_t add_optional_columns(struct columns *columns, bool shows_name, const char *sort)
 {
     size_t before = columns->count;
     if (columns->count + 3 > OUTPUT_COLUMNS_MAX)
         return 0;
-    columns->list[columns->count++] =
-        (struct output_column){"inbox_messages", "INBOX", NULL, OUTPUT_NUMBER, true};
+    add_stat_column(columns, session_stats_find("$Inbox"), true);
     columns->list[columns->count++] =
         (struct output_column){"expiry_ms", "EXPIRY", NULL, OUTPUT_TTL, true};
     if (shows_name)
         add_column(columns, "$Name", false);
+    const struct session_stat *stat;
+    for (size_t i = 0; (stat = session_stats_at(i)) != NULL; i++)
+        add_stat_column(columns, stat, stat != session_stats_find(sort));
     return columns->count - before;
 }
 
@@ -161,7 +182,10 @@ static bool fill_columns(struct columns *columns, const char *keys, const cJSON 
     char *rest = NULL;
     for (char *key = strtok_r(columns->keys, ",", &rest); key != NULL;
          key = strtok_r(NULL, ",", &rest)) {
-        if (strcmp(key, "*F") == 0 || strcmp(key, "*U") == 0)
+        const struct session_stat *stat = session_stats_find(key);
+        if (stat != NULL)
+            add_stat_column(columns, stat, false);
+        else if (strcmp(key, "*F") == 0 || strcmp(key, "*U") == 0)
             add_found_columns(columns, entries, key[1] == 'F');
         else
             add_column(columns, key, is_wide);
@@ -213,6 +237,7 @@ static uint64_t add_entries(cJSON *entries, const struct weft_result *result)
              answer.error == WEFT_OK && weft_next_session(&answer.rows, &row); at = answer.rows) {
             cJSON *entry = cJSON_CreateObject();
             cmd_session_fill(entry, &row, at);
+            session_stats_fill(entry, at);
             cJSON_AddItemToArray(entries, entry);
             count++;
         }
@@ -313,7 +338,8 @@ static bool write_sessions(struct ctl *ctl, const struct listing *listing)
     struct columns columns = {.count = 0};
     struct output_view view = {.list = "sessions", .footer = footer};
     bool is_written = fill_columns(&columns, ctl_flag(ctl, FLAG_KEYS), listing->entries);
-    view.optional_count = add_optional_columns(&columns, ctl_flag(ctl, FLAG_KEYS) == NULL);
+    view.optional_count =
+        add_optional_columns(&columns, ctl_flag(ctl, FLAG_KEYS) == NULL, listing->sort);
     view.columns = columns.list;
     view.columns_count = columns.count;
     is_written = is_written && output_write(&ctl->output, listing->document, &view);

@@ -23,6 +23,7 @@
 #include "client/ctl/cmd_session_ls.h"
 #include "client/ctl/cmd_subscribe.h"
 #include "client/ctl/cmd_topic.h"
+#include "client/ctl/cmd_trace.h"
 
 static const struct argp_option status_options[] = {
     {"expect", FLAG_EXPECT, "N", 0, "fail unless N nodes are ready and agree", 0},
@@ -45,8 +46,8 @@ static const struct argp_option list_options[] = {
     {"keys", FLAG_KEYS, "K,..", 0, "show these properties; *F all fixed ones, *U all others", 0},
     {"limit", FLAG_LIMIT, "N", 0, "at most N sessions (default 100; all as csv and jsonl)", 0},
     {"sort", FLAG_SORT, "K", 0,
-     "by id, state, node or a property; $Lag: most lagging first; $Calls: busiest first; "
-     "$Inbox: longest inbox first",
+     "by id, state, node or a property; or, highest first, by $Lag, $Calls, $Inbox, $Received, "
+     "$Sent, $Dropped, $InFlight, $LastActivity or $DisconnectReason",
      0},
     {0},
 };
@@ -623,6 +624,17 @@ static const struct subcommand subcommands[] = {
      "--last, history entries are recovered after a reconnection or failover. The event `missed` "
      "reports how many were no longer retained.\n",
      topic_sub_options, cmd_subscribe_topics},
+    {"topic", "subscribers", "PATH", 1, 1, SUBCOMMAND_LISTING, "list who would receive a message",
+     "  weftctl topic subscribers plant/pump-7/command\n"
+     "  weftctl topic subscribers plant/pump-7/command --client pump-7\n\n"
+     "Verdicts: receives, shared, offline, unacknowledged, slow, inbox_full, not_permitted, and "
+     "with --client or --address also no_match. Needs view_session. Exit 3: nothing matched.\n",
+     cmd_trace_subscribers_options, cmd_trace_subscribers},
+    {"topic", "top", "[SELECTOR]", 0, 1, SUBCOMMAND_LISTING, "find the busiest topics and clients",
+     "  weftctl topic top\n"
+     "  weftctl topic top 'plant/#' --sample 10s --limit 20\n\n"
+     "Counts what clients publish on all nodes, including refused messages. Needs view_session.\n",
+     cmd_trace_top_options, cmd_trace_top},
     {"topic", "publish", "PATH VALUE", 2, 2, SUBCOMMAND_ACTION, "publish a message",
      "  weftctl topic publish chat/7 hello\n"
      "  weftctl topic publish orders/new - --type json <order.json\n\n"
@@ -714,6 +726,14 @@ static const struct subcommand subcommands[] = {
      "closed sessions or changed roles, full queues, failed logins, new settings, and more. --kind "
      "log starts with up to 256 recent lines per node; --past shows them and exits.\n",
      events_options, cmd_events_run},
+    {"trace", NULL, NULL, 0, 0, SUBCOMMAND_STREAM, "follow what happens to clients and messages",
+     "  weftctl trace --client pump-7\n"
+     "  weftctl trace --topic 'plant/#' -o jsonl --for 60s\n"
+     "  weftctl trace --past --address 10.1.4.17\n\n"
+     "Shows connects, subscriptions, publishes, deliveries, acknowledgements, refusals and drops "
+     "on all nodes. Needs the permission trace, and read_topic for payloads; --past needs "
+     "view_session.\n",
+     cmd_trace_options, cmd_trace_run},
     {"grant", "set", "NAME KEY=VALUE,..", 1, CTL_WORDS_MAX, SUBCOMMAND_ACTION,
      "replace all grants of a principal",
      "  weftctl grant set ada channel=7,9 project=apollo\n"

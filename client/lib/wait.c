@@ -10,6 +10,7 @@
 #include "client/lib/api/write_retry.h"
 #include "client/lib/client.h"
 #include "client/lib/core/last_error.h"
+#include "client/lib/core/query.h"
 #include "client/lib/core/reactor.h"
 #include "client/lib/core/send_buffer.h"
 #include "client/lib/core/slot_table.h"
@@ -308,6 +309,15 @@ const struct weft_result *weft_disconnect_matching_wait(struct weft_client *clie
         return &result_in_callback;
     return wait_for_result(client, weft_disconnect_matching(client, matching, reason, fires_will,
                                                             timeout_ms, on_result, NULL));
+}
+
+const struct weft_result *wait_command(struct weft_client *client, struct command *command,
+                                       uint32_t timeout_ms)
+{
+    if (!may_wait(client))
+        return &result_in_callback;
+    return wait_for_result(
+        client, query_send_command(client, command, (struct span){0}, timeout_ms, on_result, NULL));
 }
 
 const struct weft_result *weft_rebalance_wait(struct weft_client *client,

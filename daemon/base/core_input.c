@@ -112,6 +112,15 @@ void core_input_connection(struct core_input *core, enum mesh_input_type type, e
                  (struct mesh_input){.type = type, .channel = channel, .connection = connection});
 }
 
+void core_input_client_event(struct core_input *core, const uint32_t *connection, struct span row)
+{
+    submit_input(core, (struct mesh_input){.type = MESH_CLIENT_EVENT,
+                                           .channel = CHANNEL_CLIENT,
+                                           .connection = connection == NULL ? 0 : *connection,
+                                           .amount = connection != NULL,
+                                           .bytes = row});
+}
+
 void core_input_link(struct core_input *core, enum mesh_input_type type, enum channel channel,
                      uint32_t link)
 {

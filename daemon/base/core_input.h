@@ -64,6 +64,9 @@ void core_input_link_reply(struct core_input *core, uint32_t link, struct span b
 void core_input_connection(struct core_input *core, enum mesh_input_type type, enum channel channel,
                            uint32_t connection);
 
+/* Submits MESH_CLIENT_EVENT. connection: NULL if the client has none. */
+void core_input_client_event(struct core_input *core, const uint32_t *connection, struct span row);
+
 /* For MESH_LINK_.. */
 void core_input_link(struct core_input *core, enum mesh_input_type type, enum channel channel,
                      uint32_t link);

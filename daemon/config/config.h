@@ -108,6 +108,8 @@ enum config_type {
       "if it has changed. With 0, only SIGHUP reloads.")                                           \
     X(LOG_LEVEL, "log.level", LEVEL, log_level, 0, 3,                                              \
       "Log level: `error`, `warn`, `info` or `debug`.")                                            \
+    X(LOG_CONNECTIONS, "log.connections", SWITCH, mesh.logs_connections, 0, 1,                     \
+      "Logs each connect and disconnect of a client, without a rate limit.")                       \
     X(LOG_JSON, "log.json", SWITCH, log_json, 0, 1, "Writes log lines as JSON objects.")           \
     X(RANDOM_SEED, "random_seed", NUMBER64, random_seed, 0, UINT64_MAX,                            \
       "For tests only: the same seed repeats a run. 0 uses the system's randomness.")              \

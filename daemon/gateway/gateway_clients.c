@@ -243,6 +243,16 @@ static void on_frame(struct gateway_clients *clients, struct core_input *core,
                          link->is_certified ? proof : none);
 }
 
+static void on_event(struct gateway_clients *clients, struct core_input *core,
+                     struct link_frame *frame)
+{
+    const struct core_link *link = frame->header.link;
+    link_frame_enqueue(&clients->read, frame);
+    clients->consumed_bytes[frame->thread] += sizeof(*frame) + frame->bytes;
+    core_input_client_event(core, link != NULL && link->is_known ? &link->number : NULL,
+                            link_frame_bytes(frame));
+}
+
 static void handle_message(struct gateway_clients *clients, struct core_input *core,
                            struct link_message *message)
 {
@@ -252,6 +262,8 @@ static void handle_message(struct gateway_clients *clients, struct core_input *c
         on_frame(clients, core, (struct link_frame *)message);
     } else if (kind == MESSAGE_OPENED) {
         on_opened(clients, core, link);
+    } else if (kind == MESSAGE_EVENT) {
+        on_event(clients, core, (struct link_frame *)message);
     } else if (kind == MESSAGE_LOST) {
         on_lost(clients, core, link);
     } else { /* MESSAGE_WRITABLE; the link has got frames, so it has an entry */
@@ -286,7 +298,8 @@ bool gateway_clients_drain(struct gateway_clients *clients, struct core_input *c
             continue;
         }
         struct mailbox_item *next = message->message.mail.next;
-        if (next != NULL) /* with thousands of clients, its link is in no cache */
+        /* With thousands of clients, its link is in no cache. */
+        if (next != NULL && ((struct link_message *)next)->link != NULL)
             __builtin_prefetch(&((struct link_message *)next)->link->number, 1);
         bool is_frame = message->message.kind == MESSAGE_FRAME;
         if (is_frame && mesh_is_full(core->mesh, CHANNEL_CLIENT))
@@ -319,7 +332,7 @@ void gateway_clients_clear(struct gateway_clients *clients)
     while (clients->waiting != NULL || (clients->waiting = take_messages(clients)) != NULL) {
         struct link_message *message = (struct link_message *)clients->waiting;
         clients->waiting = message->message.mail.next;
-        if (message->message.kind == MESSAGE_FRAME) {
+        if (message->message.kind == MESSAGE_FRAME || message->message.kind == MESSAGE_EVENT) {
             link_frame_free((struct link_frame *)message);
         } else if (message->message.kind == MESSAGE_LOST) { /* the last about its link */
             free(message->link->cookie);

@@ -81,6 +81,7 @@ static void dispatch_message(struct io_thread *thread, struct thread_message *me
         break;
     case MESSAGE_OPENED: /* these go to the core */
     case MESSAGE_WRITABLE:
+    case MESSAGE_EVENT:
     case MESSAGE_LOST:
         break;
     }

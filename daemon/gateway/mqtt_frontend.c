@@ -68,6 +68,13 @@ static void on_incident(struct mqtt_session *session, enum mqtt_incident inciden
                              why);
 }
 
+static void on_trace(struct mqtt_session *session, const struct trace_row *row)
+{
+    struct mqtt_client *client = session->user;
+    core_link_report(client->thread->io, client->link.io == NULL ? NULL : &client->link,
+                     &connection_of(client)->peer, *row);
+}
+
 /* ---- keepalive ---- */
 
 static uint64_t expiry_ns(const struct mqtt_client *client)
@@ -465,7 +472,8 @@ const struct frontend mqtt_frontend_websocket = {
 void mqtt_frontend_init(struct mqtt_thread *thread, struct io_context *io,
                         struct mqtt_shared *shared)
 {
-    *thread = (struct mqtt_thread){.context = {.report = on_incident}, .io = io, .shared = shared};
+    *thread = (struct mqtt_thread){
+        .context = {.report = on_incident, .trace = on_trace}, .io = io, .shared = shared};
 }
 
 void mqtt_frontend_clear(struct mqtt_thread *thread)

@@ -74,6 +74,15 @@ static void add_session(struct bytebuf *out, const struct session_row *row, stru
     json_write_text(out, "node", node);
     json_write_number(out, "inboxMessages", row->inbox_messages);
     json_write_number(out, "inboxBytes", row->inbox_bytes);
+    if (row->has_stats) {
+        json_write_number(out, "peakCalls", row->calls);
+        json_write_number(out, "received", row->received);
+        json_write_number(out, "sent", row->sent);
+        json_write_number(out, "dropped", row->dropped);
+        json_write_number(out, "inFlight", row->in_flight);
+        json_write_number(out, "lastActivity", row->active_ms);
+        json_write_text(out, "disconnectReason", row->disconnect_reason);
+    }
     if (row->expiry_s > 0)
         json_write_number(out, "expiry", (uint64_t)row->expiry_s * 1000);
     json_write_open(out, "properties", '{');

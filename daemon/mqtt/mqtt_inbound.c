@@ -177,7 +177,8 @@ static uint64_t begin_exchange(struct mqtt_session *session, const struct mqtt_p
                                          .type = publish->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC});
 }
 
-static void refuse_publish(struct mqtt_session *session, uint8_t qos, enum mqtt_reason reason)
+static void refuse_publish(struct mqtt_session *session, const struct mqtt_publish *publish,
+                           enum mqtt_reason reason)
 {
     const char *why = "the properties exceed 32 KiB, or 3 KiB if retained, or the message "
                       "messages.max_bytes";
@@ -188,7 +189,8 @@ static void refuse_publish(struct mqtt_session *session, uint8_t qos, enum mqtt_
     else if (reason == MQTT_PACKET_TOO_LARGE)
         why = "a PUBLISH exceeds messages.max_bytes, less 8 KiB";
     report_rejection(session, reason, span_text(why));
-    if (qos > 0)
+    mqtt_output_trace(session, TRACE_PUBLISH_REFUSED, publish->topic, "INVALID_ARGUMENT", why);
+    if (publish->qos > 0)
         complete_reply(session, session->replies.end - 1, reason);
 }
 
@@ -223,7 +225,7 @@ static void emit_publish(struct mqtt_session *session, const struct mqtt_publish
     else if (reason == MQTT_SUCCESS && !mqtt_output_to_core(session, &message))
         reason = MQTT_QUOTA_EXCEEDED;
     if (reason != MQTT_SUCCESS)
-        refuse_publish(session, publish->qos, reason);
+        refuse_publish(session, publish, reason);
 }
 
 void mqtt_inbound_on_publish(struct mqtt_session *session, const struct mqtt_packet *packet)

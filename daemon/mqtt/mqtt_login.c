@@ -111,6 +111,7 @@ static void send_hello(struct mqtt_session *session, const struct mqtt_connect *
         .closes_at_limit = connect->version != MQTT_V5,
         .takes_large = true,
         .is_fresh = connect->is_clean,
+        .keepalive_s = session->keepalive_s,
         .expiry_s = session->expiry_s,
         .will = span_of(will, sizeof(will) - writer.left),
         .will_value = has_will ? connect->will.payload : (struct span){0},
@@ -139,8 +140,10 @@ void mqtt_login_on_connect(struct mqtt_session *session, const struct mqtt_packe
         return;
     }
     apply_options(session, &connect);
+    session->context->connecting = connect.client_id;
     if (check_connect(session, &connect))
         send_hello(session, &connect);
+    session->context->connecting = (struct span){0};
 }
 
 /* ---- CONNACK ---- */

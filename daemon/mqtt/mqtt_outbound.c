@@ -112,6 +112,8 @@ static bool write_publish(struct mqtt_session *session, const struct emit_delive
     size_t bytes = mqtt_packet_measure_publish(&publish, session->version);
     if (bytes > session->packet_bytes_max) {
         context->counters[MQTT_COUNT_OVERSIZED]++;
+        mqtt_output_trace(session, TRACE_DROPPED, delivery->path, "too_large",
+                          "the message exceeds the client's Maximum Packet Size");
         return false;
     }
     struct writer writer = mqtt_output_begin(&context->to_client, bytes);

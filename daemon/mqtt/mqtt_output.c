@@ -1,5 +1,6 @@
 #include "daemon/mqtt/mqtt_output.h"
 
+#include "proto/client.h"
 #include "proto/emit.h"
 
 enum connack_code { /* before version 5 */
@@ -101,6 +102,41 @@ static void put_last_packet(const struct mqtt_session *session, enum mqtt_reason
                                  &(struct mqtt_property){.id = MQTT_REASON_STRING, .value = why});
 }
 
+void mqtt_output_trace(struct mqtt_session *session, const char *event, struct span path,
+                       const char *reason, const char *why)
+{
+    struct trace_row row = {
+        .event = span_text(event), .reason = span_text(reason), .detail = span_text(why)};
+    if (path.bytes <= PATH_BYTES_MAX)
+        row.path = path;
+    if (session->context->trace != NULL)
+        session->context->trace(session, &row);
+}
+
+/* The core ignores this if it has ended the connection itself, as it has while connecting. */
+static void trace_end(struct mqtt_session *session, enum mqtt_reason reason, struct span why)
+{
+    const struct mqtt_context *context = session->context;
+    struct trace_row row = {
+        .event = span_text(TRACE_DISCONNECTED), .cause = DISCONNECT_REFUSED, .detail = why};
+    if (context->trace == NULL || session->state == MQTT_CONNECTING)
+        return;
+    if (session->state == MQTT_NEW) {
+        row.event = span_text(TRACE_LOGIN_REFUSED);
+        row.reason = span_text(error_name(ERROR_INVALID_MESSAGE));
+        row.transport = span_text("mqtt");
+        if (context->connecting.bytes <= SESSION_NAME_BYTES_MAX)
+            row.name = context->connecting;
+    } else if (reason == MQTT_KEEP_ALIVE_TIMEOUT) {
+        row.cause = DISCONNECT_KEEPALIVE_TIMEOUT;
+    } else if (reason == MQTT_PACKET_TOO_LARGE) {
+        row.cause = CLOSE_REASON_MESSAGE_TOO_LARGE;
+    } else if (reason == MQTT_MALFORMED_PACKET || reason == MQTT_PROTOCOL_ERROR) {
+        row.cause = CLOSE_REASON_INVALID_MESSAGE;
+    }
+    context->trace(session, &row);
+}
+
 void mqtt_output_end(struct mqtt_session *session, enum mqtt_reason reason, struct span why)
 {
     struct mqtt_context *context = session->context;
@@ -116,6 +152,7 @@ void mqtt_output_end(struct mqtt_session *session, enum mqtt_reason reason, stru
         mqtt_packet_put_u16(&writer, (uint16_t)connack_code_of(reason));
     }
     mqtt_output_commit(&context->to_client, &writer);
+    trace_end(session, reason, why);
     context->counters[MQTT_COUNT_REFUSED] += session->state != MQTT_OPEN;
     session->state = MQTT_ENDED;
 }

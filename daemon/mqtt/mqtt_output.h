@@ -47,6 +47,10 @@ void mqtt_output_flush_acks(struct mqtt_session *session);
 
 void mqtt_output_ack(struct mqtt_session *session, enum mqtt_type type, struct mqtt_ack ack);
 
+/* Reports a refusal or a drop that the core does not see; `event` is one of proto/trace.h. */
+void mqtt_output_trace(struct mqtt_session *session, const char *event, struct span path,
+                       const char *reason, const char *why);
+
 /* Ends the session with CONNACK or DISCONNECT, as far as the client's version has a code for it. */
 void mqtt_output_end(struct mqtt_session *session, enum mqtt_reason reason, struct span why);
 

@@ -9,6 +9,7 @@
 #include "daemon/mqtt/mqtt_packet.h"
 #include "daemon/mqtt/mqtt_stats.h"
 #include "proto/envelope.h"
+#include "proto/trace.h"
 
 enum {
     /* Maximum Packet Size is this much below messages.max_bytes, because the native message needs
@@ -64,7 +65,10 @@ struct mqtt_context {
     /* Optional: called for the log when a client is at fault. */
     void (*report)(struct mqtt_session *session, enum mqtt_incident incident,
                    enum mqtt_reason reason, struct span why);
-    size_t buffered_bytes; /* the capacity of all sessions' input buffers */
+    /* Optional: called with refusals, drops and disconnects that the core does not see. */
+    void (*trace)(struct mqtt_session *session, const struct trace_row *row);
+    struct span connecting; /* the client identifier, while its CONNECT is handled */
+    size_t buffered_bytes;  /* the capacity of all sessions' input buffers */
     struct bytebuf scratch;
     struct mqtt_cache caches[2]; /* before version 5, and version 5 */
 };

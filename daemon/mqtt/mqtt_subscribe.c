@@ -176,8 +176,12 @@ static uint8_t call_core(struct mqtt_session *session, struct mqtt_request *requ
     struct subscription subscription = {.emitted = true};
     uint64_t correlation = mqtt_output_call(MQTT_CALL_FILTER, session->filter_serials++);
     if (mqtt_topic_to_selector(filter->text, &buffer, &subscription.group,
-                               &subscription.selector) != MQTT_TOPIC_OK)
+                               &subscription.selector) != MQTT_TOPIC_OK) {
+        if (request->is_subscribe)
+            mqtt_output_trace(session, TRACE_SUBSCRIBE_REFUSED, filter->text, "INVALID_PATH",
+                              "the topic filter is malformed or too long");
         return MQTT_TOPIC_FILTER_INVALID;
+    }
     if (request->is_subscribe)
         set_options(session, filter, id, &subscription);
     if (subscription.group.bytes == 0 &&

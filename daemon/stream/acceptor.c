@@ -80,6 +80,14 @@ static void refuse_connection(struct client_connection *connection)
     stream_abort(&connection->stream);
 }
 
+static void refuse_plaintext(struct client_connection *connection)
+{
+    static const struct tls_failure failure = {
+        .reason = "not_tls", .detail = "the client sent plain text to a port that requires TLS"};
+    connection_report_handshake(connection, &failure);
+    refuse_connection(connection);
+}
+
 /* Returns the size of the header; 0 if it is incomplete or was refused. */
 static size_t read_proxy_header(struct client_connection *connection, struct span bytes)
 {
@@ -128,7 +136,7 @@ static size_t on_receive(struct client_connection *connection, uint8_t *data, si
     if (connection->listener->has_tls && data[used] == TLS_HANDSHAKE)
         read_client_hello(connection, span_of(data + used, bytes - used));
     else if (connection->listener->requires_tls)
-        refuse_connection(connection);
+        refuse_plaintext(connection);
     else
         start_protocol(connection);
     return used;

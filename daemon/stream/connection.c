@@ -1,5 +1,6 @@
 #include "daemon/stream/connection.h"
 
+#include "daemon/stream/core_link.h"
 #include "daemon/zmq/guard.h"
 
 #include <stdlib.h>
@@ -47,6 +48,17 @@ void connection_enqueue(struct client_connection *connection, struct fair_queue 
         return;
     fair_queue_append(queue, &connection->in_queue, &connection->peer);
     connection->queued_ns = clock_now_ns();
+}
+
+void connection_report_handshake(struct client_connection *connection,
+                                 const struct tls_failure *failure)
+{
+    const struct trace_row row = {.event = span_text(TRACE_HANDSHAKE_FAILED),
+                                  .principal = span_of(failure->name, failure->name_bytes),
+                                  .transport = span_text(connection->listener->name),
+                                  .reason = span_text(failure->reason),
+                                  .detail = span_text(failure->detail)};
+    core_link_report(connection_io(connection), NULL, &connection->peer, row);
 }
 
 void connection_evict(struct client_connection *connection)
@@ -189,6 +201,9 @@ static bool on_half_closed(struct stream *stream)
 static void on_ended(struct stream *stream)
 {
     struct client_connection *connection = connection_of(stream);
+    struct tls_failure failure;
+    if (stream->tls != NULL && tls_describe_failure(stream->tls, &failure))
+        connection_report_handshake(connection, &failure);
     if (connection->application != NULL && connection->application->close != NULL)
         connection->application->close(connection);
     if (connection->protocol->close != NULL)

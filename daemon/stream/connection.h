@@ -113,6 +113,10 @@ uint64_t connection_capacity_ns(const struct io_context *io);
 /* Lets the other threads see how many connections wait in the inline loop. */
 void connection_publish_waiting(struct io_context *io);
 
+/* Reports a failed TLS handshake to the core. */
+void connection_report_handshake(struct client_connection *connection,
+                                 const struct tls_failure *failure);
+
 /* Aborts the connection because of a limit, and counts that. */
 void connection_evict(struct client_connection *connection);
 

@@ -55,6 +55,30 @@ void core_link_send(struct core_link *link, struct link_frame *frame)
     send_message(link, &frame->header, MESSAGE_FRAME);
 }
 
+void core_link_report(struct io_context *io, struct core_link *link,
+                      const union socket_address *peer, struct trace_row row)
+{
+    struct address address;
+    struct writer writer;
+    char text[ADDRESS_TEXT_BYTES];
+    if (link == NULL) {
+        address_of_socket(peer, &address);
+        address_format(&address, text);
+        row.address = span_text(address.port == 0 ? address.host : text);
+    }
+    size_t bytes = schema_measure(&trace_row_schema, &row);
+    struct link_frame *frame = core_link_is_congested(io) ? NULL : link_frame_new(bytes);
+    if (frame == NULL)
+        return;
+    writer_init(&writer, frame->data, bytes);
+    schema_encode(&trace_row_schema, &row, &writer);
+    frame->thread = (uint8_t)io->pool.own;
+    frame->header = (struct link_message){.message.kind = MESSAGE_EVENT, .link = link};
+    io->to_core.sent_bytes += sizeof(*frame) + bytes;
+    io->to_core.iteration_count++;
+    mailbox_add(&io->to_core.chain, &frame->header.message.mail);
+}
+
 void core_link_drained(struct core_link *link)
 {
     if (atomic_load_explicit(&link->wants_writable, memory_order_relaxed) &&
@@ -64,6 +88,11 @@ void core_link_drained(struct core_link *link)
 
 void core_link_close(struct core_link *link)
 {
+    if (link->stream != NULL && link->stream->has_stalled)
+        core_link_report(link->io, link, NULL,
+                         (struct trace_row){.event = span_text(TRACE_DISCONNECTED),
+                                            .cause = DISCONNECT_STALLED,
+                                            .detail = span_text("the client stopped reading")});
     link->handler = NULL;
     link->stream = NULL;
     link_frame_free_all(&link->waiting);

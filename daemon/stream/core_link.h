@@ -13,6 +13,7 @@
 #include "daemon/stream/io_context.h"
 #include "daemon/stream/link_frame.h"
 #include "mesh/mesh.h"
+#include "proto/trace.h"
 
 enum { CORE_LINK_ADDRESS_BYTES = 56 }; /* a numeric IPv6 address with a port */
 
@@ -67,6 +68,11 @@ static inline void core_link_consumed(struct core_link *link, uint32_t bytes)
     atomic_store_explicit(&link->written_bytes, written_bytes + bytes, memory_order_relaxed);
     atomic_store_explicit(&link->written_frames, written_frames + 1, memory_order_relaxed);
 }
+
+/* Reports what the core cannot see for itself, for its log and traces. `link` is NULL if the client
+ * has no open one. The event is dropped while the core is congested. */
+void core_link_report(struct io_context *io, struct core_link *link,
+                      const union socket_address *peer, struct trace_row row);
 
 /* Reports that no frame is waiting any more. */
 void core_link_drained(struct core_link *link);

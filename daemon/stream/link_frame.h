@@ -32,7 +32,10 @@ struct link_frame {
     struct link_message header;
     struct link_payload *payload; /* NULL: the bytes are in `data` */
     uint32_t bytes;
-    uint8_t front[LINK_FRONT_BYTES];
+    union {
+        uint8_t front[LINK_FRONT_BYTES];
+        uint8_t thread; /* of MESSAGE_EVENT: its sender */
+    };
     uint8_t data[];
 };
 

@@ -12,6 +12,7 @@ enum thread_message_kind {
     MESSAGE_FRAME,      /* in both directions */
     MESSAGE_OPENED,     /* to the core */
     MESSAGE_WRITABLE,   /* to the core, which had asked for it: all frames were written */
+    MESSAGE_EVENT,      /* to the core: a link_frame with a trace_row; its link may be NULL */
     MESSAGE_LOST,       /* to the core: the thread's last message about the link */
     MESSAGE_DISCONNECT, /* from the core: close after the frames that were sent */
     MESSAGE_FORGOTTEN,  /* from the core: its last message about the link */

@@ -14,6 +14,7 @@ struct tls {
     tls_output *output;
     void *user;
     bool has_failed;
+    int handshake_error; /* OpenSSL's reason code; 0: none */
 };
 
 static BIO_METHOD *bio_method; /* lives as long as the process */
@@ -101,21 +102,23 @@ ssize_t tls_read(struct tls *tls, uint8_t *plaintext, size_t space)
     if (tls->input.bytes == 0 && SSL_pending(tls->ssl) == 0)
         return 0;
     ERR_clear_error(); /* SSL_get_error reads the thread's error queue */
+    bool is_handshake = !SSL_is_init_finished(tls->ssl);
     if (SSL_read_ex(tls->ssl, plaintext, space, &bytes) == 1)
         return (ssize_t)bytes;
     int error = SSL_get_error(tls->ssl, 0);
     if (error == SSL_ERROR_WANT_READ)
         return 0;
     tls->has_failed = error != SSL_ERROR_ZERO_RETURN;
+    if (is_handshake)
+        tls->handshake_error = ERR_GET_REASON(ERR_peek_last_error());
     ERR_clear_error();
     return -1;
 }
 
-size_t tls_client_name(const struct tls *tls, char *name, size_t space)
+static size_t read_common_name(const X509 *certificate, char *name, size_t space)
 {
-    const X509 *certificate = SSL_get0_peer_certificate(tls->ssl);
     unsigned char *text = NULL;
-    if (certificate == NULL || SSL_get_verify_result(tls->ssl) != X509_V_OK)
+    if (certificate == NULL)
         return 0;
     const X509_NAME *subject = X509_get_subject_name(certificate);
     int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
@@ -129,6 +132,42 @@ size_t tls_client_name(const struct tls *tls, char *name, size_t space)
         memcpy(name, text, (size_t)bytes);
     OPENSSL_free(text);
     return is_valid ? (size_t)bytes : 0;
+}
+
+size_t tls_client_name(const struct tls *tls, char *name, size_t space)
+{
+    if (SSL_get_verify_result(tls->ssl) != X509_V_OK)
+        return 0;
+    return read_common_name(SSL_get0_peer_certificate(tls->ssl), name, space);
+}
+
+bool tls_describe_failure(const struct tls *tls, struct tls_failure *failure)
+{
+    if (tls->handshake_error == 0)
+        return false;
+    /* OpenSSL discards a rejected certificate, but keeps the chain that it has tried. */
+    failure->name_bytes = read_common_name(sk_X509_value(SSL_get0_verified_chain(tls->ssl), 0),
+                                           failure->name, sizeof(failure->name));
+    long result = SSL_get_verify_result(tls->ssl);
+    failure->detail = X509_verify_cert_error_string(result);
+    if (result == X509_V_ERR_CERT_HAS_EXPIRED) {
+        failure->reason = "certificate_expired";
+        failure->detail = "the client's certificate, or that of its authority, has expired";
+    } else if (result == X509_V_ERR_CRL_HAS_EXPIRED) {
+        failure->reason = "revocation_list_expired";
+        failure->detail = "a revocation list (CRL) in mqtt.client_ca has expired, which locks out "
+                          "all clients of its authority; renew it";
+    } else if (result == X509_V_ERR_UNABLE_TO_GET_CRL) {
+        failure->reason = "revocation_list_missing";
+    } else if (result != X509_V_OK) {
+        failure->reason =
+            result == X509_V_ERR_CERT_REVOKED ? "certificate_revoked" : "certificate_invalid";
+    } else {
+        failure->reason =
+            tls->handshake_error >= SSL_AD_REASON_OFFSET ? "rejected_by_client" : "protocol";
+        failure->detail = ERR_reason_error_string(ERR_PACK(ERR_LIB_SSL, 0, tls->handshake_error));
+    }
+    return true;
 }
 
 void tls_prefetch(const struct tls *tls)

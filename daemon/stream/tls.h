@@ -29,6 +29,16 @@ ssize_t tls_read(struct tls *tls, uint8_t *plaintext, size_t space);
  * there is none, or not exactly one name, or it is not text that fits. */
 size_t tls_client_name(const struct tls *tls, char *name, size_t space);
 
+struct tls_failure {
+    const char *reason; /* one word */
+    const char *detail;
+    size_t name_bytes; /* of the unverified name in the client's certificate */
+    char name[256];
+};
+
+/* Returns whether the handshake has failed, and if so describes why. */
+bool tls_describe_failure(const struct tls *tls, struct tls_failure *failure);
+
 /* Loads state that tls_write needs into the CPU's cache. */
 void tls_prefetch(const struct tls *tls);
 

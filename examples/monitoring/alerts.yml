@@ -137,11 +137,36 @@ groups:
 
       - alert: WeftCertificateEnds
         # certbot renews one of 90 days when 30 are left.
-        expr: weft_web_certificate_expiry_timestamp_seconds - time() < 10 * 86400
+        expr: >
+          weft_web_certificate_expiry_timestamp_seconds - time() < 10 * 86400 or
+          weft_mqtt_certificate_expiry_timestamp_seconds - time() < 10 * 86400
         labels: { severity: ticket }
         annotations:
           summary: "the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
           todo: "`certbot renew --dry-run` says why it was not renewed. If it was, its files did not reach the node: `certificate-refused` in the node's log says why. Afterwards browsers and devices can't connect."
+
+      - alert: WeftClientAuthorityEnds
+        expr: (weft_mqtt_client_ca_expiry_timestamp_seconds > 0) - time() < 30 * 86400
+        labels: { severity: ticket }
+        annotations:
+          summary: "an authority in mqtt.client_ca of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          todo: "Renew it, or remove it if no device needs it. Afterwards its devices cannot connect."
+
+      - alert: WeftRevocationListEnds
+        # Lower this for lists that are issued daily.
+        expr: (weft_mqtt_crl_expiry_timestamp_seconds > 0) - time() < 2 * 86400
+        labels: { severity: page }
+        annotations:
+          summary: "a revocation list of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          todo: "Put a new list into mqtt.client_ca. An expired one locks out all devices of its authority."
+
+      - alert: WeftHandshakesFail
+        expr: rate(weft_tls_handshakes_failed_total[5m]) > 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value | humanize }} TLS handshakes per second fail on {{ $labels.instance }}"
+          todo: "`weftctl trace --past` shows the clients and the reasons."
 
   - name: weft-storage
     rules:

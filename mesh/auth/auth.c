@@ -15,6 +15,7 @@
 #include "mesh/auth/auth_handlers.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/requests/requests.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/login_result.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_table.h"
@@ -136,8 +137,11 @@ static void log_failure(struct auth *auth, const struct claim *claim, enum mesh_
 {
     struct span address = {0};
     (void)properties_find(&claim->session->properties, subject_key_text(KEY_CLIENT_IP), &address);
-    outbox_notice(auth->env.context->outbox, code, values,
-                  (struct span[3]){loggable_principal(auth, claim), address, reason});
+    if (claim->is_opening && claim->credentials.bytes == 0 && claim->principal.bytes == 0 &&
+        client_events_skip_probe(claim->session, claim->offered))
+        return;
+    client_events_login_failed(auth->env.sessions, claim->session, code, values,
+                               (struct span[3]){loggable_principal(auth, claim), address, reason});
 }
 
 /* Refuses because of a limit or the node's state, not because of the credentials. */
@@ -250,11 +254,13 @@ static const char *denial_of(const struct auth *auth, const struct claim *claim,
 }
 
 /* Logs the claim values that were left out, without the values, which may be personal data. */
-static void log_dropped_claims(struct auth *auth, const struct login_result *result)
+static void log_dropped_claims(struct auth *auth, const struct session *session,
+                               const struct login_result *result)
 {
     if (result->claims.dropped > 0)
-        outbox_notice(
-            auth->env.context->outbox, NOTICE_CLAIMS_DROPPED, (uint64_t[4]){result->claims.dropped},
+        client_events_log(
+            auth->env.sessions, session, NOTICE_CLAIMS_DROPPED,
+            (uint64_t[4]){result->claims.dropped},
             (struct span[3]){login_result_principal(result), result->claims.dropped_name});
 }
 
@@ -271,7 +277,7 @@ static void admit_claim(struct auth *auth, const struct claim *claim, struct log
     bool is_as_claimed = span_equal(claim->principal, login_result_principal(result));
     returning_clients_record(&auth->returning, claim->session,
                              is_as_claimed ? RETURNING_ALLOWED : RETURNING_DENIED);
-    log_dropped_claims(auth, result);
+    log_dropped_claims(auth, claim->session, result);
     login_result_add_offered(result, claim->offered,
                              span_text(auth->env.context->config->client_properties));
     result->is_renewal = claim->renewal.is_one;

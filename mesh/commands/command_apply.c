@@ -4,6 +4,7 @@
 #include "mesh/durable/named_control.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/service_base/tombstones.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/topics/topics.h"
@@ -251,8 +252,8 @@ void command_apply_audit_one(struct commands *commands, const struct command_aut
     enum mesh_notice_code code;
     if (!find_notice(effect->verb, false, &code))
         return;
-    outbox_notice(
-        commands->env.context->outbox, code,
+    client_events_log(
+        commands->env.sessions, session, code,
         (uint64_t[4]){by.instance, by.serial, of.instance, of.serial},
         (struct span[3]){author->principal, principal_of(session), format_detail(effect, &text)});
 }

@@ -12,10 +12,12 @@
 #include "mesh/commands/command_coverage.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/commands/command_query.h"
+#include "mesh/commands/command_trace.h"
 #include "mesh/service_base/authorize.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/service_base/session_match.h"
+#include "mesh/sessions/client_events.h"
 
 /* The replies of all nodes together. One may have RESULT_ROWS_BYTES_MAX of rows, and each has
  * counts and a name. This leaves 24 KiB of a client message for the fields of the result. */
@@ -65,8 +67,8 @@ static void refuse_at_limit(struct commands *commands, struct session *session,
     struct span texts[3] = {command_apply_author(session).principal, {0}, span_text(why)};
     (void)properties_find(&session->properties, subject_key_text(KEY_CLIENT_IP), &texts[1]);
     count(commands->env.context, COUNTER_commands_refused);
-    outbox_notice(commands->env.context->outbox, NOTICE_COMMAND_REFUSED,
-                  (uint64_t[4]){session->id.instance, session->id.serial}, texts);
+    client_events_log(commands->env.sessions, session, NOTICE_COMMAND_REFUSED,
+                      (uint64_t[4]){session->id.instance, session->id.serial}, texts);
     commands_refuse(commands, session, correlation, ERROR_LIMIT_REACHED, why);
 }
 
@@ -269,6 +271,9 @@ static void record_reply(struct commands *commands, struct pending_command *pend
         .took_us = took_us(commands, pending),
         .rows = rows,
     };
+    if (pending->verb == COMMAND_TRACE && rows.bytes > 0)
+        part.rows = command_trace_redact(
+            commands, sessions_at(commands->env.sessions, pending->requester), rows);
     if (pending->members != 0)
         note_coverage(pending, result, &part);
     append_reply(commands, pending, &part);
@@ -622,7 +627,7 @@ void command_gather_start(struct commands *commands, struct session *session,
     if (pending->expect_max > 0 && !command->dry_run)
         pending->phase = COMMAND_PIN;
     pending->is_counting = !is_change || command->dry_run || pending->expect_max > 0;
-    if (is_change || command->verb == COMMAND_LIST_SESSIONS)
+    if (is_change || command->verb == COMMAND_LIST_SESSIONS || command->verb == COMMAND_SUBSCRIBERS)
         pending->members = command_coverage_members(commands);
     timer_wheel_set(commands->env.context->deadlines, &pending->deadline, round_ends_ns(pending));
     send_to_nodes(commands, pending, command, message);

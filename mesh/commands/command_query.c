@@ -2,6 +2,8 @@
 #include "mesh/commands/command_query.h"
 
 #include "mesh/base/heapsort.h"
+#include "mesh/commands/command_trace.h"
+#include "mesh/commands/session_details.h"
 #include "mesh/durable/durable.h"
 #include "mesh/durable/rebalance.h"
 #include "mesh/emit/emit_subscriptions.h"
@@ -162,8 +164,7 @@ static bool add_session_row(struct commands *commands, const struct session *ses
     row.epoch = session->epoch;
     row.copies = session_replicator_count(commands->failover, session);
     durable_describe(commands->durable, session, &row);
-    row.peak_calls = session->rate.peak.calls;
-    row.peak_bytes = session->rate.peak.bytes;
+    session_details_add_stats(commands, session, &row);
     if (!pick_properties(commands, session, keys, rows->is_writing, &row.properties))
         row.properties = (struct span){0};
     return rows_add(rows, &row);
@@ -211,6 +212,8 @@ void command_query_session(struct commands *commands, const struct session *sess
         return;
     }
     struct session_row row = {.lag_ms = 0};
+    if (command->with_details)
+        session_details_add_terms(commands, session, &row);
     if (command->limit > 0) {
         pick_selectors(commands, session, command->limit, &row);
         pick_rooms(commands, session, &row);
@@ -442,13 +445,8 @@ enum { PAGE_MAX = 16384 };
 /* Sorting one session takes about 100 ns, as long as this many tests of a filter. */
 enum { SORT_TESTS = 24 };
 
-/* Sort keys that are not properties: the queue delay, the peak calls per second, and the messages
- * in the inbox. By lag, disconnected sessions come last, because their delay does not reflect the
- * client's speed. */
-static const char by_lag[] = "$Lag", by_calls[] = "$Calls", by_inbox[] = "$Inbox";
-
 struct candidate {
-    uint32_t metric; /* 0 unless sorted by one */
+    uint64_t metric; /* 0 unless sorted by one */
     struct span value;
     uint32_t age; /* index among the matches: the oldest session first */
 };
@@ -481,13 +479,6 @@ static bool may_sort(struct commands *commands, const struct matching *matching)
     return filter_budget_charge(&budget, (uint64_t)matching->count * SORT_TESTS);
 }
 
-static uint32_t count_inbox(const struct commands *commands, const struct session *session)
-{
-    struct session_row row = {0};
-    durable_describe(commands->durable, session, &row);
-    return row.inbox_messages;
-}
-
 /* Puts the page's sessions to the front of `ids`, in order. Returns false if memory is used up. */
 static bool order_by(struct commands *commands, struct span key, struct matching *matching,
                      uint32_t max_rows)
@@ -497,19 +488,13 @@ static bool order_by(struct commands *commands, struct span key, struct matching
     struct session_id *page = arena_new(scratch, max_rows * sizeof *page);
     if (heap == NULL || page == NULL)
         return false;
-    bool is_by_lag = span_equal(key, span_text(by_lag));
-    bool is_by_calls = span_equal(key, span_text(by_calls));
-    bool is_by_inbox = span_equal(key, span_text(by_inbox));
+    int metric = session_details_sort_key(key);
     for (uint32_t i = 0; i < matching->count; i++) {
         const struct session *session = sessions_find(commands->env.sessions, matching->ids[i]);
         struct candidate next = {.age = i};
-        if (is_by_lag && sessions_state(session) == SESSION_ACTIVE)
-            next.metric = send_queue_lag_ms(&session->outbound);
-        else if (is_by_calls)
-            next.metric = session->rate.peak.calls;
-        else if (is_by_inbox)
-            next.metric = count_inbox(commands, session);
-        else if (!is_by_lag)
+        if (metric >= 0)
+            next.metric = session_details_metric(commands, session, metric);
+        else
             (void)properties_find(&session->properties, key, &next.value);
         heapsort_offer(heap, max_rows, sizeof next, i, &next, compare_candidates);
     }
@@ -555,6 +540,12 @@ void command_query(struct commands *commands, const struct command *command,
     switch (command->verb) {
     case COMMAND_LIST_SESSIONS:
         query_sessions(commands, command, reply);
+        break;
+    case COMMAND_TRACE:
+    case COMMAND_RECENT:
+    case COMMAND_TOP:
+    case COMMAND_SUBSCRIBERS:
+        command_trace_run(commands, command, reply);
         break;
     case COMMAND_STATUS:
         query_status(commands, reply);

@@ -9,6 +9,8 @@
 #include "mesh/commands/command_gather.h"
 #include "mesh/commands/command_jobs.h"
 #include "mesh/commands/command_query.h"
+#include "mesh/commands/command_trace.h"
+#include "mesh/commands/session_details.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/node/links.h"
 #include "mesh/node/peer_clock.h"
@@ -158,6 +160,19 @@ static enum error explain_from_session(struct commands *commands, struct session
     return ERROR_OK;
 }
 
+static enum error start_diagnosis(struct commands *commands, struct session *session,
+                                  const struct command *command, const struct message *message)
+{
+    const char *invalid = command_trace_validate(command);
+    if (invalid != NULL)
+        commands_refuse(commands, session, message->correlation, ERROR_INVALID_ARGUMENT, invalid);
+    else if (command->filter.bytes > 0)
+        return command_gather_by_filter(commands, session, command, message, command->timeout_ms);
+    else
+        command_gather_start(commands, session, command, message, NULL, command->timeout_ms);
+    return ERROR_OK;
+}
+
 enum error commands_from_session(struct commands *commands, struct session *session,
                                  const struct message *message)
 {
@@ -186,6 +201,8 @@ enum error commands_from_session(struct commands *commands, struct session *sess
         return command.filter.bytes > 0
                    ? command_gather_by_filter(commands, session, &command, message, timeout_ms)
                    : commands_by_id_from_session(commands, session, &command, message, timeout_ms);
+    if (command.verb >= COMMAND_TRACE && command.verb <= COMMAND_SUBSCRIBERS)
+        return start_diagnosis(commands, session, &command, message);
     switch (command.verb) {
     case COMMAND_GET_PROPERTIES:
         return commands_by_id_from_session(commands, session, &command, message, timeout_ms);
@@ -492,6 +509,8 @@ static void read_local(struct commands *commands, struct session *requester,
 {
     struct command_result reply;
     query_by_id(commands, session, command, &reply);
+    if (command->verb == COMMAND_GET_PROPERTIES)
+        session_details_redact(commands, requester, &reply);
     commands_reply(commands, requester, correlation, &reply);
 }
 
@@ -541,10 +560,12 @@ static void finish_by_id(struct commands *commands, struct pending_command *pend
     bool has_changed = reply->result.applied > 0 || reply->result.code == ERROR_OUTCOME_UNKNOWN;
     while (has_changed && (other = next_sibling(commands, pending, other)) != NULL)
         other->is_overtaken |= other->order < pending->order;
+    struct session *requester = sessions_at(commands->env.sessions, pending->requester);
+    if (pending->verb == COMMAND_GET_PROPERTIES)
+        session_details_redact(commands, requester, reply);
     reply->result.owner = 0;
     reply->result.took_us = (commands->env.context->now_ns - pending->started_ns) / 1000;
-    commands_reply(commands, sessions_at(commands->env.sessions, pending->requester),
-                   pending->correlation, reply);
+    commands_reply(commands, requester, pending->correlation, reply);
     command_gather_release(commands, pending);
 }
 

@@ -289,7 +289,7 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
                            entry->group) &&
             (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE))
             continue;
-        if (!inbox_limits_admit(emitter, recipient, message->bytes))
+        if (!inbox_limits_admit(emitter, recipient, message))
             emit_note_refusal(emitter, entry->group == 0 ? into->session : NULL, message);
         else
             recipient_append(emitter, recipient,

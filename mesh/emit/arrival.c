@@ -154,6 +154,7 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
     if (!recipient_may_read(emitter, recipient, arrival->fields->path) &&
         (level == 0 || !recipient_is_paused(emitter, recipient))) {
         count(emitter->env.context, COUNTER_emit_denied);
+        recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED, arrival->fields->path);
         return ERROR_UNHANDLED;
     }
     if (member != NULL) {
@@ -180,7 +181,7 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
                                       .level = level};
     /* Another member of the group may take it. */
     if (member != NULL ? !inbox_limits_has_space(emitter, recipient, entry.message->bytes)
-                       : !inbox_limits_admit(emitter, recipient, entry.message->bytes)) {
+                       : !inbox_limits_admit(emitter, recipient, entry.message)) {
         if (member == NULL)
             emit_note_refusal(emitter, recipient->session, entry.message);
         return ERROR_LIMIT_REACHED;

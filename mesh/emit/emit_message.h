@@ -14,6 +14,7 @@ struct emit_message {
     uint64_t expires_ns; /* on this node's clock; 0: never */
     uint32_t bytes;      /* of `encoded` */
     uint32_t hints;      /* that hold it; see hints.h */
+    uint32_t queued_s;   /* context_now_s when it first entered an inbox here; 0: not yet */
     uint16_t fields_bytes, path_at, path_bytes;
     uint8_t level; /* enum emit_level */
     bool is_retained;

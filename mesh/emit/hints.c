@@ -4,6 +4,7 @@
 
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/client_events.h"
 
 #define LOG_INTERVAL_NS (60000 * MS_NS)
 
@@ -147,6 +148,12 @@ void hints_note_loss(struct emitter *emitter, struct session_id session, enum hi
     struct hashmap *logged = &emitter->hints.logged;
     const struct hashmap_key key = {.high = session.instance + loss, .low = session.serial};
     context->counters[COUNTER_hints_dropped] += messages;
+    if (messages > 0)
+        client_events_dropped_in_transit(emitter->env.sessions,
+                                         (struct trace_row){.session = session,
+                                                            .reason = span_text("unreachable"),
+                                                            .detail = span_text(reasons[loss]),
+                                                            .count = messages});
     if (context->now_ns >= emitter->hints.log_ns) {
         emitter->hints.log_ns = context->now_ns + LOG_INTERVAL_NS;
         hashmap_clear(logged);

@@ -55,7 +55,17 @@ static void report_drop(struct emitter *emitter, const struct recipient *recipie
         return;
     const uint64_t values[4] = {session->id.instance, session->id.serial, recipient->inbox.count};
     const struct span texts[3] = {session_table_principal(session), name};
-    outbox_notice(context->outbox, NOTICE_INBOX_FULL, values, texts);
+    client_events_log(emitter->env.sessions, session, NOTICE_INBOX_FULL, values, texts);
+}
+
+static void trace_drop(const struct emitter *emitter, const struct recipient *recipient,
+                       enum inbox_limit limit, const struct emit_message *message)
+{
+    if (message != NULL)
+        client_events_dropped(emitter->env.sessions, recipient->session,
+                              (struct drop){.reason = DROP_INBOX_FULL,
+                                            .path = emit_message_path(message),
+                                            .limit = limit_names[limit]});
 }
 
 /* -- making space in one inbox -- */
@@ -103,6 +113,8 @@ static uint64_t discard_expired(struct emitter *emitter, struct recipient *recip
         if (entry == NULL || entry->was_sent)
             continue;
         if (emit_message_is_expired(entry->message, now_ns)) {
+            recipient_note_drop(emitter, recipient, DROP_EXPIRED,
+                                emit_message_path(entry->message));
             recipient_settle(emitter, recipient, at);
             count(emitter->env.context, COUNTER_emit_expired);
         } else if (is_full_scan) {
@@ -142,13 +154,16 @@ static void compact_inbox(struct emitter *emitter, struct recipient *recipient)
 }
 
 /* Drops the oldest entry that can go. Returns false if there is none. */
-static bool drop_oldest(struct emitter *emitter, struct recipient *recipient)
+static bool drop_oldest(struct emitter *emitter, struct recipient *recipient,
+                        enum inbox_limit limit)
 {
     struct inbox *inbox = &recipient->inbox;
     uint64_t at =
         is_removable(recipient, inbox_at(inbox, inbox->first)) ? inbox->first : find_unsent(inbox);
-    if (at == inbox->next)
+    const struct inbox_entry *entry = inbox_at(inbox, at);
+    if (entry == NULL)
         return false;
+    trace_drop(emitter, recipient, limit, entry->message);
     recipient_settle(emitter, recipient, at);
     return true;
 }
@@ -266,6 +281,7 @@ static void evict_from(struct emitter *emitter, struct recipient *recipient, uin
         const struct inbox_entry *entry = inbox_at(inbox, at);
         if (entry == NULL || entry->message == NULL || entry->is_reassigned)
             continue;
+        trace_drop(emitter, recipient, LIMIT_NODE, entry->message);
         if (is_removable(recipient, entry))
             recipient_settle(emitter, recipient, at);
         else
@@ -356,8 +372,23 @@ bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient
     return make_space(emitter, recipient, bytes) == LIMIT_NONE;
 }
 
-bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient, size_t bytes)
+const char *inbox_limits_reached(const struct emitter *emitter, const struct recipient *recipient)
 {
+    const struct inbox *inbox = &recipient->inbox;
+    size_t bytes = inbox->count == 0 ? 0 : inbox->bytes / inbox->count;
+    enum inbox_limit limit = find_own_limit(emitter, inbox, bytes);
+    if (limit == LIMIT_NONE && exceeds_quota(emitter, recipient, bytes))
+        limit = LIMIT_QUOTA;
+    if (limit == LIMIT_NONE && has_reached(emitter, config_of(emitter)->inbox_memory_max) &&
+        is_among_largest(emitter, recipient))
+        limit = LIMIT_NODE;
+    return limit_names[limit];
+}
+
+bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient,
+                        const struct emit_message *message)
+{
+    size_t bytes = message->bytes;
     const struct inbox *inbox = &recipient->inbox;
     uint64_t needed = bytes + INBOX_MESSAGE_COST, freed = 0;
     enum inbox_limit limit;
@@ -369,8 +400,10 @@ bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient, si
             break;
         report_drop(emitter, recipient, limit, 1);
         if (!config_of(emitter)->inbox_drops_oldest || limit == LIMIT_SPAN ||
-            (is_shared && freed + before < needed) || !drop_oldest(emitter, recipient))
+            (is_shared && freed + before < needed) || !drop_oldest(emitter, recipient, limit)) {
+            trace_drop(emitter, recipient, limit, message);
             return false;
+        }
         count(emitter->env.context, COUNTER_emit_evicted);
         freed += before - inbox_cost(inbox);
     }

@@ -12,6 +12,10 @@ bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient
 
 /* Does the same for a message that is otherwise lost: applies sessions.inbox_overflow, and counts
  * and logs what is dropped. */
-bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient, size_t bytes);
+bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient,
+                        const struct emit_message *message);
+
+/* Returns the limit that another message of the inbox's mean size would exceed; NULL: none. */
+const char *inbox_limits_reached(const struct emitter *emitter, const struct recipient *recipient);
 
 #endif

@@ -208,8 +208,16 @@ enum error publish_internal(struct emitter *emitter, const struct session *sessi
     struct emit parsed = *emit;
     struct strbuf text MEMORY_UNINITIALIZED;
     enum error code = check_message(emitter, session, &parsed, value, &text);
-    if (code != ERROR_OK)
+    if (code != ERROR_OK) {
+        client_events_publish_refused(emitter->env.sessions, session, emit->path, code,
+                                      strbuf_span(&text));
         return code;
+    }
+    client_events_trace(emitter->env.sessions, session,
+                        (struct trace_row){.event = span_text("publish"),
+                                           .reason = span_text("will"),
+                                           .path = parsed.path,
+                                           .bytes = value.bytes});
     const struct emit_delivery fields = accept_message(emitter, session, &parsed);
     struct window_entry *entry = add_entry(emitter, session, &parsed, &fields, value);
     entry->token = token;
@@ -406,6 +414,8 @@ enum error publish_from_session(struct emitter *emitter, struct session *session
     if (is_awaited(message, &emit) || window_may_report(emitter, recipient_get(emitter, session)))
         sessions_send_error(emitter->env.sessions, session, message->correlation, code,
                             strbuf_span(&text));
+    else
+        client_events_call_failed(emitter->env.sessions, session, code, strbuf_span(&text));
     publish_fence(emitter, session, &emit, code);
     return ERROR_OK;
 }

@@ -139,6 +139,7 @@ void recipient_send(struct emitter *emitter, struct recipient *recipient, struct
         .is_copied = true,
     };
     sessions_send(emitter->env.sessions, recipient->session, &message);
+    recipient->session->outbound.deliveries += !own->is_stub;
     if (!own->is_stub)
         count(emitter->env.context, COUNTER_emit_delivered);
 }
@@ -161,6 +162,7 @@ void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, s
     }
     loss->count++;
     count(emitter->env.context, COUNTER_emit_dropped_queue);
+    recipient_note_drop(emitter, recipient, DROP_QUEUE_FULL, path);
     outbox_charge(emitter->env.context->outbox, 1 + recipient->losses.count / 32);
     if (recipient->wait == RECIPIENT_IDLE)
         set_wait(emitter, recipient, RECIPIENT_CONGESTED);
@@ -235,6 +237,22 @@ void recipient_drop_message(struct emitter *emitter, struct recipient *recipient
     entry->ticket = recipient->ticket;
 }
 
+static void trace_entry(const struct emitter *emitter, const struct recipient *recipient,
+                        const char *event, uint64_t position)
+{
+    const struct inbox_entry *entry = inbox_at(&recipient->inbox, position);
+    if (entry == NULL || entry->message == NULL)
+        return;
+    struct trace_row row = {.event = span_text(event),
+                            .path = emit_message_path(entry->message),
+                            .delivery = entry->level,
+                            .position = position};
+    if (!entry->was_sent)
+        row.reason =
+            span_text(recipient->session->is_connection_lost ? "offline" : "unacknowledged");
+    client_events_trace(emitter->env.sessions, recipient->session, row);
+}
+
 void recipient_append(struct emitter *emitter, struct recipient *recipient,
                       const struct inbox_entry *entry)
 {
@@ -249,6 +267,11 @@ void recipient_append(struct emitter *emitter, struct recipient *recipient,
     }
     inbox_put(&emitter->store, inbox, inbox->next, entry)->ticket = recipient->ticket;
     recipient_charge(emitter, recipient);
+    if (entry->message != NULL && entry->message->queued_s == 0)
+        entry->message->queued_s = context_now_s(emitter->env.context);
+    if (client_events_are_traced(emitter->env.sessions) &&
+        (recipient->session->is_connection_lost || inbox->count > window_of(recipient)))
+        trace_entry(emitter, recipient, "queued", inbox->next - 1);
     outbox_charge(emitter->env.context->outbox, OUTBOX_MESSAGE_WORK);
     if (recipient->wait == RECIPIENT_IDLE)
         recipient_wake(emitter, recipient);
@@ -351,6 +374,9 @@ static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
                               recipient->session->id);
     else
         count(emitter->env.context, COUNTER_emit_denied);
+    recipient_note_drop(emitter, recipient,
+                        is_expired(emitter, entry) ? DROP_EXPIRED : DROP_NOT_PERMITTED,
+                        emit_message_path(entry->message));
     recipient_settle(emitter, recipient, recipient->inbox.cursor);
     return true;
 }
@@ -501,6 +527,8 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
         struct inbox_entry *entry = inbox_at(inbox, at);
         if (entry == NULL || !entry->was_sent)
             continue;
+        if (client_events_are_traced(emitter->env.sessions))
+            trace_entry(emitter, recipient, "ack", at);
         if (!ack->is_received) {
             recipient_settle(emitter, recipient, at);
         } else if (entry->level == EMIT_EXACTLY_ONCE) {

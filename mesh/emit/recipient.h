@@ -5,6 +5,7 @@
 #define WEFT_MESH_EMIT_RECIPIENT_H
 
 #include "mesh/emit/state.h"
+#include "mesh/sessions/client_events.h"
 
 static inline struct recipient *recipient_find(const struct emitter *emitter,
                                                const struct session *session)
@@ -61,6 +62,15 @@ void recipient_send_update(struct emitter *emitter, struct recipient *recipient,
 /* Queues a DELIVER made of shared fields, per-receiver fields and a value, which it copies. */
 void recipient_send(struct emitter *emitter, struct recipient *recipient, struct span fields,
                     const struct emit_delivery *own, struct span value);
+
+/* Records that the session does not get a message on that path. */
+static inline void recipient_note_drop(const struct emitter *emitter,
+                                       const struct recipient *recipient, enum drop_reason reason,
+                                       struct span path)
+{
+    client_events_dropped(emitter->env.sessions, recipient->session,
+                          (struct drop){.reason = reason, .path = path});
+}
 
 /* Counts a dropped level 0 message, which MISSED reports once the queue has space. */
 void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path);

@@ -5,6 +5,7 @@
 #include "mesh/emit/routing.h"
 #include "mesh/emit/session_names.h"
 #include "mesh/emit/window.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/topics/retained_values.h"
 
@@ -78,7 +79,7 @@ static void fail_entry(struct emitter *emitter, struct window_entry *entry, enum
     if (session != NULL)
         texts[0] = session_table_principal(session);
     if (quotas_may_log(&sessions->quotas, session, span_text("retain")))
-        outbox_notice(emitter->env.context->outbox, NOTICE_RETAIN_FAILED, values, texts);
+        client_events_log(sessions, session, NOTICE_RETAIN_FAILED, values, texts);
 }
 
 void retained_add(struct emitter *emitter, struct window_entry *entry)

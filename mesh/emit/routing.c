@@ -13,6 +13,7 @@
 #include "mesh/emit/retained.h"
 #include "mesh/emit/session_routes.h"
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/client_events.h"
 
 enum {
     CONGESTED_HOLD_MS = 1000, /* level 0 publishers wait this long for a link, and then lose */
@@ -50,10 +51,15 @@ static bool has_local(const struct selector_node *node)
 
 /* -- level 0 -- */
 
-static void note_link_loss(struct emitter *emitter, const struct link *link)
+static void note_link_loss(struct emitter *emitter, const struct link *link, struct span path)
 {
     struct context *context = emitter->env.context;
     count(context, COUNTER_emit_dropped_link);
+    client_events_dropped_in_transit(
+        emitter->env.sessions,
+        (struct trace_row){.path = path,
+                           .reason = span_text("link_congested"),
+                           .detail = span_text(link == NULL ? "" : link->name)});
     if (link == NULL || context->now_ns < emitter->link_log_ns)
         return;
     emitter->link_log_ns = context->now_ns + LOG_INTERVAL_MS * MS_NS;
@@ -71,7 +77,7 @@ static void forward_once(struct emitter *emitter, struct emit_peer *peer, struct
     const struct shared_message *shared = arrival_share(arrival);
     if (link == NULL || !link->forward_open || shared == NULL ||
         link->forward.bytes >= EMIT_LINK_BYTES_MAX) {
-        note_link_loss(emitter, link);
+        note_link_loss(emitter, link, arrival->fields->path);
         return;
     }
     if (link->forward.bytes < EMIT_LINK_BYTES_MAX / 2)
@@ -86,7 +92,7 @@ static void forward_once(struct emitter *emitter, struct emit_peer *peer, struct
     if (send_queue_send(&link->forward, &message) == ERROR_OK)
         count(context, COUNTER_emit_forwarded);
     else
-        note_link_loss(emitter, link);
+        note_link_loss(emitter, link, arrival->fields->path);
     if (link->forward.bytes >= EMIT_LINK_BYTES_MAX) {
         emitter->is_congested = true;
         peer->congested_ns = peer->congested_ns != 0 ? peer->congested_ns : context->now_ns;
@@ -195,8 +201,7 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
     } else if (entry->position != 0) {
         entry->dropped++; /* which returns it to its inbox */
     } else if (entry->is_after_overflow) {
-        entry->dropped++;
-        count(emitter->env.context, COUNTER_emit_dropped_inbox);
+        window_drop_for_group(emitter, entry);
         emit_note_refusal(emitter, NULL, entry->message);
     } else if (is_reassigned) {
         count(emitter->env.context, COUNTER_emit_unreached);

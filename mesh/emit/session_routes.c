@@ -218,8 +218,7 @@ static void reassign_target(struct emitter *emitter, const struct target *target
         return;
     }
     if (entry->hops >= HOPS_MAX) {
-        entry->dropped++;
-        count(emitter->env.context, COUNTER_emit_dropped_inbox);
+        window_drop_for_group(emitter, entry);
         emit_note_refusal(emitter, NULL, entry->message);
         return;
     }

@@ -4,6 +4,7 @@
  * (W1) An entry is answered at most once, and only on the connection that sent it. */
 #include "mesh/emit/window.h"
 
+#include "mesh/sessions/client_events.h"
 #include "mesh/topics/topics.h"
 
 void window_init(struct emitter *emitter)
@@ -331,4 +332,14 @@ static void expire_entries(struct deadline *due)
     }
     if (entry != NULL)
         emit_wake_at(emitter, EMIT_TIMER_WINDOW, expire_entries, entry->deadline_ns);
+}
+
+void window_drop_for_group(struct emitter *emitter, struct window_entry *entry)
+{
+    const struct trace_row row = {.path = emit_message_path(entry->message),
+                                  .reason = span_text("inbox_full"),
+                                  .detail = span_text("no member of the group has space for it")};
+    entry->dropped++;
+    count(emitter->env.context, COUNTER_emit_dropped_inbox);
+    client_events_dropped_in_transit(emitter->env.sessions, row);
 }

@@ -93,4 +93,7 @@ static inline struct window_entry *window_next_routable(const struct emitter *em
     return entry->ticket <= emitter->committed && entry->seq > emitter->held_seq ? entry : NULL;
 }
 
+/* Records that no member of the entry's group has space for its message. */
+void window_drop_for_group(struct emitter *emitter, struct window_entry *entry);
+
 #endif

@@ -17,6 +17,7 @@
 #include "mesh/failover/session_replicas.h"
 #include "mesh/failover/session_snapshot.h"
 #include "mesh/service_base/tombstones.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_import.h"
 
@@ -403,12 +404,11 @@ bool failover_frame(struct failover *failover, struct session *session)
     return true;
 }
 
-static void log_opened(struct failover *failover, const struct session *session)
+static void log_opened(struct failover *failover, struct session *session)
 {
-    const uint64_t values[4] = {session->id.instance, session->id.serial, 0, 0};
-    struct span texts[3] = {{0}};
-    (void)properties_find(&session->properties, subject_key_text(KEY_PRINCIPAL), &texts[0]);
-    outbox_notice(failover->env.context->outbox, NOTICE_SESSION_OPENED, values, texts);
+    struct sessions *sessions = failover->env.sessions;
+    sessions_log(sessions, NOTICE_SESSION_OPENED, session, session_table_principal(session));
+    client_events_connected(sessions, session, "moved");
 }
 
 bool failover_open(struct failover *failover, struct session *session)

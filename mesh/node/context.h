@@ -66,6 +66,12 @@ enum context_stream {
     CONTEXT_STREAM_DURABLE = 4,
 };
 
+/* Returns the monotonic time in seconds, from 1, for timestamps that must be small. */
+static inline uint32_t context_now_s(const struct context *context)
+{
+    return (uint32_t)(context->now_ns / (1000 * MS_NS)) + 1;
+}
+
 static inline void count(struct context *context, enum counter counter)
 {
     context->counters[counter]++;

@@ -50,7 +50,8 @@ void action_queue_add(struct action_queue *actions, const struct mesh_output *ac
     require(action->type != MESH_SEND && action->type != MESH_REPLY);
     size_t bytes = text_truncate(action->address).bytes + text_truncate(action->name).bytes;
     for (size_t i = 0; i < 3; i++)
-        bytes += text_truncate(action->notice.texts[i]).bytes;
+        bytes += text_truncate(action->notice.texts[i]).bytes +
+                 text_truncate(action->notice.client[i]).bytes;
     struct chain *chain = is_late(action->type) ? &actions->late : &actions->early;
     struct order *waiting = chain_push(&actions->pool, chain, sizeof *waiting + bytes);
     require(waiting != NULL); /* not even MESH_STOPPED could be queued */
@@ -59,25 +60,21 @@ void action_queue_add(struct action_queue *actions, const struct mesh_output *ac
     writer_init(&writer, waiting->texts, bytes);
     waiting->output.address = text_copy(&writer, action->address);
     waiting->output.name = text_copy(&writer, action->name);
-    for (size_t i = 0; i < 3; i++)
+    for (size_t i = 0; i < 3; i++) {
         waiting->output.notice.texts[i] = text_copy(&writer, action->notice.texts[i]);
+        waiting->output.notice.client[i] = text_copy(&writer, action->notice.client[i]);
+    }
     require(!writer.is_bad && writer.left == 0);
     actions->notices += action->type == MESH_NOTICE;
     if (action->type == MESH_STOPPED)
         actions->is_stopping = true;
 }
 
-bool action_queue_add_notice(struct action_queue *actions, enum mesh_notice_code code,
-                             const uint64_t values[4], const struct span texts[3])
+bool action_queue_add_notice(struct action_queue *actions, const struct mesh_notice *notice)
 {
     if (actions->notices >= NOTICES_MAX)
         return false;
-    struct mesh_output action = {.type = MESH_NOTICE, .notice.code = code};
-    if (values != NULL)
-        memcpy(action.notice.values, values, 4 * sizeof values[0]);
-    if (texts != NULL)
-        memcpy(action.notice.texts, texts, sizeof action.notice.texts);
-    action_queue_add(actions, &action);
+    action_queue_add(actions, &(struct mesh_output){.type = MESH_NOTICE, .notice = *notice});
     return true;
 }
 

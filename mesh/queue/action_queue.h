@@ -23,10 +23,8 @@ void action_queue_clear(struct action_queue *actions);
  * disagree. */
 void action_queue_add(struct action_queue *actions, const struct mesh_output *action);
 
-/* Adds a notice. Texts may be NULL (none), and so may values (0). Returns false if 65,536 notices
- * wait; this one is then lost. */
-bool action_queue_add_notice(struct action_queue *actions, enum mesh_notice_code code,
-                             const uint64_t values[4], const struct span texts[3]);
+/* Adds a notice. Returns false if 65,536 notices wait; this one is then lost. */
+bool action_queue_add_notice(struct action_queue *actions, const struct mesh_notice *notice);
 
 /* Return the next action, whose strings live until the next call of either. Return false if there
  * is none, or if it is MESH_STOPPED and may_stop is false. Always call action_queue_next_early

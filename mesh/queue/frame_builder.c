@@ -251,7 +251,9 @@ static void messages_write(struct send_queue *queue, uint32_t messages, struct w
         urgent_write(queue, writer);
     if (messages == 0)
         return;
+    uint32_t others = queue->others;
     struct gone gone = waiting_write(queue, messages, writer);
+    queue->deliveries += messages - (others - queue->others);
     update_counts(queue, messages, &gone);
 }
 

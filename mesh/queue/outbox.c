@@ -214,7 +214,17 @@ void outbox_action(struct outbox *outbox, const struct mesh_output *action)
 void outbox_notice(struct outbox *outbox, enum mesh_notice_code code, const uint64_t values[4],
                    const struct span texts[3])
 {
-    if (!action_queue_add_notice(&outbox->actions, code, values, texts))
+    struct mesh_notice notice = {.code = code};
+    if (values != NULL)
+        memcpy(notice.values, values, 4 * sizeof values[0]);
+    if (texts != NULL)
+        memcpy(notice.texts, texts, sizeof notice.texts);
+    outbox_add_notice(outbox, &notice);
+}
+
+void outbox_add_notice(struct outbox *outbox, const struct mesh_notice *notice)
+{
+    if (!action_queue_add_notice(&outbox->actions, notice))
         outbox->totals.notices_lost++;
 }
 

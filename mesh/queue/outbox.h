@@ -23,6 +23,7 @@ void outbox_action(struct outbox *outbox, const struct mesh_output *action);
 
 /* Queues a notice. Its texts (NULL: none) are copied and truncated to 255 bytes. If 65,536 notices
  * wait, the new one is dropped and counted. */
+void outbox_add_notice(struct outbox *outbox, const struct mesh_notice *notice);
 void outbox_notice(struct outbox *outbox, enum mesh_notice_code code, const uint64_t values[4],
                    const struct span texts[3]);
 

@@ -114,6 +114,7 @@ struct send_queue {
     size_t bytes, bytes_max;         /* of their heads and bodies */
     size_t others_bytes;             /* of these, the bytes of `others` */
     uint64_t queued_total;           /* messages ever queued: the number of the newest */
+    uint64_t deliveries;             /* updates that have left; the owner adds unshared ones */
     uint64_t sent_total;             /* the number of the last message that left or was dropped */
     bool is_blocked;                 /* full, down or not up yet: pulls skip the queue */
     bool is_paced;                   /* all waiting messages are */

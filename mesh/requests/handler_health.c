@@ -3,6 +3,7 @@
  * answer, because a healthy handler may hold one request for minutes while it serves the others. */
 #include "mesh/requests/handler_health.h"
 
+#include "mesh/sessions/client_events.h"
 #include "proto/kind.h"
 
 /* The silence after which a handler is unresponsive if a caller has given up. It is less than the
@@ -132,8 +133,8 @@ static void log_change(const struct handler_health *health, const struct health_
     }
     if (code == NOTICE_HANDLER_UNRESPONSIVE)
         texts[2] = span_text("it answers no requests, so other handlers are preferred");
-    outbox_notice(env->context->outbox, code,
-                  (uint64_t[4]){record->session.instance, record->session.serial}, texts);
+    client_events_log(env->sessions, sessions_find(env->sessions, record->session), code,
+                      (uint64_t[4]){record->session.instance, record->session.serial}, texts);
 }
 
 void handler_health_answered(struct handler_health *health, struct session_id handler,

@@ -16,6 +16,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/local_handlers.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/topics/read/subscribers.h"
 #include "proto/missing.h"
 #include "proto/path.h"
@@ -471,8 +472,8 @@ void missing_topics_handler_lost(struct requests *requests, struct session *hand
     }
     if (left > 0 && handler->phase != SESSION_PHASE_OPEN) {
         requests->env.context->counters[COUNTER_missing_topics_unheard] += left;
-        outbox_notice(
-            requests->env.context->outbox, NOTICE_QUEUE_CONGESTED,
+        client_events_log(
+            requests->env.sessions, handler, NOTICE_QUEUE_CONGESTED,
             (uint64_t[4]){handler->id.instance, handler->id.serial},
             (struct span[3]){[2] = span_text("it ended with unsent missing-topic notices, "
                                              "which no other handler could take")});

@@ -22,7 +22,12 @@ enum permission authorize_of_command(uint8_t verb)
     case COMMAND_GET_PROPERTIES:
     case COMMAND_LIST_SESSIONS:
     case COMMAND_GRANTS:
+    case COMMAND_RECENT:
+    case COMMAND_TOP:
+    case COMMAND_SUBSCRIBERS:
         return PERMISSION_VIEW_SESSION;
+    case COMMAND_TRACE:
+        return PERMISSION_TRACE;
     case COMMAND_MEMBERS:
     case COMMAND_HANDLERS:
     case COMMAND_STATUS:

@@ -5,6 +5,7 @@
 #include "mesh/sessions/quotas.h"
 
 #include "mesh/sessions/claims.h"
+#include "mesh/sessions/client_events.h"
 #include "proto/hash.h"
 
 enum {
@@ -210,7 +211,8 @@ void quotas_report_refusal(struct quotas *quotas, const struct session *session,
     const uint64_t values[4] = {session->id.instance, session->id.serial};
     const struct span texts[3] = {property_of(session, KEY_PRINCIPAL),
                                   property_of(session, KEY_CLIENT_IP), why};
-    outbox_notice(quotas->context->outbox, NOTICE_LIMIT_REACHED, values, texts);
+    client_events_log(CONTAINER_OF(quotas, struct sessions, quotas), session, NOTICE_LIMIT_REACHED,
+                      values, texts);
 }
 
 void quotas_check(const struct quotas *quotas)

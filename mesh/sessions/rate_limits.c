@@ -7,6 +7,7 @@
  * (L2) a rejected call is neither charged nor executed */
 #include "mesh/sessions/rate_limits.h"
 
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/kind.h"
 #include "proto/pack.h"
@@ -24,32 +25,21 @@ struct demand {
     uint64_t bytes;
 };
 
+const bool rate_limits_is_call[256] = {
+    [KIND_REQUEST] = true, [KIND_COMMAND] = true,   [KIND_SET] = true,  [KIND_EMIT] = true,
+    [KIND_REMOVE] = true,  [KIND_FETCH] = true,     [KIND_KEEP] = true, [KIND_REGISTER] = true,
+    [KIND_LISTEN] = true,  [KIND_SUBSCRIBE] = true,
+};
+
 static struct demand demand_of(const struct message *message)
 {
-    struct demand demand = {.count = RATE_CALLS, .calls = 1};
-    demand.bytes = MESSAGE_HEADER_BYTES + message->fields.bytes + message->body.bytes;
-    switch (message->kind) {
-    case KIND_REQUESTS:
-        demand.calls = pack_count(message);
-        break;
-    case KIND_REQUEST:
-    case KIND_COMMAND:
-    case KIND_SET:
-    case KIND_EMIT:
-    case KIND_REMOVE:
-    case KIND_FETCH:
-    case KIND_KEEP:
-        break;
-    case KIND_REGISTER:
-    case KIND_LISTEN:
-    case KIND_SUBSCRIBE:
-        demand.count = RATE_SETUPS;
-        break;
-    default:
-        demand.calls = 0;
-        break;
-    }
-    return demand;
+    unsigned kind = message->kind;
+    bool is_setup = kind == KIND_REGISTER || kind == KIND_LISTEN || kind == KIND_SUBSCRIBE;
+    return (struct demand){
+        .count = is_setup ? RATE_SETUPS : RATE_CALLS,
+        .calls = kind == KIND_REQUESTS ? pack_count(message) : rate_limits_is_call[kind],
+        .bytes = MESSAGE_HEADER_BYTES + message->fields.bytes + message->body.bytes,
+    };
 }
 
 static uint32_t more_generous(uint32_t a, uint32_t b)
@@ -140,24 +130,6 @@ static const struct session_rate *find_stricter(const struct session *session,
                                                                                       : own;
 }
 
-/* Tracks this second's demand and the peak, including rejected messages. */
-static void record_demand(struct session_rate *rate, const struct demand *demand, uint64_t now_ns)
-{
-    uint32_t second = (uint32_t)(now_ns / SECOND_NS);
-    uint64_t bytes = demand->bytes;
-    if (second != rate->second) {
-        rate->second = second;
-        rate->now = (struct mesh_rate){0};
-    }
-    bytes += rate->now.bytes;
-    rate->now.calls += demand->calls;
-    rate->now.bytes = bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX;
-    if (rate->now.calls > rate->peak.calls)
-        rate->peak.calls = rate->now.calls;
-    if (rate->now.bytes > rate->peak.bytes)
-        rate->peak.bytes = rate->now.bytes;
-}
-
 /* Formats "more than 100 calls a second". */
 static void format_limit(struct strbuf *text, const struct session_rate *rate, bool is_of_bytes)
 {
@@ -182,9 +154,9 @@ static void log_over_limit(const struct sessions *sessions, struct session *sess
     format_limit(&why, rate, is_of_bytes);
     if (rate != &session->rate)
         strbuf_add(&why, " by all sessions of its tenant (quotas)");
-    outbox_notice(context->outbox, NOTICE_OVER_LIMIT,
-                  (uint64_t[4]){session->id.instance, session->id.serial},
-                  (struct span[3]){principal, address, strbuf_span(&why)});
+    client_events_log(sessions, session, NOTICE_OVER_LIMIT,
+                      (uint64_t[4]){session->id.instance, session->id.serial},
+                      (struct span[3]){principal, address, strbuf_span(&why)});
 }
 
 enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *session,
@@ -209,7 +181,8 @@ enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *s
         return RATE_WAIT;
     if (is_over && demand.calls > 1)
         return RATE_SPLIT;
-    record_demand(rate, &demand, now_ns);
+    uint64_t bytes = rate->now.bytes + demand.bytes;
+    rate->now.bytes = bytes < UINT32_MAX ? (uint32_t)bytes : UINT32_MAX;
     if (!is_over) {
         charge_rate(rate, demand.count, demand.calls, rate->limit.calls, now_ns);
         charge_rate(rate, RATE_BYTES, demand.bytes, rate->limit.bytes, now_ns);

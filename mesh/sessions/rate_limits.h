@@ -27,6 +27,28 @@ enum rate_verdict {
     RATE_REJECT, /* answer with rate_limits_reject */
 };
 
+/* By kind: whether a message counts as a call. */
+extern const bool rate_limits_is_call[256];
+
+/* Returns the highest demand of any second, including rejected messages. Calls are always counted
+ * (message_tap.h), and bytes only with a limit. */
+static inline struct mesh_rate rate_limits_peak(const struct session_rate *rate)
+{
+    const struct mesh_rate now = rate->now, peak = rate->peak;
+    return (struct mesh_rate){.calls = now.calls > peak.calls ? now.calls : peak.calls,
+                              .bytes = now.bytes > peak.bytes ? now.bytes : peak.bytes};
+}
+
+/* Begins a new second if one is due. Once per frame suffices, which keeps counting cheap. */
+static inline void rate_limits_advance(struct session_rate *rate, uint32_t second)
+{
+    if (second == rate->second)
+        return;
+    rate->peak = rate_limits_peak(rate);
+    rate->now = (struct mesh_rate){0};
+    rate->second = second;
+}
+
 /* Applies the most generous limits of the session's roles. Call it when the session opens, and when
  * its roles or the configuration change. */
 void rate_limits_configure(const struct sessions *sessions, struct session *session);

@@ -1,6 +1,7 @@
 /* session_capacity.c - slots are interchangeable, so each kind of spare slot is only a count. */
 #include "mesh/sessions/session_capacity.h"
 
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
 
 uint32_t session_capacity_hosted(const struct sessions *sessions)
@@ -47,18 +48,18 @@ static bool may_take_operator_slot(struct sessions *sessions, struct session *lo
     return sessions_is_permitted(sessions, login, PERMISSION_MODIFY_SESSION, (struct span){0});
 }
 
-const char *session_capacity_report(struct sessions *sessions, struct span principal,
-                                    struct span address)
+const char *session_capacity_report(struct sessions *sessions, const struct session *login,
+                                    struct span principal, struct span address)
 {
     static const char why[] = "memory.properties is full; try another node";
     count(sessions->context, COUNTER_sessions_refused_full);
     if (!session_capacity_has_memory(sessions)) {
         if (quotas_may_log(&sessions->quotas, NULL, span_text(why)))
-            outbox_notice(sessions->context->outbox, NOTICE_LIMIT_REACHED, (uint64_t[4]){0},
+            client_events_log(sessions, login, NOTICE_LIMIT_REACHED, (uint64_t[4]){0},
                           (struct span[3]){principal, address, span_text(why)});
         return why;
     }
-    outbox_notice(sessions->context->outbox, NOTICE_SESSIONS_FULL,
+    client_events_log(sessions, login, NOTICE_SESSIONS_FULL,
                   (uint64_t[4]){sessions->limit, sessions->disconnected},
                   (struct span[3]){principal, address});
     return "this node has reached sessions.max; try another node";
@@ -73,7 +74,7 @@ bool session_capacity_admit(struct sessions *sessions, struct session *login)
         sessions->operators++;
         return true;
     }
-    const char *errmsg = session_capacity_report(sessions, session_table_principal(login),
+    const char *errmsg = session_capacity_report(sessions, login, session_table_principal(login),
                                                  find_property(login, "$ClientIP"));
     sessions_reject(sessions, login, ERROR_LIMIT_REACHED, span_text(errmsg));
     return false;

@@ -31,7 +31,7 @@ bool session_capacity_has_transit(const struct sessions *sessions);
 bool session_capacity_admit(struct sessions *sessions, struct session *login);
 
 /* Counts and logs a refusal at either limit, and returns the text for the client. */
-const char *session_capacity_report(struct sessions *sessions, struct span principal,
-                                    struct span address);
+const char *session_capacity_report(struct sessions *sessions, const struct session *login,
+                                    struct span principal, struct span address);
 
 #endif

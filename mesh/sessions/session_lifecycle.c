@@ -1,6 +1,7 @@
 /* session_lifecycle.c - the transitions that combine keepalive, resumption and reauthentication. */
 #include "mesh/sessions/session_lifecycle.h"
 
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/keepalive.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/session_resume.h"
@@ -38,6 +39,7 @@ void session_lifecycle_send_welcome(struct sessions *sessions, struct session *s
     static const uint8_t none[PROPERTIES_DROPPED_BYTES];
     if (memcmp(session->dropped, none, sizeof none) != 0)
         welcome.dropped = span_of(session->dropped, sizeof session->dropped);
+    client_events_connected(sessions, session, is_resumed ? "resumed" : "new");
     sessions_send_welcome(sessions, session, &welcome);
 }
 
@@ -53,6 +55,9 @@ void session_lifecycle_welcome(struct sessions *sessions, struct session *sessio
 
 void session_lifecycle_client_lost(struct sessions *sessions, struct session *session)
 {
+    if (!sessions_drain_has_moved(session))
+        client_events_disconnected(sessions, session, CLOSE_REASON_CONNECTION_LOST,
+                                   span_text("the client or the network closed the socket"));
     if (sessions_drain_has_moved(session))
         sessions_close(sessions, session, CLOSE_REASON_MOVED, (struct span){0});
     else if (session->reconnect_ms > 0)
@@ -80,6 +85,10 @@ void session_lifecycle_disconnect(struct sessions *sessions, struct session *ses
 {
     if (sessions_state(session) != SESSION_ACTIVE)
         return;
+    static const uint8_t reasons[] = {[GOODBYE_CAUSE_NONE] = CLOSE_REASON_CONNECTION_LOST,
+                                      [GOODBYE_CAUSE_REBALANCE] = DISCONNECT_REBALANCED,
+                                      [GOODBYE_CAUSE_CONTROLLER] = DISCONNECT_BY_CONTROLLER};
+    client_events_disconnected(sessions, session, reasons[cause], text);
     if (session->reconnect_ms > 0) {
         session_table_detach(sessions, session);
         session_table_close_connection(sessions, session->connection);
@@ -100,7 +109,8 @@ void session_lifecycle_due(struct deadline *due)
     } else if (sessions->context->now_ns - session->last_seen_ns < SESSION_IDLE_TIMEOUT_NS) {
         keepalive_heartbeat(sessions, session);
     } else {
-        session_lifecycle_disconnect(sessions, session, GOODBYE_CAUSE_NONE, false,
-                                     span_text("nothing was received from the client for 90 s"));
+        struct span why = span_text("nothing was received from the client for 90 s");
+        client_events_disconnected(sessions, session, DISCONNECT_KEEPALIVE_TIMEOUT, why);
+        session_lifecycle_disconnect(sessions, session, GOODBYE_CAUSE_NONE, false, why);
     }
 }

@@ -21,12 +21,14 @@ static void open_offline(struct sessions *sessions, struct session *session)
 void session_named_park(struct sessions *sessions, struct session *session)
 {
     require(session->phase == SESSION_PHASE_ENDED && session->terms != NULL);
+    uint64_t deliveries = session->outbound.deliveries;
     if (!session->is_connection_lost) {
         sessions_send_goodbye(session);
         session_table_mark_closing(sessions, session->connection);
     }
     send_queue_clear(&session->outbound);
     session_table_init_queue(sessions, session);
+    session->outbound.deliveries = deliveries;
     session_overrides_restore_conflation(session);
     session_table_free_renewal(sessions, &session->renewal);
     session->credential = 0;
@@ -68,6 +70,7 @@ static void take_login(struct sessions *sessions, struct session *session, struc
     session->closes_at_limit = login->closes_at_limit;
     session->credential = login->credential;
     session->owner = login->owner;
+    session->stats.keepalive_s = login->stats.keepalive_s;
     session->hello_correlation = login->hello_correlation;
     session->large_bytes_max = login->large_bytes_max;
     session->supports_packs = login->supports_packs;

@@ -178,7 +178,7 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
         (sessions_find(sessions, hello->session) != NULL && session_capacity_has_transit(sessions));
     if (!has_room)
         return set_refusal(refusal, ERROR_LIMIT_REACHED,
-                           session_capacity_report(sessions, span_text("?"), address));
+                           session_capacity_report(sessions, NULL, span_text("?"), address));
     struct session *session = allocate_session(sessions, connection, arrives, refusal);
     if (session == NULL)
         return refusal->code;
@@ -195,6 +195,7 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
     session->takes_addresses = hello->takes_addresses;
     session->takes_rechecks = hello->takes_rechecks;
     session->has_cookie = opening->has_cookie;
+    session->stats.keepalive_s = hello->keepalive_s;
     session->returns_at_once = hello->returns_at_once;
     session->owner = session_resume_owner(opening);
     opening->session = session;
@@ -254,5 +255,6 @@ void session_open_compare(struct session *session, struct span offered)
 void session_open_admit(struct sessions *sessions, struct session *session)
 {
     require(session->phase == SESSION_PHASE_OPENING);
+    session->stats.is_admitted = true;
     session_table_announce(sessions, session);
 }

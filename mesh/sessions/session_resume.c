@@ -18,6 +18,7 @@
 #include "mesh/sessions/session_resume.h"
 
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/keepalive.h"
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/session_table.h"
@@ -116,6 +117,7 @@ static void send_resume_welcome(struct sessions *sessions, struct session *sessi
     session->acknowledged_seq = session->received_seq;
     session->unacknowledged_bytes = 0;
     send_queue_unblock(queue);
+    client_events_connected(sessions, session, "resumed");
     sessions_send_welcome(sessions, session, &welcome);
 }
 

@@ -45,6 +45,7 @@ static struct session *take_slot(struct sessions *sessions, uint32_t slot, uint3
         .connection = connection,
         .phase = SESSION_PHASE_OPENING,
         .last_seen_ns = sessions->context->now_ns,
+        .stats = {.since_s = context_now_s(sessions->context)},
         .transport = sessions->transport,
         .next_event = SESSION_NONE,
         .deadline = deadline_make(sessions->on_timer, sessions),

@@ -9,6 +9,7 @@
 #include "mesh/sessions/quotas.h"
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/sessions.h"
+#include "mesh/sessions/tracer.h"
 
 /* Marks a closing connection in by_connection: its session is over, but frames may arrive until the
  * daemon confirms the disconnect. The limit is TABLE_CLOSING_MAX plus one per slot, because all
@@ -40,6 +41,7 @@ struct renewal {
 
 struct sessions {
     struct context *context;
+    struct tracer tracer;
     struct session *slots;
     deadline_fn *on_timer;               /* of each session */
     struct principals_chain *principals; /* private to session_table.c */

@@ -82,7 +82,7 @@ struct session_rate {
     uint64_t tat_ns[RATE_COUNTS]; /* theoretical arrival time; a call adds 1 s / limit */
     uint32_t second;              /* the current second .. */
     struct mesh_rate now;         /* .. and the demand in it */
-    struct mesh_rate peak;        /* the highest demand of any second */
+    struct mesh_rate peak;        /* the highest demand of any earlier second */
 };
 
 /* What a session is charged for; see quotas.h. */
@@ -97,6 +97,18 @@ struct session_quota {
     struct quota_account *account; /* of its tenant; NULL until it opens */
     struct list_node link;
     uint64_t used[QUOTA_RESOURCES];
+};
+
+/* What has happened to a session on this node; see client_events.h. */
+struct session_stats {
+    uint64_t received, dropped; /* messages; those sent are in outbound.deliveries */
+    uint64_t active_ms;         /* wall clock of its client's last message */
+    uint32_t since_s;           /* context_now_s when it got its slot */
+    uint16_t keepalive_s;       /* as in HELLO */
+    uint8_t disconnect_reason;  /* of its last connection; see trace_reason_name */
+    uint8_t minute, entries;    /* what it has added to the recent events in that minute */
+    bool is_connected;          /* a connect was recorded, and no disconnect since */
+    bool is_admitted, has_failed_login;
 };
 
 struct session {
@@ -148,6 +160,7 @@ struct session {
     uint64_t hello_correlation;
     uint64_t last_seen_ns; /* when its client last sent anything */
     struct session_rate rate;
+    struct session_stats stats;
     struct session_quota quota;
     uint64_t invalid_ns[2]; /* times of its last two invalid messages, newest first; 0: none */
     struct list_node link;  /* among the open sessions */
@@ -308,7 +321,7 @@ struct session *sessions_next_passed(const struct sessions *sessions, const stru
 bool sessions_next_ended_subscription(struct sessions *sessions, struct session **session,
                                       uint32_t *key);
 
-/* Counts and logs a call that has failed with that code, if a limit was the cause.
+/* Records a call that has ended with that code, if it has failed.
  * sessions_send_error does so itself. */
 void sessions_note_failure(struct sessions *sessions, const struct session *session, unsigned code,
                            struct span why);

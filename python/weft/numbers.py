@@ -117,6 +117,10 @@ class Verb(Number):
     EXPLAIN = 28
     REBALANCE = 40
     BACKUP = 29
+    TRACE = 44
+    RECENT = 45
+    TOP = 46
+    SUBSCRIBERS = 47
     SET_GRANTS = 32
     GRANTS = 33
 

@@ -69,6 +69,13 @@ class SessionRow:
     inbox_messages: int = 0  # emitted messages of levels 1 and 2 that are not acknowledged
     inbox_bytes: int = 0
     expiry_s: int = 0  # if it is durable: as granted, or the time left while it is disconnected
+    # Since it came to its node; nodes up to 0.4.0 report none of these:
+    received: int = 0  # messages and values from its client
+    sent: int = 0
+    dropped: int = 0
+    in_flight: int = 0  # sent, but not acknowledged
+    active_ms: int = 0  # Unix time of its client's last message
+    disconnect_reason: str = ""
 
 
 @dataclass(frozen=True)
@@ -253,6 +260,8 @@ def row_of(record: type[Row], values: dict[str, Any]) -> Row:
         values = {**values, "subscriptions_total": values.get("selectors_total", 0),
                   "subscriptions": _names("subscription", "selector", values.get("selectors")),
                   "rooms": _names("room_row", "room", values.get("rooms"))}
+    if record is SessionRow and "calls" in values:
+        values = {**values, "peak_calls": values["calls"]}
     if "properties" in values:
         values = {**values, "properties": wire.properties_decode(values["properties"])}
     if "state" in values:

@@ -3,6 +3,7 @@
 #include "proto/grant.h"
 #include "proto/room.h"
 #include "proto/topic_entry.h"
+#include "proto/trace.h"
 #include "tests/fuzz/proto_frames.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -47,6 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         &emit_target_schema,      &emit_exception_schema,
         &session_interest_schema, &durable_op_schema,
         &durable_record_schema,   &durable_name_schema,
+        &trace_row_schema,
     };
     struct reader reader;
     reader_init(&reader, span_of(data, size));

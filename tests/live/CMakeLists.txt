@@ -20,7 +20,7 @@ set(released control_released_commands control_released_logins_and_pages hints_r
   released_http released_library released_logins released_mesh released_restarts released_rooms
   released_ctl_emit released_durable released_emit released_scripts released_tools shared_released
   delivery_released_large
-  released_storage churn_released_marks elastic_released_drains)
+  released_storage churn_released_marks diagnosis_released_tracing elastic_released_drains)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
   foreach(name IN LISTS released)

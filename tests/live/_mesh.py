@@ -70,7 +70,7 @@ def unsearched():
 
 VERBS_OF_TWO = ("cluster", "check", "node", "session", "handler", "topic", "filter", "key",
                 "config", "room", "grant", "auth")
-VERBS_OF_ONE = ("req", "reply", "events", "passwd")
+VERBS_OF_ONE = ("trace", "req", "reply", "events", "passwd")
 verbs_judged = set()
 
 

@@ -453,3 +453,37 @@ test('asks who you are if the mesh wants to know', () => withMesh(async mesh => 
     await page.until("document.getElementById('login').open");
     assert.equal(await page.run(stored), '[{},{},""]', 'an expired login is discarded');
 }));
+
+test('traces a client, finds subscribers and publishers, and reports drops', () => withMesh(
+    async mesh => {
+        const node = await mesh.start('a', '--set', 'sessions.inbox_messages=16');
+        const fill = (id, value) => page.run(`document.getElementById('${id}').value = '${value}'`);
+        await page.open(`${node.page}#/trace?topic=plant/%23`);
+        await shows('trace-note', 'drops: 0');
+        await click('trace-live');
+        await shows('trace-note', 'Tracing');
+        const pump = await mesh.connect(node, { name: 'pump' }), writer = await mesh.connect(node);
+        await pump.subscribe('plant/+', () => new Promise(() => {}),
+            { emitted: true, delivery: 1 });
+        const emit = () => writer.emit('plant/a', EVIL, { delivery: 1 });
+        for (let i = 0; i < 20; i++) await emit();
+        await shows('trace-lines', 'onerror');
+        await shows('trace-lines', 'inbox_full');
+        await shows('verdict', 'Acknowledged messages are being dropped');
+
+        await go('#/traffic/plant/a');
+        await shows('subscriber-lines', 'inbox full');
+        await until(async () => (await writer.control.counters()).a.traces_ended > 0, 'it stops');
+        await fill('top-selector', 'plant/#');
+        await click('top-sample');
+        await until(async () => await emit() && (await text('top-topics')).includes('plant/a'),
+            'the topic is counted');
+
+        await go('#/sessions?sort=$Dropped');
+        await page.until("document.querySelector('#session-rows tr')?.innerText.includes('pump')");
+        await page.run("document.querySelector('#session-rows a').click()");
+        await shows('session-activity', '16 not acknowledged');
+        await shows('session-topics', 'QoS 1');
+        await shows('session-event-lines', 'sessions.inbox_messages');
+        assert.deepEqual(page.logs, []);
+    }));

@@ -91,6 +91,9 @@ ILL = {
     "WeftReloadFailed": {'weft_reloads_failed_total{job="weft",instance="a"}': "0x70 1x10"},
     "WeftCertificateEnds": {
         'weft_web_certificate_expiry_timestamp_seconds{job="weft",instance="a"}': "800000x80"},
+    "WeftClientAuthorityEnds": at_a(mqtt_client_ca_expiry_timestamp_seconds="800000x80"),
+    "WeftRevocationListEnds": at_a(mqtt_crl_expiry_timestamp_seconds="80000x80"),
+    "WeftHandshakesFail": at_a(tls_handshakes_failed_total="0+30x80"),
     "WeftTopicsNotSaved": at_a(topics_file_unsaved_seconds="0x70 0+15x10"),
     "WeftTopicsFileSetAside": at_a(topics_file_copies="1x80"),
     "WeftWritesUnreplicated": at_a(writes_unreplicated_total="0+1x80"),

@@ -91,7 +91,7 @@ def every_verb_needs_its_permission_and_no_other(mesh):
 
 PERMISSIONS = ("read_topic", "update_topic", "modify_topic", "send_to_handler", "send_to_session",
                "register_handler", "view_session", "modify_session", "view_mesh", "authenticate",
-               "configure", "enter_room", "view_room", "modify_grants", "publish_as")
+               "configure", "enter_room", "view_room", "modify_grants", "publish_as", "trace")
 
 
 def two_nodes(mesh, begin):

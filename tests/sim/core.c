@@ -230,6 +230,7 @@ static void fact_take(struct alone *alone, const struct mesh_input *input)
     case MESH_CONNECTION_WRITABLE:
     case MESH_COUNTED:
     case MESH_LAGGED:
+    case MESH_CLIENT_EVENT:
     case MESH_PASSWORD_CHECKED:
     case MESH_TOKEN_CHECKED:
     case MESH_RECONFIGURED:

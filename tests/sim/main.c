@@ -105,6 +105,7 @@ static const struct argp_option options[] = {
      "nodes drain together, fill up and rebalance, instead of --nodes, --faults and --minutes", 0},
     {"bursts", KEY_SUBJECT + SUBJECT_BURSTS, NULL, 0,
      "slow clients receive more than their queues hold, and handlers hang", 0},
+    {"traces", KEY_SUBJECT + SUBJECT_TRACES, NULL, 0, "an operator traces other clients", 0},
     {"tenants", KEY_SUBJECT + SUBJECT_TENANTS, NULL, 0,
      "one tenant exhausts small limits and quotas, and another must not notice", 0},
     {"limits", KEY_SUBJECT + SUBJECT_LIMITS, NULL, 0,

@@ -34,6 +34,7 @@ done
 simulate --seed 1 --runs 100 --minutes 0.5 --texts
 simulate --seed 1 --runs 100 --minutes 0.5 --limits
 simulate --seed 1 --runs 60 --minutes 0.5 --bursts
+simulate --seed 1 --runs 20 --minutes 0.5 --traces
 simulate --seed 1 --runs 40 --minutes 0.5 --tenants
 simulate --seed 1 --runs 100 --minutes 0.5 --retries
 simulate --seed 1 --runs 30 --minutes 0.5 --retries --nodes 2 --faults none

@@ -14,7 +14,7 @@ done <"$here/seeds.txt"
 [ "${WEFT_PROFILE:-release}" = release ] || exit "$failed" # seeds.sh covers the sanitizers
 
 simulate --seed 3001 --runs 150 --minutes 0.5
-for workload in movers shared rooms texts limits bursts retries expiry; do
+for workload in movers shared rooms texts limits bursts traces retries expiry; do
     simulate --seed 3001 --runs 20 --minutes 0.5 "--$workload"
 done
 simulate --seed 3001 --runs 10 --minutes 0.5 --emit

@@ -24,7 +24,7 @@ static const struct concern *const concerns[] = {
     &workload_takeovers, &workload_shared,   &workload_messages,     &workload_rooms,
     &workload_texts,     &workload_limits,   &workload_retries,      &workload_grants,
     &workload_expiry,    &workload_devices,  &workload_lost_handler, &workload_bursts,
-    &workload_tenants};
+    &workload_tenants,   &workload_traces};
 enum { CONCERNS = sizeof concerns / sizeof concerns[0] };
 
 /* In these, visitors come back at any node. */
@@ -79,7 +79,8 @@ struct workload *workload_new(struct world *world, const struct faults *faults)
     if ((SUBJECT_BIT(world->subject) & SUBJECTS_MIXED) == 0) {
         is_empty = world->subject == SUBJECT_SHARED || world->subject == SUBJECT_RETRIES ||
                    world->subject == SUBJECT_EXPIRY || world->subject == SUBJECT_BURSTS ||
-                   world->subject == SUBJECT_TENANTS || world_has_devices(world);
+                   world->subject == SUBJECT_TENANTS || world->subject == SUBJECT_TRACES ||
+                   world_has_devices(world);
         has_readers = world->subject == SUBJECT_DISKS;
         world->topic_memory = 0;
     }

@@ -1,10 +1,12 @@
-// problems.mjs - the storage problems that the dashboard derives from the nodes' counters.
+// problems.mjs - the problems that the dashboard derives from the nodes' counters.
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { findProblems } from '../../web/dashboard/problems.js';
+import { toSelector } from '../../web/dashboard/search.js';
 
-const found = counters => findProblems({ nodes: [], status: [], served: [], behind: { count: 0 },
-    lost: 0, gone: [], counters }).map(({ level, what }) => `${level}: ${what}`);
+const found = (counters, more) => findProblems({ nodes: [], status: [], served: [], lost: 0,
+    behind: { count: 0 }, gone: [], counters, ...more })
+    .map(({ level, what }) => `${level}: ${what}`);
 
 test('healthy and older nodes have none', () => {
     assert.deepEqual(found({ old: {}, a: { topics_file_unsaved_seconds: 0, topics_file_copies: 0,
@@ -21,4 +23,30 @@ test('evictions are one problem, for an hour', () => {
     const after = (...ages) => found(ages.map(age => ({ history_eviction_age_seconds: age })));
     assert.deepEqual([after(0, 3600, 9000), after(1, 1), after(0, 3601)],
         [['warn: History was evicted'], ['warn: History was evicted'], []]);
+});
+
+test('dropped messages are an error, also in a page that has just opened', () => {
+    const error = ['error: Acknowledged messages are being dropped'];
+    assert.deepEqual(found({ a: { emit_drop_age_seconds: 300 }, b: {} }), error);
+    assert.deepEqual(found({ a: { emit_drop_age_seconds: 301 } }), []);
+    assert.deepEqual(found({ old: {} }, { lately: name => +(name === 'emit_dropped_inbox') }),
+        error);
+});
+
+test('missing hosts and replicas, near limits and expiring files are problems', () => {
+    const nodes = ['a', 'b'].map(name => ({ name, state: 'alive', lagUs: 0 }));
+    const inboxes = [{ node: 'a', inboxMessages: 9, inboxBytes: 9, properties: { $Name: 'pump' } }];
+    assert.deepEqual(found({
+        a: { sessions_unhosted: 1, session_inbox_messages_max: 10, session_inbox_bytes_max: 99 },
+        b: { sessions_unreplicated: 2, capacity_permille: 900, revocation_list_ends_s: 1,
+            descriptors: 95, descriptors_max: 100, client_ca_ends_s: 0 },
+    }, { nodes, inboxes }), ['error: 1 session has no host', 'error: A revocation list has expired',
+        'warn: 2 sessions have no replica', 'warn: The inbox of pump is at or near its limit',
+        'warn: b uses 90 % of sessions.max or memory.inboxes',
+        'warn: b uses 95 % of its file descriptors']);
+});
+
+test('MQTT filters become selectors', () => {
+    assert.deepEqual(['#', 'a/+/#', '/a//#', 'a#', 'a/', ''].map(text => toSelector(text)),
+        ['**', 'a/+/**', '#e/a/#e/**', 'a#', 'a/', '']);
 });

@@ -8,6 +8,7 @@ import { checkSelector } from './hints.js';
 import { Listeners } from './listeners.js';
 import { CALL_OPTIONS, checkOptions, readCount } from './options.js';
 import { keysOf, readProperties, writeProperties } from './properties.js';
+import { follow, query, readStats, readTerms, sample } from './tracing.js';
 import { VERBS } from './wire.js';
 
 const SESSION_STATES = ['', 'active', 'disconnected', 'closed'];
@@ -24,6 +25,7 @@ const GRANTS_OPTIONS = ['principal', 'after', 'limit', ...CALL_OPTIONS];
  * @typedef {import('./weft.js').ChangeOptions} ChangeOptions
  * @typedef {import('./weft.js').CallOptions} CallOptions
  * @typedef {import('./weft.js').KeysOptions} KeysOptions
+ * @typedef {import('./weft.js').TraceOptions} TraceOptions
  */
 
 /** @param {Fields} row @returns {any} */
@@ -35,7 +37,7 @@ function sessionRow(row) {
         conflated: row.conflated_total ?? 0, lagMs: row.lag_ms ?? 0, copies: row.copies ?? 0,
         peakCalls: row.peak_calls ?? 0, peakBytes: row.peak_bytes ?? 0,
         inboxMessages: row.inbox_messages ?? 0, inboxBytes: row.inbox_bytes ?? 0,
-        expiry: (row.expiry_s ?? 0) * 1000,
+        expiry: (row.expiry_s ?? 0) * 1000, ...readStats(row),
     };
 }
 
@@ -188,10 +190,40 @@ export class Control {
     /** @param {string} id @param {import('./weft.js').SessionOptions} [options] */
     async session(id, options = {}) {
         const { subscriptions = 0 } = options;
-        const { body } = await this.#command('GET_PROPERTIES',
-            { session: id, keys: keysOf(options), limit: subscriptions }, options);
+        const { body } = await this.#command('GET_PROPERTIES', {
+            session: id, keys: keysOf(options), limit: subscriptions,
+            with_details: subscriptions > 0,
+        }, options);
         const [row] = readGroups(body, 'session_row');
-        return subscriptions > 0 ? { ...sessionRow(row), ...details(row) } : sessionRow(row);
+        return subscriptions > 0 ? { ...sessionRow(row), ...details(row), ...readTerms(row) }
+            : sessionRow(row);
+    }
+
+    /** @param {keyof typeof VERBS} verb @returns {import('./tracing.js').Send} */
+    #sender(verb) {
+        return (fields, options) => this.#askAll(verb, 'trace_row', fields, options);
+    }
+
+    /** @param {(batch: any) => unknown} then @param {TraceOptions} [options] */
+    trace(then, options = {}) {
+        return follow(this.#sender('TRACE'), then, options);
+    }
+
+    /** @param {TraceOptions} [options] */
+    async recentEvents(options = {}) {
+        const result = await query(this.#sender('RECENT'), options);
+        result.rows.sort((a, b) => b.time - a.time);
+        return result;
+    }
+
+    /** @param {string} path @param {TraceOptions} [options] */
+    subscribers(path, options = {}) {
+        return query(this.#sender('SUBSCRIBERS'), { ...options, topic: path });
+    }
+
+    /** @param {Parameters<typeof sample>[1]} [options] */
+    top(options = {}) {
+        return sample(this.#sender('TOP'), options);
     }
 
     /** @param {Target} target @param {import('./weft.js').CloseOptions} [options] */

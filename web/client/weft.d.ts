@@ -616,6 +616,15 @@ export interface Control {
     sessions(filter?: string, options?: ListOptions):
         Promise<Changed & { rows: SessionRow[]; next?: SessionId }>;
     session(id: SessionId, options?: SessionOptions): Promise<SessionRow>;
+    /** Passes batches of events to `then` until `signal` aborts or a poll fails. Needs `trace`. */
+    trace(then: (batch: TraceResult) => unknown, options?: TraceOptions): Promise<void>;
+    /** Recent disconnects, refusals and drops, the newest first. */
+    recentEvents(options?: TraceOptions): Promise<TraceResult>;
+    /** The subscriptions that match a path; `reason` has the verdict. */
+    subscribers(path: string, options?: TraceOptions): Promise<TraceResult>;
+    /** Counts publishes for 3 s, or `duration`, and returns the busiest topics and publishers. */
+    top(options?: TraceOptions & { duration?: Duration }):
+        Promise<TraceResult & { duration: number }>;
     close(target: Target, options?: CloseOptions): Promise<Changed>;
     /** null removes a property. */
     setProperties<P extends FieldsOf<P, string | null>>(target: Target, properties: P,
@@ -709,7 +718,40 @@ export interface SessionRow {
     subscriptions?: string[];
     subscriptionsTotal?: number;
     rooms?: string[];
+    subscriptionOptions?: { selector: string; emitted: boolean; delivery: number; group: string }[];
+    keepalive?: number;
+    will?: Pick<TraceRow, 'path' | 'delivery' | 'payload'> & { retain: boolean; delay: number };
+    grants?: [name: string, value: string][];
+    grantsTotal?: number;
+    /** Messages since the session came to its node. Nodes up to 0.4.0 report none of these. */
+    received?: number;
+    sent?: number;
+    dropped?: number;
+    inFlight?: number;
+    /** In ms since 1970; 0: never on this node. */
+    lastActivity?: number;
+    disconnectReason?: string;
+    /** The age of the oldest queued message. */
+    oldestMs?: number;
 }
+export interface TraceOptions extends CallOptions {
+    filter?: string;
+    /** A session name, MQTT client identifier or principal. */
+    client?: string;
+    address?: string;
+    topic?: string;
+    limit?: number;
+}
+export interface TraceRow extends Record<'time' | 'delivery' | 'count' | 'bytes', number>,
+    Record<'node' | 'principal' | 'name' | 'address' | 'path' | 'group' | 'detail', string> {
+    event: string;
+    reason: string;
+    session?: SessionId;
+    /** Absent without `read_topic` for the path. */
+    payload?: string | Uint8Array;
+}
+/** `total` also counts the rows that were left out. */
+export type TraceResult = Changed & { rows: TraceRow[] };
 export interface MemberRow {
     name: string;
     zone: string;

@@ -5,6 +5,7 @@ import { ask, fact } from './ask.js';
 import { el, field, get, say, show } from './dom.js';
 import { tell } from './events.js';
 import { brief, count, moment, parse, some } from './format.js';
+import { toSelector } from './search.js';
 
 const MESSAGES_MAX = 200, HEADERS_MAX = 8;
 const DRAW_MS = 200; // however fast messages arrive
@@ -101,7 +102,7 @@ export class Emit {
         signal.addEventListener('abort',
             weft.on('ended', ({ what, error }) => what === 'subscription' && fail(error)));
         try {
-            await weft.subscribe(selector, (_, update) => this.#take(update),
+            await weft.subscribe(toSelector(selector), (_, update) => this.#take(update),
                 { emitted: true, replay: 'never', signal });
             if (!signal.aborted) this.#state = 'Watching';
             this.#draw();

@@ -7,6 +7,8 @@ import { connect } from '../client/weft.js';
 import { get, say } from './dom.js';
 
 const REFUSED = new Set(['ACCESS_DENIED', 'DENIED']);
+// Nodes do not log the denial of this first attempt without credentials.
+const PROBE = { properties: { 'weft.dashboard': '' } };
 const HANDOVER = 'weft.login';
 const HANDOVER_MS = 60000; // a slow reload; a tab that is reopened later asks again
 
@@ -37,8 +39,8 @@ addEventListener('pageshow', takeOver); // the browser kept this page, with its 
 
 /** Opens a session that may look at the mesh.
  *  @param {Who} [who] @returns {Promise<Client>} */
-async function open(who = {}) {
-    const weft = await connect(new URL('weft', document.baseURI).href, who);
+async function open(who) {
+    const weft = await connect(new URL('weft', document.baseURI).href, who ?? PROBE);
     try {
         await weft.control.members();
         return weft;

@@ -1,10 +1,15 @@
 // problems.js - what is wrong, the worst first: the first thing that an operator sees.
 import { to } from './address.js';
 import { el, get, say, show } from './dom.js';
-import { age, count, duration, percent } from './format.js';
+import { age, count, duration, percent, some } from './format.js';
 
 const LATE_US = 100000, FULL_PERCENT = 90, MANY_FAIL = 0.01, NAMES = 3;
 const UNSAVED_ERROR_S = 60, EVICTION_RECENT_S = 3600; // as in `weftctl check cluster --storage`
+const DROP_RECENT_S = 300, DAY_S = 86400;
+const HANDSHAKES_MIN = 10; // in a minute; scanners cause a few on any public port
+/** The counters NAME and NAME_max, and the setting behind them. */
+const LIMITS = [['subscription_bytes', 'memory.subscriptions'], ['grant_bytes', 'memory.grants'],
+    ['history_bytes', 'memory.history'], ['descriptors', 'its file descriptors']];
 
 /**
  * @typedef {import('./nodes.js').Node} Node
@@ -13,7 +18,8 @@ const UNSAVED_ERROR_S = 60, EVICTION_RECENT_S = 3600; // as in `weftctl check cl
  *             address?: string }} Problem
  * @typedef {{ nodes: Node[], status: StatusRow[], served: import('./handlers.js').Served[],
  *             behind: { count: number, isMore: boolean }, lost: number, gone: string[],
- *             counters: import('./rates.js').Counters }} State
+ *             counters: import('./rates.js').Counters, lately?: (name: string) => number,
+ *             inboxes?: import('../client/weft.js').SessionRow[] }} State
  *             lost: requests a second for which there is no handler; gone: paths that had one
  */
 
@@ -82,10 +88,86 @@ function ofHistory(counters) {
 }
 
 /** @param {State} state @returns {Problem[]} */
-export function findProblems({ nodes, status, served, behind, lost, gone, counters }) {
+function ofMessages({ counters, lately = () => 0 }) {
+    const dropped = lately('emit_dropped_inbox') + lately('hints_dropped');
+    const latest = Math.min(...Object.values(counters).map(each =>
+        each.emit_drop_age_seconds || Infinity));
+    const skipped = lately('emit_dropped_queue') + lately('emit_dropped_link')
+        + lately('mqtt_messages_oversized');
+    const refused = lately('limit_refusals'), handshakes = lately('tls_handshakes_failed');
+    const address = to('trace');
+    /** @type {Problem[]} */
+    const problems = [];
+    if (dropped > 0 || latest <= DROP_RECENT_S) problems.push({ level: 'error', address,
+        what: 'Acknowledged messages are being dropped',
+        more: `${dropped > 0 ? `At least ${count(dropped)} in the last minute`
+            : `Last ${age(latest)} ago`}, for sessions that are full or unreachable.` });
+    if (skipped > 0) problems.push({ level: 'warn', address,
+        what: 'Subscribers are losing messages',
+        more: `At least ${count(skipped)} in the last minute came too fast or were too large.` });
+    if (refused > 0) problems.push({ level: 'warn', address, what: 'Clients have reached a limit',
+        more: `${some(refused, 'refusal')} in the last minute.` });
+    if (handshakes >= HANDSHAKES_MIN) problems.push({ level: 'warn', address,
+        what: 'TLS handshakes are failing', more: `${count(handshakes)} in the last minute.` });
+    return problems;
+}
+
+/** @param {State} state @returns {Problem[]} */
+function ofSessions({ nodes, counters, inboxes = [] }) {
+    const [unhosted, unreplicated, hints] = ['sessions_unhosted', 'sessions_unreplicated', 'hints']
+        .map(name => Object.values(counters).reduce((sum, each) => sum + (each[name] ?? 0), 0));
+    const full = inboxes.find(({ node, inboxMessages, inboxBytes }) => 100 * Math.max(
+        inboxMessages / counters[node]?.session_inbox_messages_max,
+        inboxBytes / counters[node]?.session_inbox_bytes_max) >= FULL_PERCENT);
+    /** @type {Problem[]} */
+    const problems = [];
+    if (unhosted > 0) problems.push({ level: 'error',
+        what: `${some(unhosted, 'session has', 'sessions have')} no host`,
+        more: 'Add a node, or raise sessions.max and memory.inboxes.' });
+    if (hints > 0) problems.push({ level: 'warn',
+        what: `${some(hints, 'message waits', 'messages wait')} for unreachable sessions` });
+    if (unreplicated > 0 && nodes.length > 1) problems.push({ level: 'warn',
+        what: `${some(unreplicated, 'session has', 'sessions have')} no replica`,
+        more: 'Check the other nodes, their memory.inboxes, and copies.number.' });
+    if (full) problems.push({ level: 'warn', address: to('sessions', '', { sort: '$Inbox' }),
+        what: `The inbox of ${full.properties.$Name ?? 'a session'} is at or near its limit`,
+        more: `It holds ${some(full.inboxMessages, 'message')}.` });
+    return problems;
+}
+
+/** @param {string} node @param {Record<string, number>} counters @returns {Problem[]} */
+function ofLimits(node, counters) {
+    const uses = [
+        { limit: 'sessions.max or memory.inboxes', used: counters.capacity_permille / 10 },
+        ...LIMITS.filter(([name]) => counters[`${name}_max`] > 0).map(([name, limit]) =>
+            ({ limit, used: 100 * counters[name] / counters[`${name}_max`] }))];
+    return uses.filter(({ used }) => used >= FULL_PERCENT).map(({ limit, used }) =>
+        ({ level: 'warn', what: `${node} uses ${Math.floor(used)} % of ${limit}` }));
+}
+
+/** @param {State['counters']} counters @param {string} name @param {string} subject
+ *  @param {number} days @returns {Problem[]} */
+function ofExpiry(counters, name, subject, days) {
+    const now = Date.now() / 1000;
+    const due = Object.entries(counters).filter(([, each]) =>
+        each[name] > 0 && each[name] < now + days * DAY_S);
+    const left = Math.min(...due.map(([, each]) => each[name])) - now;
+    return due.length === 0 ? [] : [{ level: left > 0 ? 'warn' : 'error',
+        what: `${subject} ${left > 0 ? `expires in ${age(left)}` : 'has expired'}`,
+        more: `Renew it on ${due.map(([node]) => node).join(', ')}, or clients cannot connect.` }];
+}
+
+/** @param {State} state @returns {Problem[]} */
+export function findProblems(state) {
+    const { nodes, status, served, behind, lost, gone, counters } = state;
     /** @type {Problem[]} */
     const problems = [...nodes.map(ofNode).filter(problem => problem !== null),
         ...Object.entries(counters).flatMap(([node, each]) => ofDisk(node, each)),
+        ...ofMessages(state), ...ofSessions(state),
+        ...Object.entries(counters).flatMap(([node, each]) => ofLimits(node, each)),
+        ...ofExpiry(counters, 'certificate_ends_s', 'A server certificate', 2),
+        ...ofExpiry(counters, 'client_ca_ends_s', 'An authority in mqtt.client_ca', 30),
+        ...ofExpiry(counters, 'revocation_list_ends_s', 'A revocation list', 2),
         ...ofHistory(counters), ...ofStatus(status)];
     for (const { path, failing, rate, lastError } of served)
         if (failing > MANY_FAIL) problems.push({ level: 'warn',

@@ -5,7 +5,7 @@ import { count, percent } from './format.js';
 
 const OUTCOMES = ['ok', 'rejected', 'handler_error', 'no_handler', 'unhandled', 'no_such_session',
     'denied', 'overloaded', 'handler_lost', 'timeout', 'cancelled', 'other'];
-const POINTS = 120, POINTS_MIN = 20, WIDTH = 100, HEIGHT = 30;
+const POINTS = 120, POINTS_MIN = 20, WIDTH = 100, HEIGHT = 30, LATELY_MS = 60000;
 
 /** @typedef {Record<string, Record<string, number>>} Counters by node, then by name */
 
@@ -14,6 +14,8 @@ export class Rates {
     /** @type {Counters} */ #last = {};
     /** @type {Counters} */ #rates = {};
     #at = 0;
+    /** The samples of the last minute. @type {{ at: number, counters: Counters }[]} */
+    #samples = [];
 
     /** @param {Counters} counters @param {number} now in ms */
     note(counters, now) {
@@ -27,6 +29,16 @@ export class Rates {
         }
         this.#last = counters;
         this.#at = now;
+        this.#samples = this.#samples.filter(({ at }) => now - at < LATELY_MS);
+        this.#samples.push({ at: now, counters });
+    }
+
+    /** Returns a counter's growth on all nodes in the last minute. @param {string} name */
+    lately(name) {
+        return Object.entries(this.#last).reduce((sum, [node, names]) => {
+            const past = this.#samples.map(({ counters }) => (counters[node] ?? names)[name] ?? 0);
+            return sum + (names[name] ?? 0) - Math.min(...past);
+        }, 0);
     }
 
     /** @param {string} name @param {string} [node] without one: of all */

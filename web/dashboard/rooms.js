@@ -2,6 +2,7 @@
 import { note, to } from './address.js';
 import { el, field, get, More, say, show } from './dom.js';
 import { brief, count, some } from './format.js';
+import { toSelector } from './search.js';
 import { withProperty } from './sessions.js';
 
 /** @typedef {import('../client/weft.js').Client} Client */
@@ -28,7 +29,8 @@ export class Rooms {
     }
 
     async show() {
-        const turn = ++this.#asked, text = this.#find.value.trim().replace(/\/$/, '');
+        const turn = ++this.#asked;
+        const text = toSelector(this.#find.value.trim()).replace(/\/$/, '');
         // A word is the begin of a path.
         const selector = text === '' || /[*+]/.test(text) ? text : `${text}/**`;
         try {

@@ -27,3 +27,10 @@ export function toFilter(text, keys) {
     });
     return tests.join(' and ') || 'all';
 }
+
+/** Accepts MQTT's spelling of a selector: a final `#`, and empty levels, as in `/a/#`.
+ *  @param {string} text @param {boolean} [isMqtt] outer slashes count even without a `#` */
+export function toSelector(text, isMqtt = /(^|\/)#$/.test(text)) {
+    if (!isMqtt || text === '') return text;
+    return text.replace(/(^|\/)#$/, '$1**').split('/').map(level => level || '#e').join('/');
+}

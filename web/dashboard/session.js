@@ -3,10 +3,11 @@ import { to } from './address.js';
 import { ask, fact } from './ask.js';
 import { el, field, get, say, show } from './dom.js';
 import { tell } from './events.js';
-import { age, bytes, duration, moment, some } from './format.js';
+import { age, brief, bytes, count, duration, moment, quote, some } from './format.js';
 import { clientOf, isBehind, isOffline, nameOf, withProperty } from './sessions.js';
+import { eventLine } from './trace.js';
 
-const SUBSCRIPTIONS = 200;
+const SUBSCRIPTIONS = 200, EVENTS = 20;
 
 /**
  * @typedef {import('../client/weft.js').Client} Client
@@ -28,6 +29,44 @@ function claimsOf({ properties }) {
     }
 }
 
+/** @typedef {[string, Node | string, string?]} Fact a name, its value, and the value's element */
+
+/** @param {Fact[]} facts */
+function listFacts(facts) {
+    return facts.filter(([, value]) => value !== '').flatMap(([name, value, kind = 'dd']) =>
+        [el('dt', name), el(kind, value)]);
+}
+
+/** @param {SessionRow} session */
+function activityOf(session) {
+    const { received, sent = 0, dropped = 0, inFlight = 0, lastActivity, oldestMs, will } = session;
+    const { keepalive, grants = [], grantsTotal = 0 } = session;
+    if (received === undefined) return listFacts([['Not available', 'Its node is too old']]);
+    return listFacts([
+        ['Received', `${some(received, 'message')} from the client`],
+        ['Sent', some(sent, 'message') + (inFlight ? `, ${count(inFlight)} not acknowledged` : '')],
+        ['Dropped', some(dropped, 'message'), dropped > 0 ? 'dd.error' : 'dd'],
+        ['Oldest queued', oldestMs ? age(oldestMs / 1000) : ''],
+        ['Peak rate', `${some(session.peakCalls, 'call')} per second`],
+        ['Last activity', lastActivity ? `${age((Date.now() - lastActivity) / 1000)} ago` : ''],
+        ['Last disconnect', session.disconnectReason ?? ''],
+        ['Keepalive', keepalive ? age(keepalive / 1000) : ''],
+        ['Will', will ? `${will.path}, QoS ${will.delivery}${will.retain ? ', retained' : ''}`
+            + (will.delay > 0 ? `, after ${age(will.delay / 1000)}` : '') : ''],
+        ['Will payload', will ? brief(will.payload ?? '(requires read_topic for its path)') : ''],
+        ['Grants', grants.map(pair => pair.join('=')).join(', ')
+            + (grantsTotal > grants.length ? ` and ${grantsTotal - grants.length} more` : '')],
+    ]);
+}
+
+/** @param {SessionRow} session */
+function subscriptionsOf({ subscriptionOptions: all = [] }) {
+    return all.length === 0 ? el('li.soft', 'No subscriptions')
+        : all.map(({ selector, emitted, delivery, group }) =>
+            el('li', el('a', { href: to('topics', selector) }, selector),
+                emitted && el('span.soft', ` QoS ${delivery}${group && `, group ${group}`}`)));
+}
+
 /** @param {SessionRow} session */
 function factsOf(session) {
     const { node, properties: all, queueMessages, queueBytes, lagMs, conflated } = session;
@@ -38,8 +77,7 @@ function factsOf(session) {
     const inbox = inboxMessages > 0 ? `${some(inboxMessages, 'message')}, ${bytes(inboxBytes)}`
         : all.$Name === undefined ? '' : 'empty';
     const lifetime = age(expiry / 1000);
-    /** @type {[string, Node | string, string?][]} */
-    const facts = [
+    return listFacts([
         ['Name', all.$Name ?? ''],
         ['Node', el('a', { href: withProperty('$ServerName', node) }, node)],
         ['Client', clientOf(session, ' over ')],
@@ -54,9 +92,7 @@ function factsOf(session) {
         ['Updates conflated', conflated === 0 ? '' : String(conflated)],
         ['Place', place.join(', ')],
         ['Id', el('code', session.id)],
-    ];
-    return facts.filter(([, value]) => value !== '').flatMap(([name, value, kind = 'dd']) =>
-        [el('dt', name), el(kind, value)]);
+    ]);
 }
 
 /** @param {string} name @param {string} value @param {string} what */
@@ -126,7 +162,7 @@ export class Session {
         this.#session = undefined;
         say(get('session-said'), '');
         say(get('session-name'), '…');
-        get('session-body').hidden = true;
+        get('session-body').hidden = get('session-events').hidden = true;
     }
 
     async show() {
@@ -144,6 +180,19 @@ export class Session {
             get('session-state').className = 'chip warn';
             /** @type {HTMLButtonElement} */ (get('session-close')).disabled = isOver;
         }
+        await this.#showEvents(id);
+    }
+
+    /** Includes earlier sessions of that name, and works after the end. @param {string} id */
+    async #showEvents(id) {
+        const name = this.#session?.properties.$Name;
+        const filter = name ? `$Name is ${quote(name)}` : `$SessionId is ${quote(id)}`;
+        const { rows } = await this.#weft().control.recentEvents({ filter, limit: EVENTS })
+            .catch(() => ({ rows: [] })); // the session's own query has shown the error
+        if (id !== this.#id) return;
+        get('session-trace').setAttribute('href', to('trace', '', { client: filter }));
+        get('session-events').hidden = rows.length === 0;
+        show(get('session-event-lines'), rows.slice(0, EVENTS).map(row => eventLine(row)));
     }
 
     /** @param {SessionRow} session */
@@ -165,8 +214,8 @@ export class Session {
         show(get('session-roles'), rolesOf(session).map(role => removable(role, '', 'role')));
         show(get('session-properties'),
             own.map(([key, value]) => removable(key, value, 'property')));
-        showLinks('session-topics', subscriptions, selector =>
-            to('topics', selector), 'No subscriptions');
+        show(get('session-activity'), ...activityOf(session));
+        show(get('session-topics'), subscriptionsOf(session));
         say(get('session-topics-more'), left > 0 ? `and ${some(left, 'more', 'more')}` : '');
         showLinks('session-rooms', rooms, room => to('room', room), 'No rooms');
         showLinks('session-handlers', this.#handlers.of(id), () => to('overview'),

@@ -8,6 +8,12 @@ import { isFilter, toFilter } from './search.js';
 
 const BEHIND_MS = 500, CHIPS = 4, NAMES = 5;
 const PROPERTIES = ['$Principal', '$Name', '$ClientType', '$Transport', '$StartTime', '*U'];
+/** The members of a row by which nodes sort. @type {Record<string, keyof SessionRow>} */
+const SORTS = {
+    $Inbox: 'inboxMessages', $Dropped: 'dropped', $Received: 'received', $Sent: 'sent',
+    $InFlight: 'inFlight', $Calls: 'peakCalls', $LastActivity: 'lastActivity',
+    $DisconnectReason: 'disconnectReason',
+};
 
 /**
  * @typedef {import('../client/weft.js').Client} Client
@@ -42,8 +48,27 @@ function startOf({ properties }) {
     return Number(properties.$StartTime);
 }
 
-/** @param {SessionRow} session */
-function sessionRow(session) {
+/** Orders by a statistic, the highest first, and then by age. @param {string} sort
+ *  @returns {(a: SessionRow, b: SessionRow) => number} */
+function compareBy(sort) {
+    return (a, b) => {
+        const [left, right] = [a, b].map(session => session[SORTS[sort]] ?? '');
+        return Number(left < right) - Number(left > right) || startOf(a) - startOf(b);
+    };
+}
+
+/** Shows a statistic that has no column of its own, or else the session's age.
+ *  @param {SessionRow} session @param {string} sort */
+function lastCell(session, sort) {
+    const value = session[SORTS[sort]];
+    if (!sort) return age((Date.now() - startOf(session)) / 1000);
+    if (!value) return '–';
+    if (typeof value !== 'number') return String(value);
+    return sort === '$LastActivity' ? `${age((Date.now() - value) / 1000)} ago` : count(value);
+}
+
+/** @param {SessionRow} session @param {string} last the key of the last column */
+function sessionRow(session, last) {
     const { id, node, state, properties, queueMessages, lagMs, inboxMessages } = session;
     const isSlow = isBehind(session), weight = isSlow ? 'td.n.warn' : 'td.n.soft';
     const own = Object.entries(properties).filter(([key]) => key[0] !== '$');
@@ -59,12 +84,16 @@ function sessionRow(session) {
         el(weight, queueMessages ? count(queueMessages) : '–'),
         el(weight, isSlow ? duration(lagMs * 1000) : '–'),
         el(inboxMessages ? 'td.n' : 'td.n.soft', inboxMessages ? count(inboxMessages) : '–'),
-        el('td.n.soft', age((Date.now() - startOf(session)) / 1000)));
+        el(session.dropped ? 'td.n.error' : 'td.n.soft', lastCell(session, '$Dropped')),
+        el('td.n.soft', lastCell(session, last)));
 }
 
 export class Sessions {
     /** How many sessions are behind, as far as was counted. */
     behind = { count: 0, isMore: false };
+    /** Each node's longest inbox. @type {SessionRow[]} */
+    fullest = [];
+    /** @type {HTMLSelectElement} */ #sort = get('sort');
     #isBehind = false;
     #asked = 0;
     /** Names of the sessions' own properties. @type {Set<string>} */ #keys = new Set();
@@ -79,7 +108,12 @@ export class Sessions {
         this.#weft = weft;
         this.#find.addEventListener('input', () => this.#search());
         get('find-form').addEventListener('submit', event => event.preventDefault());
+        this.#sort.addEventListener('change', () => {
+            this.#isBehind = false;
+            this.#search();
+        });
         get('behind').addEventListener('click', () => {
+            this.#sort.value = '';
             this.#isBehind = !this.#isBehind;
             this.#search();
         });
@@ -90,15 +124,21 @@ export class Sessions {
     /** @param {import('./app.js').Place} place */
     enter({ query }) {
         this.#isBehind = query.has('behind');
+        this.#sort.value = query.get('sort') ?? '';
         if (document.activeElement !== this.#find) this.#find.value = query.get('find') ?? '';
         this.#more.reset();
     }
 
     #search() {
-        note(to('sessions', '',
-            { find: this.#find.value.trim(), behind: this.#isBehind ? '1' : '' }));
+        note(to('sessions', '', { find: this.#find.value.trim(), sort: this.#sort.value,
+            behind: this.#isBehind ? '1' : '' }));
         this.#more.reset();
         this.show();
+    }
+
+    async findFullest() {
+        this.fullest = (await this.#weft().control.sessions('all',
+            { sort: '$Inbox', limit: 1, properties: ['$Name'] })).rows;
     }
 
     /** Counts the sessions that are behind, in the whole mesh. */
@@ -119,8 +159,9 @@ export class Sessions {
             if (text !== '' && !isFilter(text) && this.#keys.size === 0)
                 this.#learn(await this.#weft().control.sessions('all', { properties: ['*U'] }));
             const filter = toFilter(text, [...this.#keys]);
+            const sort = this.#isBehind ? '$Lag' : this.#sort.value;
             const found = await this.#weft().control.sessions(filter,
-                { limit, properties: PROPERTIES, sort: this.#isBehind ? '$Lag' : '' });
+                { limit, properties: PROPERTIES, sort });
             if (turn === this.#asked) this.#show(found, limit, text === '' ? '' : filter);
         } catch (error) {
             if (turn === this.#asked) this.#explain(/** @type {any} */ (error));
@@ -138,14 +179,17 @@ export class Sessions {
         const { total, nodes } = found;
         const rows = this.#isBehind
             ? found.rows.filter(isBehind).sort((a, b) => b.lagMs - a.lagMs)
-            : found.rows.sort((a, b) => startOf(a) - startOf(b));
+            : found.rows.sort(compareBy(this.#sort.value));
         const shown = rows.slice(0, limit), silent = nodes.filter(({ isOk }) => !isOk);
         // A node told as many as it was asked for.
         const isLeast = this.#isBehind && nodes.some(({ node }) =>
             rows.filter(row => row.node === node).length >= limit);
         this.#learn(found);
         this.#shown = { filter, total, rows: shown };
-        show(get('session-rows'), shown.map(sessionRow));
+        const last = /Inbox|Dropped/.test(this.#sort.value) ? '' : this.#sort.value;
+        say(get('last-column'), last ? this.#sort.selectedOptions[0].text : 'Open for');
+        get('view-sessions').classList.toggle('sorted', last !== '');
+        show(get('session-rows'), shown.map(session => sessionRow(session, last)));
         this.#more.update(shown.length, this.#isBehind ? rows.length : total, isLeast);
         say(get('wrong'), silent.map(({ node, text }) =>
             `Without the sessions of ${node}: ${text || 'no answer'}`).join('\n'));

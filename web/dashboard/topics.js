@@ -3,6 +3,7 @@
 import { note, to } from './address.js';
 import { el, field, get, More, say, show } from './dom.js';
 import { brief, count, expiry, some } from './format.js';
+import { toSelector } from './search.js';
 
 const LAST = '\u{10ffff}', DEPTHS = 3;
 // Counting looks at each topic: so many folders are counted, and so many at once.
@@ -105,7 +106,8 @@ export class Topics {
     }
 
     async show() {
-        const turn = ++this.#asked, text = this.#find.value.trim().replace(/^\/+/, '');
+        const turn = ++this.#asked;
+        const text = toSelector(this.#find.value.trim()).replace(/^\/+/, '');
         try {
             const { rows, isMore } = await this.#read(text);
             if (turn !== this.#asked) return;

@@ -3,6 +3,7 @@
 #include "mesh/topics/delivery/delivery.h"
 
 #include "mesh/queue/outbox.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/topics/delivery/catch_up.h"
 #include "mesh/topics/delivery/topic_append.h"
 #include "mesh/topics/index/expiry_index.h"
@@ -176,6 +177,11 @@ static bool send_delta(struct topics *topics, struct session *session,
 void delivery_send(struct topics *topics, struct session *session, struct topic_message *message)
 {
     if (message->outgoing.kind == KIND_MISSED) {
+        if (message->missed.count > 0)
+            client_events_dropped(topics->sessions, session,
+                                  (struct drop){.reason = DROP_MISSED,
+                                                .path = message->path,
+                                                .count = message->missed.count});
         send_missed(topics, session, message);
         return;
     }

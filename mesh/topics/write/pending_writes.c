@@ -4,6 +4,7 @@
 
 #include "mesh/node/links.h"
 #include "mesh/node/peer_clock.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/quotas.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/sequencer_map.h"
@@ -276,7 +277,11 @@ void pending_writes_reply(struct topics *topics, struct session *session, uint64
                                .schema = &topic_result_schema,
                                .fields = &fields};
     fields.position = fields.era = 0; /* these fields are for nodes only */
-    sessions_note_failure(topics->sessions, session, result->code, result->text);
+    if (result->code == ERROR_ACCESS_DENIED)
+        client_events_publish_refused(topics->sessions, session, span_of(NULL, 0), result->code,
+                                      result->text);
+    else
+        sessions_note_failure(topics->sessions, session, result->code, result->text);
     sessions_send(topics->sessions, session, &message);
 }
 

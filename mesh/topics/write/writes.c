@@ -11,6 +11,7 @@
 
 #include "mesh/node/peer_clock.h"
 #include "mesh/queue/send_queue.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
@@ -204,7 +205,7 @@ static void sample_value(struct topics *topics, const struct session *session,
     topics->value_logged_ns = context->now_ns;
     const uint64_t values[4] = {session->id.instance, session->id.serial};
     const struct span texts[3] = {set->path, span_text(errmsg)};
-    outbox_notice(context->outbox, NOTICE_BAD_VALUE, values, texts);
+    client_events_log(topics->sessions, session, NOTICE_BAD_VALUE, values, texts);
 }
 
 enum error writes_set_from_session(struct topics *topics, struct session *session,

@@ -54,7 +54,9 @@ Test(action_queue, cuts_the_texts_of_a_notice_at_255_bytes)
     static const uint8_t bulk[1000];
     const struct span texts[3] = {span_of(bulk, 1000), span_of(bulk, 255), span_text("x")};
     struct mesh_output output;
-    cr_assert(action_queue_add_notice(&orders, NOTICE_REFUSED_BY, NULL, texts));
+    const struct mesh_notice notice = {.code = NOTICE_REFUSED_BY,
+                                       .texts = {texts[0], texts[1], texts[2]}};
+    cr_assert(action_queue_add_notice(&orders, &notice));
     cr_assert(action_queue_next_early(&orders, &output));
     cr_assert_eq(output.notice.texts[0].bytes, 255);
     cr_assert_eq(output.notice.texts[1].bytes, 255);

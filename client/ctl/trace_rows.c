@@ -1,0 +1,185 @@
+#include "client/ctl/trace_rows.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "client/ctl/coverage.h"
+#include "client/ctl/values.h"
+#include "client/lib/core/query.h"
+#include "proto/trace.h"
+
+const char *trace_rows_text(const cJSON *object, const char *name)
+{
+    const char *text = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(object, name));
+    return text == NULL ? "" : text;
+}
+
+double trace_rows_number(const cJSON *object, const char *name)
+{
+    const cJSON *cell = cJSON_GetObjectItemCaseSensitive(object, name);
+    return cJSON_IsNumber(cell) ? cJSON_GetNumberValue(cell) : 0;
+}
+
+void trace_rows_add_text(cJSON *object, const char *name, struct span text)
+{
+    if (text.bytes > 0)
+        values_add_text(object, name, (struct weft_text){(const char *)text.data, text.bytes});
+}
+
+void trace_rows_add_payload(cJSON *object, uint8_t type, struct span payload)
+{
+    char digits[VALUES_DOUBLE_BYTES] = "";
+    if (type == 0)
+        return;
+    if (type >= VALUE_INT64 && payload.bytes == sizeof(uint64_t)) {
+        struct reader reader;
+        double real;
+        reader_init(&reader, payload);
+        uint64_t bits = reader_u64(&reader);
+        memcpy(&real, &bits, sizeof real);
+        (void)snprintf(digits, sizeof digits, "%" PRId64, (int64_t)bits);
+        cJSON_AddStringToObject(object, "payload",
+                                type == VALUE_INT64 ? digits : values_format_double(real, digits));
+    } else if (payload.bytes == 0) {
+        cJSON_AddStringToObject(object, "payload", "");
+    } else if (span_is_text(payload)) {
+        trace_rows_add_text(object, "payload", payload);
+    } else {
+        char *encoded = values_base64(payload.data, payload.bytes);
+        trace_rows_add_text(object, "payload", span_text(encoded));
+        cJSON_AddStringToObject(object, "encoding", "base64");
+        free(encoded);
+    }
+}
+
+static cJSON *convert_row(struct weft_text node, const struct trace_row *row)
+{
+    cJSON *object = cJSON_CreateObject();
+    const struct weft_session_id session = {row->session.instance, row->session.serial};
+    char id[WEFT_SESSION_ID_BYTES];
+    if (row->at_ms != 0)
+        values_add_time(object, "time", row->at_ms);
+    values_add_text(object, "node", node);
+    trace_rows_add_text(object, "event", row->event);
+    if (!session_id_is_none(row->session))
+        cJSON_AddStringToObject(object, "session", weft_session_id_format(session, id));
+    trace_rows_add_text(object, "principal", row->principal);
+    trace_rows_add_text(object, "name", row->name);
+    trace_rows_add_text(object, "address", row->address);
+    trace_rows_add_text(object, "transport", row->transport);
+    trace_rows_add_text(object, "path", row->path);
+    if (row->delivery > 0 ||
+        (row->path.bytes > 0 && span_equal(row->event, span_text("subscriber"))))
+        cJSON_AddNumberToObject(object, "qos", row->delivery);
+    trace_rows_add_text(object, "group", row->group);
+    if (row->position != 0)
+        values_add_decimal(object, "position", row->position);
+    trace_rows_add_text(object, "reason", row->reason);
+    trace_rows_add_text(object, "detail", row->detail);
+    if (row->count != 0)
+        cJSON_AddNumberToObject(object, "count", (double)row->count);
+    if (row->bytes != 0)
+        cJSON_AddNumberToObject(object, "bytes", (double)row->bytes);
+    trace_rows_add_payload(object, row->type, row->payload);
+    return object;
+}
+
+cJSON *trace_rows_read(const struct weft_result *result, bool is_reversed)
+{
+    cJSON *list = cJSON_CreateArray();
+    struct weft_node_answer answer = {0};
+    struct trace_row row;
+    while (list != NULL && coverage_next(result, &answer)) {
+        for (struct weft_rows rows = answer.rows; query_next_row(&trace_row_schema, &rows, &row);) {
+            if (is_reversed)
+                cJSON_InsertItemInArray(list, 0, convert_row(answer.node, &row));
+            else
+                cJSON_AddItemToArray(list, convert_row(answer.node, &row));
+        }
+    }
+    return list;
+}
+
+struct sorted_row {
+    double number;
+    const char *text;
+    size_t order;
+    cJSON *row;
+};
+
+static int compare_rows(const void *left, const void *right)
+{
+    const struct sorted_row *a = left, *b = right;
+    int order = a->number == b->number ? strcmp(a->text, b->text) : a->number < b->number ? 1 : -1;
+    return order != 0 ? order : (a->order > b->order) - (a->order < b->order);
+}
+
+void trace_rows_sort(cJSON *rows, const char *name)
+{
+    size_t count = (size_t)cJSON_GetArraySize(rows);
+    struct sorted_row *list = calloc(count + 1, sizeof *list);
+    if (list == NULL)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        cJSON *row = cJSON_DetachItemFromArray(rows, 0);
+        list[i] =
+            (struct sorted_row){trace_rows_number(row, name), trace_rows_text(row, name), i, row};
+    }
+    qsort(list, count, sizeof *list, compare_rows);
+    for (size_t i = 0; i < count; i++)
+        cJSON_AddItemToArray(rows, list[i].row);
+    free(list);
+}
+
+static void print_member(const cJSON *event, const char *lead, const char *name)
+{
+    const cJSON *cell = cJSON_GetObjectItemCaseSensitive(event, name);
+    if (cell == NULL)
+        return;
+    (void)fputs(lead, stdout);
+    if (cJSON_IsNumber(cell))
+        (void)printf("%.0f", cell->valuedouble);
+    else
+        values_show(stdout, cell->valuestring);
+}
+
+bool trace_rows_write_event(struct output *output, const cJSON *event)
+{
+    static const char *const members[][2] = {
+        {"", "time"},
+        {" ", "node"},
+        {" ", "event"},
+        {" name=", "name"},
+        {" principal=", "principal"},
+        {" address=", "address"},
+        {" session=", "session"},
+        {" path=", "path"},
+        {" qos=", "qos"},
+        {" group=", "group"},
+        {" position=", "position"},
+        {" bytes=", "bytes"},
+        {" count=", "count"},
+        {" reason=", "reason"},
+        {": ", "detail"},
+        {" encoding=", "encoding"},
+        {" payload=", "payload"},
+    };
+    enum { MEMBERS = sizeof members / sizeof members[0] };
+    if (output->format != OUTPUT_TABLE && output->format != OUTPUT_WIDE) {
+        struct output_column columns[MEMBERS];
+        for (size_t i = 0; i < MEMBERS; i++)
+            columns[i] = (struct output_column){.name = members[i][1], .title = members[i][1]};
+        return output_stream(output, event,
+                             &(struct output_view){.columns = columns, .columns_count = MEMBERS});
+    }
+    bool needs_id = output->format == OUTPUT_WIDE || !cJSON_HasObjectItem(event, "name");
+    for (size_t i = 0; i < MEMBERS; i++) {
+        const char *name = members[i][1];
+        if ((needs_id || strcmp(name, "session") != 0) &&
+            (strcmp(name, "count") != 0 || trace_rows_number(event, name) > 1))
+            print_member(event, members[i][0], name);
+    }
+    (void)putchar('\n');
+    (void)fflush(stdout);
+    return true;
+}

@@ -1,0 +1,315 @@
+/* command_trace.c - each node fills at most its share of the client's message, so that no node's
+ * rows displace another's. `total` counts what it had, and the caller reports the difference. */
+#include "mesh/commands/command_trace.h"
+
+#include "mesh/base/heapsort.h"
+#include "mesh/commands/command_page.h"
+#include "mesh/commands/command_subscribers.h"
+#include "mesh/commands/session_details.h"
+#include "mesh/service_base/session_match.h"
+#include "mesh/sessions/client_events.h"
+#include "proto/selector.h"
+
+enum {
+    RECENT_MAX = 8192,
+    /* What examining these costs, in tests of a filter, whose budget limits such commands. */
+    RECENT_TESTS = 1 << 20,
+    SUBSCRIPTION_TESTS = 16,
+};
+
+struct trace_query {
+    struct commands *commands;
+    struct tracer *tracer;
+    const struct command *command;
+    struct command_result *reply;
+    struct trace_selection selection;
+    uint32_t limit;
+    struct writer rows;
+};
+
+const char *command_trace_validate(const struct command *command)
+{
+    struct span selector = {0};
+    if (command->selector.bytes > 0 && selector_parse(command->selector, &selector) != ERROR_OK)
+        return "a selector is a path in which `+` matches one segment and a final `**` matches the "
+               "path and everything below it";
+    if (command->verb == COMMAND_SUBSCRIBERS && !selector_is_path(selector))
+        return "subscribers are listed for the path of one message, which has no wildcards";
+    return command->action > TRACE_STOP ? "the action must be 0 or 1" : NULL;
+}
+
+static bool parse_selection(struct trace_query *query)
+{
+    const struct command *command = query->command;
+    struct service_env *env = &query->commands->env;
+    struct trace_selection *selection = &query->selection;
+    selection->name = command->name;
+    selection->address = command->address;
+    if (command->selector.bytes > 0)
+        require(selector_parse(command->selector, &selection->selector) == ERROR_OK);
+    if (command->filter.bytes > 0 &&
+        !session_match_parse(env, command->filter, &selection->filter, query->reply))
+        return false;
+    filter_budget_share(&selection->budget, env->filters, env->context->now_ns);
+    return true;
+}
+
+/* Allocates space for about that many bytes of rows, within the node's share. */
+static bool start_rows(struct trace_query *query, size_t bytes)
+{
+    const struct service_env *env = &query->commands->env;
+    size_t share = RESULT_ROWS_BYTES_MAX / env->peers->count;
+    return command_result_start_rows(env->context, bytes < share ? bytes : share, &query->rows,
+                                     query->reply);
+}
+
+static bool add_row(struct trace_query *query, const struct trace_row *row)
+{
+    if (4 + schema_measure(&trace_row_schema, row) > query->rows.left)
+        return false;
+    schema_group_encode(&trace_row_schema, row, &query->rows);
+    query->reply->result.matched++;
+    return true;
+}
+
+/* Charges a scan to the budget of filters. Returns false, with the error set, if that is spent. */
+static bool charge_scan(struct trace_query *query, uint64_t tests)
+{
+    if (!query->selection.budget.is_spent && filter_budget_charge(&query->selection.budget, tests))
+        return true;
+    command_result_refuse(query->reply, ERROR_LIMIT_REACHED,
+                          "filters and listings have used up this node's CPU budget; try again");
+    return false;
+}
+
+/* ---- TRACE and TOP ---- */
+
+static struct trace *find_trace(const struct trace_query *query)
+{
+    const struct command *command = query->command;
+    struct trace *trace = NULL;
+    /* The verb is part of the identity, because TOP needs a weaker permission. */
+    do
+        trace = tracer_next(query->tracer, trace);
+    while (trace != NULL &&
+           (trace->number != command->trace || !session_id_equal(trace->caller, command->asker) ||
+            trace->is_top != (command->verb == COMMAND_TOP)));
+    return trace;
+}
+
+static struct trace *start_trace(struct trace_query *query)
+{
+    static const char why[] = "16 traces and samples are running on this node; stop one";
+    const struct command *command = query->command;
+    const struct service_env *env = &query->commands->env;
+    const struct session *caller = sessions_find(env->sessions, command->asker);
+    const uint64_t id[4] = {command->asker.instance, command->asker.serial};
+    if (!parse_selection(query))
+        return NULL;
+    struct trace *trace = tracer_start(query->tracer, &query->selection);
+    if (trace == NULL) {
+        count(env->context, COUNTER_traces_refused);
+        client_events_log(env->sessions, caller, NOTICE_COMMAND_REFUSED, id,
+                          (struct span[3]){command->principal, {0}, span_text(why)});
+        command_result_refuse(query->reply, ERROR_LIMIT_REACHED, why);
+        return NULL;
+    }
+    query->selection.filter = NULL;
+    trace->caller = command->asker;
+    trace->number = command->trace;
+    trace->is_top = command->verb == COMMAND_TOP;
+    trace->wants_payloads = command->with_details;
+    query->reply->result.applied = 1;
+    if (!trace->is_top && caller != NULL)
+        client_events_log(env->sessions, caller, NOTICE_TRACE_STARTED, id,
+                          (struct span[3]){command->filter, command->name, command->selector});
+    return trace;
+}
+
+static void drain_events(struct trace_query *query, struct trace *trace)
+{
+    const struct trace_entry *entry;
+    struct trace_row row;
+    if (trace->events.bytes == 0 || !start_rows(query, trace->events.bytes))
+        return;
+    for (uint32_t at = 0; (entry = trace_buffer_next(&trace->events, &at)) != NULL;) {
+        if (!trace_buffer_decode(entry, &row) || !add_row(query, &row))
+            count(query->tracer->context, COUNTER_trace_events_lost);
+    }
+    trace->events.bytes = 0;
+}
+
+static void list_top(struct trace_query *query, const struct trace *trace)
+{
+    uint16_t slots[TOP_TABLES][HEAVY_HITTERS_MAX];
+    uint32_t used[TOP_TABLES];
+    struct trace_row row;
+    if (!start_rows(query, TRACE_BUFFER_BYTES))
+        return;
+    for (int table = 0; table < TOP_TABLES; table++)
+        used[table] = heavy_hitters_rank(&trace->top[table], slots[table]);
+    for (uint32_t rank = 0; rank < query->limit && rank < HEAVY_HITTERS_MAX; rank++) {
+        for (int table = 0; table < TOP_TABLES; table++) {
+            if (rank < used[table] &&
+                heavy_hitters_read(&trace->top[table], slots[table][rank], &row))
+                (void)add_row(query, &row);
+        }
+    }
+}
+
+static void poll_trace(struct trace_query *query)
+{
+    bool stops = query->command->action == TRACE_STOP;
+    struct trace *trace = find_trace(query);
+    if (trace == NULL && !stops)
+        trace = start_trace(query);
+    if (trace == NULL)
+        return;
+    query->reply->result.total = trace->matched;
+    query->reply->result.failed = trace->skipped;
+    if (trace->is_top) {
+        list_top(query, trace);
+    } else {
+        drain_events(query, trace);
+        trace->matched = trace->skipped = 0;
+    }
+    if (stops)
+        tracer_stop(query->tracer, trace);
+    else
+        tracer_renew(query->tracer, trace);
+}
+
+/* ---- RECENT ---- */
+
+struct recent_event {
+    const struct trace_entry *entry;
+    uint32_t order;
+};
+
+static int compare_newest_first(const void *left, const void *right, const void *context)
+{
+    const struct recent_event *a = left, *b = right;
+    (void)context;
+    if (a->entry->at_ms != b->entry->at_ms)
+        return a->entry->at_ms > b->entry->at_ms ? -1 : 1;
+    return a->order > b->order ? -1 : 1;
+}
+
+static void select_recent(struct trace_query *query, const struct trace_buffer *buffer,
+                          struct recent_event *newest, uint32_t limit)
+{
+    uint32_t *total = &query->reply->result.total;
+    const struct trace_entry *entry;
+    struct trace_row row;
+    for (uint32_t at = 0; (entry = trace_buffer_next(buffer, &at)) != NULL;) {
+        const struct recent_event event = {entry, *total};
+        if (trace_buffer_decode(entry, &row) &&
+            tracer_selects(query->tracer, &query->selection, &row, NULL))
+            heapsort_offer(newest, limit, sizeof event, (*total)++, &event, compare_newest_first);
+    }
+}
+
+static void list_recent(struct trace_query *query)
+{
+    uint32_t limit = query->limit < RECENT_MAX ? query->limit : RECENT_MAX;
+    struct recent_event *newest =
+        arena_new(&query->tracer->context->scratch, limit * sizeof *newest);
+    struct trace_row row;
+    if (newest == NULL)
+        command_result_refuse(query->reply, ERROR_LIMIT_REACHED, "memory.queues is full");
+    if (newest == NULL || !charge_scan(query, RECENT_TESTS))
+        return;
+    /* Within one millisecond, a problem is more often the cause of a disconnect than its result. */
+    for (int i = TRACER_RINGS - 1; i >= 0; i--) {
+        const struct trace_ring *ring = &query->tracer->rings[i];
+        select_recent(query, &ring->halves[ring->newer ^ 1], newest, limit);
+        select_recent(query, &ring->halves[ring->newer], newest, limit);
+    }
+    uint32_t found = query->reply->result.total < limit ? query->reply->result.total : limit;
+    size_t bytes = 0;
+    heapsort_items(newest, found, sizeof *newest, compare_newest_first, NULL);
+    for (uint32_t i = 0; i < found; i++)
+        bytes += sizeof *newest[i].entry + newest[i].entry->bytes;
+    if (!charge_scan(query, 0) || !start_rows(query, bytes))
+        return;
+    for (uint32_t i = 0; i < found && trace_buffer_decode(newest[i].entry, &row); i++) {
+        if (!add_row(query, &row))
+            break;
+    }
+}
+
+/* ---- SUBSCRIBERS ---- */
+
+static void add_subscriber(void *self, const struct trace_row *row)
+{
+    struct trace_query *query = self;
+    if (query->reply->result.total++ < query->limit)
+        (void)add_row(query, row);
+}
+
+static void list_subscribers(struct trace_query *query)
+{
+    struct sessions *sessions = query->commands->env.sessions;
+    struct trace_selection *selection = &query->selection;
+    const struct subscriber_search search = {.commands = query->commands,
+                                             .path = selection->selector,
+                                             .includes_others = selection->name.bytes > 0 ||
+                                                                selection->address.bytes > 0,
+                                             .add = add_subscriber,
+                                             .sink = query};
+    const struct session *session = NULL;
+    uint64_t examined = sessions_open(sessions) + sessions->quotas.used[QUOTA_SUBSCRIPTIONS];
+    if (!charge_scan(query, examined * SUBSCRIPTION_TESTS) ||
+        !start_rows(query, (size_t)query->limit * 4096))
+        return;
+    while ((session = sessions_next(sessions, session)) != NULL) {
+        struct trace_row client = {.event = span_text("subscriber")};
+        client_events_identify(sessions, session, &client);
+        if (!sessions_is_remnant(session) &&
+            tracer_selects_client(query->tracer, selection, &client, session->properties.subject))
+            command_subscribers_of_session(&search, session, &client);
+    }
+    (void)charge_scan(query, 0);
+}
+
+void command_trace_run(struct commands *commands, const struct command *command,
+                       struct command_result *reply)
+{
+    struct trace_query query = {.commands = commands,
+                                .tracer = &commands->env.sessions->tracer,
+                                .command = command,
+                                .reply = reply,
+                                .limit =
+                                    command->limit == 0 ? QUERY_LIMIT_DEFAULT : command->limit};
+    const char *invalid = command_trace_validate(command);
+    if (invalid != NULL)
+        command_result_refuse(reply, ERROR_INVALID_ARGUMENT, invalid);
+    else if (command->verb == COMMAND_TRACE || command->verb == COMMAND_TOP)
+        poll_trace(&query);
+    else if (parse_selection(&query))
+        (command->verb == COMMAND_RECENT ? list_recent : list_subscribers)(&query);
+    filter_destroy(&query.selection.filter);
+    if (reply->result.code == ERROR_OK)
+        reply->rows.bytes -= query.rows.left;
+}
+
+struct span command_trace_redact(struct commands *commands, const struct session *requester,
+                                 struct span rows)
+{
+    size_t bytes = rows.bytes;
+    uint8_t *copy = arena_new(&commands->env.context->scratch, bytes);
+    struct writer writer;
+    struct trace_row row;
+    enum error error;
+    if (copy == NULL)
+        return span_of(NULL, 0);
+    writer_init(&writer, copy, bytes);
+    while (schema_group_next(&trace_row_schema, &rows, &row, &error)) {
+        if (!session_details_may_read(commands, requester, row.path)) {
+            row.type = 0;
+            row.payload.bytes = 0;
+        }
+        schema_group_encode(&trace_row_schema, &row, &writer);
+    }
+    return span_of(copy, writer.is_bad ? 0 : bytes - writer.left);
+}
