@@ -500,10 +500,12 @@ __attribute__((noinline)) static bool refuse_large(struct mesh *mesh, struct ses
         (void)responses_from_session(&mesh->services->requests, session, &failed);
         return true;
     }
+    begin_call(mesh, session, message);
     /* LIMIT_REACHED would make an MQTT 3.1.1 client reconnect and resend the message forever. */
     sessions_send_error(mesh->sessions, session, message->correlation,
                         session->closes_at_limit ? ERROR_INVALID_ARGUMENT : ERROR_LIMIT_REACHED,
                         span_text(why));
+    end_call(mesh);
     return true;
 }
 

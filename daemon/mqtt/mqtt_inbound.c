@@ -272,7 +272,7 @@ struct span mqtt_inbound_skip(struct mqtt_session *session, struct span input)
     *left_bytes -= (uint32_t)bytes;
     if (*left_bytes == 0 && (publish.qos == 0 || begin_exchange(session, &publish) != 0)) {
         session->context->counters[MQTT_COUNT_RECEIVED]++;
-        refuse_publish(session, publish.qos, MQTT_PACKET_TOO_LARGE);
+        refuse_publish(session, &publish, MQTT_PACKET_TOO_LARGE);
     }
     return span_of(input.data + bytes, input.bytes - bytes);
 }

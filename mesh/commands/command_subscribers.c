@@ -23,7 +23,7 @@ static const char *check_inbox(const struct commands *commands, const struct rec
     const struct session *session = recipient->session;
     const struct inbox *inbox = &recipient->inbox;
     const char *limit = inbox_limits_reached(commands->emitter, recipient);
-    uint32_t window = session->window == 0 ? RECIPIENT_WINDOW_DEFAULT : session->window;
+    uint32_t window = recipient_window(recipient);
     bool is_stuck = !session->is_connection_lost && inbox->in_flight > 0 &&
                     (inbox->in_flight >= window ||
                      session_details_oldest_ms(commands, session) >= UNACKNOWLEDGED_MS);

@@ -270,7 +270,7 @@ void recipient_append(struct emitter *emitter, struct recipient *recipient,
     if (entry->message != NULL && entry->message->queued_s == 0)
         entry->message->queued_s = context_now_s(emitter->env.context);
     if (client_events_are_traced(emitter->env.sessions) &&
-        (recipient->session->is_connection_lost || inbox->count > window_of(recipient)))
+        (recipient->session->is_connection_lost || inbox->count > recipient_window(recipient)))
         trace_entry(emitter, recipient, "queued", inbox->next - 1);
     outbox_charge(emitter->env.context->outbox, OUTBOX_MESSAGE_WORK);
     if (recipient->wait == RECIPIENT_IDLE)
@@ -328,13 +328,16 @@ static bool send_held(struct emitter *emitter, struct recipient *recipient, bool
         if (send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0 ||
             !emit_admit_copy(emitter, message))
             return false;
-        if (emit_message_is_expired(message, now_ns))
+        if (emit_message_is_expired(message, now_ns)) {
             count(emitter->env.context, COUNTER_emit_expired);
-        else if (!recipient_may_read(emitter, recipient, emit_message_path(message)))
+            recipient_note_drop(emitter, recipient, DROP_EXPIRED, emit_message_path(message));
+        } else if (!recipient_may_read(emitter, recipient, emit_message_path(message))) {
             count(emitter->env.context, COUNTER_emit_denied);
-        else
+            recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED, emit_message_path(message));
+        } else {
             recipient_send(emitter, recipient, emit_message_fields(message), &own,
                            emit_message_value(message));
+        }
         holdback_remove(emitter, recipient, held);
     }
     return true;

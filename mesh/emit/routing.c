@@ -159,8 +159,10 @@ void routing_send_once(struct emitter *emitter, struct arrival *arrival)
 void routing_send_to_returned(struct emitter *emitter, const struct emit_message *message,
                               uint64_t since_ns)
 {
+    struct emit_delivery fields;
     struct arrival arrival = {.emitter = emitter,
-                              .value = emit_message_value(message),
+                              .fields = &fields,
+                              .value = emit_message_decode(message, &fields),
                               .encoded = emit_message_encoded(message)};
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         struct emit_peer *peer = &emitter->peers[slot];

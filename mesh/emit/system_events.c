@@ -4,6 +4,7 @@
 #include "mesh/emit/window.h"
 #include "mesh/sessions/session_terms.h"
 #include "proto/path.h"
+#include "proto/trace.h"
 
 enum {
     LEVEL_BYTES_MAX = 255,
@@ -76,6 +77,8 @@ static void put_number(struct writer *writer, const char *lead, uint64_t number)
 /* Returns EMQX's name of the reason if it has one. */
 static const char *reason_of(const struct session *session)
 {
+    if (session->stats.disconnect_reason == DISCONNECT_KEEPALIVE_TIMEOUT)
+        return trace_reason_name(DISCONNECT_KEEPALIVE_TIMEOUT);
     switch ((unsigned)session->reason) {
     case CLOSE_REASON_CLOSED_BY_CLIENT:
         return "normal";

@@ -242,7 +242,8 @@ bool client_events_skip_probe(struct session *login, struct span offered)
     enum error error;
     login->stats.has_failed_login = true;
     return schema_group_next(&property_schema, &offered, &first, &error) &&
-           span_equal(first.key, span_text("weft.dashboard"));
+           subject_key_of(first.key) == KEY_ENVIRONMENT &&
+           span_equal(first.value, span_text("dashboard"));
 }
 
 static void record_refusal(struct sessions *sessions, const struct session *login,

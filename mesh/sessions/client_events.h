@@ -64,6 +64,7 @@ void client_events_publish_refused(struct sessions *sessions, const struct sessi
     X(INBOX_FULL, "inbox_full", "the inbox has reached its limit: ")                               \
     X(EXPIRED, "expired", "the message's TTL passed before it could be sent")                      \
     X(MISSED, "missed", "the path's history no longer has these messages")                         \
+    X(TOO_LARGE, "too_large", "the message is too large for this client (messages.max_bytes)")     \
     X(NOT_PERMITTED, "not_permitted", "the session lacks the permission read_topic for the path")
 
 enum drop_reason {

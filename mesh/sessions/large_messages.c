@@ -1,5 +1,6 @@
 #include "mesh/sessions/large_messages.h"
 
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/emit.h"
 #include "proto/kind.h"
@@ -20,7 +21,7 @@ static void log_message(struct sessions *sessions, const struct session *session
     (void)properties_find(&session->properties, subject_key_text(KEY_CLIENT_IP), &address);
     const uint64_t values[4] = {session->id.instance, session->id.serial};
     const struct span texts[3] = {session_table_principal(session), address, span_text(why)};
-    outbox_notice(context->outbox, NOTICE_MESSAGE_TOO_LARGE, values, texts);
+    client_events_log(sessions, session, NOTICE_MESSAGE_TOO_LARGE, values, texts);
 }
 
 const char *large_messages_check(struct sessions *sessions, const struct session *session,
@@ -90,6 +91,9 @@ const struct outgoing *large_messages_replace(struct sessions *sessions,
 {
     if (message->kind == KIND_UPDATE || message->kind == KIND_DELIVER) {
         substitute->missed = missed_of(message);
+        client_events_dropped(
+            sessions, &sessions->slots[session->slot],
+            (struct drop){.reason = DROP_TOO_LARGE, .path = substitute->missed.path});
         substitute->message = (struct outgoing){
             .kind = KIND_MISSED, .schema = &topic_missed_schema, .fields = &substitute->missed};
     } else if (message->kind == KIND_TOPICS && !page_fits(session, message->body)) {

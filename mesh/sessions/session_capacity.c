@@ -56,12 +56,12 @@ const char *session_capacity_report(struct sessions *sessions, const struct sess
     if (!session_capacity_has_memory(sessions)) {
         if (quotas_may_log(&sessions->quotas, NULL, span_text(why)))
             client_events_log(sessions, login, NOTICE_LIMIT_REACHED, (uint64_t[4]){0},
-                          (struct span[3]){principal, address, span_text(why)});
+                              (struct span[3]){principal, address, span_text(why)});
         return why;
     }
     client_events_log(sessions, login, NOTICE_SESSIONS_FULL,
-                  (uint64_t[4]){sessions->limit, sessions->disconnected},
-                  (struct span[3]){principal, address});
+                      (uint64_t[4]){sessions->limit, sessions->disconnected},
+                      (struct span[3]){principal, address});
     return "this node has reached sessions.max; try another node";
 }
 

@@ -7,8 +7,9 @@ import { connect } from '../client/weft.js';
 import { get, say } from './dom.js';
 
 const REFUSED = new Set(['ACCESS_DENIED', 'DENIED']);
-// Nodes do not log the denial of this first attempt without credentials.
-const PROBE = { properties: { 'weft.dashboard': '' } };
+// Nodes do not log the denial of this first attempt without credentials. They ignore an offered
+// property with a $ otherwise, so the mark does not stay on a session.
+const PROBE = { properties: { $Environment: 'dashboard' } };
 const HANDOVER = 'weft.login';
 const HANDOVER_MS = 60000; // a slow reload; a tab that is reopened later asks again
 
