@@ -89,6 +89,8 @@ static bool examine(const struct subscriber_search *search, const struct session
     }
     if (!selector_matches(row.path, search->path))
         return false;
+    if (subscription != NULL && search->path.data[0] == '$' && row.path.data[0] != '$')
+        return false; /* as in MQTT, a leading wildcard skips these paths */
     if (subscription != NULL) {
         row.delivery = subscription->level;
         row.group = span_of(subscription->group, subscription->group_bytes);
