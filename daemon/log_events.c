@@ -152,26 +152,10 @@ static void add_changed_lines(struct logger_line *line, struct span lines)
     logger_text(line, "lines", text);
 }
 
-/* Adds the fields that are neither plain texts nor plain numbers. */
-static void add_special_fields(struct logger_line *line, const struct mesh_notice *notice)
+/* Returns whether the first two values are a session's id. */
+static bool has_session(enum mesh_notice_code code)
 {
-    char version[SHARED_VERSION_PRINTED_BYTES];
-    switch ((int)notice->code) { /* most notices have none */
-    case NOTICE_MEMBER:
-    case NOTICE_PEER_STRUCK:
-        logger_hex(line, "instance", notice->values[0]);
-        break;
-    case NOTICE_CLOSED:
-    case NOTICE_DISCONNECTED:
-    case NOTICE_ROLES_CHANGED:
-        add_session_id(line, "asker", notice->values);
-        add_session_id(line, "session", notice->values + 2);
-        break;
-    case NOTICE_CLOSED_MATCHING:
-    case NOTICE_DISCONNECTED_MATCHING:
-    case NOTICE_ROLES_CHANGED_MATCHING:
-        add_session_id(line, "asker", notice->values);
-        break;
+    switch ((int)code) {
     case NOTICE_QUEUE_FULL:
     case NOTICE_MESSAGE_TOO_LARGE:
     case NOTICE_QUEUE_CONGESTED:
@@ -194,7 +178,33 @@ static void add_special_fields(struct logger_line *line, const struct mesh_notic
     case NOTICE_TRACE_STARTED:
     case NOTICE_SESSIONS_UNHOSTED:
     case NOTICE_BAD_VALUE:
+        return true;
+    default:
+        return false;
+    }
+}
+
+/* Adds the fields that are neither plain texts nor plain numbers. */
+static void add_special_fields(struct logger_line *line, const struct mesh_notice *notice)
+{
+    char version[SHARED_VERSION_PRINTED_BYTES];
+    if (has_session(notice->code))
         add_session_id(line, "session", notice->values);
+    switch ((int)notice->code) { /* most notices have none */
+    case NOTICE_MEMBER:
+    case NOTICE_PEER_STRUCK:
+        logger_hex(line, "instance", notice->values[0]);
+        break;
+    case NOTICE_CLOSED:
+    case NOTICE_DISCONNECTED:
+    case NOTICE_ROLES_CHANGED:
+        add_session_id(line, "asker", notice->values);
+        add_session_id(line, "session", notice->values + 2);
+        break;
+    case NOTICE_CLOSED_MATCHING:
+    case NOTICE_DISCONNECTED_MATCHING:
+    case NOTICE_ROLES_CHANGED_MATCHING:
+        add_session_id(line, "asker", notice->values);
         break;
     case NOTICE_LOGIN_DENIED:
         logger_text(line, "why", mesh_denial_text(notice->values[0]));

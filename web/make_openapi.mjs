@@ -151,6 +151,12 @@ const SCHEMAS = {
             description: 'A named session has $Name.' },
         inboxMessages: number('Emitted messages that it has not acknowledged.'),
         inboxBytes: number('Their size.'),
+        peakCalls: number('The calls in its busiest second.'),
+        received: number('Messages and values from its client, since it came to this node.'),
+        sent: number('Those sent to it.'), dropped: number('Those that it has lost.'),
+        inFlight: number('Messages that were sent but not acknowledged.'),
+        lastActivity: number('When its client last sent something, in ms since 1970.'),
+        disconnectReason: text('Why its last connection ended, if one has.'),
         expiry: number('For a durable session: how many ms it outlives its connection; while ' +
             'disconnected, how many are left.'),
     }, ['id', 'state', 'node', 'properties']),

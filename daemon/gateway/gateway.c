@@ -91,6 +91,13 @@ static bool gateway_check_proxies(struct config *config, struct config_error *er
     return true;
 }
 
+static void warn_if_expired(struct config *config, const struct certificate *certificate)
+{
+    if (certificate->pair != NULL && certificate->ends_s < clock_wall_ms() / 1000)
+        config_warn(config, "%s.certificate has expired, so clients will reject it",
+                    certificate->use == CERTIFICATE_MQTT ? "mqtt" : "web");
+}
+
 /* Warns of names that browsers would miss in it. */
 static bool gateway_check_certificate(struct config *config, struct config_error *error)
 {
@@ -103,6 +110,7 @@ static bool gateway_check_certificate(struct config *config, struct config_error
     if (other != NULL)
         config_warn(config, "web.names has %.*s, but the certificate is for %.200s only",
                     (int)strcspn(other, ","), other, certificate.names);
+    warn_if_expired(config, &certificate);
     certificate_clear(&certificate);
     return true;
 }
@@ -116,6 +124,7 @@ bool gateway_check(struct config *config, struct access_tokens *tokens, struct c
         return false;
     if (mqtt.client_ca.warning[0] != '\0')
         config_warn(config, "%s", mqtt.client_ca.warning);
+    warn_if_expired(config, &mqtt);
     certificate_clear(&mqtt);
     if (!config->web_on)
         return true;
@@ -178,6 +187,23 @@ static struct node_stats *collect_stats(struct mesh *mesh, const struct gateway 
     return stats;
 }
 
+/* The core only adds to a counter, modulo 2^64. */
+static void set_gauge(struct core_input *core, enum counter counter, uint64_t value)
+{
+    core_input_count(core, counter, value - mesh_counter(core->mesh, counter));
+}
+
+static void report_expiries(const struct gateway *gateway, struct core_input *core)
+{
+    const struct certificate *mqtt = &gateway->certificates[CERTIFICATE_MQTT].current;
+    uint64_t ends_s = gateway->certificates[CERTIFICATE_WEB].current.ends_s;
+    if (ends_s == 0 || (mqtt->ends_s != 0 && mqtt->ends_s < ends_s))
+        ends_s = mqtt->ends_s;
+    set_gauge(core, COUNTER_certificate_ends_s, ends_s);
+    set_gauge(core, COUNTER_client_ca_ends_s, mqtt->client_ca.authority_ends_s);
+    set_gauge(core, COUNTER_revocation_list_ends_s, mqtt->client_ca.revocations_end_s);
+}
+
 void gateway_report(struct gateway *gateway, struct core_input *core,
                     const struct histogram *iterations, bool is_stopping)
 {
@@ -188,6 +214,7 @@ void gateway_report(struct gateway *gateway, struct core_input *core,
     core_input_count(core, COUNTER_web_refused, atomic_exchange(&refusals->refused, 0));
     core_input_count(core, COUNTER_web_cut, atomic_exchange(&refusals->evicted, 0));
     mqtt_shared_report(&gateway->mqtt, core);
+    report_expiries(gateway, core);
     gateway->reported_stage = mesh_stage(core->mesh);
     gateway->was_stopping = is_stopping;
     gateway->lacked_members = mesh_lacks_members(core->mesh);

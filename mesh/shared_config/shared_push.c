@@ -285,7 +285,8 @@ static bool validate_for_members(const struct shared_config *config, struct span
         struct span words = line.rest, entry;
         while (line.kind == SHARED_LINE_ROLE && (entry = shared_text_word(&words)).bytes > 0) {
             bool is_publish_as = names_permission(entry, PERMISSION_PUBLISH_AS);
-            if (!is_publish_as && !has_variable_segment(entry) &&
+            bool is_trace = names_permission(entry, PERMISSION_TRACE);
+            if (!is_publish_as && !is_trace && !has_variable_segment(entry) &&
                 !names_permission(entry, PERMISSION_VIEW_STATS) &&
                 !names_permission(entry, PERMISSION_MODIFY_GRANTS))
                 continue;
@@ -295,8 +296,9 @@ static bool validate_for_members(const struct shared_config *config, struct span
             strbuf_add(&error->message, " runs version ");
             strbuf_add(&error->message, member->version);
             strbuf_add(&error->message, ", which does not know ");
-            strbuf_add(&error->message,
-                       is_publish_as ? "publish_as" : "variables and modify_grants");
+            strbuf_add(&error->message, is_publish_as ? "publish_as"
+                                        : is_trace    ? "trace"
+                                                      : "variables and modify_grants");
             strbuf_add(&error->message,
                        " and would keep its previous permissions; upgrade or stop it first");
             return false;

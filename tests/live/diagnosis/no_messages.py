@@ -118,6 +118,11 @@ def the_causes_in_handshakes_are_named(mesh):
     attempt(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))  # trusts no authority
     b.wait_log("handshake-failed reason=rejected_by_client .*unknown ca")
     check(mesh.counters(b)["tls_handshakes_failed"] == 4, "each failure is counted")
+    counters = wait_until(lambda: (found := mesh.counters(b))["certificate_ends_s"] and found,
+                          "the expiries are reported")
+    check(1577923200 == counters["revocation_list_ends_s"] < counters["client_ca_ends_s"] <
+          counters["certificate_ends_s"], f"{counters}")
+    mesh.run("check", [*b.words, "--check-config"]).wait_log("warning: .*expired")
 
 
 run_tests([the_causes_in_sessions_are_named, the_causes_in_handshakes_are_named])
