@@ -314,12 +314,13 @@ static void start_moving_sessions(struct mesh *mesh)
 {
     const struct mesh_config *config = mesh->context.config;
     struct drain *drain = &mesh->drain;
+    if (config->drain_limit_ms > 0)
+        departure_begin(mesh->services->durable);
     if (config->drain_limit_ms == 0 || membership_alive(mesh->membership) < 2) {
         lifecycle_stop_begin(mesh);
         return;
     }
     refuse_clients(mesh);
-    departure_begin(mesh->services->durable);
     drain->stage = DRAIN_ON;
     drain->moved = 0;
     drain->migrated = mesh->context.counters[COUNTER_sessions_migrated];

@@ -5,6 +5,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/node/disk_sync.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/retained_values.h"
 #include "proto/log.h"
@@ -196,7 +197,9 @@ uint32_t departure_finish(struct durable *durable)
     for (uint32_t slot = 0;
          durable->file.is_emptied && (named = slots_next(&durable->named, &slot)) != NULL;)
         named_drop_from_file(durable, named);
-    return was_draining && has_staying ? at_risk : 0;
+    /* A lost member may only be cut off, and then the cluster goes on without these sessions. */
+    bool cluster_continues = has_staying || durable->env.lost_nodes->is_unreplaced;
+    return was_draining && cluster_continues ? at_risk : 0;
 }
 
 /* ---- staying members ---- */

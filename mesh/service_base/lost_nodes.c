@@ -23,6 +23,7 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_p
         *lost = (struct lost_node){0};
     if (is_permanent || node == NULL || instance == env->context->instance)
         return;
+    env->lost_nodes->is_unreplaced = true;
     lost = all;
     for (uint32_t i = 1; i < LOST_NODES_MAX; i++) {
         if (all[i].lost_ns < lost->lost_ns)
@@ -39,6 +40,7 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_p
 void lost_nodes_returned(const struct service_env *env, uint64_t instance)
 {
     struct lost_node *lost = find_lost(env, instance);
+    env->lost_nodes->is_unreplaced = false;
     if (lost == NULL)
         return;
     *lost = (struct lost_node){0};

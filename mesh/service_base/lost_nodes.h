@@ -19,6 +19,7 @@ struct lost_node {
 struct lost_nodes {
     struct lost_node all[LOST_NODES_MAX];
     uint64_t returned_ns; /* when one of them last became a member again; 0: never */
+    bool is_unreplaced;   /* a member was lost, and none has joined since */
 };
 
 /* Record membership changes. Call lost_nodes_gone while peers.h still has the node. */

@@ -233,12 +233,13 @@ bool world_could_tell_time(const struct world *world, uint32_t node, uint64_t si
 
 static void configure(struct world *world, struct world_node *n)
 {
+    static const char *const zones[] = {"a", "b", "c"};
     uint32_t seeds = n->config.seeds;
     mesh_config_defaults(&n->config);
     addresses_print(n->address, n->client_address, n->gossip_address, n->forward_address);
     n->config.name = n->name;
     n->config.cluster = "sim";
-    n->config.zone = "";
+    n->config.zone = world->has_zones ? zones[(n - world->nodes) % 3] : "";
     n->config.version =
         world->older != NULL && (n - world->nodes) % 2 == 1 ? world->older : version;
     n->config.anonymous_roles = WORLD_ROLE;

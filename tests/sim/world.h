@@ -195,6 +195,7 @@ struct world {
     uint32_t will_grace_ms;  /* 0: the default */
     bool flaps;              /* --flap, for workload_grants.c */
     bool syncs_always;       /* --fsync: nodes that have files wait for them */
+    bool has_zones;          /* the nodes are in three zones, by their numbers */
     const char *older;       /* the release of the nodes with odd numbers; NULL: this one */
     uint64_t topic_memory;   /* of each node, in bytes; 0: the default, which is never full */
     enum world_subject subject;

@@ -43,6 +43,16 @@ def an_incomplete_drain_fails_and_keeps_its_file(mesh):
     cluster.verify(names, [b"kept"])
 
 
+def a_drain_without_reachable_members_fails(mesh):
+    cluster = Cluster(mesh, 2, has_files=True)
+    last = cluster[0]
+    cluster.kill(cluster[1])
+    cluster.agree()
+    cluster.create(10)
+    cluster.stop(last, code=1)
+    last.wait_log(" drain-incomplete sessions=10")
+
+
 def a_zone_fails(mesh):
     cluster = Cluster(mesh, 0)
     for index in range(6):
@@ -56,4 +66,5 @@ def a_zone_fails(mesh):
 
 
 run_tests([two_of_five_stop, all_nodes_stop_and_return, a_drained_volume_revives_nothing,
-           an_incomplete_drain_fails_and_keeps_its_file, a_zone_fails])
+           an_incomplete_drain_fails_and_keeps_its_file, a_drain_without_reachable_members_fails,
+           a_zone_fails])

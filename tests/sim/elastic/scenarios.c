@@ -201,6 +201,29 @@ static void cut_power_in_drain(struct stage *stage)
     start_nodes(stage, 4);
 }
 
+static void drain_last_reachable(struct stage *stage)
+{
+    use_files(stage);
+    begin(stage, 2, 40, 1);
+    stop_publishing(stage);
+    world_crash(stage->world, 1);
+    world_run_ms(stage->world, draw(stage, 2) * 10000);
+    world_drain(stage->world, 0);
+    expect(stage, world_run_until(stage->world, have_exited, LIMIT_MS) && stage->incomplete == 1,
+           "drains", "a node that can reach no member reports an incomplete drain");
+    start_nodes(stage, 2);
+}
+
+static void lose_zone(struct stage *stage)
+{
+    uint32_t zone = draw(stage, 3);
+    stage->world->has_zones = true;
+    begin(stage, 6, 90, 30);
+    world_crash(stage->world, zone);
+    world_crash(stage->world, zone + 3);
+    await_replicas(stage);
+}
+
 /* ---- full nodes ---- */
 
 static void drain_into_full_nodes(struct stage *stage)
@@ -345,7 +368,7 @@ void scenarios_run(struct world *world)
         stop_all_but_older,  cut_power_in_drain,    drain_into_full_nodes,
         restart_small_nodes, overflow_last_node,    restart_with_full_inboxes,
         crash_during_drain,  rebalance_to_new_node, rebalance_with_fixed_addresses,
-        disconnect_all,
+        disconnect_all,      drain_last_reachable,  lose_zone,
     };
     struct stage *stage = calloc(1, sizeof *stage);
     require(stage != NULL);
