@@ -46,7 +46,7 @@ struct bench_settings {
     const char *ca_file;                /* NULL: the system's authorities */
     uint32_t spawn;                     /* nodes that weftbench starts; 0: none */
     uint32_t clients, handlers;         /* callers in all; handlers a node */
-    uint32_t publishers, topics;        /* of pubsub, in all */
+    uint32_t publishers, topics;        /* in total */
     bool retries;                       /* pubsub: publishers use weft_set_retry */
     bool conflates;                     /* pubsub: nodes may merge waiting updates */
     uint32_t procs;                     /* client processes */
@@ -76,6 +76,7 @@ struct bench_settings {
     uint32_t level;        /* QoS */
     uint32_t mqtt_version; /* 3 or 5 */
     uint32_t spare;        /* the last servers get no clients */
+    bool sends_json;       /* instead of binary payloads */
     bool is_persistent;    /* sessions are named and durable */
     bool uses_tls;         /* mqtt, nats and fleet */
     /* of fleet: */

@@ -6,6 +6,7 @@
 
 enum {
     IDENTIFIERS = 65535,
+    NUMBERED_BYTES = LOAD_TOPIC_BYTES + 12,
     EXPIRY_S = 600, /* of persistent sessions, in case this process is killed */
     /* MQTT 3.1.1 cannot announce a limit for QoS 2, and mosquitto drops what exceeds this one. */
     V3_QOS2_WINDOW = 20,
@@ -31,11 +32,28 @@ static void open_endpoint(struct endpoint *endpoint)
     connect_endpoint(endpoint, settings->is_persistent ? EXPIRY_S : 0);
 }
 
+static uint32_t count_topics(const struct bench_settings *settings)
+{
+    return settings->topics > 1 ? settings->topics / settings->clients : 1;
+}
+
+/* Returns one of the endpoint's topics. With --topics, they have a further level. */
+static const char *topic_at(const struct endpoint *endpoint, uint64_t number,
+                            char buffer[NUMBERED_BYTES])
+{
+    uint32_t count = count_topics(endpoint->load->settings);
+    if (count == 1)
+        return endpoint->topic;
+    snprintf(buffer, NUMBERED_BYTES, "%s/%u", endpoint->topic, (unsigned)(number % count));
+    return buffer;
+}
+
 static enum weft_error publish(struct endpoint *endpoint, const void *payload, size_t bytes)
 {
+    char buffer[NUMBERED_BYTES];
     const struct packet message = {.identifier = (uint32_t)(1 + endpoint->sent % IDENTIFIERS),
                                    .level = endpoint->load->settings->level,
-                                   .topic = endpoint->topic,
+                                   .topic = topic_at(endpoint, endpoint->sent, buffer),
                                    .payload = payload,
                                    .bytes = bytes};
     mqtt_packets_publish(&endpoint->socket, is_v5(endpoint), &message);
@@ -55,21 +73,30 @@ static void close_endpoint(struct endpoint *endpoint)
 
 const struct load_driver driver_mqtt = {open_endpoint, publish, close_endpoint};
 
-static void on_connack(struct endpoint *endpoint, const struct packet *packet)
+/* Subscribes to one topic after the other. The packet identifiers count them. */
+static void subscribe_next(struct endpoint *endpoint, uint32_t subscribed)
 {
     const struct bench_settings *settings = endpoint->load->settings;
+    char filter[2 * LOAD_TOPIC_BYTES], buffer[NUMBERED_BYTES];
+    if (endpoint->is_publisher || subscribed >= count_topics(settings)) {
+        load_on_ready(endpoint);
+        return;
+    }
+    snprintf(filter, sizeof filter, "%s%s",
+             settings->shape == SHAPE_SHARED ? "$share/weftbench/" : "",
+             topic_at(endpoint, subscribed, buffer));
+    mqtt_packets_subscribe(&endpoint->socket, is_v5(endpoint), (uint16_t)(subscribed + 1), filter,
+                           settings->level);
+}
+
+static void on_connack(struct endpoint *endpoint, const struct packet *packet)
+{
     if (packet->receive_max < endpoint->window)
         endpoint->window = packet->receive_max;
-    if (packet->reason != 0) {
+    if (packet->reason != 0)
         (void)mqtt_packets_fail_login(&endpoint->socket, packet->reason);
-    } else if (endpoint->is_publisher) {
-        load_on_ready(endpoint);
-    } else {
-        char filter[2 * LOAD_TOPIC_BYTES];
-        snprintf(filter, sizeof filter, "%s%s",
-                 settings->shape == SHAPE_SHARED ? "$share/weftbench/" : "", endpoint->topic);
-        mqtt_packets_subscribe(&endpoint->socket, is_v5(endpoint), 1, filter, settings->level);
-    }
+    else
+        subscribe_next(endpoint, 0);
 }
 
 static void on_ack(struct endpoint *endpoint, const struct packet *packet)
@@ -105,7 +132,7 @@ size_t driver_mqtt_receive(void *owner, const uint8_t *input, size_t bytes)
     } else if (packet.type != SUBACK) {
         on_ack(endpoint, &packet);
     } else if (packet.reason == endpoint->load->settings->level) {
-        load_on_ready(endpoint);
+        subscribe_next(endpoint, packet.identifier);
     } else {
         mqtt_packets_fail(socket, "the broker did not grant the subscription's QoS: SUBACK",
                           packet.reason);

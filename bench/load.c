@@ -134,7 +134,10 @@ static bool publish(struct endpoint *publisher, uint64_t from_ns)
     struct load *load = publisher->load;
     const struct bench_settings *settings = load->settings;
     const struct payload payload = {settings->seed, publisher->number, ++publisher->sent, from_ns};
-    payload_write(&payload, load->payload, settings->size_bytes);
+    if (settings->sends_json)
+        payload_write_json(&payload, load->start_ns, load->payload, settings->size_bytes);
+    else
+        payload_write(&payload, load->payload, settings->size_bytes);
     load->sent++;
     load->tally->sent += from_ns >= load->measure_ns;
     enum weft_error error = load->driver->publish(publisher, load->payload, settings->size_bytes);
@@ -230,8 +233,11 @@ static bool is_expected(const struct endpoint *subscriber, const struct payload 
 void load_on_message(struct endpoint *subscriber, const void *data, size_t bytes)
 {
     struct load *load = subscriber->load;
-    struct payload payload;
-    if (!payload_read(data, bytes, &payload) || !is_expected(subscriber, &payload)) {
+    struct payload payload = {.run = load->settings->seed};
+    bool is_intact = load->settings->sends_json
+                         ? payload_read_json(data, bytes, load->start_ns, &payload)
+                         : payload_read(data, bytes, &payload);
+    if (!is_intact || !is_expected(subscriber, &payload)) {
         load->tally->checks.corrupt++;
         return;
     }

@@ -49,6 +49,7 @@ enum option_key {
     KEY_QOS,
     KEY_MQTT_VERSION,
     KEY_PERSISTENT,
+    KEY_PAYLOAD,
     KEY_SPARE,
     KEY_USER,
     KEY_PASSWORD_FILE,
@@ -90,7 +91,8 @@ static const struct {
     {KEY_TIMEOUT, "--timeout", "req, pubsub, emit, mqtt, nats and fleet"},
     {KEY_MAX_FAILED, "--max-failed", "req"},
     {KEY_PUBLISHERS, "--publishers", "pubsub, emit, mqtt and nats"},
-    {KEY_TOPICS, "--topics", "pubsub"},
+    {KEY_TOPICS, "--topics", "pubsub and mqtt"},
+    {KEY_PAYLOAD, "--payload", "emit, mqtt and nats"},
     {KEY_CONFLATE, "--conflate", "pubsub"},
     {KEY_RETRY, "--retry", "pubsub and emit"},
     {KEY_PROPERTY, "--prop", "conn, churn and cmd"},
@@ -178,7 +180,7 @@ static const struct argp_option options[] = {
      "total publishers (default 1; pairs: as many as --clients)", 0},
     {"topics", KEY_TOPICS, "N", 0,
      "pubsub: total topics, each with one publisher (default 1); every subscriber subscribes to "
-     "all",
+     "all; mqtt: the pairs divide this many, with a subscription for each",
      0},
     {"retry", KEY_RETRY, NULL, 0, "pubsub, emit: publishers retry their updates idempotently", 0},
     {"conflate", KEY_CONFLATE, NULL, 0,
@@ -195,6 +197,7 @@ static const struct argp_option options[] = {
     {"mqtt-version", KEY_MQTT_VERSION, "VERSION", 0, "3.1.1 or 5 (default)", 0},
     {"persistent", KEY_PERSISTENT, NULL, 0,
      "emit, mqtt: use durable sessions, and remove them afterwards", 0},
+    {"payload", KEY_PAYLOAD, "FORMAT", 0, "binary (default), or json, of at least 64 bytes", 0},
     {"spare", KEY_SPARE, "N", 0, "give the last N nodes no clients, but report their CPU time", 0},
     {NULL, 0, NULL, 0, "Options of conn, churn and cmd:", 4},
     {"prop", KEY_PROPERTY, "KEY=VALUE", 0,
@@ -292,6 +295,11 @@ static error_t parse_traffic(int key, const char *text, struct argp_state *state
         return 0;
     case KEY_PERSISTENT:
         settings->is_persistent = true;
+        return 0;
+    case KEY_PAYLOAD:
+        settings->sends_json = strcmp(text, "json") == 0;
+        if (!settings->sends_json && strcmp(text, "binary") != 0)
+            argp_error(state, "--payload takes binary or json, not '%s'", text);
         return 0;
     case KEY_SPARE:
         settings->spare = (uint32_t)parse_number(state, text, "--spare", 0, BENCH_NODES_MAX);
@@ -613,6 +621,12 @@ static const char *validate_traffic(const struct bench_settings *settings, uint3
     uint64_t connections = (uint64_t)settings->publishers + settings->clients;
     if (settings->size_bytes < PAYLOAD_TIMED_BYTES_MIN)
         return "--size must be at least 40: each message carries its scheduled time";
+    if (settings->sends_json && settings->size_bytes < PAYLOAD_JSON_BYTES_MIN)
+        return "--payload json needs a --size of at least 64";
+    if (settings->topics > 1 &&
+        (settings->shape != SHAPE_PAIRS || settings->topics % settings->clients != 0 ||
+         settings->topics / settings->clients > UINT16_MAX))
+        return "--topics needs --shape pairs, and a multiple of --clients of at most 65535 each";
     if (settings->shape == SHAPE_PAIRS && settings->publishers != settings->clients)
         return "--shape pairs has as many publishers as --clients: omit --publishers";
     if (settings->procs > settings->publishers || settings->procs > settings->clients)

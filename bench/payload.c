@@ -78,3 +78,61 @@ bool payload_read(const void *buffer, size_t bytes, struct payload *payload)
         memcpy(&payload->from_ns, in + AT_FROM, 8);
     return size == bytes && sum == checksum(in, bytes);
 }
+
+/* ---- JSON ---- */
+
+/* The leading ones give the numbers a fixed width. The filler extends the last string. */
+static const char json_template[] =
+    "{\"id\":1000000,\"n\":10000000000,\"t\":1000000000000000,\"sum\":\"0000";
+
+static const struct digits {
+    uint8_t at, count;
+} json_sender = {7, 6}, json_sequence = {19, 10}, json_time = {35, 15}, json_sum = {58, 4};
+
+static void write_digits(uint8_t *text, struct digits digits, uint64_t number)
+{
+    for (size_t i = digits.count; i > 0 && number > 0; number /= 10)
+        text[digits.at + --i] = (uint8_t)('0' + number % 10);
+}
+
+static uint64_t read_digits(const uint8_t *text, struct digits digits)
+{
+    uint64_t number = 0;
+    for (size_t i = 0; i < digits.count; i++)
+        number = 10 * number + (uint8_t)(text[digits.at + i] - '0');
+    return number;
+}
+
+static uint64_t json_checksum(uint64_t run, const uint8_t *text, size_t bytes)
+{
+    uint64_t sum = mix(run, word_at(text + json_sum.at - 8));
+    for (size_t at = 0; at + 8 <= json_sum.at; at += 8)
+        sum = mix(sum, word_at(text + at));
+    for (size_t at = sizeof json_template - 1; at < bytes; at++)
+        sum = mix(sum, text[at]);
+    return sum % 10000;
+}
+
+void payload_write_json(const struct payload *payload, uint64_t start_ns, void *buffer,
+                        size_t bytes)
+{
+    uint8_t *text = buffer;
+    memset(text, 'x', bytes);
+    memcpy(text, json_template, sizeof json_template - 1);
+    text[bytes - 2] = '"';
+    text[bytes - 1] = '}';
+    write_digits(text, json_sender, payload->sender);
+    write_digits(text, json_sequence, payload->sequence);
+    write_digits(text, json_time, payload->from_ns > start_ns ? payload->from_ns - start_ns : 0);
+    write_digits(text, json_sum, json_checksum(payload->run, text, bytes));
+}
+
+bool payload_read_json(const void *buffer, size_t bytes, uint64_t start_ns, struct payload *payload)
+{
+    if (bytes < PAYLOAD_JSON_BYTES_MIN)
+        return false;
+    payload->sender = (uint32_t)read_digits(buffer, json_sender);
+    payload->sequence = read_digits(buffer, json_sequence);
+    payload->from_ns = start_ns + read_digits(buffer, json_time);
+    return read_digits(buffer, json_sum) == json_checksum(payload->run, buffer, bytes);
+}

@@ -7,7 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { PAYLOAD_BYTES_MIN = 32, PAYLOAD_TIMED_BYTES_MIN = 40 };
+enum { PAYLOAD_BYTES_MIN = 32, PAYLOAD_TIMED_BYTES_MIN = 40, PAYLOAD_JSON_BYTES_MIN = 64 };
 
 struct payload {
     uint64_t run;      /* the seed; distinguishes runs */
@@ -21,5 +21,12 @@ void payload_write(const struct payload *payload, void *buffer, size_t bytes);
 
 /* Reads a payload. Returns false if anything in it was changed. */
 bool payload_read(const void *buffer, size_t bytes, struct payload *payload);
+
+/* The same as a JSON object of at least PAYLOAD_JSON_BYTES_MIN bytes. It has no space for the run
+ * or an absolute time, so the reader sets payload->run, and both give the time of the start. */
+void payload_write_json(const struct payload *payload, uint64_t start_ns, void *buffer,
+                        size_t bytes);
+bool payload_read_json(const void *buffer, size_t bytes, uint64_t start_ns,
+                       struct payload *payload);
 
 #endif

@@ -77,6 +77,7 @@ static bool write_json(struct traffic *traffic)
     cJSON_AddStringToObject(receipts, "shape", report_shape_name(settings->shape));
     cJSON_AddNumberToObject(receipts, "qos", settings->level);
     cJSON_AddBoolToObject(receipts, "persistent", settings->is_persistent);
+    cJSON_AddStringToObject(receipts, "payload", settings->sends_json ? "json" : "binary");
     if (settings->protocol == PROTOCOL_MQTT)
         cJSON_AddStringToObject(receipts, "mqtt_version",
                                 settings->mqtt_version == 5 ? "5" : "3.1.1");
