@@ -19,6 +19,7 @@ from _python import LIMIT_S, until, weft
 
 ROTATING = 3
 STEP_S = 0.2
+REPLACEMENT_S = 3  # at least, because what is kept for a fixed time grows with the rate
 SETTINGS = ["drain.limit=25s", f"web.names={NAME}", "mqtt.on=true"]
 
 
@@ -139,7 +140,8 @@ def workload_classes(names):
 async def replace_all(cluster, count):
     """Replaces `count` nodes. Every fourth crashes, and the others stop gracefully."""
     for number in range(1, count):
-        await cluster.replace(cluster.nodes[0], is_crash=number % 4 == 2)
+        await asyncio.gather(cluster.replace(cluster.nodes[0], is_crash=number % 4 == 2),
+                             asyncio.sleep(REPLACEMENT_S))
     await cluster.replace(cluster.veteran)
 
 

@@ -6,7 +6,7 @@ from _soak import soak
 
 
 def nothing_is_lost_and_nothing_grows(mesh):
-    soak(mesh, 500)
+    soak(mesh, 1000)
 
 
 _partitions.enter_own_network()

@@ -1,8 +1,9 @@
 """Memory, files and the cost of a join level off.
 
-Some records of departed nodes are kept for ten minutes, or for the last 256 nodes, so the verdict
-compares the last fifth of a long run with the middle one. Something that grows in proportion to
-the replacements rises by 80% between them. Join time is only reported, because it depends on the
+A node's directory entries name the last 256 departed nodes, and its peers keep those entries for
+ten minutes after it has crashed. Memory therefore levels off only after some 400 replacements, so
+the verdict compares the last fifth of 1,000 with the middle one. Something that grows in proportion
+to the replacements rises by 80% between them. Join time is only reported, because it depends on the
 machine; the bytes that a joiner receives stand in for it."""
 
 import asyncio
@@ -14,7 +15,7 @@ from _machines import metrics
 from _mesh import check
 from _soak import Workload
 
-JUDGED_FROM = 450  # replacements
+JUDGED_FROM = 1000  # replacements
 TOLERANCE, NOISE_BYTES = 1.15, 8192
 JOIN_TIME = "join time, ms"
 
