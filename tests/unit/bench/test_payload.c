@@ -2,6 +2,9 @@
 
 #include <criterion/criterion.h>
 
+#include "proto/request.h"
+#include "proto/value.h"
+
 static const struct payload sample = {.run = 0x0123456789abcdef, .sender = 7, .sequence = 99};
 
 Test(payload, comes_back_as_it_was_written)
@@ -69,4 +72,19 @@ Test(payload, a_cut_one_is_seen)
     payload_write(&sample, buffer, sizeof buffer);
     for (size_t bytes = 0; bytes < sizeof buffer; bytes++)
         cr_assert(!payload_read(buffer, bytes, &read), "%zu bytes", bytes);
+}
+
+Test(payload, in_json_is_valid_and_reveals_a_change)
+{
+    const struct payload timed = {.run = 5, .sender = 999999, .sequence = 42, .from_ns = 123456};
+    for (size_t bytes = PAYLOAD_JSON_BYTES_MIN; bytes < 100; bytes++) {
+        uint8_t text[100];
+        struct payload read = {.run = 5};
+        payload_write_json(&timed, 1000, text, bytes);
+        cr_assert_null(value_validate(VALUE_JSON, span_of(text, bytes)));
+        cr_assert(payload_read_json(text, bytes, 1000, &read));
+        cr_assert(read.sender == 999999 && read.sequence == 42 && read.from_ns == 123456);
+        text[bytes * 7 % 64] ^= 1;
+        cr_assert_not(payload_read_json(text, bytes, 1000, &read));
+    }
 }
