@@ -74,6 +74,7 @@
     X(sessions_unhosted, "Sessions of lost nodes that this node keeps but has no room to host.")   \
     X(sessions_migrated, "Offline sessions that this node has pushed to another one.")             \
     X(capacity_permille, "Use of sessions.max or of memory.inboxes, whichever is higher.")         \
+    X(links_paced, "1 while the node is so busy that `emit.link_delay` applies, otherwise 0.") \
     X(rebalance_active, "1 while a rebalancing round is running, otherwise 0.")                    \
     X(rebalance_evictions, "Clients that this node has asked to move in rebalancing rounds.")      \
     X(wills_emitted, "Wills that this node emitted.")                                              \

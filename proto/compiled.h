@@ -306,11 +306,14 @@ ROW_INLINE size_t compiled_measure(const struct field *fields, size_t count, con
 ROW_INLINE void compiled_encode(const struct field *fields, size_t count, const void *message,
                                 struct writer *writer)
 {
-    struct writer to = *writer; /* a local copy, which stays in registers between bytes */
+    /* A local copy stays in registers. Copying it whole would stall on the stores before. */
+    struct writer to = {writer->next, writer->left, writer->is_bad};
     ROW_UNROLL
     for (size_t i = 0; i < count; i++)
         row_encode(&fields[i], reader_member(message, fields[i].offset), &to);
-    *writer = to;
+    writer->next = to.next;
+    writer->left = to.left;
+    writer->is_bad = to.is_bad;
 }
 
 /* Fast path for fields exactly as schema_encode writes them: known, in order, and with one-byte

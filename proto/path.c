@@ -2,6 +2,29 @@
 #include "proto/path.h"
 
 #include "proto/request.h"
+#include "proto/word.h"
+
+/* Tests for all bytes up to `+`, non-ASCII ones, and two slashes in a row. */
+static inline uint64_t find_unusual(uint64_t word)
+{
+    uint64_t slashes = word_equal(word, '/');
+    return (word & WORD_HIGH) | word_below(word, '+' + 1) | (slashes & slashes << 8);
+}
+
+bool path_is_plain(struct span text)
+{
+    if (text.bytes == 0 || text.bytes > PATH_SEGMENT_BYTES_MAX || text.data[0] == '/' ||
+        text.data[text.bytes - 1] == '/')
+        return false;
+    if (text.bytes < 8)
+        return find_unusual(word_load_short(text.data, text.bytes) | WORD_OF('a')
+                                                                         << 8 * text.bytes) == 0;
+    uint64_t unusual = find_unusual(word_load(&text.data[text.bytes - 8]));
+    for (size_t at = 0; at < text.bytes - 8 && unusual == 0;
+         at += 7) /* words overlap, to see every pair */
+        unusual = find_unusual(word_load(&text.data[at]));
+    return unusual == 0;
+}
 
 /* Removes one '/' at each end, not more: "//a" keeps an empty segment and is an error. */
 static struct span trimmed(struct span text)
@@ -15,6 +38,10 @@ static struct span trimmed(struct span text)
 
 enum error path_parse(struct span text, struct span *path)
 {
+    if (path_is_plain(text)) {
+        *path = text;
+        return ERROR_OK;
+    }
     struct span rest = trimmed(text);
     if (rest.bytes == 0 || rest.bytes > PATH_BYTES_MAX || !span_is_text(rest))
         return ERROR_INVALID_PATH;

@@ -11,6 +11,10 @@
 /* Validates a path and sets *path to it without the outer '/', or returns ERROR_INVALID_PATH. */
 enum error path_parse(struct span text, struct span *path);
 
+/* Returns whether the text is a short ASCII path as it stands, without `*`, `+` or `#`. This is a
+ * fast test for the usual paths; false proves nothing. */
+bool path_is_plain(struct span text);
+
 /* Returns the parent: "a/b/c" -> "a/b" -> "a" -> empty. */
 struct span path_parent(struct span path);
 

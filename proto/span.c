@@ -45,7 +45,7 @@ static size_t character_bytes(struct span text, size_t at)
     return bytes;
 }
 
-bool span_is_text(struct span text)
+static __attribute__((noinline)) bool is_utf8_text(struct span text)
 {
     size_t at = 0;
     while (at < text.bytes) {
@@ -60,6 +60,17 @@ bool span_is_text(struct span text)
         if (bytes == 0)
             return false;
         at += bytes;
+    }
+    return true;
+}
+
+bool span_is_text(struct span text)
+{
+    if (text.bytes < 8 || has_nul_or_high(&text.data[text.bytes - 8]))
+        return is_utf8_text(text);
+    for (size_t at = 0; at < text.bytes - 8; at += 8) {
+        if (has_nul_or_high(&text.data[at]))
+            return is_utf8_text(span_of(&text.data[at], text.bytes - at));
     }
     return true;
 }

@@ -3,11 +3,8 @@
  * it, or 0 if there is no such element. */
 #include "proto/value.h"
 
-#include "proto/reader.h"
 #include "proto/request.h"
-
-/* Repeats a byte eight times. */
-#define EIGHT(byte) (UINT64_C(0x0101010101010101) * (byte))
+#include "proto/word.h"
 
 /* Returns whether the bytes are UTF-8. Values, unlike text fields, may contain NUL. */
 static bool is_utf8(struct span text)
@@ -31,7 +28,7 @@ static inline uint8_t peek(struct span text, size_t at)
 
 static inline size_t skip_blanks(struct span text, size_t at)
 {
-    while (byte_is_blank(peek(text, at)))
+    while (at < text.bytes && text.data[at] <= ' ' && byte_is_blank(text.data[at]))
         at++;
     return at;
 }
@@ -54,47 +51,63 @@ static size_t skip_escape(struct span text, size_t at)
     return at;
 }
 
-/* Skips to a string's next quote, backslash or control character, or to its last few bytes. Each of
- * those sets the high bit of its byte in `special`; so may a later plain character, but only the
- * first counts. *high gets bits if there may be non-ASCII characters. */
-static inline size_t skip_plain(struct span text, size_t at, uint64_t *high)
+/* Returns the next eight characters, with zeros past the end. */
+static inline uint64_t peek_word(struct span text, size_t at)
 {
-    while (at + 8 <= text.bytes) {
-        struct reader reader;
-        reader_init(&reader, span_of(&text.data[at], 8));
-        uint64_t word = reader_u64(&reader); /* the first character is in its lowest byte */
-        uint64_t low = word & EIGHT(0x7f);
-        uint64_t special = ((low - EIGHT(0x20)) | ((low ^ EIGHT('"')) - EIGHT(1)) |
-                            ((low ^ EIGHT('\\')) - EIGHT(1))) &
-                           ~word & EIGHT(0x80);
-        *high |= word & EIGHT(0x80);
-        if (special != 0)
-            return at + (size_t)__builtin_ctzll(special) / 8;
-        at += 8;
-    }
-    return at;
+    if (at + 8 <= text.bytes)
+        return word_load(&text.data[at]);
+    if (at >= text.bytes)
+        return 0;
+    return text.bytes < 8 ? word_load_short(&text.data[at], text.bytes - at)
+                          : word_load(&text.data[text.bytes - 8]) >> 8 * (at + 8 - text.bytes);
 }
 
-static size_t skip_string(struct span text, size_t at)
+/* Tests for quotes, backslashes and control characters. Flipping one bit puts the quote right above
+ * the control characters. */
+static inline uint64_t find_special(uint64_t word)
+{
+    return word_below(word ^ WORD_OF(2), 0x21) | word_equal(word, '\\');
+}
+
+/* Skips to a string's next special character. *high gets bits if there may be non-ASCII ones. */
+static inline size_t skip_plain(struct span text, size_t at, uint64_t *high)
+{
+    for (;; at += 8) {
+        uint64_t word = peek_word(text, at), special = find_special(word) & ~word;
+        *high |= word & WORD_HIGH;
+        if (special != 0)
+            return at + word_first(special);
+    }
+}
+
+static __attribute__((noinline)) size_t skip_rest_of_string(struct span text, size_t at)
 {
     uint64_t high = 0;
-    size_t from = at + 1;
-    if (peek(text, at++) != '"')
-        return 0;
+    size_t from = at;
     for (;;) {
         at = skip_plain(text, at, &high);
         uint8_t c = peek(text, at++);
         if (c == '"')
             break;
-        if (c < 0x20 || (c == '\\' && (at = skip_escape(text, at)) == 0))
+        if (c != '\\' || (at = skip_escape(text, at)) == 0)
             return 0;
-        high |= c & 0x80;
     }
     return high == 0 || span_is_text(span_of(&text.data[from], at - from)) ? at : 0;
 }
 
+/* Most strings are short names. Byte by byte, the CPU predicts where they end and reads on. */
+static inline __attribute__((always_inline)) size_t skip_string(struct span text, size_t at)
+{
+    if (peek(text, at++) != '"')
+        return 0;
+    size_t end = text.bytes - at < 16 ? text.bytes : at + 16;
+    while (at < end && (int8_t)text.data[at] > '"' && text.data[at] != '\\')
+        at++;
+    return peek(text, at) == '"' ? at + 1 : skip_rest_of_string(text, at);
+}
+
 /* Skips an object member's name and colon. */
-static size_t skip_name(struct span text, size_t at)
+static inline __attribute__((always_inline)) size_t skip_name(struct span text, size_t at)
 {
     at = skip_string(text, skip_blanks(text, at));
     if (at == 0)
@@ -103,11 +116,18 @@ static size_t skip_name(struct span text, size_t at)
     return peek(text, at) == ':' ? at + 1 : 0;
 }
 
+static inline bool are_digits(uint64_t word)
+{
+    return (word_below(word ^ WORD_OF('0'), 10) & ~word) == WORD_HIGH;
+}
+
 /* Skips at least one digit. */
-static size_t skip_digits(struct span text, size_t at)
+static inline size_t skip_digits(struct span text, size_t at)
 {
     size_t from = at;
-    while (peek(text, at) >= '0' && peek(text, at) <= '9')
+    while (at + 8 <= text.bytes && are_digits(word_load(&text.data[at])))
+        at += 8;
+    while (at < text.bytes && (uint8_t)(text.data[at] - '0') < 10)
         at++;
     return at == from ? 0 : at;
 }
@@ -153,15 +173,10 @@ static size_t skip_scalar(struct span text, size_t at)
 /* The arrays and objects that are open. */
 struct levels {
     uint32_t depth;
+    uint8_t closer;    /* the bracket that closes the innermost one */
+    uint8_t *outer;    /* those of the others */
     bool *is_too_deep; /* is set if the limit is the reason for a failure */
-    uint64_t objects[VALUE_JSON_DEPTH_MAX / 64]; /* a bit for each: it is an object */
 };
-
-static bool is_in_object(const struct levels *levels)
-{
-    uint32_t level = levels->depth - 1;
-    return (levels->objects[level / 64] >> level % 64 & 1) != 0;
-}
 
 /* Skips the start of a value, through its first complete element: a scalar, or an empty array or
  * object. */
@@ -179,9 +194,8 @@ static size_t skip_beginning(struct span text, size_t at, struct levels *levels)
             *levels->is_too_deep = true;
             return 0;
         }
-        uint32_t level = levels->depth++;
-        levels->objects[level / 64] &= ~(UINT64_C(1) << level % 64);
-        levels->objects[level / 64] |= (uint64_t)(c == '{') << level % 64;
+        levels->outer[levels->depth++] = levels->closer;
+        levels->closer = c == '{' ? '}' : ']';
         if (c == '{' && (at = skip_name(text, at)) == 0)
             return 0;
     }
@@ -191,22 +205,22 @@ const char value_too_deep[] = "a JSON value nested more than 960 levels deep";
 
 static bool is_json(struct span text, bool *is_too_deep)
 {
-    struct levels levels;
+    uint8_t outer[VALUE_JSON_DEPTH_MAX] __attribute__((uninitialized));
+    struct levels levels = {.outer = outer};
     size_t at = 0;
-    levels.depth = 0;
     levels.is_too_deep = is_too_deep;
     for (;;) {
         at = skip_beginning(text, at, &levels);
         if (at == 0)
             return false;
         at = skip_blanks(text, at);
-        while (levels.depth > 0 && peek(text, at) == (is_in_object(&levels) ? '}' : ']')) {
-            levels.depth--;
+        while (levels.depth > 0 && peek(text, at) == levels.closer) {
+            levels.closer = outer[--levels.depth];
             at = skip_blanks(text, at + 1);
         }
         if (levels.depth == 0)
             return at == text.bytes;
-        if (peek(text, at++) != ',' || (is_in_object(&levels) && (at = skip_name(text, at)) == 0))
+        if (peek(text, at++) != ',' || (levels.closer == '}' && (at = skip_name(text, at)) == 0))
             return false;
     }
 }

@@ -196,7 +196,7 @@ static void refuse_publish(struct mqtt_session *session, const struct mqtt_publi
 
 static void emit_publish(struct mqtt_session *session, const struct mqtt_publish *publish)
 {
-    struct mqtt_topic_buffer buffer;
+    struct mqtt_topic_buffer buffer __attribute__((uninitialized));
     struct emit emit;
     enum mqtt_reason reason = mqtt_message_to_emit(publish, session->settings.detects_types,
                                                    &session->context->scratch, &emit);

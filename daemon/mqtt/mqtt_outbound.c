@@ -93,7 +93,7 @@ static bool write_publish(struct mqtt_session *session, const struct emit_delive
 {
     struct mqtt_context *context = session->context;
     char number[MQTT_MESSAGE_NUMBER_BYTES];
-    struct mqtt_topic_buffer buffer;
+    struct mqtt_topic_buffer buffer __attribute__((uninitialized));
     struct mqtt_publish publish = {.payload = mqtt_message_payload(delivery->type, value, number),
                                    .retain = delivery->is_replay};
     if (delivery->position != 0) {

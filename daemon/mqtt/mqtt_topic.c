@@ -12,21 +12,6 @@ static bool is_special(uint8_t byte)
     return byte == '#' || byte == '+' || byte == '*';
 }
 
-/* Returns whether a name or path maps to itself, for the usual short ones. */
-static bool is_plain(struct span text)
-{
-    uint8_t previous = '/';
-    if (text.bytes > PATH_SEGMENT_BYTES_MAX)
-        return false;
-    for (size_t i = 0; i < text.bytes; i++) {
-        uint8_t byte = text.data[i];
-        if (byte <= '/' && (is_special(byte) || (byte == '/' && previous == '/')))
-            return false;
-        previous = byte;
-    }
-    return previous != '/';
-}
-
 /* Consumes a level, which may be empty. Returns whether another one follows. */
 static bool next_level(struct span *rest, struct span *level)
 {
@@ -81,7 +66,7 @@ enum mqtt_topic_result mqtt_topic_to_path(struct span name, struct mqtt_topic_bu
                                           struct span *path)
 {
     *path = name;
-    return is_plain(name) ? MQTT_TOPIC_OK : escape_levels(name, false, buffer, path);
+    return path_is_plain(name) ? MQTT_TOPIC_OK : escape_levels(name, false, buffer, path);
 }
 
 enum mqtt_topic_result mqtt_topic_to_selector(struct span filter, struct mqtt_topic_buffer *buffer,
@@ -119,7 +104,7 @@ bool mqtt_topic_of_path(struct span path, struct mqtt_topic_buffer *buffer, stru
 {
     struct writer writer;
     *name = path;
-    if (is_plain(path))
+    if (path_is_plain(path))
         return true;
     writer_init(&writer, buffer->data, sizeof(buffer->data));
     for (bool has_more = path.bytes > 0; has_more;) {

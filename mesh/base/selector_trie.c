@@ -4,15 +4,34 @@
 #include "mesh/base/selector_trie.h"
 
 #include "proto/selector.h"
+#include "proto/word.h"
+
+enum { ENCODED_BYTES_MAX = 12 };
 
 /* What the wildcards have in place of a digest. */
 static const struct hashmap_key any = {.low = 1}, rest = {.low = 2};
+
+/* A short segment needs no hash to be unique, since it has no NUL. Its bucket depends on the low
+ * word, which therefore includes the high one by multiply-shift (Dietzfelbinger and others 1997).
+ * That hash is universal, so clients cannot choose colliding segments without the salt. */
+static inline struct hashmap_key digest_literal(const struct selector_trie *trie,
+                                                struct span segment)
+{
+    if (segment.bytes > ENCODED_BYTES_MAX)
+        return hashmap_digest(trie->nodes.salt, segment);
+    uint64_t head =
+        segment.bytes < 8 ? word_load_short(segment.data, segment.bytes) : word_load(segment.data);
+    uint64_t tail = segment.bytes <= 8
+                        ? 0
+                        : word_load(&segment.data[segment.bytes - 8]) >> 8 * (16 - segment.bytes);
+    return (struct hashmap_key){.high = head, .low = tail + (head * trie->multiplier >> 32)};
+}
 
 static struct hashmap_key digest_segment(const struct selector_trie *trie, struct span segment)
 {
     if (selector_is_any(segment))
         return any;
-    return selector_is_rest(segment) ? rest : hashmap_digest(trie->nodes.salt, segment);
+    return selector_is_rest(segment) ? rest : digest_literal(trie, segment);
 }
 
 static bool has_digest(const struct trie_node *node, struct hashmap_key digest)
@@ -51,6 +70,7 @@ bool selector_trie_init(struct selector_trie *trie, struct memory *memory, enum 
                         uint64_t salt, size_t node_bytes, trie_is_used_fn *is_used)
 {
     *trie = (struct selector_trie){.node_bytes = node_bytes, .is_used = is_used};
+    trie->multiplier = hashmap_digest(salt, span_text("multiplier")).low | 1;
     hashset_init(&trie->nodes, memory, kind, salt, hash_node);
     trie->root = node_new(trie, NULL, (struct hashmap_key){0});
     return trie->root != NULL;
@@ -161,7 +181,7 @@ static struct trie_node *advance_front(const struct selector_trie *trie,
         if (front->literals == 0)
             continue;
         if (!is_digested)
-            digest = hashmap_digest(trie->nodes.salt, segment);
+            digest = digest_literal(trie, segment);
         is_digested = true;
         push_node(&next, find_child(trie, front, digest));
     }

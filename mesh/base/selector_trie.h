@@ -13,7 +13,7 @@ struct trie_node {
     struct trie_node *parent;
     void *next;      /* in the result of selector_trie_match */
     uint64_t number; /* never reused */
-    /* 96 salted bits stand for its segment, so different segments never share them. */
+    /* These 96 bits encode a short segment, or are a salted hash of a longer one. */
     uint64_t digest_high;
     uint32_t digest_low;
     uint32_t literals : 30;             /* its children, besides .. */
@@ -26,6 +26,7 @@ typedef bool trie_is_used_fn(const void *node);
 struct selector_trie {
     struct hashset nodes; /* by parent and segment */
     uint64_t nodes_made;
+    uint64_t multiplier; /* secret and odd */
     struct trie_node *root;
     size_t node_bytes;
     trie_is_used_fn *is_used;

@@ -36,10 +36,11 @@ static const char *validate_headers(struct span headers)
 const char *publish_validate(struct emit *emit, struct span value, enum error *code)
 {
     *code = ERROR_INVALID_PATH;
-    if (path_parse(emit->path, &emit->path) != ERROR_OK)
+    bool is_plain = path_is_plain(emit->path);
+    if (!is_plain && path_parse(emit->path, &emit->path) != ERROR_OK)
         return "a path consists of UTF-8 segments of 1 to 255 bytes joined by '/', at most 1,024 "
                "bytes in total";
-    if (!selector_is_path(emit->path))
+    if (!is_plain && !selector_is_path(emit->path))
         return "a message's path cannot contain a star or a `+` segment: these are for selectors";
     *code = ERROR_LIMIT_REACHED;
     if (emit->headers.bytes >
@@ -291,6 +292,27 @@ static struct window_key *find_attempt(struct emitter *emitter, struct recipient
     return NULL;
 }
 
+/* Returns whether a level 1 message was delivered and answered without the window. */
+static bool publish_directly(struct emitter *emitter, struct session *session,
+                             const struct message *message, const struct emit_delivery *fields)
+{
+    uint32_t dropped;
+    struct arrival arrival = {.emitter = emitter,
+                              .fields = fields,
+                              .value = message->body,
+                              .level = EMIT_AT_LEAST_ONCE,
+                              .expires_ns =
+                                  emit_message_expiry_ns(emit_now_ns(emitter), fields->ttl_ms, 0),
+                              .origin = fields->origin,
+                              .seq = fields->seq,
+                              .sender = session->id};
+    if (!routing_deliver_directly(emitter, &arrival, &dropped))
+        return false;
+    window_send_result(emitter, session, message->correlation,
+                       (struct emit_result){.dropped = dropped});
+    return true;
+}
+
 /* `key` is set if an earlier attempt has had an unknown outcome. */
 static enum error publish_in_window(struct emitter *emitter, struct session *session,
                                     const struct message *message, const struct emit *emit,
@@ -311,6 +333,9 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
                       "the session has 65,536 unreleased keys, or the node has no memory for it");
 
     struct emit_delivery fields = accept_message(emitter, session, emit);
+    if (emit->delivery == EMIT_AT_LEAST_ONCE && !emit->retain &&
+        publish_directly(emitter, session, message, &fields))
+        return ERROR_OK;
     if (key != NULL && key->origin != 0) {
         fields.origin = key->origin;
         fields.seq = key->seq;

@@ -18,9 +18,10 @@
 #include "proto/hash.h"
 
 enum {
-    CONGESTED_MS = 10, /* a client reads half a default queue in about this time */
-    SHRINK_MS = 5000,  /* bursts that are closer together reuse their ring */
-    LOSSES_MAX = 256,  /* paths per session; losses on further ones count for the last of them */
+    CONGESTED_MS = 10,    /* a client reads half a default queue in about this time */
+    PREFETCH_ENTRIES = 4, /* messages have left the cache when they are acknowledged */
+    SHRINK_MS = 5000,     /* bursts that are closer together reuse their ring */
+    LOSSES_MAX = 256,     /* paths per session; losses on further ones count for the last of them */
     /* A session that fails over gets an empty inbox. Its positions begin above the old ones, which
      * late ACKs may still name. */
     EPOCH_POSITION_BITS = 36,
@@ -528,6 +529,9 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
     bool had_stubs = inbox->stubs_due > 0;
     for (uint64_t at = from; at < to; at++) {
         struct inbox_entry *entry = inbox_at(inbox, at);
+        const struct inbox_entry *later = inbox_at(inbox, at + PREFETCH_ENTRIES);
+        if (later != NULL)
+            __builtin_prefetch(later->message);
         if (entry == NULL || !entry->was_sent)
             continue;
         if (client_events_are_traced(emitter->env.sessions))

@@ -88,7 +88,7 @@ static void forward_once(struct emitter *emitter, struct emit_peer *peer, struct
                                      .fields = forward,
                                      .body = span_of(shared->content, shared->bytes),
                                      .is_copied = true,
-                                     .is_paced = true};
+                                     .is_paced = context->counters[COUNTER_links_paced] != 0};
     if (send_queue_send(&link->forward, &message) == ERROR_OK)
         count(context, COUNTER_emit_forwarded);
     else
@@ -171,6 +171,26 @@ void routing_send_to_returned(struct emitter *emitter, const struct emit_message
             forward_once(emitter, peer, &arrival, NULL);
     }
     arrival_clear(&arrival);
+}
+
+bool routing_deliver_directly(struct emitter *emitter, struct arrival *arrival, uint32_t *dropped)
+{
+    bool is_wanted = false;
+    if (emitter->window.entries.first != NULL)
+        return false;
+    arrival->matches = interest_index_match(&emitter->index, arrival->fields->path);
+    for (const struct selector_node *node = arrival->matches; node != NULL;
+         node = node->trie.next) {
+        const struct interest *sole = node->sole;
+        if (node->audience != NULL || (sole != NULL && (!session_id_is_none(sole->session) ||
+                                                        sole->shard->writer != arrival->origin)))
+            return false;
+        is_wanted =
+            is_wanted || sole != NULL || (has_local(node) && node->local->node_references > 0);
+    }
+    *dropped = is_wanted ? arrival_deliver_node(arrival) : 0;
+    arrival_clear(arrival);
+    return true;
 }
 
 /* -- through the window -- */

@@ -10,6 +10,11 @@
 /* Routes a level 0 message without the window: one encoding, and one append per destination. */
 void routing_send_once(struct emitter *emitter, struct arrival *arrival);
 
+/* Delivers a level 1 message without the window, if nothing has to be awaited: no earlier message
+ * is pending, and only ordinary subscriptions of this node match. Otherwise returns false.
+ *   dropped  receives the number of full inboxes */
+bool routing_deliver_directly(struct emitter *emitter, struct arrival *arrival, uint32_t *dropped);
+
 /* Sends a message again, at level 0, to the members that have returned after `since_ns`. */
 void routing_send_to_returned(struct emitter *emitter, const struct emit_message *message,
                               uint64_t since_ns);

@@ -47,6 +47,7 @@ struct shared_message *shared_message_new(struct shared_pool *pool, uint32_t byt
     if (size_class < SHARED_CLASSES && pool->spare[size_class] != NULL) {
         block = pool->spare[size_class];
         pool->spare[size_class] = pool->spare[size_class]->next;
+        __builtin_prefetch(pool->spare[size_class]); /* a long list has left the cache */
         pool->spare_bytes -= block_bytes(size_class, bytes);
     } else {
         block = memory_new(pool->memory, pool->kind, block_bytes(size_class, bytes));

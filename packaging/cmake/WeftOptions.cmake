@@ -115,6 +115,11 @@ endif()
 # inside a session goes to free(): it does not see that only detached ones do.
 if(WEFT_LTO AND WEFT_PROFILE STREQUAL "release" AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
   set(WEFT_ACROSS -O3 -flto=auto -fno-fat-lto-objects -Wno-free-nonheap-object)
+  # gcc clears structs with `rep stos`, which takes longer to start than memset takes to finish.
+  # It also merges the loads of adjacent members, which then wait for their separate stores.
+  if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    list(APPEND WEFT_ACROSS -mstringop-strategy=libcall -fno-tree-slp-vectorize -fno-plt)
+  endif()
 endif()
 if(DEFINED sanitize)
   target_compile_options(weft_options INTERFACE ${sanitize})

@@ -324,6 +324,10 @@ void world_start(struct world *world, uint32_t node)
     views_start(world, node);
     views_after(world, node);
     loop_tell(world, node, &(struct mesh_input){.type = MESH_TICK});
+    if (node % 3 != 2 && world->nodes[node].core != NULL) /* most nodes act as if they were busy */
+        loop_tell(world, node,
+                  &(struct mesh_input){
+                      .type = MESH_COUNTED, .counter = COUNTER_links_paced, .amount = 1});
 }
 
 void world_start_acquainted(struct world *world)

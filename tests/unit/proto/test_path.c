@@ -84,3 +84,21 @@ Test(path, is_above_at_segment_ends_only)
     cr_assert(!path_is_at_or_above(span_text("b"), span_text("a/b")));
     cr_assert(path_is_at_or_above(span_text(""), span_text("a")), "the root is above all");
 }
+
+Test(path, is_plain_only_without_an_unusual_byte_or_pair_at_any_position)
+{
+    for (size_t bytes = 1; bytes < 40; bytes++) {
+        for (size_t at = 0; at < bytes; at++) {
+            uint8_t text[40];
+            memset(text, 'x', sizeof text);
+            for (unsigned byte = 0; byte < 256; byte++) {
+                bool is_outer_slash = byte == '/' && (at == 0 || at == bytes - 1);
+                text[at] = (uint8_t)byte;
+                cr_assert_eq(path_is_plain(span_of(text, bytes)),
+                             byte > '+' && byte < 128 && !is_outer_slash);
+            }
+            text[at] = text[at + 1] = '/';
+            cr_assert_not(path_is_plain(span_of(text, bytes)));
+        }
+    }
+}

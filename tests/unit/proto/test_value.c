@@ -123,3 +123,21 @@ Test(value, json_is_nested_as_deep_as_others_can_read)
     memset(text + depth + 1, ']', depth);
     cr_assert_not_null(value_validate(VALUE_JSON, span_of(text, 2 * depth + 1)));
 }
+
+Test(value, judges_every_byte_at_every_position_of_a_string_or_number)
+{
+    for (size_t bytes = 3; bytes < 28; bytes++) {
+        for (size_t at = 1; at < bytes - 1; at++) {
+            for (unsigned byte = 0; byte < 256; byte++) {
+                uint8_t text[28];
+                memset(text, '1', sizeof text);
+                text[at] = (uint8_t)byte;
+                cr_assert_eq(value_validate(VALUE_JSON, span_of(text, bytes)) == NULL,
+                             byte != 0 && strchr("0123456789.eE", (int)byte) != NULL);
+                text[0] = text[bytes - 1] = '"';
+                cr_assert_eq(value_validate(VALUE_JSON, span_of(text, bytes)) == NULL,
+                             byte >= ' ' && byte < 128 && byte != '"' && byte != '\\');
+            }
+        }
+    }
+}

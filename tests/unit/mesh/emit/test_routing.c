@@ -1,4 +1,5 @@
 /* test_routing.c - a message reaches the matching subscriptions, and only their nodes. */
+#include "mesh/core.h"
 #include "tests/unit/mesh/emit/emitters.h"
 
 static uint32_t publisher, near, far;
@@ -180,8 +181,16 @@ static uint64_t frames_at(unsigned per_ms)
     return cluster_count(0, COUNTER_forward_frames_out) - before;
 }
 
+Test(routing, a_node_without_load_delays_nothing)
+{
+    SUBSCRIBE(far, "a", .delivery = 0);
+    cluster_clients[far].discards = true;
+    cr_assert_geq(frames_at(5), 500);
+}
+
 Test(routing, only_a_busy_link_gathers_level_0_messages)
 {
+    cluster_nodes[0].mesh->context.counters[COUNTER_links_paced] = 1;
     SUBSCRIBE(far, "a", .delivery = 0);
     cluster_clients[far].discards = true;
     cr_assert_geq(frames_at(1), 100);
