@@ -2,8 +2,12 @@
 failed=0
 
 # simulate OPTIONS.. - runs quietly, and prints each failure with the command that replays it.
+# If runs_max is set, it limits --runs.
 simulate() {
     local output code
+    if [[ -n ${runs_max:-} && $* =~ --runs\ ([0-9]+) ]] && ((BASH_REMATCH[1] > runs_max)); then
+        set -- "$@" --runs "$runs_max"
+    fi
     output=$("$WEFT_BIN/weftsim" "$@" 2>&1)
     code=$?
     if [ "$code" -ne 0 ]; then

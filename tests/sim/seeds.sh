@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # seeds.sh - a fixed range of seeds in which every fault and every rare branch must occur, and new
 # seeds derived from the source tree, so that a commit always runs the same ones. The sanitizer
-# build is ten times slower and runs fewer.
+# build is ten times slower, so it runs the start of each series, and long_sanitized.sh the rest.
 set -u
 
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
-    fixed=120 fresh=30 devices=3 sometimes=''
+    fixed=120 fresh=30 devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-15}
 else
     fixed=2000 fresh=500 devices=50 sometimes=--sometimes
 fi
