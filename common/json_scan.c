@@ -291,8 +291,15 @@ static bool json_read_name(struct json_reader *reader)
     if (!json_read_string(reader, &name))
         return false;
     member.bytes = name.bytes;
-    if (memchr(name.data, '\\', name.bytes) != NULL)
-        return json_fail_at(reader, member.position, "a name must not contain backslashes");
+    /* Other escapes would give a name several spellings, and so hide duplicates. */
+    for (size_t i = 0; i + 1 < name.bytes; i++) {
+        if (name.data[i] != '\\')
+            continue;
+        i++;
+        if (name.data[i] != '\\' && name.data[i] != '"')
+            return json_fail_at(reader, member.position,
+                                "a name can escape only quotes and backslashes");
+    }
     if (json_is_duplicate(reader, &member))
         return json_fail_at(reader, member.position, "duplicate name in this object");
     if (reader->scan->count == JSON_MEMBERS_MAX)

@@ -2,6 +2,7 @@
  * in this order. A user's deny rule therefore limits patterns too, but not the reverse. */
 #include "client/ctl/mosquitto_acl.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #include "proto/path.h"
@@ -249,12 +250,19 @@ static const char *write_selector(const char *filter, char selector[FILTER_BYTES
 
 /* ---- permissions ---- */
 
+static bool has_control_character(const char *text)
+{
+    while (*text != '\0' && !iscntrl((unsigned char)*text))
+        text++;
+    return *text != '\0';
+}
+
 /* Returns at least the size of the text as an item of a JSON list. */
 static size_t measure_json(const char *text)
 {
     size_t bytes = sizeof "\"\":[],";
     for (const unsigned char *at = (const void *)text; *at != '\0'; at++)
-        bytes += *at < ' ' || *at == '"' || *at == '\\' ? strlen("\\u0000") : 1;
+        bytes += *at == '"' || *at == '\\' ? 2 : 1;
     return bytes;
 }
 
@@ -298,15 +306,17 @@ static const char *grant_rule(struct acl *acl, const struct rule *rule, const ch
                        deny->line.number);
         return acl->why;
     }
+    const char *why = write_selector(filter, selector);
+    if (why != NULL)
+        return why;
+    if (has_control_character(selector) || (user != NULL && has_control_character(user)))
+        return "the topic or user name contains a control character";
     if (reads && (strcmp(filter, "$SYS/#") == 0 || strcmp(filter, "$SYS/broker/#") == 0))
         return add_entry(acl, user, "view_stats", "") ? NULL : full;
     if (strncmp(filter, "$SYS", 4) == 0)
         return "$SYS is read-only, and view_stats would permit all of $SYS/broker/#";
     if (strncmp(filter, "$share", 6) == 0)
         return "a shared subscription needs a rule for its topic, without $share/GROUP/";
-    const char *why = write_selector(filter, selector);
-    if (why != NULL)
-        return why;
     bool fits = (!reads || add_entry(acl, user, "read:", selector)) &&
                 (!writes || add_entry(acl, user, "update:", selector)) &&
                 (!writes || !acl->clients->may_retain || add_entry(acl, user, "modify:", selector));

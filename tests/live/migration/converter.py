@@ -62,6 +62,10 @@ def listeners_never_gain_access(mesh):
         check({key: result.get(key) for key in expected} == expected, f"{text}{result}")
         check(losses(findings) == lost and "hunter2" not in str(findings), f"{text}{findings}")
         check_config(mesh)
+    write(mesh, "acl", "user ada\ntopic read a\x1a\nuser b\x1a\ntopic read $SYS/#\n"
+                       'user PLANT\\"bob"\ntopic a\n')
+    check(len(losses(convert(mesh, LOCAL))) == 2, "rules with control characters are reported")
+    check_config(mesh)
     check("later_option" in str(convert(mesh, "later_option 1\n")), "unknown options are listed")
 
 
