@@ -42,36 +42,6 @@ static struct demand demand_of(const struct message *message)
     };
 }
 
-static uint32_t more_generous(uint32_t a, uint32_t b)
-{
-    if (a == 0 || b == 0)
-        return 0;
-    return a > b ? a : b;
-}
-
-void rate_limits_configure(const struct sessions *sessions, struct session *session)
-{
-    const struct mesh_config *config = sessions->context->config;
-    struct mesh_rate limit = config->rate;
-    struct span roles = {0};
-    bool has_own = false;
-    properties_find(&session->properties, subject_key_text(KEY_ROLES), &roles);
-    for (uint32_t i = 0; i < config->role_rates_count; i++) {
-        const struct mesh_role_rate *given = &config->role_rates[i];
-        if (!roles_text_has(roles, span_text(given->role)))
-            continue;
-        limit.calls = has_own ? more_generous(limit.calls, given->rate.calls) : given->rate.calls;
-        limit.bytes = has_own ? more_generous(limit.bytes, given->rate.bytes) : given->rate.bytes;
-        has_own = true;
-    }
-    if (limit.calls != session->rate.limit.calls || limit.bytes != session->rate.limit.bytes)
-        session->is_over_rate = false;
-    session->rate.limit = limit;
-    bool is_free = limit.calls == 0 && limit.bytes == 0 && !config->only_counts_rates &&
-                   session->quota.account->limits.calls == 0;
-    session->admission_threshold = is_free ? session->outbound.messages_max / 4 : 0;
-}
-
 void rate_limits_on_import(const struct sessions *sessions, struct session *session)
 {
     uint64_t next_ns = sessions->context->now_ns + SECOND_NS;

@@ -49,10 +49,6 @@ static inline void rate_limits_advance(struct session_rate *rate, uint32_t secon
     rate->second = second;
 }
 
-/* Applies the most generous limits of the session's roles. Call it when the session opens, and when
- * its roles or the configuration change. */
-void rate_limits_configure(const struct sessions *sessions, struct session *session);
-
 /* Empties the burst allowance of an imported session, so that a client gains nothing by changing
  * nodes. */
 void rate_limits_on_import(const struct sessions *sessions, struct session *session);

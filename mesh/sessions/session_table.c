@@ -2,7 +2,6 @@
 #include "mesh/sessions/session_table.h"
 
 #include "mesh/sessions/claims.h"
-#include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_terms.h"
 
 static struct hashmap_key connection_key(uint32_t connection)
@@ -234,6 +233,37 @@ struct permission_set session_table_resolve(struct sessions *sessions, struct sp
     return set;
 }
 
+static uint32_t more_generous(uint32_t a, uint32_t b)
+{
+    if (a == 0 || b == 0)
+        return 0;
+    return a > b ? a : b;
+}
+
+/* Applies the most generous rate limits of the session's roles. */
+static void update_rate_limits(const struct sessions *sessions, struct session *session)
+{
+    const struct mesh_config *config = sessions->context->config;
+    struct mesh_rate limit = config->rate;
+    struct span roles = {0};
+    bool has_own = false;
+    properties_find(&session->properties, subject_key_text(KEY_ROLES), &roles);
+    for (uint32_t i = 0; i < config->role_rates_count; i++) {
+        const struct mesh_role_rate *given = &config->role_rates[i];
+        if (!roles_text_has(roles, span_text(given->role)))
+            continue;
+        limit.calls = has_own ? more_generous(limit.calls, given->rate.calls) : given->rate.calls;
+        limit.bytes = has_own ? more_generous(limit.bytes, given->rate.bytes) : given->rate.bytes;
+        has_own = true;
+    }
+    if (limit.calls != session->rate.limit.calls || limit.bytes != session->rate.limit.bytes)
+        session->is_over_rate = false;
+    session->rate.limit = limit;
+    bool is_free = limit.calls == 0 && limit.bytes == 0 && !config->only_counts_rates &&
+                   session->quota.account->limits.calls == 0;
+    session->admission_threshold = is_free ? session->outbound.messages_max / 4 : 0;
+}
+
 void session_table_update_permissions(struct sessions *sessions, struct session *session)
 {
     struct span roles = {0}, claims = {0}, name = {0};
@@ -245,7 +275,7 @@ void session_table_update_permissions(struct sessions *sessions, struct session 
         session_table_resolve(sessions, session_table_principal(session), roles, claims);
     permissions_set_name(sessions->permissions, &session->permissions, name);
     quotas_assign(&sessions->quotas, session);
-    rate_limits_configure(sessions, session);
+    update_rate_limits(sessions, session);
 }
 
 void session_table_link(struct sessions *sessions, struct session *session)
