@@ -46,17 +46,6 @@ enum { WITHHELD_MS = 120000 };
 
 /* ---- callbacks of mesh/emit ---- */
 
-static bool has_acknowledged_group(const struct recipient *recipient)
-{
-    for (struct list_node *at = recipient->subscriptions.last; at != NULL; at = at->previous) {
-        const struct emit_subscription *member =
-            CONTAINER_OF(at, struct emit_subscription, of_recipient);
-        if (member->group_bytes > 0 && member->level > 0)
-            return true;
-    }
-    return false;
-}
-
 /* Of a session that is not durable, only the messages of its groups outlive it. */
 static void on_changed(void *self, struct recipient *recipient, unsigned change)
 {
@@ -68,7 +57,7 @@ static void on_changed(void *self, struct recipient *recipient, unsigned change)
         durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
     if (!recipient->session->is_durable) {
         if ((change & RECIPIENT_CHANGED_RECORD) != 0 && !named->host.is_member &&
-            has_acknowledged_group(recipient)) {
+            recipient->has_had_group) {
             named->host.is_member = true;
             named_store(durable, named);
         }

@@ -285,6 +285,8 @@ static bool apply_options(struct emitter *emitter, struct emit_subscription *sub
         *subscription = before;
         return false;
     }
+    if (subscription->group_bytes > 0 && subscription->level > 0)
+        subscription->recipient->has_had_group = true;
     if (!is_new && before.level == 0)
         subscription->raised_until = barrier_request(emitter);
     return true;

@@ -14,7 +14,8 @@
 enum {
     ROUND_BUDGET = 2048, /* topics visited in a millisecond, which takes about as long */
     SLICE_BUDGET = 256,
-    JOINT_MIN = 32, /* fewer subscriptions are always replayed in the order of subscribing */
+    JOINT_MIN = 32,    /* fewer subscriptions are always replayed in the order of subscribing */
+    BURST_GAP_MS = 50, /* between SUBSCRIBEs of a client that awaits each reply */
     BLOCKED_MS = 5,
     LATE_MS =
         15000, /* a write whose sequencer was lost succeeds at its successor within this time */
@@ -29,6 +30,8 @@ struct replay {
     uint32_t joint_serial;   /* from this replay_serial on, they lack the cursor's topic; 0: none */
     uint64_t scans, skipped; /* single scans, and the topics that they visited in vain */
     uint32_t expected;       /* subscriptions that await their reply */
+    uint32_t started;        /* all that have become due .. */
+    uint64_t started_ns;     /* .. and when the last one did */
     uint64_t barrier;        /* none of them waits for an earlier one */
     struct hashmap passed;   /* from a path to recipient->subscribes at its last live value */
     bool wants_end;
@@ -134,6 +137,8 @@ void replay_start(struct emitter *emitter, struct recipient *recipient,
     if (subscription != NULL && subscription->replay_state == REPLAY_AWAITS_REPLY) {
         subscription->replay_state = REPLAY_DUE;
         replay->expected--;
+        replay->started++;
+        replay->started_ns = emit_now_ns(emitter);
         list_append(&replay->due, &subscription->of_replay);
         /* Later barriers may have started or passed since its own. */
         subscription->may_be_stale = emitter->barrier.incomplete >= replay->barrier;
@@ -272,8 +277,19 @@ static void consider_joint_scan(const struct emitter *emitter, struct replay *re
         CONTAINER_OF(at, struct emit_subscription, of_replay)->replay_state = REPLAY_JOINT;
 }
 
+/* Returns whether the next scan should wait for the rest of a burst of expensive subscriptions.
+ * Otherwise every few of them would cause a scan. Each batch doubles their number. */
+static bool awaits_burst(const struct emitter *emitter, const struct replay *replay)
+{
+    return replay->cursor.bytes == 0 && replay->skipped > ROUND_BUDGET &&
+           (replay->due.count <= JOINT_MIN || replay->due.count < replay->started / 2) &&
+           emit_now_ns(emitter) - replay->started_ns < BURST_GAP_MS * MS_NS;
+}
+
 static bool step_single(struct emitter *emitter, struct replay *replay, uint32_t *budget)
 {
+    if (awaits_burst(emitter, replay))
+        return false;
     struct emit_subscription *subscription = first_of(&replay->due);
     struct retained_value value;
     uint32_t before = *budget;
@@ -341,7 +357,7 @@ static bool has_due(const struct replay *replay)
     return replay->due.count + replay->joint.count > 0;
 }
 
-/* Sends values within the budget. Returns false if the session has no space for the next one. */
+/* Sends values within the budget. Returns false if the next one has to wait. */
 static bool send_slice(struct emitter *emitter, struct replay *replay, uint32_t *budget)
 {
     bool has_space = true;

@@ -110,6 +110,7 @@ struct recipient {
     struct list subscriptions;
     struct list downgrades; /* see downgrades.h */
     uint32_t subscriptions_bytes;
+    bool has_had_group;  /* at level 1 or 2 */
     uint32_t subscribes; /* counts its SUBSCRIBEs */
     uint32_t kept_bytes; /* this much of its encoded subscriptions is as its replicas have it */
     struct inbox inbox;

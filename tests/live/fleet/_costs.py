@@ -37,6 +37,14 @@ def filters_with_identifiers(nodes, size, measured):
         expect_topics(reader, writer, topics)
 
 
+def filters_of_a_clean_session(nodes, size, measured):
+    reader, writer = connect(nodes[0]), connect(nodes[0])
+    with measured:
+        subscribe_all(reader, [f"site/{i}/+" for i in range(size)])
+        writer.publish("site/0/t")
+        expect_topics(reader, writer, ["site/0/t"])
+
+
 def one_subscription_at_a_time(nodes, size, measured):
     reader, writer = connect(nodes[0], "reader", persistent=True), connect(nodes[1])
     topics = [f"site/{i}/t" for i in range(size)]
@@ -102,7 +110,7 @@ def offline_members(nodes, size, measured):
 
 LOADS = [filters_with_identifiers, one_subscription_at_a_time, filters_over_retained_messages,
          leading_wildcards_over_retained_messages, leading_wildcards_one_at_a_time,
-         groups_on_one_topic, offline_members]
+         filters_of_a_clean_session, groups_on_one_topic, offline_members]
 
 
 def run(mesh, load, size, *words):

@@ -10,7 +10,7 @@ def costs_are_linear(mesh):
         small, large = (_costs.run(mesh, load, size) for size in (900, 9000))
         factors.append(large / small)
         print(f"{load.__name__}: {small * 1e3:.0f} ms, then {large * 1e3:.0f} ms", flush=True)
-    check(max(factors) < 25, f"no cost is quadratic: {factors}")
+    check(max(factors) < 20, f"no cost is quadratic: {factors}")
 
 
 run_tests([costs_are_linear])
