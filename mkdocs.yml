@@ -38,6 +38,7 @@ nav:
       - guides/javascript.md
       - guides/react.md
       - guides/python.md
+      - guides/clients.md
       - guides/c.md
       - guides/http-api.md
       - guides/mqtt.md

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# quickstart.sh - a running mesh in two minutes: installs what is missing, builds weft, starts three
-# nodes on free ports of this machine (fixed ones could be in use), and shows a request, a topic, a
-# command and a load crossing the mesh. Under load, it then adds a node and removes it again.
+# quickstart.sh - a running cluster in two minutes: installs what is missing, builds weft, starts
+# three nodes on free ports (fixed ones could be in use), and shows a request, a topic, a command
+# and a load crossing the cluster. Under load, it then adds a node and removes it again.
 #
 #   examples/quickstart.sh           everything, then cleans up
 #   examples/quickstart.sh --keep    leaves the three nodes running
@@ -150,13 +150,13 @@ for name in a b c; do wait_for "$state/$name.log" " ready"; done
 a=$(address_of a clients) b=$(address_of b clients) c=$(address_of c clients)
 web_a=$(address_of a web) web_b=$(address_of b web)
 
-say "Wait until all three agree, then ask any of them who is in the mesh."
+say "Wait until all three agree, then ask any of them who is in the cluster."
 run weftctl -s "$a" check cluster --nodes 3
 run weftctl -s "$c" node ls
 
 # ---- a request, node to node -------------------------------------------------------------------
 
-say "A handler on node b serves the path 'hello' for the whole mesh."
+say "A handler on node b serves the path 'hello' for the whole cluster."
 printf '$ weftctl -s %s reply hello "hi from the handler on b" &\n' "$b"
 weftctl -s "$b" reply hello "hi from the handler on b" >"$state/reply.out" 2>"$state/reply.err" &
 started+=($!) helpers+=($!)
@@ -247,10 +247,10 @@ if [ "$keep" = yes ]; then
     say "To chat from one node to another, open both:"
     echo "  http://$web_a/examples/chat.html"
     echo "  http://$web_b/examples/chat.html"
-    say "To see the mesh, open http://$web_a/"
+    say "To see the cluster, open http://$web_a/"
 else
     say "That was weft. Some commands to try:"
-    echo "  examples/quickstart.sh --keep    # and look around in the mesh that it leaves running"
+    echo "  examples/quickstart.sh --keep    # and explore the cluster that it leaves running"
     echo "  build/release/bin/weftctl --help"
     echo "  build/release/bin/weftbench --help"
 fi

@@ -1,5 +1,5 @@
 #!/bin/sh
-# rolling-restart.sh NODE.. - restarts the nodes of a mesh one after the other, without anybody
+# rolling-restart.sh NODE.. - restarts the nodes of a cluster one after the other, without anybody
 # noticing: set drain.limit in their configuration. Each NODE is the address of a client port.
 # RESTART is the command that stops and starts a node. It gets the host as its last word, and NODE
 # in its environment.
