@@ -87,6 +87,28 @@ void peer_sync_count_answers(struct durable *durable)
     durable->sync.lacks_answers = members < durable->env.context->config->min_members;
 }
 
+/* Returns whether this node and the peer are starting together, from files. No directory lists the
+ * sessions in the peer's file until it has adopted them. If this node became ready first, it would
+ * acknowledge messages without keeping them for those sessions, even as hints. */
+static bool awaits_file_of(const struct durable *durable, const struct durable_peer *peer)
+{
+    const struct mesh_config *config = durable->env.context->config;
+    return config->persists_topics && durable->status.own.state == STATUS_STARTING &&
+           peer->is_member && member_status_is_supported(durable, peer) &&
+           peer->status.state == STATUS_STARTING &&
+           durable_now_ns(durable) - durable->restored_ns < config->topics_wait_ms * MS_NS;
+}
+
+static bool awaits_any_file(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->sync.is_awaited && awaits_file_of(durable, peer))
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether the phase still waits for the peer. Once it is overdue, silent ones are given
  * up. */
 static bool waits_for(const struct durable *durable, struct durable_peer *peer, bool is_overdue)
@@ -97,6 +119,8 @@ static bool waits_for(const struct durable *durable, struct durable_peer *peer, 
     if (!peer->sync.is_awaited)
         return false;
     bool is_current = peer_sync_is_current(durable, peer);
+    if (awaits_file_of(durable, peer) && (!is_current || peer->sync.is_busy))
+        return !is_probing || (!is_current && !is_absent && !is_overdue);
     if (is_absent || (is_current ? !peer->sync.is_busy : is_overdue))
         peer->sync.is_awaited = false;
     return peer->sync.is_awaited && (!is_current || !is_probing);
@@ -133,8 +157,9 @@ void peer_sync_update(struct durable *durable)
             durable->has_work = true;
             named_wake_all(durable);
         }
-    } else if (durable->sync.lacks_members || waited_ms >= SETTLING_MS ||
-               (!waits_for_any(durable, false) && !durable_is_adopting(durable))) {
+    } else if (durable->sync.lacks_members ||
+               (!waits_for_any(durable, false) && !durable_is_adopting(durable)) ||
+               (waited_ms >= SETTLING_MS && !awaits_any_file(durable))) {
         finish(durable);
         return;
     }

@@ -5,7 +5,8 @@
  *               node's sessions may have been adopted, so it commits, adopts and emits nothing.
  *     SETTLING  until no member is about to adopt sessions. Only logins wait.
  *
- * Both phases are bounded, because the last node must keep serving. */
+ * Both phases are bounded, because the last node must keep serving. Nodes that start together
+ * from files wait for each other's sessions for up to topics.wait. */
 #ifndef WEFT_MESH_DURABLE_PEER_SYNC_H
 #define WEFT_MESH_DURABLE_PEER_SYNC_H
 

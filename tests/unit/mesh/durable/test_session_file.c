@@ -158,6 +158,26 @@ Test(session_file, restores_each_session_once_when_all_nodes_restart)
     EXPECT_VALUES(devices_resume(2, DURABLE()), "1");
 }
 
+Test(session_file, no_node_is_ready_before_a_slow_member_has_adopted_its_sessions)
+{
+    cluster_nodes[0].config.copies_number = cluster_nodes[1].config.copies_number = 0;
+    devices_start(2);
+    cluster_disconnect(devices_subscriber(1, 1));
+    save(1);
+    cluster_crash(0);
+    cluster_crash(1);
+    cluster_nodes[0].config.expect = 2;
+    cluster_nodes[1].config.expect = 3; /* so that it adopts only after 20 s */
+    cluster_nodes[1].config.topics_wait_ms = 20000;
+    restore(0);
+    restore(1);
+    for (int i = 0; i < 300 && mesh_stage(cluster_nodes[0].mesh) != MESH_READY; i++)
+        cluster_wait_ms(100);
+    devices_emit(emitters_open(0), 1, "1");
+    cluster_wait_ms(20000);
+    EXPECT_VALUES(devices_resume(0, DURABLE()), "1");
+}
+
 Test(session_file, does_not_revive_a_session_that_has_ended_on_a_survivor)
 {
     devices_start(2);
