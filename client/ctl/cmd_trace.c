@@ -278,6 +278,20 @@ int cmd_trace_run(struct ctl *ctl)
 
 /* ---- topic subscribers ---- */
 
+/* Moves the rows without a fault to the end, as each node has done. */
+static void put_faults_first(cJSON *rows)
+{
+    cJSON *row = cJSON_GetArrayItem(rows, 0);
+    for (int left = cJSON_GetArraySize(rows); left > 0 && row != NULL; left--) {
+        cJSON *next = row->next;
+        const char *verdict = trace_rows_text(row, "reason");
+        if (strcmp(verdict, "receives") == 0 || strcmp(verdict, "shared") == 0 ||
+            strcmp(verdict, "offline") == 0)
+            cJSON_AddItemToArray(rows, cJSON_DetachItemViaPointer(rows, row));
+        row = next;
+    }
+}
+
 int cmd_trace_subscribers(struct ctl *ctl)
 {
     static const struct output_column columns[] = {
@@ -305,6 +319,7 @@ int cmd_trace_subscribers(struct ctl *ctl)
         return report_failure(ctl, result);
     cJSON *rows = trace_rows_read(result, false);
     trace_rows_sort(rows, "name");
+    put_faults_first(rows);
     truncate_rows(rows, limit);
     int shown = cJSON_GetArraySize(rows);
     if (result->total > 0)

@@ -25,6 +25,7 @@ struct trace_query {
     struct trace_selection selection;
     uint32_t limit;
     struct writer rows;
+    bool lists_faults; /* SUBSCRIBERS: the first of two passes */
 };
 
 const char *command_trace_validate(const struct command *command)
@@ -243,32 +244,49 @@ static void list_recent(struct trace_query *query)
 static void add_subscriber(void *self, const struct trace_row *row)
 {
     struct trace_query *query = self;
-    if (query->reply->result.total++ < query->limit)
+    bool is_normal = span_equal(row->reason, span_text("receives")) ||
+                     span_equal(row->reason, span_text("shared")) ||
+                     span_equal(row->reason, span_text("offline"));
+    query->reply->result.total += query->lists_faults;
+    if (is_normal != query->lists_faults && query->reply->result.matched < query->limit)
         (void)add_row(query, row);
+}
+
+static void scan_sessions(struct trace_query *query, const struct subscriber_search *search,
+                          bool lists_faults)
+{
+    struct sessions *sessions = query->commands->env.sessions;
+    const struct result *result = &query->reply->result;
+    const struct session *session = NULL;
+    query->lists_faults = lists_faults;
+    while ((lists_faults || (result->matched < query->limit && result->matched < result->total)) &&
+           (session = sessions_next(sessions, session)) != NULL) {
+        struct trace_row client = {.event = span_text("subscriber")};
+        client_events_identify(sessions, session, &client);
+        if (!sessions_is_remnant(session) &&
+            tracer_selects_client(query->tracer, &query->selection, &client,
+                                  session->properties.subject))
+            command_subscribers_of_session(search, session, &client);
+    }
 }
 
 static void list_subscribers(struct trace_query *query)
 {
     struct sessions *sessions = query->commands->env.sessions;
-    struct trace_selection *selection = &query->selection;
+    const struct trace_selection *selection = &query->selection;
     const struct subscriber_search search = {.commands = query->commands,
                                              .path = selection->selector,
                                              .includes_others = selection->name.bytes > 0 ||
                                                                 selection->address.bytes > 0,
                                              .add = add_subscriber,
                                              .sink = query};
-    const struct session *session = NULL;
     uint64_t examined = sessions_open(sessions) + sessions->quotas.used[QUOTA_SUBSCRIPTIONS];
     if (!charge_scan(query, examined * SUBSCRIPTION_TESTS) ||
         !start_rows(query, (size_t)query->limit * 4096))
         return;
-    while ((session = sessions_next(sessions, session)) != NULL) {
-        struct trace_row client = {.event = span_text("subscriber")};
-        client_events_identify(sessions, session, &client);
-        if (!sessions_is_remnant(session) &&
-            tracer_selects_client(query->tracer, selection, &client, session->properties.subject))
-            command_subscribers_of_session(&search, session, &client);
-    }
+    /* Faults come first, or the limit would hide them among thousands of healthy subscribers. */
+    scan_sessions(query, &search, true);
+    scan_sessions(query, &search, false);
     (void)charge_scan(query, 0);
 }
 

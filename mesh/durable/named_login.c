@@ -17,6 +17,7 @@
 #include "mesh/queue/outbox.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_named.h"
@@ -428,7 +429,8 @@ static void deny_impersonation(struct durable *durable, struct named_login *logi
     struct span texts[3] = {[2] = span_text(why)};
     (void)properties_find(&login->session->properties, subject_key_text(KEY_PRINCIPAL), &texts[0]);
     (void)properties_find(&login->session->properties, subject_key_text(KEY_CLIENT_IP), &texts[1]);
-    outbox_notice(durable->env.context->outbox, NOTICE_TOKEN_DENIED, NULL, texts);
+    client_events_login_failed(durable->env.sessions, login->session, NOTICE_TOKEN_DENIED, NULL,
+                               texts);
     refuse(durable, login, ERROR_ACCESS_DENIED, why);
 }
 

@@ -469,7 +469,7 @@ test('traces a client, finds subscribers and publishers, and reports drops', () 
         for (let i = 0; i < 20; i++) await emit();
         await shows('trace-lines', 'onerror');
         await shows('trace-lines', 'inbox_full');
-        await shows('verdict', 'Acknowledged messages are being dropped');
+        await shows('verdict', 'Acknowledged messages are dropped');
 
         await go('#/traffic/plant/a');
         await shows('subscriber-lines', 'inbox full');
@@ -486,4 +486,18 @@ test('traces a client, finds subscribers and publishers, and reports drops', () 
         await shows('session-topics', 'QoS 1');
         await shows('session-event-lines', 'sessions.inbox_messages');
         assert.deepEqual(page.logs, []);
+    }));
+
+test('its attempt without credentials is not logged, but a wrong password is', () => withMesh(
+    async mesh => {
+        const users = join(mesh.folder, 'users');
+        writeFileSync(users, '', { mode: 0o600 });
+        const node = await mesh.start('a', '--set', 'auth.chain=users',
+            '--set', `auth.users_file=${users}`, '--set', 'permissions={"admin": ["*"]}');
+        await page.open(node.page);
+        await page.until("document.getElementById('login').open");
+        await page.run("document.getElementById('login-name').value = 'eve'");
+        await click('login-send');
+        await node.says(/login-denied principal=\?/);
+        assert.equal(node.log.match(/login-denied/g).length, 1);
     }));

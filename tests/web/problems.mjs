@@ -26,7 +26,7 @@ test('evictions are one problem, for an hour', () => {
 });
 
 test('dropped messages are an error, also in a page that has just opened', () => {
-    const error = ['error: Acknowledged messages are being dropped'];
+    const error = ['error: Acknowledged messages are dropped'];
     assert.deepEqual(found({ a: { emit_drop_age_seconds: 300 }, b: {} }), error);
     assert.deepEqual(found({ a: { emit_drop_age_seconds: 301 } }), []);
     assert.deepEqual(found({ old: {} }, { lately: name => +(name === 'emit_dropped_inbox') }),

@@ -52,8 +52,9 @@ function lineOf({ node, number, time, level, event, fields }) {
         return { key: `${name} ${state} ${Math.round(time / SAME_MS)}`, time,
             level: STATES[state] ?? level, who: name, what: `is ${state}: ${why}`, nodes: [node] };
     }
-    const what = Object.entries(fields).filter(([key]) => key !== 'instance').map(([key, value]) =>
-        key === 'why' ? String(value) : `${key} ${value}`).join(', ');
+    const hidden = fields.name ? ['instance', 'session'] : ['instance'];
+    const what = Object.entries(fields).filter(([key]) => !hidden.includes(key))
+        .map(([key, value]) => key === 'why' ? String(value) : `${key} ${value}`).join(', ');
     return { key: `${node} ${time} ${number}`, time, level, who: node,
         what: `${event.replaceAll('-', ' ')}${what && `: ${what}`}`, nodes: [] };
 }

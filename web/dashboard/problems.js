@@ -99,9 +99,9 @@ function ofMessages({ counters, lately = () => 0 }) {
     /** @type {Problem[]} */
     const problems = [];
     if (dropped > 0 || latest <= DROP_RECENT_S) problems.push({ level: 'error', address,
-        what: 'Acknowledged messages are being dropped',
+        what: 'Acknowledged messages are dropped',
         more: `${dropped > 0 ? `At least ${count(dropped)} in the last minute`
-            : `Last ${age(latest)} ago`}, for sessions that are full or unreachable.` });
+        : `Last ${age(latest)} ago`}, for sessions that are full or unreachable.` });
     if (skipped > 0) problems.push({ level: 'warn', address,
         what: 'Subscribers are losing messages',
         more: `At least ${count(skipped)} in the last minute came too fast or were too large.` });

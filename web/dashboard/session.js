@@ -46,7 +46,7 @@ function activityOf(session) {
         ['Received', `${some(received, 'message')} from the client`],
         ['Sent', some(sent, 'message') + (inFlight ? `, ${count(inFlight)} not acknowledged` : '')],
         ['Dropped', some(dropped, 'message'), dropped > 0 ? 'dd.error' : 'dd'],
-        ['Oldest queued', oldestMs ? age(oldestMs / 1000) : ''],
+        ['Oldest message', oldestMs ? age(oldestMs / 1000) : ''],
         ['Peak rate', `${some(session.peakCalls, 'call')} per second`],
         ['Last activity', lastActivity ? `${age((Date.now() - lastActivity) / 1000)} ago` : ''],
         ['Last disconnect', session.disconnectReason ?? ''],
@@ -203,7 +203,7 @@ export class Session {
         this.#session = session;
         get('session-body').hidden = false;
         /** @type {HTMLButtonElement} */ (get('session-close')).disabled = false;
-        say(get('session-name'), name);
+        say(get('session-name'), properties.$Principal || properties.$Name || name);
         say(get('session-state'), isOffline(session) ? 'offline'
             : isAway ? 'disconnected: waiting for the client' : state);
         get('session-state').className = 'chip';

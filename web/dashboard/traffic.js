@@ -13,7 +13,7 @@ import { absentNodes, clientLink } from './trace.js';
 
 /** @param {TraceRow} row */
 function hasObstacle({ reason }) {
-    return reason !== 'receives' && reason !== 'shared';
+    return !['receives', 'shared', 'offline'].includes(reason);
 }
 
 /** @param {TraceRow} row */

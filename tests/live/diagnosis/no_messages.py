@@ -58,6 +58,10 @@ def the_causes_in_sessions_are_named(mesh):
     writer.publish_many([("plant/d5", b"x")] * 20 + [("plant/d6", b"x")] * 6)
     expect_cause(mesh, a, "d5", "inbox_full")
     expect_cause(mesh, a, "d6", "unacknowledged")
+    writer.subscribe("plant/d6", 1)
+    held[0].subscribe("plant/d6", 1)
+    [first] = listed(mesh, a, "topic", "subscribers", "plant/d6", "--limit", "1")
+    check(first["name"] == "d6", "a fault comes before the healthy subscribers")
     [drop] = listed(mesh, a, "trace", "--past", "--topic", "plant/#")
     check((drop["name"], drop["count"]) == ("d5", 4), f"{drop}")
 
