@@ -46,7 +46,7 @@ class Messages(Topics):
 
     async def erase(self, path: str, version: Version | str, *, notify: bool = False,
                     timeout: Duration = 0) -> Version:
-        """Erases a retained message, and returns the version of the amendment. Raises Error
+        """Erases a history entry, and returns the version of the amendment. Raises Error
         NO_SUCH_TOPIC if the message is not retained or already erased. Requires modify_topic.
         notify: succeed even if the message is no longer retained, so that subscribers which still
         show it receive the amendment"""
@@ -54,7 +54,7 @@ class Messages(Topics):
 
     async def replace(self, path: str, version: Version | str, value: Value, *,
                       notify: bool = False, timeout: Duration = 0) -> Version:
-        """Replaces the value of a retained message, which keeps its version, number, time and
+        """Replaces the value of a history entry, which keeps its version, number, time and
         author. Otherwise like erase()."""
         return await self._amend(path, version, value, timeout, notify=notify)
 
@@ -104,7 +104,7 @@ class Messages(Topics):
 
     async def history(self, path: str, *, before: Version | str | None = None, limit: int = 100,
                       timeout: Duration = 0) -> list[Update]:
-        """Returns up to `limit` retained messages, the oldest first; 0 means all.
+        """Returns up to `limit` history entries, the oldest first; 0 means all.
         before: only messages before this version. To page backwards, pass that of the first
             result"""
         updates: list[Update] = []

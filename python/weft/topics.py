@@ -418,7 +418,7 @@ class Topics:
         A selector can have several callbacks. Awaiting the call returns an async function that ends
         this subscription. Without a callback, it returns an async iterator; leaving the loop ends
         the subscription.
-        last: replay up to this many retained messages per path, at most 10000. It also enables
+        last: replay up to this many history entries per path, at most 10000. It also enables
             recovery: after a reconnect, messages are either delivered or counted in `missed`
         late: after a partition, also deliver the other side's earlier messages, with `is_late`,
             instead of counting them in `missed`

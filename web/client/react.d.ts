@@ -62,11 +62,11 @@ export type RoomState = ({ status: 'ready'; error?: undefined } | Pending)
 /** Follows the published messages of a path, and applies erasures and replacements. */
 export function useMessages<T = any>(path: string, options?: MessagesOptions<T>): MessagesState<T>;
 export interface MessagesOptions<T = any> {
-    /** Reads from your backend where the retained history ends. Return the last `limit` messages
+    /** Reads from your backend where the message history ends. Return the last `limit` messages
      *  that precede `before`, the oldest first; fewer means that there are no more. Each `id` must
      *  be the version that publish() returned, so that amendments find their message. */
     fetchOlder?: (page: OlderPage<T>) => StoredMessage<T>[] | Promise<StoredMessage<T>[]>;
-    /** How many retained messages are loaded at first and by each loadOlder(); 50. */
+    /** How many history entries are loaded at first and by each loadOlder(); 50. */
     pageSize?: number;
     /** Beyond this many messages, plus those from loadOlder(), the oldest are dropped; 1000. */
     max?: number;

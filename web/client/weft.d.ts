@@ -172,10 +172,10 @@ export interface Client {
     append(path: string, piece: string | Uint8Array, options?: AppendOptions): Promise<Version>;
     /** Publishes a message to the path's subscribers, in order. The path must not have a value. */
     publish(path: string, value: Value, options?: PublishOptions): Promise<Version>;
-    /** Erases a retained message. Resolves with the version of the amendment. Rejects with
+    /** Erases a history entry. Resolves with the version of the amendment. Rejects with
      *  NO_SUCH_TOPIC if the message is not retained or already erased. Requires `modify_topic`. */
     erase(path: string, version: Version | string, options?: AmendOptions): Promise<Version>;
-    /** Replaces the value of a retained message, which keeps its version, number, time and author.
+    /** Replaces the value of a history entry, which keeps its version, number, time and author.
      *  Otherwise like `erase`. */
     replace(path: string, version: Version | string, value: Value,
         options?: AmendOptions): Promise<Version>;
@@ -185,7 +185,7 @@ export interface Client {
     /** Removes the rule of exactly this selector. */
     unkeep(selector: string, options?: CallOptions): Promise<void>;
     rules(options?: CallOptions): Promise<Rule[]>;
-    /** Reads a path's retained messages, the oldest first. */
+    /** Reads a path's history entries, the oldest first. */
     history(path: string, options?: HistoryOptions): Promise<Update[]>;
     /** Sets a topic's value on all nodes, and creates a missing topic. A number is converted to the
      *  topic's existing type. */
@@ -421,7 +421,7 @@ export interface Update {
     isRedelivery?: boolean;
 }
 export interface SubscribeOptions extends CallOptions {
-    /** Replays up to this many retained messages per path, from 0 to 10000. It also enables
+    /** Replays up to this many history entries per path, from 0 to 10000. It also enables
      *  recovery: after a reconnect, messages are either delivered or counted in `missed`. */
     last?: number;
     /** After a partition, also delivers the other side's earlier messages, with `isLate`, instead
@@ -456,7 +456,7 @@ export interface AmendOptions extends CallOptions {
 export interface Keeping {
     /** The number of messages to retain per path, at most 10000. 0 without `age` retains none. */
     last?: number;
-    /** The maximum age of retained messages. */
+    /** The maximum age of history entries. */
     age?: Duration;
     /** Records each message's author, visible to all its readers. */
     authors?: boolean;
