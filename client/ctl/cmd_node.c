@@ -397,6 +397,7 @@ struct cluster_view cmd_node_cluster_view(const struct weft_result *result)
         if (view.answered++ == 0)
             first = row;
         view.ready += row.is_ready;
+        view.topics_differ = view.topics_differ || row.topics_hash != first.topics_hash;
         if (row.members > view.members)
             view.members = row.members;
         view.is_agreed = view.is_agreed && row.members_hash == first.members_hash &&
@@ -658,7 +659,7 @@ int cmd_node_cluster_status(struct ctl *ctl)
     cJSON *document = status_document(result, ctl, dead, &local);
     struct cluster_view view = cmd_node_cluster_view(result);
     char lost[64] = "", full[80] = "", clocks[64] = "", moving[272] = "", rooms[160] = "";
-    char footer[800];
+    char footer[900];
     uint64_t apart_s = clock_skew_s(result, ctl->timeout_ms);
     if (apart_s > 0)
         (void)snprintf(clocks, sizeof clocks, "; clocks of nodes are %llu s apart (NTP)",
@@ -672,10 +673,13 @@ int cmd_node_cluster_status(struct ctl *ctl)
         (void)snprintf(full, sizeof full, "; room for topics is %u%% full (memory.topics)",
                        local.topics_full);
     (void)snprintf(footer, sizeof footer,
-                   "%s: %u members, %u sessions, %u handlers, %u topics, nodes %u/%u%s%s%s%s%s",
+                   "%s: %u members, %u sessions, %u handlers, %u topics, nodes %u/%u%s%s%s%s%s%s",
                    view.is_agreed && view.ready == view.nodes ? "converged" : "NOT CONVERGED",
                    local.members, local.sessions, local.handlers, local.topics,
-                   result->nodes_answered, result->nodes_asked, lost, full, clocks, moving, rooms);
+                   result->nodes_answered, result->nodes_asked, lost, full, clocks, moving, rooms,
+                   view.topics_differ ? "; topics differ (-o wide): writes are in transit, or the "
+                                        "logs have value-withheld"
+                                      : "");
     const struct output_view shown = {.list = "nodes",
                                       .columns = status_columns,
                                       .columns_count =

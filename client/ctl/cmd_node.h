@@ -30,6 +30,7 @@ int cmd_node_cluster_check_abort(const struct ctl *ctl);
 
 /* The aggregate of all nodes' responses. */
 struct cluster_view {
+    bool topics_differ;
     uint32_t nodes, answered, ready; /* of the members queried */
     uint32_t members;                /* the most that any node knows */
     bool is_agreed;                  /* all nodes answered and their hashes are equal */

@@ -4,6 +4,7 @@
 #include "daemon/mqtt/mqtt_output.h"
 #include "daemon/mqtt/mqtt_topic.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -186,8 +187,6 @@ static void refuse_publish(struct mqtt_session *session, const struct mqtt_publi
         why = "clients may not publish under $SYS";
     else if (reason == MQTT_TOPIC_NAME_INVALID)
         why = "a topic name exceeds 1,024 bytes, or 255 per level";
-    else if (reason == MQTT_PACKET_TOO_LARGE)
-        why = "a PUBLISH exceeds messages.max_bytes, less 8 KiB";
     report_rejection(session, reason, span_text(why));
     mqtt_output_trace(session, TRACE_PUBLISH_REFUSED, publish->topic, "INVALID_ARGUMENT", why);
     if (publish->qos > 0)
@@ -258,6 +257,13 @@ void mqtt_inbound_on_oversized(struct mqtt_session *session, const struct mqtt_p
         mqtt_output_fail(session, MQTT_MALFORMED_PACKET, "invalid PUBLISH");
         return;
     }
+    /* The topic is known only now; the acknowledgement follows once the rest has been skipped. */
+    char why[128];
+    snprintf(why, sizeof(why),
+             "a PUBLISH of %zu bytes exceeds the limit of %u (messages.max_bytes, less 8 KiB)",
+             (size_t)packet->bytes, session->settings.packet_bytes_max);
+    report_rejection(session, MQTT_PACKET_TOO_LARGE, span_text(why));
+    mqtt_output_trace(session, TRACE_PUBLISH_REFUSED, publish.topic, "INVALID_ARGUMENT", why);
     session->oversized.left_bytes = (uint32_t)packet->bytes;
     session->oversized.id = publish.id;
     session->oversized.qos = publish.qos;
@@ -272,7 +278,8 @@ struct span mqtt_inbound_skip(struct mqtt_session *session, struct span input)
     *left_bytes -= (uint32_t)bytes;
     if (*left_bytes == 0 && (publish.qos == 0 || begin_exchange(session, &publish) != 0)) {
         session->context->counters[MQTT_COUNT_RECEIVED]++;
-        refuse_publish(session, &publish, MQTT_PACKET_TOO_LARGE);
+        if (publish.qos > 0)
+            complete_reply(session, session->replies.end - 1, MQTT_PACKET_TOO_LARGE);
     }
     return span_of(input.data + bytes, input.bytes - bytes);
 }

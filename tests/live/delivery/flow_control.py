@@ -14,6 +14,7 @@ def an_oversized_publish_is_acknowledged_and_dropped_before_version_5(mesh):
         writer.publish("t", b"%d" % qos, qos)
     expect_messages(reader, writer, [b"0", b"1", b"2"])
     a.wait_log("mqtt-rejected .*messages.max_bytes")
+    a.wait_log(r"publish-refused path=t .* 31457\d\d bytes .* 1040384 .*name=bridge")
 
 
 def a_burst_beyond_receive_maximum_is_slowed_down(mesh):

@@ -117,6 +117,13 @@ def an_installation_moves(mesh):
         wait_forwarded(staying, moved, f"up/{number}")
         wait_forwarded(moved, staying, f"down/{number}")
         check(retained(a) == {**RETAINED, "devices/7/state": value}, "no old value returns")
+    branches = "topic devices/8/# out 1\ntopic devices/7/# in 1\n"
+    staying.publish("devices/8/state", b"stays", retain=True)
+    stop(old)
+    moved.publish("devices/7/state", b"moved", retain=True)
+    old = start_mosquitto(mesh, CONF + fill(COPY).replace("topic # out 1\n", branches))
+    newest = {**RETAINED, "devices/7/state": b"moved", "devices/8/state": b"stays"}
+    wait_until(lambda: retained(a) == retained(old) == newest, "one-way branches keep both values")
     stop(old)
     exercise_clients(mesh, [b.mqtt, b.mqtts, b.ws, b.wss])
 
