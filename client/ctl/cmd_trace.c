@@ -57,17 +57,24 @@ struct diagnosis {
     uint8_t selector[PATH_BYTES_MAX];
 };
 
-/* Accepts MQTT's spelling as well: a final `#`, and empty levels. Returns false if too long. */
+/* Accepts MQTT's spelling as well: a final `#`, empty levels, and stars within a level. Returns
+ * false if it is too long, or has a `#` level elsewhere. */
 static bool read_selector(struct diagnosis *run, const char *text)
 {
     struct writer writer;
     writer_init(&writer, run->selector, sizeof run->selector);
     while (text != NULL) {
         size_t bytes = strcspn(text, "/");
-        if (bytes == 0 || strcmp(text, "#") == 0)
-            writer_span(&writer, span_text(bytes == 0 ? "#e" : "**"));
-        else
-            writer_span(&writer, span_of(text, bytes));
+        bool is_rest = strcmp(text, "#") == 0 || strcmp(text, "**") == 0;
+        if (bytes == 1 && text[0] == '#' && !is_rest)
+            return false;
+        if (bytes == 0 || is_rest)
+            writer_span(&writer, span_text(is_rest ? "**" : "#e"));
+        bool is_only_stars =
+            strspn(text, "*") == bytes; /* a mistaken wildcard, which nodes refuse */
+        for (size_t i = 0; i < bytes && !is_rest; i++)
+            writer_span(&writer,
+                        text[i] == '*' && !is_only_stars ? span_text("#s") : span_of(text + i, 1));
         text = text[bytes] == '/' ? text + bytes + 1 : NULL;
         if (text != NULL)
             writer_u8(&writer, '/');
@@ -91,7 +98,10 @@ static int begin_run(struct diagnosis *run, struct ctl *ctl, uint8_t verb, const
                                     .name = span_text(name),
                                     .address = span_text(given[2])};
     if (!read_selector(run, selector))
-        return output_error_report("INVALID_PATH", CTL_PATH_RULE);
+        return output_error_report("INVALID_PATH", CTL_SELECTOR_RULE);
+    if (run->command.name.bytes > SESSION_NAME_BYTES_MAX ||
+        run->command.address.bytes > ADDRESS_BYTES_MAX)
+        return output_error_usage("--client or --address is too long");
     return ctl_connect(ctl);
 }
 
@@ -183,7 +193,10 @@ static int show_past(struct diagnosis *run, uint64_t limit, uint64_t left)
         (void)fprintf(stderr, "weftctl: the newest %llu of %u events; narrow it, or use --limit\n",
                       (unsigned long long)shown, result->total);
     int code = coverage_check(result);
-    return code == EXIT_COMPLETE && result->total == 0 ? coverage_report_empty(run->ctl) : code;
+    if (code == EXIT_COMPLETE && result->total == 0)
+        code = EXIT_NOTHING;
+    (void)coverage_report_empty(run->ctl); /* warns of dead members, whose events are lost */
+    return code;
 }
 
 /* What a running trace has missed. */

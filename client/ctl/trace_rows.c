@@ -137,10 +137,16 @@ static void print_member(const cJSON *event, const char *lead, const char *name)
     if (cell == NULL)
         return;
     (void)fputs(lead, stdout);
-    if (cJSON_IsNumber(cell))
+    if (cJSON_IsNumber(cell)) {
         (void)printf("%.0f", cell->valuedouble);
-    else
-        values_show(stdout, cell->valuestring);
+        return;
+    }
+    bool ends_line = strcmp(name, "detail") == 0 || strcmp(name, "payload") == 0;
+    char *quoted = !ends_line && strpbrk(cell->valuestring, " \"") != NULL
+                       ? cJSON_PrintUnformatted(cell)
+                       : NULL;
+    values_show(stdout, quoted != NULL ? quoted : cell->valuestring);
+    cJSON_free(quoted);
 }
 
 bool trace_rows_write_event(struct output *output, const cJSON *event)

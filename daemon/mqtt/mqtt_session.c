@@ -196,7 +196,9 @@ static bool admit_packet(struct mqtt_session *session, const struct mqtt_packet 
                          enum mqtt_framing framing, struct span input)
 {
     bool is_first = session->state == MQTT_NEW;
-    if (is_first && packet->type != MQTT_CONNECT)
+    /* A TLS record begins with 0x16 0x03, which reads as a CONNECT with invalid flags. */
+    bool is_tls = is_first && input.bytes >= 2 && input.data[0] == 0x16 && input.data[1] == 3;
+    if (is_tls || (is_first && packet->type != MQTT_CONNECT))
         mqtt_output_fail(session, MQTT_PROTOCOL_ERROR,
                          "the first packet is not CONNECT; TLS and WebSocket have their own ports");
     else if (framing == MQTT_FRAMING_INVALID)

@@ -45,6 +45,19 @@ static const char *check_inbox(const struct commands *commands, const struct rec
     return conclude(detail, "inbox_full", limit);
 }
 
+/* Returns the permission that a session needs for emitted messages on the path. */
+static enum permission find_permission(const struct session *session, struct span path)
+{
+    if (emit_is_system(path))
+        return PERMISSION_VIEW_SESSION;
+    if (session->transport != MESH_TRANSPORT_MQTT ||
+        !selector_matches(span_text("$SYS/broker/**"), path))
+        return PERMISSION_READ_TOPIC;
+    return permissions_allow_somewhere(&session->permissions, PERMISSION_VIEW_MESH)
+               ? PERMISSION_VIEW_MESH
+               : PERMISSION_VIEW_STATS;
+}
+
 /* subscription: NULL for one to topic values. */
 static const char *find_verdict(const struct subscriber_search *search,
                                 const struct session *session,
@@ -53,8 +66,11 @@ static const char *find_verdict(const struct subscriber_search *search,
     const struct sessions *sessions = search->commands->env.sessions;
     const char *verdict = NULL;
     strbuf_start(detail, "");
-    if (!sessions_is_permitted(sessions, session, PERMISSION_READ_TOPIC, search->path)) {
-        sessions_format_denied(sessions, session, PERMISSION_READ_TOPIC, search->path, detail);
+    enum permission needed =
+        subscription == NULL ? PERMISSION_READ_TOPIC : find_permission(session, search->path);
+    struct span scope = needed == PERMISSION_READ_TOPIC ? search->path : span_of(NULL, 0);
+    if (!sessions_is_permitted(sessions, session, needed, scope)) {
+        sessions_format_denied(sessions, session, needed, scope, detail);
         return "not_permitted";
     }
     if (subscription != NULL && subscription->is_suspended)

@@ -28,12 +28,29 @@ struct trace_query {
     bool lists_faults; /* SUBSCRIBERS: the first of two passes */
 };
 
+/* Rejects what is commonly typed but can never match: names, networks and mapped addresses. */
+static bool is_plain_address(struct span address)
+{
+    struct span host = trace_host(address);
+    unsigned dots = 0, colons = 0;
+    for (size_t i = 0; i < host.bytes; i++) {
+        if (strchr("0123456789abcdef.:", host.data[i]) == NULL)
+            return false;
+        dots += host.data[i] == '.';
+        colons += host.data[i] == ':';
+    }
+    return colons == 0 ? dots == 3 : dots == 0;
+}
+
 const char *command_trace_validate(const struct command *command)
 {
     struct span selector = {0};
     if (command->selector.bytes > 0 && selector_parse(command->selector, &selector) != ERROR_OK)
         return "a selector is a path in which `+` matches one segment and a final `**` matches the "
                "path and everything below it";
+    if (command->address.bytes > 0 && !is_plain_address(command->address))
+        return "give one address as $ClientIP shows it, such as 10.1.4.17 or 2001:db8::7; for a "
+               "network, use a filter with `$ClientIP matches`";
     if (command->verb == COMMAND_SUBSCRIBERS && !selector_is_path(selector))
         return "subscribers are listed for the path of one message, which has no wildcards";
     return command->action > TRACE_STOP ? "the action must be 0 or 1" : NULL;

@@ -153,7 +153,9 @@ bool session_details_may_read(const struct commands *commands, const struct sess
                               struct span path)
 {
     return selector_parse(path, &path) == ERROR_OK && selector_is_path(path) &&
-           sessions_is_permitted(commands->env.sessions, requester, PERMISSION_READ_TOPIC, path);
+           (emit_is_system(path) ? recipient_may_read_events(commands->emitter, requester)
+                                 : sessions_is_permitted(commands->env.sessions, requester,
+                                                         PERMISSION_READ_TOPIC, path));
 }
 
 void session_details_redact(struct commands *commands, const struct session *requester,

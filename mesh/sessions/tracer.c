@@ -123,12 +123,21 @@ bool tracer_selects_client(const struct tracer *tracer, struct trace_selection *
                            : filter_matches(selection->filter, subject, &selection->budget);
 }
 
+/* A loss whose path is not known may be the one that the caller is looking for. */
+static bool selects_path(struct span selector, const struct trace_row *row)
+{
+    struct span path;
+    if (row->path.bytes == 0)
+        return span_equal(row->event, span_text(TRACE_DROPPED)) ||
+               span_equal(row->event, span_text(TRACE_PUBLISH_REFUSED)) ||
+               span_equal(row->event, span_text(TRACE_SUBSCRIBE_REFUSED));
+    return selector_parse(row->path, &path) == ERROR_OK && selector_meets(selector, path);
+}
+
 bool tracer_selects(const struct tracer *tracer, struct trace_selection *selection,
                     const struct trace_row *row, const struct subject *subject)
 {
-    struct span path;
-    if (selection->selector.bytes > 0 && (selector_parse(row->path, &path) != ERROR_OK ||
-                                          !selector_meets(selection->selector, path)))
+    if (selection->selector.bytes > 0 && !selects_path(selection->selector, row))
         return false;
     return tracer_selects_client(tracer, selection, row, subject);
 }

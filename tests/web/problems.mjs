@@ -29,6 +29,8 @@ test('dropped messages are an error, also in a page that has just opened', () =>
     const error = ['error: Acknowledged messages are dropped'];
     assert.deepEqual(found({ a: { emit_drop_age_seconds: 300 }, b: {} }), error);
     assert.deepEqual(found({ a: { emit_drop_age_seconds: 301 } }), []);
+    assert.deepEqual(found({}, { lately: name => +(name === 'mqtt_messages_rejected') }),
+        ['warn: MQTT publishes are refused']);
     assert.deepEqual(found({ old: {} }, { lately: name => +(name === 'emit_dropped_inbox') }),
         error);
 });

@@ -95,7 +95,7 @@ function ofMessages({ counters, lately = () => 0 }) {
     const skipped = lately('emit_dropped_queue') + lately('emit_dropped_link')
         + lately('mqtt_messages_oversized');
     const refused = lately('limit_refusals'), handshakes = lately('tls_handshakes_failed');
-    const address = to('trace');
+    const rejected = lately('mqtt_messages_rejected'), address = to('trace');
     /** @type {Problem[]} */
     const problems = [];
     if (dropped > 0 || latest <= DROP_RECENT_S) problems.push({ level: 'error', address,
@@ -105,6 +105,8 @@ function ofMessages({ counters, lately = () => 0 }) {
     if (skipped > 0) problems.push({ level: 'warn', address,
         what: 'Subscribers are losing messages',
         more: `At least ${count(skipped)} in the last minute came too fast or were too large.` });
+    if (rejected > 0) problems.push({ level: 'warn', address, what: 'MQTT publishes are refused',
+        more: `${count(rejected)} in the last minute. MQTT 3.1.1 acknowledges them anyway.` });
     if (refused > 0) problems.push({ level: 'warn', address, what: 'Clients have reached a limit',
         more: `${some(refused, 'refusal')} in the last minute.` });
     if (handshakes >= HANDSHAKES_MIN) problems.push({ level: 'warn', address,

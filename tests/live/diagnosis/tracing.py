@@ -82,6 +82,26 @@ def payloads_need_the_permission_to_read(mesh):
         check("ACCESS_DENIED" in mesh.ctl(a, "--user", "eve", *words, code=1)[1], f"{words}")
 
 
+def a_search_never_misses_in_silence(mesh):
+    [a] = open_plant(mesh, 1, permissions={"operator": ["*"], "*": [*DEVICE, "view_stats"]})
+    pump = device(a, "my pump", "$SYS/#", "plant/+")
+    for i in range(12):
+        pump.publish(f"office/{i}")
+    check('name="my pump"' in mesh.ctl(a, "trace", "--past", "--topic", "office/11")[0],
+          "refusals whose paths were not kept are shown")
+    for path, verdict in (("$SYS/broker/uptime", "receives"), ("plant/b*", "receives"),
+                          ("$SYS/brokers/a/clients/x/connected", "view_session")):
+        check(verdict in mesh.ctl(a, "topic", "subscribers", path)[0], path)
+    for address in ("localhost", "127.0.0.0/8", "::ffff:127.0.0.1", "127.0"):
+        mesh.ctl(a, "trace", "--past", "--address", address, code=1)
+    for selector in ("a/#/b", "a/*", "a/**/b"):
+        mesh.ctl(a, "trace", "--past", "--topic", selector, code=1)
+    mesh.ctl(a, "trace", "--client", "x" * 300, code=2)
+    (confused := Client(a)).send(b"\x16\x03\x01\x02\x00")
+    confused.wait_closed()
+    a.wait_log("login-refused .*TLS")
+
+
 def listings_sort_by_statistics(mesh):
     a, b = open_plant(mesh, **{"sessions.inbox_messages": 16})
     mesh.ctl(a, "grant", "set", "device", "line=7,9")
@@ -136,4 +156,4 @@ def top_adds_up_the_nodes(mesh):
 
 run_tests([a_trace_follows_a_client_that_connects_later, refusals_name_each_client_but_no_password,
            payloads_need_the_permission_to_read, listings_sort_by_statistics,
-           top_adds_up_the_nodes])
+           a_search_never_misses_in_silence, top_adds_up_the_nodes])
