@@ -113,12 +113,15 @@ static struct mosquitto_clients translate_logins(struct mosquitto_conf *conf,
         .uses_name_as_id = policy->uses_name_as_id,
         .may_retain = mosquitto_conf_is_on(conf, MOSQUITTO_GLOBAL, "retain_available", true),
     };
-    if (passwords != NULL)
+    if (passwords != NULL) {
+        conversion_report(conversion, &passwords->line, FINDING_NOTE,
+                          "copied into users; change passwords there");
         clients.users = mosquitto_users_parse(conversion, passwords->value,
                                               mosquitto_conf_load(conf, passwords));
-    else if (!clients.has_other_names && policy->obstacle == NULL)
+    } else if (!clients.has_other_names && policy->has_listener) {
         conversion_report(conversion, &whole, FINDING_NOTE,
                           "no MQTT client can log in; since mosquitto 2 this defaults to false");
+    }
     if (policy->uses_name_as_id)
         conversion_report(
             conversion,
@@ -214,7 +217,13 @@ static int print_findings(const struct ctl *ctl, struct conversion *conversion, 
         {"why", "WHY", NULL, OUTPUT_TEXT, false},
     };
     const char *folder = ctl_flag(ctl, FLAG_FOLDER);
-    const char *password = ctl_flag(ctl, FLAG_CLUSTER_FOLDER) != NULL
+    bool is_cluster = ctl_flag(ctl, FLAG_CLUSTER_FOLDER) != NULL;
+    const char *next = conversion_format(
+        conversion,
+        is_cluster ? "copy %s/* to /etc/weft on every host, owned by weft, and start weftd"
+                   : "cd %s; weftd -c weft.json",
+        folder);
+    const char *password = is_cluster
                                ? "from `weftctl init`"
                                : conversion_format(conversion, "in %s/admin-password", folder);
     const struct output_view view = {
@@ -222,9 +231,9 @@ static int print_findings(const struct ctl *ctl, struct conversion *conversion, 
         .columns = columns,
         .columns_count = sizeof columns / sizeof columns[0],
         .footer = conversion_format(conversion,
-                                    "%u omitted or narrowed. Next: cd %s; weftd -c weft.json\n"
+                                    "%u omitted or narrowed. Next: %s\n"
                                     "Run weftctl with WEFT_USER=%s and the password %s.",
-                                    conversion->losses, folder, admin, password)};
+                                    conversion->losses, next, admin, password)};
     cJSON *document = cJSON_CreateObject();
     cJSON_AddStringToObject(document, "administrator", admin);
     cJSON_AddItemReferenceToObject(document, "findings", conversion->findings);

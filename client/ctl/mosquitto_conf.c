@@ -42,7 +42,6 @@ static const struct {
      "weft accepts TLS 1.2 and 1.3, with ECDHE and AES-GCM or ChaCha20"},
     {"*max_connections", FINDING_IGNORED, "see sessions.max, which also counts offline sessions"},
     {"max_queued_bytes", FINDING_IGNORED, "see sessions.inbox_bytes"},
-    {"queue_qos0_messages", FINDING_IGNORED, "QoS 0 is never queued for offline clients"},
     {"include_dir", FINDING_IGNORED, "mosquitto reads it only in the main file"},
     {"@(cafile|capath|certfile|keyfile|crlfile|require_certificate|use_*|protocol|acl_file|"
      "password_file|allow_anonymous)",
@@ -205,6 +204,15 @@ static void translate_expiry(struct mosquitto_conf *conf, const struct directive
                         conversion_format(conf->conversion, "%ldh", hours));
 }
 
+/* Reports a switch with this value, which is not its default and changes what clients receive. */
+static void report_switch(struct mosquitto_conf *conf, const char *key, bool value,
+                          enum finding finding, const char *why)
+{
+    const struct directive *found = mosquitto_conf_find(conf, MOSQUITTO_GLOBAL, key);
+    if (found != NULL && mosquitto_conf_is_on(conf, MOSQUITTO_GLOBAL, key, false) == value)
+        conversion_report(conf->conversion, &found->line, finding, why);
+}
+
 void mosquitto_conf_finish(struct mosquitto_conf *conf)
 {
     struct conversion *conversion = conf->conversion;
@@ -215,6 +223,12 @@ void mosquitto_conf_finish(struct mosquitto_conf *conf)
     if (!cJSON_HasObjectItem(conversion->settings,
                              "messages.max_bytes")) /* mosquitto has no limit */
         conversion_set_text(conversion, "messages.max_bytes", "16MiB");
+    report_switch(conf, "queue_qos0_messages", true, FINDING_OMITTED,
+                  "QoS 0 is never queued for offline clients");
+    report_switch(conf, "upgrade_outgoing_qos", true, FINDING_OMITTED,
+                  "a message is never delivered above its publisher's QoS");
+    report_switch(conf, "retain_available", false, FINDING_NOTE,
+                  "clients lack the permission modify, so retained messages are refused");
     if (expiry != NULL)
         translate_expiry(conf, expiry);
     if (mosquitto_conf_is_on(conf, MOSQUITTO_GLOBAL, "persistence", false) &&

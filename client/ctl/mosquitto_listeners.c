@@ -217,8 +217,11 @@ static void add_client_ca(struct mosquitto_conf *conf, const struct listener *li
     if (count_certificates(pem) == 0)
         conversion_fail(conversion, &listener->line,
                         "it requires certificates, but cafile and capath contain no authority");
-    if (crlfile != NULL)
+    if (crlfile != NULL) {
         pem = conversion_format(conversion, "%s\n%s", pem, mosquitto_conf_load(conf, crlfile));
+        conversion_report(conversion, &crlfile->line, FINDING_NOTE,
+                          "copied into client-ca.crt; renew it there before it expires");
+    }
     add_pem(conversion, "mqtt.client_ca", "client-ca.crt", pem);
     conversion_set(conversion, "mqtt.require_certificate", cJSON_CreateTrue());
     if (listener->policy.uses_identity)
@@ -319,6 +322,7 @@ struct mosquitto_policy mosquitto_listeners_translate(struct mosquitto_conf *con
             conversion_report(conversion, &at->line, FINDING_NARROWED,
                               "it gets the stricter passwords and access list of another listener");
         chosen = next;
+        chosen.has_listener = true;
         has_logins = has_logins || !at->policy.uses_identity;
         is_taken[at->is_tls][at->is_websocket] = true;
         add_listener(conf, at);

@@ -99,6 +99,21 @@ static void check_list_of(struct client_ca *summary, const STACK_OF(X509_INFO) *
                "and clients that it has signed directly are refused");
 }
 
+/* Returns whether the same authority has a list that lasts longer, as after appending a new one. */
+static bool is_superseded(const STACK_OF(X509_INFO) * all, const X509_CRL *list)
+{
+    const ASN1_TIME *end = X509_CRL_get0_nextUpdate(list);
+    for (int i = 0; end != NULL && i < sk_X509_INFO_num(all); i++) {
+        const X509_CRL *other = sk_X509_INFO_value(all, i)->crl;
+        if (other == NULL || X509_CRL_cmp(other, list) != 0) /* compares the issuers */
+            continue;
+        const ASN1_TIME *other_end = X509_CRL_get0_nextUpdate(other);
+        if (other_end == NULL || ASN1_TIME_compare(other_end, end) > 0)
+            return true;
+    }
+    return false;
+}
+
 static void inspect_entries(struct client_ca *summary, const STACK_OF(X509_INFO) * all,
                             bool has_lists)
 {
@@ -108,7 +123,7 @@ static void inspect_entries(struct client_ca *summary, const STACK_OF(X509_INFO)
             record_end(&summary->authority_ends_s, X509_get0_notAfter(entry->x509)))
             warn_about(summary, X509_get_subject_name(entry->x509),
                        "has expired, so its clients are refused");
-        if (entry->crl != NULL &&
+        if (entry->crl != NULL && !is_superseded(all, entry->crl) &&
             record_end(&summary->revocations_end_s, X509_CRL_get0_nextUpdate(entry->crl)))
             warn_about(summary, X509_CRL_get_issuer(entry->crl),
                        "has an expired revocation list, so clients that it has signed are refused");

@@ -37,6 +37,7 @@ def listeners_never_gain_access(mesh):
     closed = {"auth.chain": ["users"]}
     for text, expected, lost in (
             ("", {"mqtt.plain_host": "127.0.0.1", "insecure": None}, []),
+            ("queue_qos0_messages true\nupgrade_outgoing_qos false\n", {}, ["queue_qos0_messages"]),
             ("port 1884\ninclude_dir /no/such/conf.d\n", {**closed, "mqtt.port": 1884}, []),
             (f"{PASSWORDS}listener 1883 localhost\nlistener 8883\n{TLS}",
              {**closed, "mqtt.client_ca": None, "insecure": None, "mqtt.host": "0.0.0.0"}, []),

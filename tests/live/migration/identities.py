@@ -62,6 +62,10 @@ def revocation_covers_the_whole_chain(mesh):
         write(mesh, "clients.crt", pem, newline="\r\n")
         node = start_node(mesh, CONFIG)
         check(admits(mesh, node, "valve") == is_valid and warning in node.log(), f"case {number}")
+    write(mesh, "clients.crt", root + revocation_list(mesh, "ca", days=-1) +
+          revocation_list(mesh, "ca"))
+    node = start_node(mesh, CONFIG)
+    check(admits(mesh, node, "pump") and "expired" not in node.log(), "an appended list counts")
 
 
 def a_certificate_overrides_or_accompanies_the_password(mesh):
