@@ -13,6 +13,7 @@ import re
 import struct
 
 import frames
+import irregular_frames
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 PROTOCOL = ROOT / "docs" / "reference" / "protocol"
@@ -391,11 +392,11 @@ def main():
         "about": "Frames and their decoded form; see docs/reference/protocol/checklist.md.",
         "valid": [valid(name, message) for name, message in frames.VALID],
         "accepted": [accepted(name, message, data) for name, message, data in
-                     frames.accepted(encode_envelope, encode_message)],
+                     irregular_frames.accepted(encode_envelope, encode_message)],
         "batches": [batch(name, messages) for name, messages in frames.BATCHES],
         "invalid": [{"name": name, "channel": channel, "hex": data.hex(), "error": error,
                      "part": part} for name, channel, error, part, data in
-                    frames.invalid(encode_envelope, encode_message)],
+                    irregular_frames.invalid(encode_envelope, encode_message)],
     }
     missing = set(KINDS) - {each["kind"] for each in vectors["valid"]}
     assert not missing, f"no vector of {missing}"
