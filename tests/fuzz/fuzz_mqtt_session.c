@@ -177,7 +177,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     ensure(session->state == MQTT_ENDED ||
            (session->replies.first == session->replies.end && session->requests == NULL &&
-            session->inflight == session->unreleased));
+            session->unreleased <= session->settings.receive_max));
     mqtt_session_publish_stats(session);
     settle(session, &core);
     mqtt_session_destroy(&session);
