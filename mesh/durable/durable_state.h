@@ -154,6 +154,7 @@ struct oust {
     struct name_key key;
     uint64_t number, version;
     struct span record; /* if not empty, it is DURABLE_OVERRIDDEN instead */
+    uint64_t stream;    /* that it was last written to; 0: none */
 };
 
 /* The buckets of a lost host that this node or its predecessors have continued. */

@@ -189,9 +189,12 @@ static bool send_chunk(struct link *link, const struct durable_peer *peer, struc
 static void write_ousts(struct durable *durable, struct durable_peer *peer)
 {
     struct chain_cursor cursor = {0};
-    const struct oust *oust;
+    struct oust *oust;
     peer->out.has_new_ousts = false;
-    while ((oust = chain_next(&peer->out.ousts, &cursor)) != NULL)
+    while ((oust = chain_next(&peer->out.ousts, &cursor)) != NULL) {
+        if (oust->stream == peer->out.stream)
+            continue;
+        oust->stream = peer->out.stream;
         op_stream_write(peer_stream_writer(durable, peer, false),
                         &(struct durable_op){.type = oust->record.bytes > 0 ? DURABLE_OVERRIDDEN
                                                                             : DURABLE_OUSTED,
@@ -199,6 +202,7 @@ static void write_ousts(struct durable *durable, struct durable_peer *peer)
                                              .bytes = name_key_span(&oust->key),
                                              .number = oust->number,
                                              .version = oust->version});
+    }
 }
 
 /* Completes this iteration's chunks, and finds the first that was not sent. */

@@ -28,6 +28,8 @@ simulate --seed 1 --runs 200 --minutes 0.5 --disks --faults none
 simulate --seed 1 --runs 15 --minutes 0.5 --nodes 3 --disks --fsync --faults none
 simulate --seed 1 --runs 15 --minutes 0.5 --nodes 3 --mqtt --fsync --faults none
 simulate --seed 17 --runs 1 --minutes 0.5 --nodes 3 --disks --fsync
+simulate --seed 77000947 --runs 5 --minutes 0.5 --nodes 3 --mqtt --fsync
+simulate --seed 77000975 --runs 1 --minutes 0.5 --nodes 3 --control --fsync
 for seed in 32 61; do
     simulate --seed "$seed" --runs 3 --minutes 0.5 --nodes 3 --control --fsync --faults none
 done
