@@ -467,7 +467,9 @@ static bool has_unsent(const struct emitter *emitter, uint64_t seq)
 {
     const struct window_entry *unrouted =
         EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
-    if (unrouted != NULL && unrouted->seq <= seq)
+    const struct window_entry *oldest =
+        emitter->window.routing != NULL ? emitter->window.routing : unrouted;
+    if (oldest != NULL && oldest->seq <= seq)
         return true;
     for (struct list_node *at = emitter->sending.first; at != NULL; at = at->next) {
         const struct emit_peer *peer = CONTAINER_OF(at, struct emit_peer, out.active);
