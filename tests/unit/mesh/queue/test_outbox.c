@@ -27,7 +27,7 @@ static struct frame frame;
 
 static void set_up(void)
 {
-    memory = (struct memory){.limit = {[MEMORY_TABLES] = 16 << 20, [MEMORY_QUEUES] = 16 << 20}};
+    memory = (struct memory){.limit = {[MEMORY_TABLES] = 32 << 20, [MEMORY_QUEUES] = 16 << 20}};
     outbox = outbox_new(&memory);
     send_queue_init(&first, outbox, MESH_REPLY, 11, &to_client, 100, sizeof bulk);
     send_queue_init(&second, outbox, MESH_SEND, 22, &to_peer, 100, sizeof bulk);
