@@ -13,14 +13,13 @@ set(heavy chat_example
   node_losses publishing oidc_login react released_mesh released_tools resume slow_reader weftbench
   weftbench_emit)
 # Those that mix programs of earlier releases with today's (tests/release/).
-set(released control_released_commands control_released_logins_and_pages hints_released_hints
-  safety_released_views
-  chat_released_edits
-  released_append released_expiry released_files released_grants released_hooks
-  released_http released_library released_logins released_mesh released_restarts released_rooms
-  released_ctl_emit released_durable released_emit released_scripts released_tools shared_released
-  delivery_released_large
-  released_storage churn_released_marks diagnosis_released_tracing elastic_released_drains)
+set(released chat_released_edits churn_released_marks control_released_commands
+  control_released_logins_and_pages delivery_released_large diagnosis_released_tracing
+  elastic_released_drains elastic_released_rollback hints_released_hints released_append
+  released_ctl_emit released_durable released_emit released_expiry released_files released_grants
+  released_hooks released_http released_library released_logins released_mesh released_restarts
+  released_rooms released_scripts released_storage released_tools safety_released_views
+  shared_released)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
   foreach(name IN LISTS released)
@@ -32,6 +31,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
   # can be preloaded before it.
   weft_scripts(live ${common} HEAVY ${heavy}
     WITHOUT allocations append connection_numbers fanout memory keys_load membership metrics_cost
+      instructions
       weftbench weftbench_emit peers quickstart filter_commands workers browser browser_tokens
       dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring

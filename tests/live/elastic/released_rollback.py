@@ -1,0 +1,57 @@
+"""A rolling upgrade from 0.4.0 and the rollback keep durable sessions and stored values, while a
+client publishes to them."""
+
+import concurrent.futures
+
+import _mqtt
+from _cluster import Cluster
+from _mesh import BIN, check
+from _releases import for_releases, run_with_releases
+
+MESSAGES_MAX = 150  # per restart, so that all fit into a default inbox
+
+
+def restart_oldest(cluster, programs):
+    old = cluster[0]
+    cluster.stop(old)
+    cluster.add(old.node_name, programs=programs)
+    cluster.mesh.ctl(cluster[0], "-t", "50s", "check", "cluster", "--nodes", "3")
+
+
+def publish_during_restart(cluster, programs, sent):
+    writer = _mqtt.connect(cluster[1])
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        restart = pool.submit(restart_oldest, cluster, programs)
+        for _ in range(MESSAGES_MAX):
+            sent.append(b"%d" % len(sent))
+            writer.publish("all", sent[-1])
+            writer.publish(f"values/{len(sent)}", sent[-1], retain=True)
+            if concurrent.futures.wait([restart], 0.03).done:
+                break
+        restart.result()
+    writer.disconnect()
+
+
+@for_releases(since="0.4.0", before="0.5.0")
+def nothing_is_lost(mesh, release):
+    cluster, sent = Cluster(mesh, 0, "expect=3", has_files=True), []
+
+    def start_release():
+        for index in range(3):
+            cluster.add(f"n{index}", programs=release.programs)
+        cluster.agree()
+
+    start_release()
+    names = cluster.create(30)
+    for programs in [BIN] * 3 + [release.programs] * 3:
+        publish_during_restart(cluster, programs, sent)
+    cluster.stop(*cluster)
+    start_release()  # from the files alone
+    cluster.verify(names, sent)
+    reader = _mqtt.connect(cluster[0])
+    reader.subscribe("values/#", 1)
+    check({reader.message().payload for _ in sent} == set(sent), "all values are retained")
+    print(f"  {len(sent)} messages reached {len(names)} sessions")
+
+
+run_with_releases([nothing_is_lost])
