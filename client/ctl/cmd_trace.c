@@ -190,8 +190,9 @@ static int show_past(struct diagnosis *run, uint64_t limit, uint64_t left)
     if (result->total == 0)
         (void)fputs("weftctl: no recent disconnect, refusal or drop matches\n", stderr);
     else if (shown < result->total)
-        (void)fprintf(stderr, "weftctl: the newest %llu of %u events; narrow it, or use --limit\n",
-                      (unsigned long long)shown, result->total);
+        (void)fprintf(stderr, "weftctl: the newest %llu of %u events; narrow it%s\n",
+                      (unsigned long long)shown, result->total,
+                      shown == limit ? ", or use --limit" : "");
     int code = coverage_check(result);
     if (code == EXIT_COMPLETE && result->total == 0)
         code = EXIT_NOTHING;

@@ -325,6 +325,25 @@ static void gateway_renew(struct gateway *gateway, struct gateway_certificate *c
     logger_end(&line);
 }
 
+static void watch_revocation_lists(struct gateway_certificate *certificate, struct logger *logger,
+                                   uint64_t wall_ms)
+{
+    enum { AHEAD_S = 2 * 86400 }; /* as the alert WeftRevocationListEnds */
+    uint64_t end_s = certificate->current.client_ca.revocations_end_s, now_s = wall_ms / 1000;
+    int urgency = end_s == 0 ? 0 : (end_s <= now_s + AHEAD_S) + (end_s <= now_s);
+    if (urgency > certificate->crl_urgency) {
+        struct logger_line line;
+        logger_begin(logger, &line, LOGGER_WARN, "config", wall_ms);
+        logger_text(&line, "why",
+                    urgency == 1
+                        ? "mqtt.client_ca: a revocation list expires within two days; renew it"
+                        : "mqtt.client_ca: a revocation list has expired, which locks out the "
+                          "clients of its authority; renew it");
+        logger_end(&line);
+    }
+    certificate->crl_urgency = urgency;
+}
+
 static void gateway_watch_certificate(struct gateway *gateway,
                                       struct gateway_certificate *certificate,
                                       const struct config *config, struct logger *logger,
@@ -336,6 +355,7 @@ static void gateway_watch_certificate(struct gateway *gateway,
         gateway_renew(gateway, certificate, config, logger, wall_ms);
         certificate->poll_ns = now_ns + GATEWAY_CERTIFICATE_POLL_NS;
     }
+    watch_revocation_lists(certificate, logger, wall_ms);
     if (now_ns < certificate->late_next_log_ns ||
         !certificate_is_late(&certificate->current, wall_ms / 1000))
         return;

@@ -18,7 +18,8 @@ struct gateway_certificate {
     /* Already sent to the threads and logged; only compared. */
     const struct ssl_ctx_st *published_pair;
     uint64_t poll_ns, late_next_log_ns; /* when to read its files, and to warn of its end */
-    struct config_error refused;        /* why the files are not used; empty: they are */
+    int crl_urgency;             /* as last logged: 1 a list expires soon, 2 it has expired */
+    struct config_error refused; /* why the files are not used; empty: they are */
 };
 
 struct gateway {

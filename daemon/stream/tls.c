@@ -162,6 +162,9 @@ bool tls_describe_failure(const struct tls *tls, struct tls_failure *failure)
     } else if (result != X509_V_OK) {
         failure->reason =
             result == X509_V_ERR_CERT_REVOKED ? "certificate_revoked" : "certificate_invalid";
+    } else if (tls->handshake_error == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
+        failure->reason = "certificate_missing";
+        failure->detail = "the client sent no certificate (mqtt.require_certificate)";
     } else {
         failure->reason =
             tls->handshake_error >= SSL_AD_REASON_OFFSET ? "rejected_by_client" : "protocol";

@@ -2,6 +2,7 @@
  * The log thus has one line per minute for each client and problem, however often that occurs. */
 #include "mesh/sessions/client_events.h"
 
+#include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/session_terms.h"
 #include "proto/emit.h"
 #include "proto/hash.h"
@@ -383,6 +384,25 @@ void client_events_dropped_in_transit(struct sessions *sessions, struct trace_ro
     (void)record_once(sessions, NULL, RING_PROBLEMS, &row);
 }
 
+/* Corrects the statistics for a message that a front end has not passed on, in either direction. */
+static void count_withheld(struct sessions *sessions, struct session *session,
+                           const struct trace_row *row)
+{
+    if (is_event(row, TRACE_DROPPED)) {
+        session->stats.dropped++;
+        session->outbound.deliveries -= session->outbound.deliveries > 0;
+        return;
+    }
+    rate_limits_advance(&session->rate, context_now_s(sessions->context));
+    session->rate.now.calls++;
+    session->stats.active_ms = row->at_ms;
+    if (!is_event(row, TRACE_PUBLISH_REFUSED))
+        return;
+    session->stats.received++;
+    client_events_trace(sessions, session,
+                        (struct trace_row){.event = span_text("publish"), .path = row->path});
+}
+
 void client_events_from_front_end(struct sessions *sessions, struct session *session,
                                   struct span fields)
 {
@@ -399,7 +419,7 @@ void client_events_from_front_end(struct sessions *sessions, struct session *ses
     } else if (session != NULL && is_event(&row, TRACE_DISCONNECTED)) {
         client_events_disconnected(sessions, session, row.cause, row.detail);
     } else if (session != NULL) {
-        session->stats.dropped += is_event(&row, TRACE_DROPPED);
+        count_withheld(sessions, session, &row);
         record_failure(sessions, session, &row, true);
     }
 }

@@ -116,7 +116,7 @@ def who_ended_sessions_is_told(mesh):
     line = wait_line(mesh, a, "roles-changed")
     check(line["node"] == "b" and line["properties"]["roles"] == "+desk", f"{line}")
     b.wait_log(rf" info closed by=ana principal=eve reason=\"see you\" asker=\S+ "
-               rf"session={eve.session}\n")
+               rf"session={eve.session} address=127.0.0.1:\d+\n")
     for node in (a, b):
         node.wait_log(r" info closed by=ana filter=\"tier is 'trial'\" reason=over sessions=3 ")
     told = log_lines(mesh, a, "closed")

@@ -117,6 +117,7 @@ def the_causes_in_handshakes_are_named(mesh):
         attempt(context)
         expect_cause(mesh, a, name, cause)
         b.wait_log(f"handshake-failed reason={cause} .* principal={name} address=127.0.0.1")
+    b.wait_log("warn config .*a revocation list has expired")
     attempt(None)
     b.wait_log("handshake-failed reason=not_tls")
     attempt(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))  # trusts no authority

@@ -92,6 +92,9 @@ def a_search_never_misses_in_silence(mesh):
     for path, verdict in (("$SYS/broker/uptime", "receives"), ("plant/b*", "receives"),
                           ("$SYS/brokers/a/clients/x/connected", "view_session")):
         check(verdict in mesh.ctl(a, "topic", "subscribers", path)[0], path)
+    pump.publish("$SYS/x")  # the front end refuses it
+    wait_until(lambda: listed(mesh, a, "session", "ls", "-f", "has $Name")[0]["received"] == 13,
+               "refused publishes are counted")
     for address in ("localhost", "127.0.0.0/8", "::ffff:127.0.0.1", "127.0"):
         mesh.ctl(a, "trace", "--past", "--address", address, code=1)
     for selector in ("a/#/b", "a/*", "a/**/b"):
