@@ -66,7 +66,9 @@ void backup_file_write(struct backup_file *file, enum backup_record type, struct
     struct writer writer;
     if (file->fd < 0 || file->reason != 0)
         return;
-    if (type == BACKUP_RECORD_TOPICS && file->is_upgradable && block_file_needs_upgrade(content)) {
+    bool has_sessions = type == BACKUP_RECORD_SESSIONS;
+    if (file->is_upgradable && (has_sessions || type == BACKUP_RECORD_TOPICS) &&
+        block_file_needs_upgrade(has_sessions ? BLOCK_FILE_SESSIONS : BLOCK_FILE_TOPICS, content)) {
         file->is_upgradable = false;
         file->reason = block_file_upgrade(file->fd) ? 0 : errno;
     }

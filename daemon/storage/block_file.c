@@ -9,6 +9,8 @@
 #include <unistd.h>
 
 #include "daemon/storage/disk.h"
+#include "proto/durable.h"
+#include "proto/message.h"
 #include "proto/reader.h"
 #include "proto/topic_entry.h"
 #include "proto/writer.h"
@@ -42,7 +44,45 @@ bool block_file_write_header(int fd, enum block_file_kind kind, uint64_t mark)
     return disk_write(fd, header, sizeof(header));
 }
 
-bool block_file_needs_upgrade(struct span content)
+/* A message that is split into pieces is always large. The first piece begins with the length of
+ * the operation, and then its type. */
+static bool is_large_message(const struct durable_op *op)
+{
+    enum { TYPE_BYTES_MAX = 16 };
+    uint8_t type[TYPE_BYTES_MAX];
+    struct writer writer;
+    struct reader reader;
+    struct message message;
+    enum error error;
+    reader_init(&reader, op->bytes);
+    if (op->type == DURABLE_MESSAGE)
+        return message_next(&reader, &message, &error) &&
+               message.body.bytes > TOPIC_VALUE_BYTES_MAX;
+    if (op->type != DURABLE_PIECE || op->offset != 0)
+        return false;
+    writer_init(&writer, type, sizeof type);
+    schema_encode(&durable_op_schema, &(struct durable_op){.type = DURABLE_MESSAGE}, &writer);
+    size_t bytes = sizeof type - writer.left;
+    (void)reader_u32(&reader);
+    return span_equal(reader_span(&reader, bytes), span_of(type, bytes));
+}
+
+static bool has_large_message(struct span content)
+{
+    enum { PIECE_BYTES_MIN = 256 * 1024 }; /* of a first piece; most blocks are smaller */
+    struct durable_block block;
+    struct durable_op op;
+    enum error error;
+    if (content.bytes < PIECE_BYTES_MIN || !durable_block_decode(content, &block))
+        return false;
+    while (schema_group_next(&durable_op_schema, &block.ops, &op, &error)) {
+        if (is_large_message(&op))
+            return true;
+    }
+    return false;
+}
+
+static bool has_large_value(struct span content)
 {
     struct topic_entry entry;
     enum error error;
@@ -54,6 +94,11 @@ bool block_file_needs_upgrade(struct span content)
             return true;
     }
     return false;
+}
+
+bool block_file_needs_upgrade(enum block_file_kind kind, struct span content)
+{
+    return kind == BLOCK_FILE_SESSIONS ? has_large_message(content) : has_large_value(content);
 }
 
 bool block_file_upgrade(int fd)
@@ -170,7 +215,7 @@ static enum block_file_kind identify_magic(const uint8_t *header, size_t bytes, 
         unsigned wrong = 0;
         for (size_t i = 0; i < bytes && i < MAGIC_BYTES; i++)
             wrong += header[i] != (uint8_t)magics[kind][i];
-        bool is_upgraded = header[version_at] == '2' && kind != BLOCK_FILE_SESSIONS;
+        bool is_upgraded = header[version_at] == '2';
         wrong -= is_upgraded;
         if (wrong == 0)
             return kind;

@@ -7,8 +7,8 @@
  * one, and no topic's value can pass for a block. The sum is the FNV-1a of all that precedes it in
  * the block. Numbers are little-endian.
  *
- * Version 2 ("WEFTTOP2", "WEFTBAK2") differs only in that topic values may exceed 1 MiB. Readers of
- * version 1 would take such blocks for damage, so a file is upgraded before it gets the first one.
+ * Version 2 ("WEFTTOP2" and so on) differs only in that values and messages may exceed 1 MiB.
+ * Readers of version 1 would drop those, so a file is upgraded before it gets the first one.
  * Memory: the caller provides a buffer of BLOCK_FILE_BLOCK_MAX bytes. */
 #ifndef WEFT_DAEMON_STORAGE_BLOCK_FILE_H
 #define WEFT_DAEMON_STORAGE_BLOCK_FILE_H
@@ -53,8 +53,8 @@ typedef bool block_file_visit_fn(void *user, struct span content);
 /* Writes the header of a file of kind TOPICS, SESSIONS or BACKUP. Returns false with errno. */
 bool block_file_write_header(int fd, enum block_file_kind kind, uint64_t mark);
 
-/* Returns whether the content of a block of topics needs version 2. */
-bool block_file_needs_upgrade(struct span content);
+/* Returns whether the content of a block of TOPICS or SESSIONS needs version 2. */
+bool block_file_needs_upgrade(enum block_file_kind kind, struct span content);
 
 /* Sets version 2 in the header of a regular file, and syncs it. Returns false with errno. */
 bool block_file_upgrade(int fd);

@@ -353,8 +353,8 @@ static bool topics_copy_begin(const struct topics_job *job, struct topics_copy *
 /* Raises the format version if the block needs that. Returns false with errno. */
 static bool topics_copy_upgrade(const struct topics_job *job, struct topics_copy *copy)
 {
-    if (copy->is_upgraded || job->content != &topics_content ||
-        !block_file_needs_upgrade(span_of(job->block + BLOCK_FILE_CONTENT_AT, job->bytes)))
+    const struct span content = span_of(job->block + BLOCK_FILE_CONTENT_AT, job->bytes);
+    if (copy->is_upgraded || !block_file_needs_upgrade(job->content->kind, content))
         return true;
     copy->is_upgraded = block_file_upgrade(copy->fd);
     return copy->is_upgraded;

@@ -5,7 +5,7 @@ import pathlib
 import signal
 import subprocess
 
-from _mesh import check, wait_until
+from _mesh import BIN, check, wait_until
 from _mqtt import cluster, connect, expect_messages, resume, settings, start
 from _releases import for_releases, run_with_releases
 
@@ -61,5 +61,33 @@ def an_old_node_joins_without_the_values_and_refuses_their_file(mesh, release):
     check(path.read_bytes() == before, "the file is untouched")
 
 
+@for_releases(since="0.4.0", before="0.5.0")
+def an_old_node_refuses_a_sessions_file_with_a_large_message(mesh, release):
+    for size in (1_000_000, *SIZES):
+        path, backup, restored = (pathlib.Path(mesh.folder, f"{name}{size}") for name in "tbr")
+        words, version = settings(f"topics.file={path}"), b"2" if size in SIZES else b"1"
+        [a] = cluster(mesh, 1, *LARGE, *words)
+        away = connect(a, "away", persistent=True)
+        away.subscribe("t")
+        away.disconnect()
+        connect(a).publish("t", b"x" * size)
+        mesh.ctl(a, "cluster", "backup", str(backup))
+        a.signal(signal.SIGTERM)
+        a.wait_exit()
+        subprocess.run([os.path.join(BIN, "weftd"), *settings(f"topics.file={restored}"),
+                        "--restore", backup], check=True)
+        files = path.with_suffix(".sessions"), backup, restored.with_suffix(".sessions")
+        before = [file.read_bytes() for file in (*files, path)]
+        check([data[7:8] for data in before] == [version] * 3 + [b"1"], f"{size} needs {version}")
+        if size in SIZES:
+            back = mesh.spawn("back", *words, programs=release.programs)
+            check(back.wait_exit() != 0 and "later version" in back.log(), back.log())
+            check([file.read_bytes() for file in (*files, path)] == before, "nothing is touched")
+        [a] = cluster(mesh, 1, *LARGE, *words)
+        check(len(resume(a, "away").message().payload) == size, "the message is kept")
+        a.kill()
+
+
 run_with_releases([an_old_client_keeps_its_session,
+                   an_old_node_refuses_a_sessions_file_with_a_large_message,
                    an_old_node_joins_without_the_values_and_refuses_their_file])
