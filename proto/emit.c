@@ -40,6 +40,7 @@ FIELDS(emit_delivery) = {
     FIELD(emit_delivery, 7, is_retained, BOOL, OPTIONAL, 0),
     FIELD(emit_delivery, 8, clears, BOOL, OPTIONAL, 0),
     FIELD(emit_delivery, 12, principal, TEXT, OPTIONAL, PRINCIPAL_BYTES_MAX),
+    FIELD(emit_delivery, 13, is_event, BOOL, OPTIONAL, 0),
     FIELD(emit_delivery, 16, position, UINT, OPTIONAL, UINT64_MAX),
     FIELD(emit_delivery, 17, delivery, UINT, OPTIONAL, UINT8_MAX),
     FIELD(emit_delivery, 18, age_ms, UINT, OPTIONAL, UINT64_MAX),

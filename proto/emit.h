@@ -55,6 +55,7 @@ struct emit_delivery {
     uint64_t ttl_ms;
     bool is_retained;   /* it was emitted with `retain` */
     bool clears;        /* as in struct emit */
+    bool is_event;      /* a node has emitted it under $SYS/brokers, for MQTT clients */
     uint64_t position;  /* levels 1 and 2: its position in the session's inbox, from 1 */
     uint8_t delivery;   /* enum emit_level */
     uint64_t age_ms;    /* with ttl_ms: how much of it has passed */

@@ -45,6 +45,8 @@ FIELDS(emit_barrier) = {
     FIELD(emit_barrier, 1, head, UINT, OPTIONAL, UINT64_MAX),
     FIELD(emit_barrier, 2, was_absent, BOOL, OPTIONAL, 0),
     FIELD(emit_barrier, 3, was_dead, BOOL, OPTIONAL, 0),
+    FIELD(emit_barrier, 4, wants_logs, BOOL, OPTIONAL, 0),
+    FIELD(emit_barrier, 5, logs, BYTES, OPTIONAL, UINT16_MAX),
 };
 SCHEMA(emit_barrier);
 

@@ -51,7 +51,12 @@ struct emit_barrier {
     /* In a BARRIER that needs no answer: the sender had declared the receiver dead, and routed
      * nothing to it meanwhile. */
     bool was_absent;
-    bool was_dead; /* the same, even if it had no interest: sessions may have moved without it */
+    bool was_dead;   /* the same, even if it had no interest: sessions may have moved without it */
+    bool wants_logs; /* BARRIER: the sender is catching up after a partition */
+    /* The answer to that. For each other member, and each lost node with unreachable sessions: its
+     * instance (u64), how much of its directory log the sender has (u64), and whether it is a
+     * member with which the sender has caught up (u8). */
+    struct span logs;
 };
 
 /* The value of a registration of kind OWNERSHIP_KIND_SESSION_INTEREST, whose path is the group's

@@ -11,6 +11,7 @@
 #include "mesh/durable/session_backup.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
+#include "mesh/durable/unhosted.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier_requests.h"
 #include "mesh/emit/emit_subscriptions.h"
@@ -493,13 +494,15 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     uint64_t waited_ms = (durable_now_ns(durable) - since_ns) / MS_NS;
     if (replica->source != NULL && replica->source->is_member)
         return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
-    if ((replica->source == NULL && !replica->is_overflow &&
+    if ((replica->source == NULL && !replica->is_overflow && replica->listed_ns == 0 &&
          survivors_exist(durable, named, &record)) ||
         is_superseded_here(durable, named, &record))
         return ORPHAN_IS_USELESS;
     if (supersedes(&holders.live, named, &record)) {
         replica->successor = holders.live.instance;
         named_set_orphan(durable, named, true, holders.live.instance);
+        if (replica->listed_ns != 0) /* other members may not have the new host's entries yet */
+            waited_ms = (durable_now_ns(durable) - replica->listed_ns) / MS_NS;
         return waited_ms < LINGER_MS ? ORPHAN_WAITS : ORPHAN_IS_USELESS;
     }
     if (replica->seen_at != 0 && is_member(durable, replica->seen_at))
@@ -575,9 +578,10 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     /* The receiver of a handover may have served the client before it could answer. */
     if (hosted == NULL || continues(durable, named, hosted)) {
         if (!adopt(durable, named, false)) {
-            /* Publishers keep hints only for the subscriptions in a lost node's shard. */
-            if (!named->replica.is_overflow && source == NULL &&
-                directory_locate(durable->env.directory, named->id).instance == 0)
+            /* The subscriptions of other orphans are in the shard of their lost source. */
+            if (source != NULL || !is_resumable(durable, named))
+                unhosted_withdraw(durable, named);
+            else if (!unhosted_list(durable, named))
                 hints_note_loss(durable->emitter, named->id, HINTS_UNLISTED, 0);
             named_set_overflow(durable, named, true);
             return false;

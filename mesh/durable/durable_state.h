@@ -120,6 +120,7 @@ struct replica_part {
     uint64_t record_ms;          /* when the record was written, by durable_run_ms */
     uint64_t seen_at;            /* a live node that has hosted it since its source was lost */
     uint64_t successor;          /* the last such node, even if it is lost too */
+    uint64_t listed_ns;          /* when unhosted.h last listed it; 0: it is not listed */
     uint8_t rank;
     bool is_overflow; /* it is an orphan that was due, but did not fit */
     struct list_node in_orphans;

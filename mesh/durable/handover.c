@@ -194,15 +194,24 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
     return HANDOVER_WAITS;
 }
 
+bool handover_continues(const struct name_entry *other, const struct named *named)
+{
+    const struct durable_name *own = &named->host.name;
+    return session_id_equal(other->session, named->id) &&
+           (other->name.number != own->number ? other->name.number > own->number
+                                              : other->name.base_epoch >= own->base_epoch);
+}
+
 /* Returns whether the node from which the session was adopted is back, and has ended it. */
 static bool has_ended_there(struct durable *durable, struct named *named,
                             const struct name_holders *holders)
 {
     const struct durable_peer *peer = durable_peer_of(durable, named->host.adopted_from);
     if (peer == NULL || !peer->is_member || holders->live.instance != 0 ||
-        holders->number > named->host.name.number)
+        holders->number > named->host.name.number || handover_continues(&holders->lost, named))
         return false;
-    if (peer_sync_is_current(durable, peer) && directory_is_synced(durable->env.directory))
+    if (peer_sync_is_current(durable, peer) && directory_is_synced(durable->env.directory) &&
+        durable->emitter->lost.rejoin_ns == 0)
         return true;
     durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
     return false;

@@ -350,6 +350,11 @@ static bool enforce_tombstone(struct durable *durable, struct named *named)
 static bool may_be_in_use(const struct durable *durable, struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);
+    if (named->host.absent_copy != 0) { /* that copy may have moved on behind the partition */
+        const struct name_entry lost = name_index_find(durable, &named->key, named->id).lost;
+        if (handover_continues(&lost, named))
+            named_note_absent_copy(durable, named, lost.instance);
+    }
     const struct durable_peer *peer = durable_peer_of(durable, named->host.absent_copy);
     bool has_messages = recipient->inbox.count > 0;
     for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next)
@@ -361,7 +366,7 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
         named->host.reprieves = 0;
         return lost_nodes_may_return(&durable->env, named->host.absent_copy);
     }
-    if (named->host.contested_ns != 0)
+    if (named->host.contested_ns != 0 || durable->emitter->lost.rejoin_ns != 0)
         return true;
     /* A node that lacked members adopts its older copy only now, and a client may resume that. */
     uint64_t returned_ns = durable->env.lost_nodes->returned_ns;

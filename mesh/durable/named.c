@@ -3,6 +3,7 @@
 #include "mesh/durable/named.h"
 
 #include "mesh/durable/name_index.h"
+#include "mesh/durable/unhosted.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/service_base/lost_nodes.h"
 
@@ -106,6 +107,7 @@ void named_keep(struct durable *durable, struct span *kept, struct span bytes)
 static void clear_replica(struct durable *durable, struct named *named)
 {
     struct replica_part *replica = &named->replica;
+    unhosted_withdraw(durable, named);
     named_set_orphan(durable, named, false, 0);
     list_remove(&durable->returning, &replica->in_returning);
     list_remove(&durable->hints.replicas, &replica->in_queues);

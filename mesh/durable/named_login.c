@@ -12,6 +12,7 @@
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/emit/session_names.h"
 #include "mesh/emit/session_routes.h"
 #include "mesh/node/peer_clock.h"
 #include "mesh/queue/outbox.h"
@@ -327,7 +328,8 @@ static bool may_be_overflow(const struct durable *durable, const struct named_lo
     const struct durable_peer *peer;
     if (login->session->terms->is_fresh)
         return false;
-    if (orphan != NULL && orphan->replica.is_overflow)
+    if ((orphan != NULL && orphan->replica.is_overflow) ||
+        session_names_has_unhosted(durable->env.directory, name_key_span(&login->key)))
         return true;
     if (!lost->name.is_durable || lost->name.number <= login->gone_number ||
         session_routes_has_ended(durable->emitter, lost->session))

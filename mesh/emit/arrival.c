@@ -151,7 +151,7 @@ static enum error deliver(struct arrival *arrival, struct recipient *recipient, 
                           const struct emit_subscription *member)
 {
     struct emitter *emitter = arrival->emitter;
-    if (!recipient_may_read(emitter, recipient, arrival->fields->path) &&
+    if (!recipient_may_read(emitter, recipient, arrival->fields->path, arrival->fields->is_event) &&
         (level == 0 || !recipient_is_paused(emitter, recipient))) {
         count(emitter->env.context, COUNTER_emit_denied);
         recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED, arrival->fields->path);
@@ -495,8 +495,6 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
     struct outbox *outbox = emitter->env.context->outbox;
     struct recipient *matches = NULL;
     struct update update = change->update;
-    if (emit_is_system(change->path)) /* a client's value must not pass for an event */
-        return;
     if (change->retained != NULL) {
         if (change->is_missed)
             deliver_missed(emitter, change->retained);
@@ -514,7 +512,7 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
     }
     for (; matches != NULL; matches = matches->next) {
         if (!recipient_is_listening(matches) ||
-            !recipient_may_read(emitter, matches, change->path) ||
+            !recipient_may_read(emitter, matches, change->path, false) ||
             retained_values_is_subscribed(emitter->env.topics, matches->session, change->path))
             continue;
         if (update.message == NULL)

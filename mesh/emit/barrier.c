@@ -10,7 +10,8 @@
 
 static void send_request(struct emitter *emitter, const struct emit_peer *peer)
 {
-    const struct emit_barrier fields = {.head = emitter->barrier.head};
+    const struct emit_barrier fields = {.head = emitter->barrier.head,
+                                        .wants_logs = emitter->lost.rejoin_ns != 0};
     const struct outgoing message = {.kind = KIND_BARRIER,
                                      .correlation = emitter->barrier.started,
                                      .schema = &emit_barrier_schema,
@@ -91,7 +92,9 @@ static bool advance_barrier(struct emitter *emitter)
 
 static void send_answer(struct emitter *emitter, const struct emit_peer *peer)
 {
-    const struct emit_barrier fields = {.head = directory_log_version(emitter->env.directory)};
+    struct emit_barrier fields = {.head = directory_log_version(emitter->env.directory)};
+    if (peer->rejoin.wants_logs && !lost_hosts_encode_logs(emitter, &fields.logs))
+        return; /* the peer repeats its request */
     struct outgoing message = {.kind = KIND_BARRIER_DONE,
                                .correlation = peer->barrier.correlation,
                                .schema = &emit_barrier_schema,
@@ -197,14 +200,17 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     if (fields.was_dead || fields.was_absent)
         return ERROR_OK;
     directory_log_head(emitter->env.directory, peer->instance, fields.head);
-    if (message->kind == KIND_BARRIER_DONE)
+    if (message->kind == KIND_BARRIER_DONE) {
+        lost_hosts_note_answer(emitter, peer, message->correlation, &fields);
         return receive_answer(emitter, peer, message, fields.head);
+    }
     if (message->correlation < peer->barrier.correlation)
         return ERROR_OK;
     if (message->correlation > peer->barrier.correlation)
         peer->barrier.write_number = UINT64_MAX;
     peer->barrier.correlation = message->correlation;
     peer->barrier.head = fields.head;
+    peer->rejoin.wants_logs = fields.wants_logs;
     if (!list_has(&emitter->barrier.requesting, &peer->barrier.requesting))
         list_append(&emitter->barrier.requesting, &peer->barrier.requesting);
     else

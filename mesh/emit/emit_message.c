@@ -49,6 +49,7 @@ struct emit_message *emit_message_new(struct shared_pool *pool, const struct emi
         .path_bytes = (uint16_t)fields->path.bytes,
         .level = level,
         .is_retained = fields->is_retained,
+        .is_event = fields->is_event,
     };
     struct writer writer;
     writer_init(&writer, message->encoded, bytes);

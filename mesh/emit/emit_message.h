@@ -17,7 +17,7 @@ struct emit_message {
     uint32_t queued_s;   /* context_now_s when it first entered an inbox here; 0: not yet */
     uint16_t fields_bytes, path_at, path_bytes;
     uint8_t level; /* enum emit_level */
-    bool is_retained;
+    bool is_retained, is_event;
     uint8_t encoded[]; /* a DELIVER message without its per-receiver fields */
 };
 

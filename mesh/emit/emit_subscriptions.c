@@ -58,18 +58,38 @@ static struct directory_entry node_entry_of(const struct emitter *emitter,
     };
 }
 
+static struct directory_entry interest_entry_of(struct session_id session, uint64_t id,
+                                                struct span group, struct span selector,
+                                                uint8_t key[PATH_BYTES_MAX])
+{
+    struct writer writer;
+    writer_init(&writer, key, PATH_BYTES_MAX);
+    writer_span(&writer, group);
+    writer_span(&writer, selector);
+    return (struct directory_entry){
+        .session = {.instance = session.instance, .serial = session.serial ^ id},
+        .handler_kind = OWNERSHIP_KIND_SESSION_INTEREST,
+        .path = span_of(key, group.bytes + selector.bytes),
+    };
+}
+
 static struct directory_entry session_entry_of(const struct emit_subscription *subscription,
                                                uint8_t key[PATH_BYTES_MAX])
 {
-    const struct local_selector *selector = subscription->selector;
-    struct session_id session = subscription->recipient->session->id;
-    memcpy(key, subscription->group, subscription->group_bytes);
-    memcpy(key + subscription->group_bytes, selector->text, selector->bytes);
-    return (struct directory_entry){
-        .session = {.instance = session.instance, .serial = session.serial ^ subscription->id},
-        .handler_kind = OWNERSHIP_KIND_SESSION_INTEREST,
-        .path = span_of(key, (size_t)subscription->group_bytes + selector->bytes),
-    };
+    return interest_entry_of(subscription->recipient->session->id, subscription->id,
+                             span_of(subscription->group, subscription->group_bytes),
+                             emit_selector_text(subscription->selector), key);
+}
+
+static bool put_interest(struct emitter *emitter, struct directory_entry entry,
+                         const struct session_interest *value)
+{
+    uint8_t bytes[VALUE_BYTES_MAX];
+    struct writer writer;
+    writer_init(&writer, bytes, sizeof bytes);
+    schema_encode(&session_interest_schema, value, &writer);
+    entry.value = span_of(bytes, sizeof bytes - writer.left);
+    return directory_put(emitter->env.directory, &entry) == ERROR_OK;
 }
 
 /* Adds or updates the session interest. Returns false without memory. */
@@ -83,13 +103,8 @@ static bool register_session(struct emitter *emitter, const struct emit_subscrip
                                            .skip_own = subscription->skip_own,
                                            .is_busy = subscription->group_bytes > 0 &&
                                                       subscription->recipient->load.is_busy};
-    uint8_t key[PATH_BYTES_MAX], bytes[VALUE_BYTES_MAX];
-    struct writer writer;
-    writer_init(&writer, bytes, sizeof bytes);
-    schema_encode(&session_interest_schema, &value, &writer);
-    struct directory_entry entry = session_entry_of(subscription, key);
-    entry.value = span_of(bytes, sizeof bytes - writer.left);
-    return directory_put(emitter->env.directory, &entry) == ERROR_OK;
+    uint8_t key[PATH_BYTES_MAX];
+    return put_interest(emitter, session_entry_of(subscription, key), &value);
 }
 
 static void withdraw_session(struct emitter *emitter, const struct emit_subscription *subscription)
@@ -258,8 +273,10 @@ static struct emit_subscription *new_subscription(struct emitter *emitter,
 
 static bool may_join(const struct emitter *emitter, const struct session *session, struct span text)
 {
-    if (emit_is_system(text))
-        return recipient_may_read_events(emitter, session);
+    if (emit_is_system(text) && recipient_may_read_events(emitter, session))
+        return true;
+    if (emit_is_system(text) && !recipient_takes_system(session, false))
+        return false;
     return permissions_cover_emitted(sessions_permissions(emitter->env.sessions),
                                      &session->permissions, text);
 }
@@ -434,11 +451,41 @@ enum error emit_subscriptions_restore(struct emitter *emitter, struct session *s
                : ERROR_LIMIT_REACHED;
 }
 
+bool emit_subscriptions_list_unhosted(struct emitter *emitter, struct session_id id,
+                                      struct span groups, bool is_listed)
+{
+    const struct session *session = sessions_find(emitter->env.sessions, id);
+    const struct recipient *recipient = session == NULL ? NULL : recipient_find(emitter, session);
+    uint8_t key[PATH_BYTES_MAX];
+    struct subscription fields;
+    enum error error;
+    while (schema_group_next(&subscription_schema, &groups, &fields, &error)) {
+        if (fields.delivery == 0 || validate(&fields, &error) != NULL)
+            continue;
+        uint64_t interest = interest_index_id(fields.group, fields.selector);
+        if (recipient != NULL && emit_subscription_of(emitter, recipient, interest) != NULL)
+            continue;
+        const struct directory_entry entry =
+            interest_entry_of(id, interest, fields.group, fields.selector, key);
+        const struct session_interest value = {.session = id,
+                                               .group_bytes = (uint16_t)fields.group.bytes,
+                                               .delivery = fields.delivery,
+                                               .is_durable = true,
+                                               .skip_own = fields.skip_own};
+        if (!is_listed)
+            directory_delete(emitter->env.directory, &entry);
+        else if (!may_register(emitter) || !put_interest(emitter, entry, &value))
+            return false;
+    }
+    return true;
+}
+
 /* A wildcard needs read_topic at some path that it matches, and a group at all of them. */
 static bool is_permitted(const struct emitter *emitter, const struct session *session,
                          const struct subscription *fields)
 {
-    if (fields->group.bytes > 0 || emit_is_system(fields->selector))
+    if (fields->group.bytes > 0 ||
+        (emit_is_system(fields->selector) && !recipient_takes_system(session, false)))
         return may_join(emitter, session, fields->selector);
     return permissions_allow_subscription(sessions_permissions(emitter->env.sessions),
                                           &session->permissions, fields->selector);

@@ -30,6 +30,11 @@ void emit_subscriptions_encode(const struct emitter *emitter, const struct sessi
 enum error emit_subscriptions_restore(struct emitter *emitter, struct session *session,
                                       const struct subscription *fields);
 
+/* Adds or removes the directory entries of such groups for a durable session that no node hosts.
+ * Those of a local session with that id stay as they are. Returns false if one did not fit. */
+bool emit_subscriptions_list_unhosted(struct emitter *emitter, struct session_id id,
+                                      struct span groups, bool is_listed);
+
 /* Removes all of a session's subscriptions. With keeps_interest, its session interest stays in the
  * directory, because this node is leaving and another will adopt the session. */
 void emit_subscriptions_remove_all(struct emitter *emitter, struct recipient *recipient,

@@ -2,6 +2,7 @@
 #include "mesh/emit/groups.h"
 
 #include "mesh/emit/lost_hosts.h"
+#include "mesh/emit/session_names.h"
 
 #define AVOIDED_NS (100 * MS_NS) /* many round trips, in which an inbox may have drained */
 
@@ -26,6 +27,9 @@ static enum member_rank rank_member(const struct emitter *emitter,
         return groups_is_orphaned(emitter, member) ? MEMBER_ORPHANED : MEMBER_UNUSABLE;
     const struct emit_peer *peer = emit_peer_of(emitter, member->shard->writer);
     uint8_t state = directory_shard_session(member->shard, member->session).state;
+    if (state == 0 &&
+        session_names_find_unhosted(emitter->env.directory, member->session).instance != 0)
+        return MEMBER_ORPHANED;
     if (peer == NULL || state == 0)
         return MEMBER_UNUSABLE;
     if (ranked->avoided_until_ns > emit_now_ns(emitter))

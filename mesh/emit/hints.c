@@ -142,7 +142,7 @@ void hints_note_loss(struct emitter *emitter, struct session_id session, enum hi
         [HINTS_INBOX_FULL] = "the session's inbox is full",
         [HINTS_UNWANTED] = "the session no longer has the subscription or the permission",
         [HINTS_STRANDED] = "this node is leaving, and no staying member has taken its hints",
-        [HINTS_UNLISTED] = "the restored session exceeds sessions.max, and gets no new messages",
+        [HINTS_UNLISTED] = "this node has no memory for the subscriptions of the restored session",
     };
     struct context *context = emitter->env.context;
     struct hashmap *logged = &emitter->hints.logged;

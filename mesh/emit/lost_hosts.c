@@ -18,8 +18,9 @@
 enum {
     LETTER_LOST = 'l',
     PATH_BYTES = 9,
-    TICK_MS = 100,    /* the unit of continued_sessions.ticks */
-    VERDICT_MS = 500, /* an adopter learns of a node's death at most this much earlier */
+    LOG_ROW_BYTES = 17, /* see struct emit_barrier */
+    TICK_MS = 100,      /* the unit of continued_sessions.ticks */
+    VERDICT_MS = 500,   /* an adopter learns of a node's death at most this much earlier */
     POLL_MS = 20,
     SCANNED_AT_ONCE = 512, /* about a millisecond */
     PAUSE_MS = 1000,       /* between scans, plus a millisecond for every .. */
@@ -34,6 +35,7 @@ struct lost_host {
     struct hashmap fates;     /* of the sessions that are not unreachable */
     struct session_id cursor; /* of the scan */
     uint32_t scanned, unreachable;
+    uint64_t witness, head; /* a member that has its log up to there; 0: none has more of it */
     bool is_pulling, is_offered;
     bool is_settled;  /* its shard is no longer needed */
     bool is_expiring; /* the scan is the last one, and logs the end of the window */
@@ -350,6 +352,10 @@ static bool scan_slice(struct emitter *emitter, struct lost_host *host)
 /* Returns false once the directory has dropped the host's shard. */
 static bool review_host(struct emitter *emitter, struct lost_host *host)
 {
+    if (host->witness != 0) { /* review_rejoin is pulling its log */
+        host->due_ns = emit_now_ns(emitter) + POLL_MS * MS_NS;
+        return true;
+    }
     if (host->is_pulling)
         pull_shard(emitter, host);
     if (host->is_pulling)
@@ -373,13 +379,149 @@ static bool review_host(struct emitter *emitter, struct lost_host *host)
 /* ---- the end of a partition ---- */
 
 /* A session may have moved between two nodes behind the cut. If the log of the old host arrives
- * first, the session seems to have ended. Routing therefore pauses until all of them are back. */
+ * first, the session seems to have ended. Routing therefore pauses until this node has every log as
+ * far as its members have it. That includes the log of a new host that has not returned, whose
+ * sessions then get hints. No timeout ends the pause, so publishers may get OUTCOME_UNKNOWN. */
+
+/* Asks all members, again if need be, which logs they have. */
+static void begin_survey(struct emitter *emitter)
+{
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        emitter->peers[slot].rejoin.is_surveyed = false;
+        emitter->peers[slot].rejoin.head = 0;
+    }
+    for (struct list_node *at = emitter->lost.hosts.first; at != NULL; at = at->next)
+        CONTAINER_OF(at, struct lost_host, link)->head = 0;
+    emitter->lost.barrier = barrier_request(emitter);
+}
+
+static bool is_survey_complete(const struct emitter *emitter)
+{
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        const struct emit_peer *peer = &emitter->peers[slot];
+        if (peer->instance != 0 && !peer->rejoin.is_surveyed &&
+            features_of_peer(&emitter->env.context->features, peer->instance, FEATURE_EMIT))
+            return false;
+    }
+    return true;
+}
+
+static void write_log(struct emitter *emitter, struct writer *writer, uint64_t instance,
+                      bool is_lost)
+{
+    if (writer->left < LOG_ROW_BYTES)
+        return;
+    writer_u64(writer, instance);
+    writer_u64(writer, directory_keep_lost(emitter->env.directory, instance, is_lost));
+    writer_u8(writer, !is_lost && emitter->lost.rejoin_ns == 0);
+}
+
+bool lost_hosts_encode_logs(struct emitter *emitter, struct span *logs)
+{
+    enum { ROWS_MAX = 2048 }; /* they must fit the fields of one message */
+    size_t rows = (size_t)emitter->env.peers->used + emitter->lost.hosts.count;
+    size_t bytes = (rows < ROWS_MAX ? rows : ROWS_MAX) * LOG_ROW_BYTES;
+    uint8_t *buffer = arena_new(&emitter->env.context->scratch, bytes);
+    struct writer writer;
+    if (buffer == NULL)
+        return false;
+    writer_init(&writer, buffer, bytes);
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        if (emitter->peers[slot].instance != 0)
+            write_log(emitter, &writer, emitter->peers[slot].instance, false);
+    }
+    for (const struct lost_host *host = host_at(emitter->lost.hosts.last); host != NULL;
+         host = host_at(host->link.previous)) {
+        if (!host->is_settled)
+            write_log(emitter, &writer, host->instance, true);
+    }
+    *logs = span_of(buffer, bytes - writer.left);
+    return true;
+}
+
+/* Makes the pause last until a log is here as far as the witness has it. False: no memory. */
+static bool await_log(struct emitter *emitter, uint64_t instance, uint64_t head, uint64_t witness)
+{
+    struct directory *directory = emitter->env.directory;
+    struct emit_peer *member = emit_peer_of(emitter, instance);
+    if (instance == 0 || head == 0 || member == emitter->peers ||
+        directory_has_log(directory, instance, head))
+        return true;
+    if (member != NULL) {
+        member->rejoin.head = head > member->rejoin.head ? head : member->rejoin.head;
+        directory_log_head(directory, instance, member->rejoin.head);
+        return true;
+    }
+    struct lost_host *host = find_host(emitter, instance);
+    if (host == NULL)
+        host = add_host(emitter, instance);
+    if (host != NULL && head > host->head) {
+        host->head = head;
+        host->witness = witness;
+    }
+    return host != NULL;
+}
+
+void lost_hosts_note_answer(struct emitter *emitter, struct emit_peer *peer, uint64_t barrier,
+                            const struct emit_barrier *answer)
+{
+    struct reader reader;
+    if (emitter->lost.rejoin_ns == 0 || barrier < emitter->lost.barrier ||
+        is_survey_complete(emitter))
+        return;
+    for (reader_init(&reader, answer->logs); reader.left >= LOG_ROW_BYTES;) {
+        uint64_t instance = reader_u64(&reader);
+        struct emit_peer *member = emit_peer_of(emitter, instance);
+        if (!await_log(emitter, instance, reader_u64(&reader), peer->instance))
+            return;
+        /* A member that this node cannot reach need not answer if it has answered that peer. */
+        if (reader_u8(&reader) != 0 && member != NULL && emitter->lost.is_overdue)
+            member->rejoin.is_surveyed = true;
+    }
+    peer->rejoin.is_surveyed = await_log(emitter, peer->instance, answer->head, peer->instance);
+}
+
+/* Pulls what a complete survey has shown to be missing. Returns whether all of it is here. */
+static bool pull_logs(struct emitter *emitter)
+{
+    struct directory *directory = emitter->env.directory;
+    bool has_all = true;
+    for (struct lost_host *host = host_at(emitter->lost.hosts.first); host != NULL;
+         host = host_at(host->link.next)) {
+        if (host->witness == 0)
+            continue;
+        if (directory_pull_lost(directory, host->instance, host->witness, host->head))
+            host->witness = 0;
+        (void)directory_keep_lost(directory, host->instance, true);
+        host->is_settled = host->is_offered = false;
+        host->cursor = (struct session_id){0};
+        host->scanned = host->unreachable = 0;
+        has_all = has_all && host->witness == 0;
+    }
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        const struct emit_peer *peer = &emitter->peers[slot];
+        /* Without memory for a member's entries, this node refuses messages anyway. */
+        if (peer->instance != 0 && peer->rejoin.head != 0 &&
+            !directory_has_log(directory, peer->instance, peer->rejoin.head) &&
+            !directory_stay_incomplete(directory, peer->instance, peer->rejoin.head))
+            has_all = false;
+    }
+    return has_all;
+}
+
 static void review_rejoin(struct emitter *emitter)
 {
-    bool is_complete = !lost_nodes_any_may_return(&emitter->env, emitter->lost.divided_ns) &&
-                       barrier_is_confirmed(emitter, emitter->lost.barrier) &&
-                       directory_lag(emitter->env.directory) == 0;
-    if (is_complete || emit_now_ns(emitter) >= emitter->lost.rejoin_ns) {
+    if (emit_now_ns(emitter) >= emitter->lost.rejoin_ns) {
+        emitter->lost.rejoin_ns = emit_now_ns(emitter) + REJOIN_NS;
+        emitter->lost.is_overdue = true;
+        begin_survey(emitter); /* sessions may have moved on, or a witness has dropped a shard */
+    }
+    /* Messages stay in order, and need no hints, if the rest of that side returns in time. */
+    bool expects_more = !emitter->lost.is_overdue &&
+                        (lost_nodes_any_may_return(&emitter->env, emitter->lost.divided_ns) ||
+                         !barrier_is_confirmed(emitter, emitter->lost.barrier) ||
+                         directory_lag(emitter->env.directory) != 0);
+    if (is_survey_complete(emitter) && pull_logs(emitter) && !expects_more) {
         emitter->lost.rejoin_ns = 0;
         return;
     }
@@ -404,6 +546,8 @@ static void review_hosts(struct deadline *due)
 
 void lost_hosts_add(struct emitter *emitter, uint64_t instance)
 {
+    if (emitter->lost.rejoin_ns != 0) /* it may have been a witness, or its own log is awaited */
+        begin_survey(emitter);
     /* A joiner may never have reached that member. It then needs the shard from the others. */
     bool lacks_shard =
         emitter->synced_ns == 0 && !directory_has_log(emitter->env.directory, instance, 1);
@@ -430,9 +574,12 @@ void lost_hosts_await_rejoin(struct emitter *emitter, uint64_t lost_ns)
     uint64_t divided_ns = lost_ns > PARTITION_NS ? lost_ns - PARTITION_NS : 0;
     if (emitter->lost.rejoin_ns == 0 || divided_ns < emitter->lost.divided_ns)
         emitter->lost.divided_ns = divided_ns;
-    if (emitter->lost.rejoin_ns != 0 || emitter->index.count == 0)
+    if (emitter->lost.rejoin_ns == 0 && emitter->index.count == 0)
         return;
-    emitter->lost.rejoin_ns = emit_now_ns(emitter) + REJOIN_NS;
-    emitter->lost.barrier = barrier_request(emitter);
+    if (emitter->lost.rejoin_ns == 0) {
+        emitter->lost.rejoin_ns = emit_now_ns(emitter) + REJOIN_NS;
+        emitter->lost.is_overdue = false;
+    }
+    begin_survey(emitter);
     emit_wake_in(emitter, EMIT_TIMER_LOST_HOSTS, review_hosts, POLL_MS);
 }

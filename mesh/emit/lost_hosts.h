@@ -27,6 +27,13 @@ void lost_hosts_remove(struct emitter *emitter, uint64_t instance);
 /* Pauses routing until this node's directory has caught up after a partition or a stall. */
 void lost_hosts_await_rejoin(struct emitter *emitter, uint64_t lost_ns);
 
+/* Encodes the `logs` of struct emit_barrier in scratch memory. Returns false without memory. */
+bool lost_hosts_encode_logs(struct emitter *emitter, struct span *logs);
+
+/* Records which logs a member has, if it answers a barrier of the pause. */
+void lost_hosts_note_answer(struct emitter *emitter, struct emit_peer *peer, uint64_t barrier,
+                            const struct emit_barrier *answer);
+
 /* Examines a new directory entry of OWNERSHIP_KIND_NAME. Returns a session that it has replaced,
  * or none. */
 struct session_id lost_hosts_note_name(struct emitter *emitter, const struct handler *handler);

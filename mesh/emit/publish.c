@@ -118,8 +118,6 @@ static enum error check_message(struct emitter *emitter, const struct session *s
     const char *errmsg = publish_validate(emit, value, &code);
     if (errmsg != NULL)
         return refuse(text, code, errmsg);
-    if (emit_is_system(emit->path))
-        return refuse(text, ERROR_ACCESS_DENIED, "only nodes emit under " EMIT_SYSTEM_PREFIX);
     foreign_prefix_check(emitter->env.context, session, emit->path);
     if (!is_permitted(emitter, session, PERMISSION_UPDATE_TOPIC, emit->path))
         return deny(emitter, session, PERMISSION_UPDATE_TOPIC, emit->path, text);

@@ -332,7 +332,8 @@ static bool send_held(struct emitter *emitter, struct recipient *recipient, bool
         if (emit_message_is_expired(message, now_ns)) {
             count(emitter->env.context, COUNTER_emit_expired);
             recipient_note_drop(emitter, recipient, DROP_EXPIRED, emit_message_path(message));
-        } else if (!recipient_may_read(emitter, recipient, emit_message_path(message))) {
+        } else if (!recipient_may_read(emitter, recipient, emit_message_path(message),
+                                       message->is_event)) {
             count(emitter->env.context, COUNTER_emit_denied);
             recipient_note_drop(emitter, recipient, DROP_NOT_PERMITTED, emit_message_path(message));
         } else {
@@ -371,7 +372,8 @@ static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
         return false;
     if (is_expired(emitter, entry))
         count(emitter->env.context, COUNTER_emit_expired);
-    else if (recipient_may_read(emitter, recipient, emit_message_path(entry->message)))
+    else if (recipient_may_read(emitter, recipient, emit_message_path(entry->message),
+                                entry->message->is_event))
         return false;
     else if (recipient_may_reassign(entry))
         (void)window_reassign(emitter, entry->message, entry->group, entry->level,

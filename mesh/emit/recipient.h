@@ -33,18 +33,29 @@ static inline uint32_t recipient_window(const struct recipient *recipient)
     return recipient->session->window == 0 ? RECIPIENT_WINDOW_DEFAULT : recipient->session->window;
 }
 
+/* Returns whether a session receives the events under $SYS/brokers, or else what clients write
+ * there. The next transport of an offline session is unknown, so its inbox is checked again. */
+static inline bool recipient_takes_system(const struct session *session, bool is_event)
+{
+    return session->is_connection_lost || is_event == (session->transport == MESH_TRANSPORT_MQTT);
+}
+
 static inline bool recipient_may_read_events(const struct emitter *emitter,
                                              const struct session *session)
 {
-    return sessions_is_permitted(emitter->env.sessions, session, PERMISSION_VIEW_SESSION,
+    return recipient_takes_system(session, true) &&
+           sessions_is_permitted(emitter->env.sessions, session, PERMISSION_VIEW_SESSION,
                                  (struct span){0});
 }
 
 static inline bool recipient_may_read(const struct emitter *emitter,
-                                      const struct recipient *recipient, struct span path)
+                                      const struct recipient *recipient, struct span path,
+                                      bool is_event)
 {
-    if (emit_is_system(path))
+    if (is_event)
         return recipient_may_read_events(emitter, recipient->session);
+    if (emit_is_system(path) && !recipient_takes_system(recipient->session, false))
+        return false;
     return sessions_is_permitted(emitter->env.sessions, recipient->session, PERMISSION_READ_TOPIC,
                                  path);
 }

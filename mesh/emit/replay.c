@@ -249,8 +249,7 @@ static bool offer_value(struct emitter *emitter, struct replay *replay,
                         const struct retained_value *value, uint32_t *budget)
 {
     if (!interest_index_is_hidden(emit_selector_text(subscription->selector), value->path) &&
-        !emit_is_system(value->path) &&
-        recipient_may_read(emitter, replay->recipient, value->path) &&
+        recipient_may_read(emitter, replay->recipient, value->path, false) &&
         !is_superseded(replay, subscription, value->path) &&
         !send_value(emitter, replay, subscription, value))
         return false;
@@ -374,7 +373,7 @@ void replay_late_value(struct emitter *emitter, struct emit_subscription *subscr
     struct replay *replay = recipient->replay;
     if (!subscription->may_be_stale || replay == NULL || !recipient_is_listening(recipient) ||
         subscription->replay_state == REPLAY_AWAITS_REPLY ||
-        !recipient_may_read(emitter, recipient, value->path) ||
+        !recipient_may_read(emitter, recipient, value->path, false) ||
         is_superseded(replay, subscription, value->path))
         return;
     /* If the replay has yet to reach the path, it sends this value. */

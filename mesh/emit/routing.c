@@ -278,7 +278,8 @@ static void deliver_locally(struct emitter *emitter, struct transfer *transfer)
     struct emit_delivery fields = {.path = emit_message_path(message),
                                    .origin = message->origin,
                                    .seq = message->seq,
-                                   .is_retained = message->is_retained};
+                                   .is_retained = message->is_retained,
+                                   .is_event = message->is_event};
     struct arrival arrival = {.emitter = emitter,
                               .fields = &fields,
                               .value = emit_message_value(message),

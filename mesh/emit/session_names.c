@@ -1,15 +1,21 @@
 #include "mesh/emit/session_names.h"
 
-struct listed_name session_names_decode(const struct handler *handler)
+enum { LETTER_UNHOSTED = 'u' };
+
+static struct listed_name decode_name(const struct handler *handler, struct span key)
 {
-    struct listed_name listed = {.instance = handler->shard->writer,
-                                 .session = handler->session,
-                                 .key = handler_index_path(handler)};
+    struct listed_name listed = {
+        .instance = handler->shard->writer, .session = handler->session, .key = key};
     if (handler->kind != OWNERSHIP_KIND_NAME || listed.key.bytes != DURABLE_KEY_BYTES ||
         listed.key.data[0] != DURABLE_LETTER_NAME ||
         schema_decode(&durable_name_schema, handler_index_value(handler), &listed.name) != ERROR_OK)
         return (struct listed_name){0};
     return listed;
+}
+
+struct listed_name session_names_decode(const struct handler *handler)
+{
+    return decode_name(handler, handler_index_path(handler));
 }
 
 struct listed_name session_names_find(const struct directory *directory, struct session_id session,
@@ -45,4 +51,38 @@ bool session_names_is_replaced(const struct directory *directory, struct session
     const struct listed_name own = session_names_find(directory, session, instance);
     return own.instance != 0 &&
            session_names_find_later(directory, own.key, own.name.number).name.is_served;
+}
+
+struct span session_names_unhosted_path(struct span key, uint8_t path[SESSION_NAMES_UNHOSTED_BYTES])
+{
+    struct writer writer;
+    writer_init(&writer, path, SESSION_NAMES_UNHOSTED_BYTES);
+    writer_u8(&writer, LETTER_UNHOSTED);
+    writer_span(&writer, key);
+    return span_of(path, SESSION_NAMES_UNHOSTED_BYTES);
+}
+
+struct listed_name session_names_find_unhosted(const struct directory *directory,
+                                               struct session_id session)
+{
+    struct listed_name listed = {0};
+    for (const struct handler *handler = directory_first_of_session(directory, session);
+         handler != NULL && listed.instance == 0;
+         handler = handler_index_next_of_session(handler)) {
+        struct span path = handler_index_path(handler);
+        if (handler->shard->visibility == SHARD_LIVE &&
+            path.bytes == SESSION_NAMES_UNHOSTED_BYTES && path.data[0] == LETTER_UNHOSTED)
+            listed = decode_name(handler, span_of(path.data + 1, DURABLE_KEY_BYTES));
+    }
+    return listed;
+}
+
+bool session_names_has_unhosted(const struct directory *directory, struct span key)
+{
+    uint8_t path[SESSION_NAMES_UNHOSTED_BYTES];
+    const struct handler *handler =
+        directory_first_name(directory, session_names_unhosted_path(key, path));
+    while (handler != NULL && handler->shard->visibility != SHARD_LIVE)
+        handler = handler_index_next_name(handler);
+    return handler != NULL;
 }

@@ -28,4 +28,14 @@ struct listed_name session_names_find_later(const struct directory *directory, s
 bool session_names_is_replaced(const struct directory *directory, struct session_id session,
                                uint64_t instance);
 
+/* Encodes the path under which a node lists a session that it has no room for. */
+enum { SESSION_NAMES_UNHOSTED_BYTES = 1 + DURABLE_KEY_BYTES };
+struct span session_names_unhosted_path(struct span key,
+                                        uint8_t path[SESSION_NAMES_UNHOSTED_BYTES]);
+
+/* Find such an entry of a live node, by session or by name. */
+struct listed_name session_names_find_unhosted(const struct directory *directory,
+                                               struct session_id session);
+bool session_names_has_unhosted(const struct directory *directory, struct span key);
+
 #endif

@@ -298,11 +298,18 @@ static void set_address(struct emitter *emitter, struct route *route, struct emi
     route->address = address;
 }
 
+static struct listed_name find_unhosted(const struct emitter *emitter, const struct route *route)
+{
+    return session_names_find_unhosted(emitter->env.directory, route->session);
+}
+
 /* The session may no longer be listed, or only by a former host that has given up its name. */
 static void renew_address(struct emitter *emitter, struct route *route, uint64_t instance)
 {
     struct listed_name listed =
         session_names_find(emitter->env.directory, route->session, instance);
+    if (listed.instance == 0)
+        listed = find_unhosted(emitter, route);
     if (listed.instance == 0 && route->address != NULL)
         listed = hints_decode_address(route->address);
     listed.session = route->session;
@@ -420,7 +427,7 @@ static bool is_durable(const struct emitter *emitter, const struct route *route,
     const struct target *target = first_target(route);
     while (route->hints == 0 && target != NULL && target->group != 0)
         target = next_target(target);
-    return target != NULL ||
+    return target != NULL || find_unhosted(emitter, route).instance != 0 ||
            session_names_find(emitter->env.directory, route->session, instance).name.is_durable;
 }
 
@@ -470,7 +477,8 @@ static void follow_fate(struct emitter *emitter, struct route *route,
     const struct directory *directory = emitter->env.directory;
     enum session_fate fate =
         at->is_host_down ? lost_hosts_fate(emitter, route->session, at) : FATE_UNREACHABLE;
-    struct listed_name addressee = {0};
+    struct listed_name addressee = find_unhosted(emitter, route);
+    bool is_unlisted = at->instance == 0 && addressee.instance == 0;
     if (route->hints > 0)
         addressee = hints_decode_address(route->address);
     else if (fate == FATE_REPLACED)
@@ -482,7 +490,7 @@ static void follow_fate(struct emitter *emitter, struct route *route,
         reassign_to_live(emitter, route);
         pass_to_heir(emitter, route, &heir);
     } else if (has_heir || fate != FATE_UNREACHABLE ||
-               (at->instance == 0 &&
+               (is_unlisted &&
                 (route->hints == 0 || was_seen_to_end(emitter, route, &addressee)))) {
         end_targets(emitter, route);
     }
@@ -495,7 +503,8 @@ static void review_parked(struct emitter *emitter, struct route *route,
     uint64_t now_ns = emit_now_ns(emitter);
     uint64_t since_ns = at->is_host_down ? at->lost_ns : route->parked_ns;
     bool may_wait = is_refused && now_ns < since_ns + REFUSED_NS;
-    if (route->hints == 0 && now_ns < since_ns + PATIENCE_MS * MS_NS)
+    if (route->hints == 0 && now_ns < since_ns + PATIENCE_MS * MS_NS &&
+        (at->instance != 0 || find_unhosted(emitter, route).instance == 0))
         return;
     reassign_to_live(emitter, route);
     if (!is_durable(emitter, route, at->instance)) {
@@ -513,7 +522,9 @@ static void review_parked(struct emitter *emitter, struct route *route,
 /* Returns the peer to which targets were sent, or NULL if the route is parked or has ended. */
 static struct emit_peer *dispatch_route(struct emitter *emitter, struct route *route)
 {
-    const struct session_location at = directory_locate(emitter->env.directory, route->session);
+    struct session_location at = directory_locate(emitter->env.directory, route->session);
+    if (at.is_host_down && at.lost_ns == 0) /* its shard is still being pulled */
+        at.lost_ns = emit_now_ns(emitter);
     struct emit_peer *peer = at.is_host_down ? NULL : emit_peer_of(emitter, at.instance);
     bool has_moved = at.instance != route->instance || at.epoch != route->epoch;
     bool flows = peer != NULL && (has_moved || route->parked_ns == 0);

@@ -311,6 +311,12 @@ struct emit_peer {
         uint64_t topics_head;
         uint64_t correlation, head, write_number; /* of its own request */
     } barrier;
+
+    struct {
+        uint64_t head;    /* this much of its directory log is needed to end the pause */
+        bool is_surveyed; /* it is known which logs it has */
+        bool wants_logs;  /* in the answer to its own request */
+    } rejoin;             /* see lost_hosts.c */
 };
 
 struct emitter {
@@ -410,9 +416,10 @@ struct emitter {
         struct list hosts;
         struct continued_sessions continued[2]; /* the newer one first */
         uint64_t continued_ns;                  /* when the older is dropped */
-        uint64_t rejoin_ns;  /* nothing is routed until then (0: it is), unless .. */
-        uint64_t divided_ns; /* .. the nodes that were lost since then have returned .. */
-        uint64_t barrier;    /* .. and answered this */
+        uint64_t rejoin_ns;  /* routing is paused, and members are surveyed again then; 0: not */
+        uint64_t barrier;    /* the first of the current survey */
+        uint64_t divided_ns; /* the nodes that were lost since then are expected back .. */
+        bool is_overdue;     /* .. unless they have had their time */
     } lost;
 
     struct {
@@ -551,7 +558,7 @@ static inline bool emit_admit_copy(struct emitter *emitter, const struct emit_me
 
 #define EMIT_SYSTEM_PREFIX "$SYS/brokers/"
 
-/* Returns whether a path or selector is reserved for system_events.h. */
+/* Returns whether a path or selector is among those of system_events.h. */
 static inline bool emit_is_system(struct span path)
 {
     const size_t bytes = sizeof EMIT_SYSTEM_PREFIX - 1;

@@ -132,8 +132,11 @@ static void emit_event(struct emitter *emitter, const struct session *session, s
         count(context, COUNTER_emit_refused);
         return;
     }
-    const struct emit_delivery fields = {
-        .path = path, .type = VALUE_JSON, .origin = context->instance, .seq = ++emitter->seq};
+    const struct emit_delivery fields = {.path = path,
+                                         .type = VALUE_JSON,
+                                         .origin = context->instance,
+                                         .seq = ++emitter->seq,
+                                         .is_event = true};
     struct emit_message *message =
         emit_message_new(&emitter->store.pool, &fields, span_of(value, sizeof value - writer.left),
                          EMIT_AT_LEAST_ONCE, 0);

@@ -1,6 +1,8 @@
 /* system_events.h - emits a message when an MQTT client connects or disconnects, with EMQX's topics
- * and fields: $SYS/brokers/NODE/clients/CLIENT/connected, and .../disconnected. Only nodes emit
- * under $SYS/brokers, and reading there requires view_session instead of read_topic. */
+ * and fields: $SYS/brokers/NODE/clients/CLIENT/connected, and .../disconnected.
+ *
+ * Only MQTT clients receive these events, with view_session instead of read_topic. For all other
+ * clients, $SYS/brokers is an ordinary path, but what they write there reaches no MQTT client. */
 #ifndef WEFT_MESH_EMIT_SYSTEM_EVENTS_H
 #define WEFT_MESH_EMIT_SYSTEM_EVENTS_H
 

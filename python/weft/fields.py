@@ -281,6 +281,7 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (7, "is_retained", "bool", False, False, 0),
         (8, "clears", "bool", False, False, 0),
         (12, "principal", "text", False, False, 256),
+        (13, "is_event", "bool", False, False, 0),
         (16, "position", "uint", False, False, 18446744073709551615),
         (17, "delivery", "uint", False, False, 255),
         (18, "age_ms", "uint", False, False, 18446744073709551615),

@@ -360,6 +360,7 @@ export const TABLES = {
         '7 is_retained bool',
         '8 clears bool',
         '12 principal text 256',
+        '13 is_event bool',
         '16 position uint',
         '17 delivery uint 255',
         '18 age_ms uint',

@@ -54,12 +54,24 @@ def events_need_view_session_and_cannot_be_forged(mesh):
     watcher.subscribe("$share/g/" + EVENTS)
     watcher.subscribe(EVENTS)
     forged = "$SYS/brokers/a/clients/x/connected"
-    mesh.ctl(a, "topic", "set", forged, "{}")
-    check("only nodes" in mesh.ctl(a, "topic", "emit", forged, "{}", code=None)[1], "it is refused")
+    native = mesh.ctl_stream(a, "topic", "sub", EVENTS, "--emitted", "--delivery", "1")
+    away = connect(a, "away", persistent=True)
+    away.subscribe("$SYS/brokers/+/clients/+/connected")
+    away.disconnect()
+    for _ in range(4):
+        watcher.message()
+    mesh.ctl(a, "topic", "set", forged, '"stored"')
+    for level in "01":
+        mesh.ctl(a, "topic", "emit", forged, f'"level {level}"', "--delivery", level)
     device = connect(a, "pump", user="ada")
     for _ in range(2):
         expect_event(watcher, "a/clients/pump/connected", username="ada")
     check(not any(remaining_messages(reader, device) for reader in readers), "others get nothing")
+    expect_event(resume(a, "away"), "a/clients/pump/connected")
+    mesh.ctl(a, "topic", "emit", forged, '"last"', "--delivery", "1")
+    wait_until(lambda: "last" in native.out(), "native clients use the path as any other")
+    check(all(text in native.out() for text in ("stored", "level 0", "level 1"))
+          and "clientid" not in native.out(), f"they get that, and no events: {native.out()}")
 
 
 def statistics_have_the_names_of_mosquitto(mesh):

@@ -32,6 +32,37 @@ def full_nodes_keep_messages_for_the_sessions_that_do_not_fit(mesh):
         expect(return_to(added, name), [b"hinted"])
 
 
+def sessions_from_a_file_get_hints_while_they_do_not_fit(mesh):
+    node = start(mesh, "a", [])
+    names = park_devices(node, 300)
+    worker = _mqtt.connect(node, "worker", persistent=True)
+    worker.subscribe("$share/workers/job")
+    worker.disconnect()
+    node.signal(signal.SIGTERM)
+    node.wait_exit()
+
+    node = start(mesh, "a", [], "sessions.max=10", "sessions.hint_window=0s")
+    node.wait_log(" sessions-unhosted ")
+    return_to(node, names[0]).publish("command", b"dropped")
+    unhosted = count(mesh, [node], "sessions_unhosted")
+    check(count(mesh, [node], "hints_dropped") == unhosted - 1 > 0, "each loss is counted")
+    node.wait_log(" hints-dropped ")
+    node.signal(signal.SIGTERM)
+    node.wait_exit()
+
+    node = start(mesh, "a", [], "sessions.max=10")
+    node.wait_log(" sessions-unhosted ")
+    writer = return_to(node, names[0])
+    for topic in "command", "job":
+        writer.publish(topic, b"hinted")
+    check(count(mesh, [node]) == unhosted, "each has a hint")
+    added = start(mesh, "added", [node])
+    wait_delivered(mesh, [node, added])
+    for name in [*names[1:], "worker"]:
+        expect(return_to(added, name), [b"hinted"])
+    wait_until(lambda: count(mesh, [node], "emit_interests") == 301, "no stale entry remains")
+
+
 def hints_outlast_simultaneous_drains_and_a_restore(mesh):
     nodes, path = [], f"{mesh.folder}/backup"
     for name in "abcd":
@@ -56,4 +87,5 @@ def hints_outlast_simultaneous_drains_and_a_restore(mesh):
 
 
 run_tests([full_nodes_keep_messages_for_the_sessions_that_do_not_fit,
+           sessions_from_a_file_get_hints_while_they_do_not_fit,
            hints_outlast_simultaneous_drains_and_a_restore])

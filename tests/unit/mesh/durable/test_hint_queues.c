@@ -194,3 +194,58 @@ Test(hint_queues, that_no_member_has_room_for_are_reported_by_a_drain)
     cluster_wait_ms(30000);
     cr_assert(cluster_nodes[1].is_stopped && cluster_heard(1, NOTICE_HINTS_DROPPED));
 }
+
+/* Cuts node 0 off, and moves the session from node 1 to FAR. Only node 1 then returns. */
+static void move_behind_partition(uint32_t expiry_s)
+{
+    const struct device terms = {.expiry_s = expiry_s};
+    devices_start(3);
+    uint32_t device = devices_open(1, terms);
+    SUBSCRIBE(device, "jobs/+", .delivery = 2);
+    cluster_cut_off(0);
+    cluster_wait_ms(20000);
+    devices_emit(emitters_open(0), 2, "1");
+    (void)devices_resume(FAR, terms);
+    cluster_wait_ms(1000);
+    cluster_cut_off(FAR);
+    cluster_wait_ms(20000);
+    cluster_heal(0);
+    cluster_wait_ms(60000);
+    devices_emit(emitters_open(0), 2, "2");
+}
+
+Test(hint_queues, are_kept_for_a_session_whose_new_host_returns_late)
+{
+    cluster_nodes[1].config.copies_number = 0;
+    move_behind_partition(DEVICES_HOUR_S);
+    cr_assert_eq(cluster_count(0, COUNTER_hints), 2);
+    heal();
+    expect_resumed("1 2");
+}
+
+Test(hint_queues, are_not_needed_for_a_copy_whose_original_has_moved_on)
+{
+    cluster_nodes[1].config.copies_number = 2;
+    move_behind_partition(30);
+    heal();
+    expect_resumed("1 2");
+}
+
+Test(hint_queues, cannot_replace_the_answer_of_a_returning_member)
+{
+    cluster_nodes[1].config.emit_timeout_ms = 14000;
+    lose_session();
+    cluster_hold(FAR, 0, CHANNEL_FORWARD);
+    cluster_hold(FAR, 1, CHANNEL_FORWARD);
+    cluster_heal(FAR);
+    cluster_wait_ms(20000);
+    publisher = emitters_open(1);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    devices_await(publisher, KIND_ERROR);
+    cr_assert_eq(cluster_count(1, COUNTER_emit_timeouts), 1);
+
+    cluster_nodes[FAR].waits_to[0] = 0; /* node 0 can now answer for it */
+    cluster_release();
+    cluster_wait_ms(20000);
+    devices_emit(emitters_open(1), 1, "3");
+}

@@ -1,0 +1,54 @@
+/* unhosted.c - members may apply any prefix of this node's log, so the session's entry is added
+ * before its subscriptions, and removed after them. */
+#include "mesh/durable/unhosted.h"
+
+#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/session_names.h"
+
+enum { VALUE_BYTES_MAX = 32 };
+
+static struct durable_record record_of(const struct named *named)
+{
+    struct durable_record record = {0};
+    struct span group = named->replica.record;
+    enum error error;
+    require(schema_group_next(&durable_record_schema, &group, &record, &error));
+    return record;
+}
+
+static struct directory_entry entry_of(const struct durable_record *record,
+                                       uint8_t path[SESSION_NAMES_UNHOSTED_BYTES])
+{
+    return (struct directory_entry){.session = record->session,
+                                    .handler_kind = OWNERSHIP_KIND_NAME,
+                                    .path = session_names_unhosted_path(record->key, path)};
+}
+
+bool unhosted_list(struct durable *durable, struct named *named)
+{
+    const struct durable_record record = record_of(named);
+    const struct durable_name name = {.number = record.number, .is_durable = true};
+    uint8_t path[SESSION_NAMES_UNHOSTED_BYTES], value[VALUE_BYTES_MAX];
+    struct directory_entry entry = entry_of(&record, path);
+    struct writer writer;
+    writer_init(&writer, value, sizeof value);
+    schema_encode(&durable_name_schema, &name, &writer);
+    entry.value = span_of(value, sizeof value - writer.left);
+    named->replica.listed_ns = durable_now_ns(durable);
+    return directory_put(durable->env.directory, &entry) == ERROR_OK &&
+           emit_subscriptions_list_unhosted(durable->emitter, named->id, record.subscriptions,
+                                            true);
+}
+
+void unhosted_withdraw(struct durable *durable, struct named *named)
+{
+    if (named->replica.listed_ns == 0)
+        return;
+    uint8_t path[SESSION_NAMES_UNHOSTED_BYTES];
+    const struct durable_record record = record_of(named);
+    const struct directory_entry entry = entry_of(&record, path);
+    (void)emit_subscriptions_list_unhosted(durable->emitter, named->id, record.subscriptions,
+                                           false);
+    directory_delete(durable->env.directory, &entry);
+    named->replica.listed_ns = 0;
+}
