@@ -122,6 +122,16 @@ static void verify_wanted(struct fleet *fleet, const struct device *device,
                      entry->ttl_ms);
 }
 
+/* A partition excuses only what passes between sessions that it has separated. */
+static enum waiver confine(const struct fleet *fleet, enum waiver waiver,
+                           const struct device *device, const struct entry *entry)
+{
+    uint64_t since_ns = entry->sent_ns;
+    uint32_t nodes = entry->nodes | fleet_nodes_of(fleet, device, since_ns) |
+                     fleet_nodes_of(fleet, &fleet->devices[entry->device], since_ns);
+    return fleet_confine(fleet, waiver, nodes, since_ns);
+}
+
 /* A resent message may be delivered late if its first copy rightly was not. */
 static enum waiver order_waiver(const struct fleet *fleet, const struct device *device,
                                 const struct entry *entry)
@@ -133,7 +143,9 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
                            check_access_may_deny(fleet, device, entry);
     if (entry->sends > 1 && may_have_missed)
         return WAIVER_RETRIED;
-    return (receipt->level > 0 ? fleet_division_since : fleet_split_since)(fleet, entry->sent_ns);
+    enum waiver waiver =
+        (receipt->level > 0 ? fleet_division_since : fleet_split_since)(fleet, entry->sent_ns);
+    return confine(fleet, waiver, device, entry);
 }
 
 /* Checks a message against the newest one of a class that it must not follow. */
@@ -194,6 +206,7 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
                    entry->session == fleet->devices[entry->device].session;
     enum waiver waiver =
         (is_held ? fleet_division_since : fleet_split_since)(fleet, entry->sent_ns);
+    waiver = confine(fleet, waiver, device, entry);
     bool is_resumed = delivery->level == 1 && receipt->visit != device->visit &&
                       delivery->is_redelivery && delivery->position == receipt->position;
     if (entry->level == 0 && !entry->retain)

@@ -15,6 +15,8 @@ static bool is_member(const struct device *device, uint32_t slot)
 
 void check_groups_sent(struct fleet *fleet, struct entry *entry, uint32_t node)
 {
+    if (entry->sends == 1 && entry->will == 0)
+        entry->unaware = incidents_unaware_of(&fleet->incidents, node);
     for (uint32_t slot = SLOT_GROUP; slot < SLOTS && entry->will == 0; slot++) {
         struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
         bool has_member = false, is_known = false;
@@ -70,6 +72,18 @@ void check_groups_hung_up(struct fleet *fleet, const struct device *device)
     }
 }
 
+/* A partition excuses nothing if the publisher, all members and these nodes stay on one side. */
+static enum waiver split_waiver(const struct fleet *fleet, uint32_t slot, const struct entry *entry,
+                                uint32_t nodes)
+{
+    nodes |= entry->nodes;
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        if (i == entry->device || fleet->devices[i].slots[slot].is_wanted)
+            nodes |= fleet_nodes_of(fleet, &fleet->devices[i], entry->sent_ns);
+    }
+    return fleet_confine(fleet, fleet_split_since(fleet, entry->sent_ns), nodes, entry->sent_ns);
+}
+
 void check_groups_received(struct fleet *fleet, const struct device *device, struct entry *entry,
                            const struct delivery *delivery)
 {
@@ -79,7 +93,8 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
     bool has_cause =
         delivery->level == 1 && (entry->sends > 1 || group->churn_ns >= since_ns ||
                                  fleet->incidents.loss_ns >= fleet_before(since_ns, LINGER_MS));
-    enum waiver waiver = fleet_split_since(fleet, since_ns);
+    /* A replica of a member's inbox may have had the message when it was cut off. */
+    enum waiver waiver = split_waiver(fleet, delivery->group, entry, ~entry->unaware);
     if (entry->level == 0)
         waiver = WAIVER_NONE;
     else if (waiver == WAIVER_NONE &&
@@ -132,8 +147,9 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
     /* In a partition, only durable members keep messages, and only if their sessions last. */
     bool is_kept = roll.are_durable && group->ghost_ns < fleet->incidents.onset_ns &&
                    fleet->incidents.damaged_ns < since_ns;
-    if (fleet_split_since(fleet, since_ns) != WAIVER_NONE && !is_kept)
-        return fleet_split_since(fleet, since_ns);
+    enum waiver waiver = is_kept ? WAIVER_NONE : split_waiver(fleet, slot, entry, 0);
+    if (waiver != WAIVER_NONE)
+        return waiver;
     if (receipt->is_unlearned)
         return WAIVER_UNLEARNED;
     if (roll.has_forfeited)

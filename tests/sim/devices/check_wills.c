@@ -69,6 +69,7 @@ const struct entry *check_wills_attempt(struct fleet *fleet, struct device *devi
         (struct will){.number = entry->number,
                       .node = device->node,
                       .life = device->life,
+                      .unaware = incidents_unaware_of(&fleet->incidents, device->node),
                       .delay_ms = device->is_durable ? delay_s * 1000 : 0};
     return entry;
 }
@@ -133,10 +134,21 @@ void check_wills_ended(struct fleet *fleet, struct device *device, enum ending e
 
 /* ---- verdicts --------------------------------------------------------------------------------*/
 
+/* A partition concerns a will if it separates the will's node from one that may have a replica of
+ * it, from another one that its client has used, or from the witness. */
+static enum waiver division_waiver(const struct fleet *fleet, const struct will *will)
+{
+    const struct entry *entry = fleet_entry(fleet, will->number);
+    uint64_t since_ns = entry->sent_ns;
+    uint32_t nodes = ~will->unaware | fleet_nodes_of(fleet, &fleet->devices[0], since_ns) |
+                     fleet_nodes_of(fleet, &fleet->devices[entry->device], since_ns);
+    return fleet_confine(fleet, fleet_division_since(fleet, since_ns), nodes, since_ns);
+}
+
 static enum waiver will_waiver(const struct fleet *fleet, const struct will *will)
 {
     const struct entry *entry = fleet_entry(fleet, will->number);
-    enum waiver waiver = fleet_division_since(fleet, entry->sent_ns);
+    enum waiver waiver = division_waiver(fleet, will);
     uint32_t nodes = will->successors | (will->is_orphaned ? 0 : NODE_BIT(will->node));
     if (waiver != WAIVER_NONE)
         return waiver;
@@ -276,6 +288,8 @@ void check_wills_settle(struct fleet *fleet)
         struct will *will = &fleet->wills[i];
         if (will->verdict == WILL_OPEN && will->ended_ns == 0) {
             settle_open(fleet, will);
+            if (!fleet->is_trial) /* every node may have a replica before the next partition */
+                will->unaware = 0;
         } else if (will->verdict == WILL_OPEN) {
             enum will_verdict verdict = decide(fleet, will);
             fleet->lacks |= fleet->is_trial && verdict == WILL_OPEN &&

@@ -53,6 +53,31 @@ enum waiver fleet_division_since(const struct fleet *fleet, uint64_t since_ns)
                                                                                 : waiver;
 }
 
+uint32_t fleet_nodes_of(const struct fleet *fleet, const struct device *device, uint64_t since_ns)
+{
+    uint32_t nodes = 0;
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
+        if (node == device->node || device->left_ns[node] >= since_ns ||
+            device->left_ns[node] >= fleet->incidents.period_ns)
+            nodes |= NODE_BIT(node);
+    }
+    return nodes;
+}
+
+enum waiver fleet_confine(const struct fleet *fleet, enum waiver waiver, uint32_t nodes,
+                          uint64_t since_ns)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    since_ns = since_ns < incidents->period_ns ? since_ns : incidents->period_ns;
+    if (waiver != WAIVER_PARTITION || incidents_any_lost(incidents, nodes, since_ns))
+        return waiver;
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
+        if ((nodes & NODE_BIT(node)) != 0 && incidents_any_apart(incidents, nodes, node, since_ns))
+            return waiver;
+    }
+    return WAIVER_NONE;
+}
+
 enum waiver fleet_impairment_since(const struct fleet *fleet, uint64_t since_ns)
 {
     enum waiver waiver = fleet_trouble_since(fleet, UINT32_MAX, since_ns);

@@ -157,6 +157,7 @@ struct will {
     uint32_t number; /* of its message */
     uint32_t node, life;
     uint32_t successors; /* nodes at which the client has tried to return */
+    uint32_t unaware;    /* nodes that were apart from its own before it existed */
     uint32_t delay_ms;   /* at most the session's expiry */
     bool was_open, has_returned_fresh, has_attempted_fresh;
     bool is_orphaned; /* the node failed while the connection was open */
@@ -226,6 +227,14 @@ enum waiver fleet_split_since(const struct fleet *fleet, uint64_t since_ns);
 
 /* The same for the promises that also hold when a node is unplugged. */
 enum waiver fleet_division_since(const struct fleet *fleet, uint64_t since_ns);
+
+/* Returns the nodes that the device has used since then, or since the period began. */
+uint32_t fleet_nodes_of(const struct fleet *fleet, const struct device *device, uint64_t since_ns);
+
+/* Withdraws WAIVER_PARTITION if these nodes have stayed on one side since then. The sessions of a
+ * lost node may have continued on either side. */
+enum waiver fleet_confine(const struct fleet *fleet, enum waiver waiver, uint32_t nodes,
+                          uint64_t since_ns);
 
 /* Like fleet_split_since, and also waives for an impaired node. A single loss has no waiver. */
 enum waiver fleet_impairment_since(const struct fleet *fleet, uint64_t since_ns);

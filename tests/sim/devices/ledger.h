@@ -66,6 +66,7 @@ struct entry {
     uint32_t will;           /* its record; 0: it is none */
     uint32_t session, visit; /* of the publisher, when it was first sent */
     uint32_t sends, nodes;   /* how often it was sent, and a bit for each node */
+    uint32_t unaware;        /* nodes that were apart from the first of those by then */
     enum entry_state state;
     bool may_be_dropped; /* the answer counted a full inbox, or cannot count */
     bool is_displaced;   /* it was the last retained one, and is not stored under a waiver */
