@@ -187,6 +187,7 @@ spec:
             - { name: WEFT_CURVE_KEY_FILE, value: "/keys/secret/$(WEFT_NAME).key_secret" }
             - { name: WEFT_SERVER_KEY, value: /keys/peers } # for weftctl
             - { name: WEFT_MEMORY_HINTS, value: 64MiB }
+            - { name: WEFT_MEMORY_SUBSCRIPTIONS, value: 256MiB }
             - { name: WEFT_RELOAD_INTERVAL, value: 10s }
           ports:
             - { name: clients, containerPort: 7310 }

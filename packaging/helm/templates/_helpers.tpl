@@ -72,7 +72,8 @@ mqtts: 8883
 {{/* Defaults of settings that 0.4.0 lacks. An old pod that restarts during an upgrade reads the new
      configuration file, and would reject them there. `config` overrides them. */}}
 {{- define "weft.environment" -}}
-{{- range $key, $value := dict "memory.hints" "64MiB" "reload.interval" "10s" }}
+{{- range $key, $value := dict "memory.hints" "64MiB" "memory.subscriptions" "256MiB"
+  "reload.interval" "10s" }}
 {{- $parts := splitList "." $key }}
 {{- $section := get $.Values.config (first $parts) | default dict }}
 {{- if not (or (hasKey $.Values.config $key) (hasKey $section (last $parts))) }}
