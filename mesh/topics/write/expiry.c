@@ -44,6 +44,10 @@ bool expiry_has_caught_up(const struct topics *topics)
 
 static bool should_resend(const struct topics *topics, const struct topic *topic)
 {
+    /* Running members do not pull a joiner's file, and may have forgotten the value's removal. */
+    if (!topic->log_writer->is_live && topic->expires_ns <= topics->expiry.awaited_ns &&
+        topics->context->now_ns >= topics->expiry.progress_ns + RECHECK_NS)
+        return topics_have_receipts(topics);
     return topics->expiry.was_downgraded && topics_have_receipts(topics) &&
            topics->context->now_ns - topic->expires_ns >= PATIENCE_NS;
 }
