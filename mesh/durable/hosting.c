@@ -251,6 +251,9 @@ static bool has_waited(struct durable *durable, struct named *named, uint64_t ms
 
 static void advance_connected(struct durable *durable, struct named *named)
 {
+    named_recipient(durable, named)->is_being_replaced =
+        named->host.taker.instance != 0 &&
+        durable_now_ns(durable) - named->host.taker.since_ns >= INPUT_MS / 2 * MS_NS;
     if (named->host.taker.instance == 0 || named_recipient(durable, named)->holds_welcome ||
         (durable->hooks.has_input(durable->hooks.owner, named->session) &&
          !has_waited(durable, named, INPUT_MS)))

@@ -483,7 +483,9 @@ bool publish_would_overtake(const struct emitter *emitter, const struct recipien
                             const struct message *message, uint64_t waited_ns)
 {
     struct emit emit;
-    return has_unsent(emitter, publisher->emitted_seq) && waited_ns < HOLD_MS * MS_NS &&
+    /* A takeover discards held input, perhaps with the DISCONNECT that cancels a will. */
+    return !publisher->is_being_replaced && has_unsent(emitter, publisher->emitted_seq) &&
+           waited_ns < HOLD_MS * MS_NS &&
            schema_decode(&emit_schema, message->fields, &emit) == ERROR_OK && emit.delivery == 0;
 }
 

@@ -665,6 +665,7 @@ void recipient_share_backlog(struct emitter *emitter, struct recipient *recipien
 void recipient_restart(struct emitter *emitter, struct recipient *recipient)
 {
     recipient->connection++;
+    recipient->is_being_replaced = false;
     recipient->unanswered = 0;
     recipient->fence = ERROR_OK;
     recipient->has_stranded = false;

@@ -114,18 +114,19 @@ struct recipient {
     uint32_t subscribes; /* counts its SUBSCRIBEs */
     uint32_t kept_bytes; /* this much of its encoded subscriptions is as its replicas have it */
     struct inbox inbox;
-    uint64_t ticket;      /* of its newest operation that must commit; see struct emitter */
-    bool is_frozen;       /* it is moving: addressed messages are refused, and nothing is sent */
-    bool holds_welcome;   /* its queue is blocked until its login has settled */
-    bool skips_level_0;   /* .. and it has not subscribed since, so it counts as offline */
-    bool is_refusing;     /* addressed messages are refused */
-    bool has_refused;     /* one was, for either reason */
-    bool has_stranded;    /* entries stayed because their group had no connected member */
-    bool is_tracked;      /* its changes are reported to emitter->on_changed */
-    uint64_t version;     /* set there; it counts them */
-    uint64_t admitted;    /* its replicas count the entries below this position as in flight */
-    uint32_t reassigning; /* entries that stay until another member has acknowledged them */
-    uint32_t link_breaks; /* of the emitter, when its marks last took them into account */
+    uint64_t ticket;        /* of its newest operation that must commit; see struct emitter */
+    bool is_frozen;         /* it is moving: addressed messages are refused, and nothing is sent */
+    bool holds_welcome;     /* its queue is blocked until its login has settled */
+    bool skips_level_0;     /* .. and it has not subscribed since, so it counts as offline */
+    bool is_being_replaced; /* a login awaits the rest of this connection's input */
+    bool is_refusing;       /* addressed messages are refused */
+    bool has_refused;       /* one was, for either reason */
+    bool has_stranded;      /* entries stayed because their group had no connected member */
+    bool is_tracked;        /* its changes are reported to emitter->on_changed */
+    uint64_t version;       /* set there; it counts them */
+    uint64_t admitted;      /* its replicas count the entries below this position as in flight */
+    uint32_t reassigning;   /* entries that stay until another member has acknowledged them */
+    uint32_t link_breaks;   /* of the emitter, when its marks last took them into account */
 
     /* As a publisher: */
     struct list keys;
