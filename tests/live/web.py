@@ -6,6 +6,7 @@ import resource
 import shutil
 import signal
 import socket
+import struct
 import subprocess
 import sys
 
@@ -35,10 +36,14 @@ def a_node_without_descriptors_is_not_ready(mesh):
     a = start(mesh, "a", preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (128, 128)))
     wait_until(lambda: ask(a, "/readyz")[0] == 200, "it is ready")
     socks = []
+    # They open sessions, because silent connections get only a third of the descriptors.
+    hello = b"WEFT\1\1\0\0" + struct.pack("<BBHIQ", 1, 1, 6, 0, 1) + bytes([1, 1, 1, 2, 1, 1])
     with contextlib.suppress(Failed, ConnectionError):
         while len(socks) < 128:
             socks.append(raw_connect(a, "clients"))
             zmtp_handshake(socks[-1])
+            socks[-1].sendall(bytes([0, len(hello)]) + hello)
+            check(socks[-1].recv(4096), "the node answers")
     # libzmq may complete a handshake before the node has seen and refused the connection.
     check(is_closed(socks[-1]), "a client is refused")
     wait_until(lambda: ask(a, "/readyz")[0] == 503, "load balancers send clients elsewhere")
