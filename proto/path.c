@@ -17,8 +17,7 @@ bool path_is_plain(struct span text)
         text.data[text.bytes - 1] == '/')
         return false;
     if (text.bytes < 8)
-        return find_unusual(word_load_short(text.data, text.bytes) | WORD_OF('a')
-                                                                         << 8 * text.bytes) == 0;
+        return find_unusual(word_load_short(text) | WORD_OF('a') << 8 * text.bytes) == 0;
     uint64_t unusual = find_unusual(word_load(&text.data[text.bytes - 8]));
     for (size_t at = 0; at < text.bytes - 8 && unusual == 0;
          at += 7) /* words overlap, to see every pair */

@@ -58,7 +58,7 @@ static inline uint64_t peek_word(struct span text, size_t at)
         return word_load(&text.data[at]);
     if (at >= text.bytes)
         return 0;
-    return text.bytes < 8 ? word_load_short(&text.data[at], text.bytes - at)
+    return text.bytes < 8 ? word_load_short(span_of(&text.data[at], text.bytes - at))
                           : word_load(&text.data[text.bytes - 8]) >> 8 * (at + 8 - text.bytes);
 }
 
@@ -174,7 +174,7 @@ static size_t skip_scalar(struct span text, size_t at)
 struct levels {
     uint32_t depth;
     uint8_t closer;    /* the bracket that closes the innermost one */
-    uint8_t *outer;    /* those of the others */
+    bool *outer;       /* whether each of the others is an object */
     bool *is_too_deep; /* is set if the limit is the reason for a failure */
 };
 
@@ -194,7 +194,7 @@ static size_t skip_beginning(struct span text, size_t at, struct levels *levels)
             *levels->is_too_deep = true;
             return 0;
         }
-        levels->outer[levels->depth++] = levels->closer;
+        levels->outer[levels->depth++] = levels->closer == '}';
         levels->closer = c == '{' ? '}' : ']';
         if (c == '{' && (at = skip_name(text, at)) == 0)
             return 0;
@@ -205,7 +205,7 @@ const char value_too_deep[] = "a JSON value nested more than 960 levels deep";
 
 static bool is_json(struct span text, bool *is_too_deep)
 {
-    uint8_t outer[VALUE_JSON_DEPTH_MAX] __attribute__((uninitialized));
+    bool outer[VALUE_JSON_DEPTH_MAX] __attribute__((uninitialized));
     struct levels levels = {.outer = outer};
     size_t at = 0;
     levels.is_too_deep = is_too_deep;
@@ -215,7 +215,8 @@ static bool is_json(struct span text, bool *is_too_deep)
             return false;
         at = skip_blanks(text, at);
         while (levels.depth > 0 && peek(text, at) == levels.closer) {
-            levels.closer = outer[--levels.depth];
+            levels.depth--;
+            levels.closer = outer[levels.depth] ? '}' : ']';
             at = skip_blanks(text, at + 1);
         }
         if (levels.depth == 0)

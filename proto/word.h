@@ -17,11 +17,11 @@ static inline uint64_t word_load(const uint8_t *data)
 }
 
 /* Returns fewer than eight bytes in the same order, followed by zeros. */
-static inline uint64_t word_load_short(const uint8_t *data, size_t bytes)
+static inline uint64_t word_load_short(struct span text)
 {
     uint64_t word = 0;
-    while (bytes > 0)
-        word = word << 8 | data[--bytes];
+    for (size_t left = text.bytes; left > 0; left--)
+        word = word << 8 | text.data[left - 1];
     return word;
 }
 

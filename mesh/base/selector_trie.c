@@ -19,8 +19,7 @@ static inline struct hashmap_key digest_literal(const struct selector_trie *trie
 {
     if (segment.bytes > ENCODED_BYTES_MAX)
         return hashmap_digest(trie->nodes.salt, segment);
-    uint64_t head =
-        segment.bytes < 8 ? word_load_short(segment.data, segment.bytes) : word_load(segment.data);
+    uint64_t head = segment.bytes < 8 ? word_load_short(segment) : word_load(segment.data);
     uint64_t tail = segment.bytes <= 8
                         ? 0
                         : word_load(&segment.data[segment.bytes - 8]) >> 8 * (16 - segment.bytes);
