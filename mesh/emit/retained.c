@@ -78,6 +78,11 @@ static void fail_entry(struct emitter *emitter, struct window_entry *entry, enum
     struct span texts[3] = {{0}, emit_message_path(entry->message)};
     if (session != NULL)
         texts[0] = session_table_principal(session);
+    struct trace_row row = {.path = texts[1],
+                            .reason = span_text("not_retained"),
+                            .detail = span_text("it was delivered, but the topic store is full")};
+    client_events_identify(sessions, session, &row);
+    client_events_dropped_in_transit(sessions, row);
     if (quotas_may_log(&sessions->quotas, session, span_text("retain")))
         client_events_log(sessions, session, NOTICE_RETAIN_FAILED, values, texts);
 }

@@ -224,7 +224,10 @@ def dashboard_expressions():
 
 
 def prometheus_reads_three_nodes_and_all_names_exist(mesh):
-    nodes = [start(mesh, "a", *Pair(mesh, "live", ECDSA).words())]
+    pair = Pair(mesh, "live", ECDSA)
+    nodes = [start(mesh, "a", *pair.words(), "--mqtt", "--set", "mqtt.port=0", "--set",
+                   "mqtt.tls_port=0", "--set", f"mqtt.certificate={pair.certificate}", "--set",
+                   f"mqtt.certificate_key={pair.key}")]
     nodes += [start(mesh, name, seeds=nodes[:1]) for name in "bc"]
     mesh.wait_agreed(*nodes)
     port = start_prometheus(mesh, nodes)

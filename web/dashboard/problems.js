@@ -107,6 +107,8 @@ function ofMessages({ counters, lately = () => 0 }) {
         more: `At least ${count(skipped)} in the last minute came too fast or were too large.` });
     if (rejected > 0) problems.push({ level: 'warn', address, what: 'MQTT publishes are refused',
         more: `${count(rejected)} in the last minute. MQTT 3.1.1 acknowledges them anyway.` });
+    if (lately('emit_retain_failed') > 0) problems.push({ level: 'warn', address,
+        what: 'Retained messages are not stored', more: 'Their paths keep older values.' });
     if (refused > 0) problems.push({ level: 'warn', address, what: 'Clients have reached a limit',
         more: `${some(refused, 'refusal')} in the last minute.` });
     if (handshakes >= HANDSHAKES_MIN) problems.push({ level: 'warn', address,

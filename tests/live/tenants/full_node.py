@@ -106,6 +106,7 @@ def full_topic_store(mesh):
     check([watcher.message().payload for _ in range(7)] == [alarm] * 7, "all are delivered")
     wait_until(lambda: mesh.counters(a)["emit_retain_failed"] == before + 7, "all are counted")
     a.wait_log(r"retain-failed .*principal=bob path=t/beta/")
+    check("not_retained" in mesh.ctl(a, "trace", "--past", "--topic", "t/beta/#")[0], "and traced")
 
     mesh.ctl(a, "topic", "emit", "--retain", "t/beta/native", alarm.decode(), code=1)
     a.wait_log(r"limit-reached .*memory.topics")
