@@ -115,7 +115,8 @@ static struct mosquitto_clients translate_logins(struct mosquitto_conf *conf,
     };
     if (passwords != NULL) {
         conversion_report(conversion, &passwords->line, FINDING_NOTE,
-                          "copied into users; change passwords there");
+                          "copied into users; mosquitto_passwd can edit that file, but truncates "
+                          "it at any line without a colon");
         clients.users = mosquitto_users_parse(conversion, passwords->value,
                                               mosquitto_conf_load(conf, passwords));
     } else if (!clients.has_other_names && policy->has_listener) {
@@ -181,7 +182,7 @@ static const char *translate_all(struct conversion *conversion, const char *clus
     while (mosquitto_users_contain(&clients.users, admin))
         admin = conversion_format(conversion, "%s_", admin);
     conversion_set_file(conversion, "users",
-                        conversion_format(conversion, "%s %s admin\n%s", admin, hash,
+                        conversion_format(conversion, "%s:%s admin\n%s", admin, hash,
                                           mosquitto_users_format(conversion, &clients.users)));
     char *json = cJSON_Print(conversion->settings);
     conversion_set_file(conversion, "weft.json", conversion_format(conversion, "%s\n", json));

@@ -52,6 +52,7 @@ def start_cluster(mesh):
 
     out = shell(COMMANDS.replace("/etc/mosquitto/", ""))
     check("0 omitted or narrowed" in out, out)
+    subprocess.run(["mosquitto_passwd", "-b", f"{mesh.folder}/node/users", "new", "x"], check=True)
     nodes = [start_node(mesh, "node/weft.json", *settings(
         f"host={host}", f"topics.file={host}.topics", f"shared.file={host}.shared", "stop.delay=0s",
         "drain.limit=0s", "mqtt.ws_address=0.0.0.0", "mqtt.wss_address=0.0.0.0"),
