@@ -203,7 +203,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: node, path */                                                                        \
     X(VALUE_WITHHELD, warn, "value-withheld", "node path",                                         \
       "A value or message above 1 MiB was not sent to a node of an older release.",                \
-      "upgrade that node; until then, its clients lack the value")                                 \
+      "upgrade that node; its clients get no value or an older one, and lose such messages")       \
     /* texts: principal, address, why; values: id */                                               \
     X(QUEUE_CONGESTED, info, "queue-congested", "principal address why session name",              \
       "Requests, results or notices did not fit into a session's queue; the session stays open. "  \

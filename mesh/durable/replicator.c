@@ -36,6 +36,7 @@ struct eligibility {
     const struct durable *durable;
     const struct named *named; /* a full member must hold it already; NULL: none counts as full */
     bool is_for_hints, may_be_leaving;
+    uint32_t message_bytes; /* that its release must accept */
 };
 
 static bool takes_hints(const struct durable *durable, const struct durable_peer *peer)
@@ -61,6 +62,7 @@ static bool is_eligible(const void *self, uint64_t instance)
     const struct durable_peer *peer = durable_peer_of(rule->durable, instance);
     return peer != NULL && is_usable(peer) &&
            (!rule->is_for_hints || takes_hints(rule->durable, peer)) &&
+           context_peer_takes(rule->durable->env.context, instance, rule->message_bytes) &&
            (rule->may_be_leaving || member_status_is_staying(peer)) &&
            (rule->named == NULL || !is_full_for(rule->durable, peer, rule->named) ||
             find_holder(rule->named, peer) < rule->named->host.holder_count);
@@ -72,6 +74,13 @@ static uint32_t rank_eligible(struct eligibility rule, uint8_t bucket, uint64_t 
 {
     uint32_t count = 0;
     require(limit <= TARGETS_OF_BUCKET_MAX);
+    /* A replica on an older release would lack the messages above 1 MiB. */
+    rule.message_bytes = rule.durable->env.context->config->message_bytes_max;
+    if (rule.message_bytes > CLIENT_MESSAGE_BYTES_MAX &&
+        placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit) ==
+            limit)
+        return limit;
+    rule.message_bytes = 0;
     for (int pass = 0; pass < 2 && count == 0; pass++) {
         rule.may_be_leaving = pass > 0;
         count =

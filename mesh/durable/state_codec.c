@@ -6,6 +6,7 @@
 #include "mesh/durable/record_delta.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/window.h"
+#include "mesh/sessions/large_messages.h"
 #include "mesh/sessions/session_terms.h"
 
 enum {
@@ -180,8 +181,9 @@ static void write_marks(const struct marks *marks, uint64_t since, struct writer
         op->gaps = write_gaps(marks->gaps, writer);
 }
 
-static struct span write_entries(struct durable *durable, const struct inbox *inbox, uint64_t from,
-                                 struct op_writer *stream, struct writer *writer)
+static struct span write_entries(struct durable *durable, const struct session *session,
+                                 const struct inbox *inbox, uint64_t from, struct op_writer *stream,
+                                 struct writer *writer)
 {
     const struct writer before = *writer;
     for (uint64_t position = from; position < inbox->next; position++) {
@@ -194,6 +196,8 @@ static struct span write_entries(struct durable *durable, const struct inbox *in
             if (!context_peer_takes(context, stream->peer,
                                     emit_message_value(entry->message).bytes)) {
                 context_note_withheld(context, stream->peer, emit_message_path(entry->message));
+                if (session != NULL)
+                    large_messages_report_withheld(durable->env.sessions, session);
                 continue; /* or that node would refuse the whole session */
             }
             id.instance = entry->message->origin;
@@ -291,7 +295,7 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
     require_memory(buffer);
     writer_init(&parts, buffer, bytes);
     write_parts(durable, named, since, &parts, &op);
-    op.entries = write_entries(durable, inbox, from, writer, &parts);
+    op.entries = write_entries(durable, named->session, inbox, from, writer, &parts);
     op_stream_write(writer, &op);
     if (buffer != small)
         memory_free(memory, MEMORY_INBOXES, buffer, bytes);

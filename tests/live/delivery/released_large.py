@@ -52,6 +52,7 @@ def an_old_node_joins_without_the_values_and_refuses_their_file(mesh, release):
     reader.subscribe("t/#")
     expect_messages(reader, writer, [b"x"])
     expect_messages(resume(old, "away"), writer, [b"x"])
+    a.wait_log("message-too-large .*an older node cannot hold.*name=away")
     check(mesh.counters(old)["peer_strikes"] == 0, "no message was invalid")
     a.signal(signal.SIGTERM)
     a.wait_exit()
@@ -88,6 +89,24 @@ def an_old_node_refuses_a_sessions_file_with_a_large_message(mesh, release):
         a.kill()
 
 
-run_with_releases([an_old_client_keeps_its_session,
+@for_releases(since="0.4.0", before="0.5.0")
+def replicas_avoid_an_old_node(mesh, release):
+    for ending in (signal.SIGTERM, signal.SIGKILL):
+        a, b = cluster(mesh, 2, *LARGE)
+        for name in "uvwxyz":
+            away = connect(b, name, persistent=True)
+            away.subscribe("t")
+            away.disconnect()
+        writer = connect(a)
+        for size in (SIZES[0], 1):
+            writer.publish("t", bytes(size))
+        mesh.wait_agreed(a, b, start(mesh, "old", seeds=[a], programs=release.programs))
+        b.signal(ending)
+        b.wait_exit()
+        for name in "uvwxyz":
+            check(len(resume(a, name).message().payload) == SIZES[0], f"{name} keeps its message")
+
+
+run_with_releases([an_old_client_keeps_its_session, replicas_avoid_an_old_node,
                    an_old_node_refuses_a_sessions_file_with_a_large_message,
                    an_old_node_joins_without_the_values_and_refuses_their_file])
