@@ -14,10 +14,18 @@ static char *trim_blanks(char *text)
     return text + strspn(text, " \t");
 }
 
+/* Returns whether the second word begins like weft's hashes. The principal may then have colons. */
+static bool has_own_form(const char *line)
+{
+    line += strcspn(line, " \t");
+    line += strspn(line, " \t\"");
+    return strncmp(line, "$argon2", strlen("$argon2")) == 0;
+}
+
 bool password_line_split(char *line, char **name, char **rest)
 {
     char *colon = strchr(line, ':');
-    if (colon == NULL || colon == line + strspn(line, " \t"))
+    if (colon == NULL || colon == line + strspn(line, " \t") || has_own_form(line))
         return false;
     *colon = '\0';
     *name = trim_blanks(line);

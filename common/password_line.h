@@ -25,7 +25,7 @@ struct password_hash {
 };
 
 /* Splits a line at its first colon, in place, and trims both parts. A name may contain spaces.
- * Returns false and changes nothing if there is no name or no colon. */
+ * Returns false and changes nothing without a name and colon, or for weft's own form. */
 bool password_line_split(char *line, char **name, char **rest);
 
 /* Returns NULL, or why the hash is malformed or too expensive. The reason never quotes it. */

@@ -10,6 +10,7 @@
 #include "client/ctl/values.h"
 #include "client/weft_nodes.h"
 #include "common/keystore.h"
+#include "common/password_line.h"
 #include "common/text_file.h"
 #include "mesh/shared_config/shared_text.h"
 #include "mesh/shared_config/shared_versions.h"
@@ -445,10 +446,22 @@ static void write_roles(FILE *out, const char *permissions)
 {
     const cJSON *role = NULL;
     cJSON *roles = permissions == NULL ? NULL : cJSON_Parse(permissions);
+    unsigned users = 0;
+    if (permissions != NULL && roles == NULL)
+        output_error_note("PARTIAL",
+                          "the permissions stay in the nodes' local files: they exceed 32 KiB");
     cJSON_ArrayForEach(role, roles)
     {
-        write_role(out, role);
+        if (strncmp(role->string, "user ", strlen("user ")) == 0)
+            users++;
+        else
+            write_role(out, role);
     }
+    if (users > 0)
+        output_error_note("PARTIAL",
+                          "the permissions of %u single users stay in the nodes' local files: only "
+                          "roles can be shared",
+                          users);
     cJSON_Delete(roles);
 }
 
@@ -471,7 +484,7 @@ static int write_users(FILE *out, const char *path, bool is_named)
                         : report_unreadable(errmsg, "--users FILE");
     char *text = config_text_normalize((struct weft_text){file.text, file.bytes});
     int code = EXIT_COMPLETE;
-    unsigned number = 1;
+    unsigned number = 1, local = 0;
     text_file_clear(&file);
     if (text == NULL)
         return output_error_report("INTERNAL", "out of memory");
@@ -479,12 +492,20 @@ static int write_users(FILE *out, const char *path, bool is_named)
         size_t bytes = strcspn(line, "\n");
         next = line + bytes + (line[bytes] == '\n');
         line[bytes] = '\0';
-        if (bytes > 0 && *line != '#' && strchr(line, ' ') == NULL)
+        char *name, *hash;
+        if (*line != '#' && password_line_split(line, &name, &hash))
+            local++;
+        else if (bytes > 0 && *line != '#' && strchr(line, ' ') == NULL)
             code = output_error_usage("%s:%u: expected PRINCIPAL HASH [ROLE,ROLE..]", path, number);
         else if (bytes > 0 && *line != '#')
             (void)fprintf(out, "user %s\n", line);
         number++;
     }
+    if (local > 0)
+        output_error_note(
+            "PARTIAL",
+            "%u users stay in the nodes' local files: lines in mosquitto's form cannot be shared",
+            local);
     free(text);
     return code;
 }

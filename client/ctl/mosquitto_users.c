@@ -50,8 +50,6 @@ struct mosquitto_users mosquitto_users_parse(struct conversion *conversion, cons
         if (password_line_split(rest, &name, &hash) && name[0] != '\0' &&
             strlen(name) <= PRINCIPAL_BYTES_MAX && span_is_text(span_text(name)))
             errmsg = password_line_parse_hash(hash, &parsed);
-        if (name != NULL && strstr(name, "$argon2") != NULL)
-            errmsg = "a node would read a part of this name as a hash";
         if (users.count == IMPORTED_MAX)
             errmsg = "the users file is full; use tokens or certificates";
         line.text = name == NULL ? "" : name;

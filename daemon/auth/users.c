@@ -77,14 +77,6 @@ const char *users_validate_hash(const char *hash)
     return errmsg;
 }
 
-/* Returns whether the second word begins like weft's hashes. The principal may then have colons. */
-static bool has_own_form(const char *line)
-{
-    line += strcspn(line, " \t");
-    line += strspn(line, " \t\"");
-    return strncmp(line, "$argon2", strlen("$argon2")) == 0;
-}
-
 static const char *validate_name(const char *name)
 {
     return strlen(name) > PRINCIPAL_BYTES_MAX ? "a principal has at most 256 bytes" : NULL;
@@ -100,7 +92,7 @@ static const char *parse_line(struct users *users, char *line, unsigned number)
         return NULL;
     if (!span_is_text(span_text(line)))
         return "this is not valid UTF-8; save the file as UTF-8";
-    bool is_imported = !has_own_form(line) && password_line_split(line, &name, &line);
+    bool is_imported = password_line_split(line, &name, &line);
     if (!is_imported)
         name = next_word(&line);
     char *hash = next_word(&line), *roles = next_word(&line);

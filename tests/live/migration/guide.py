@@ -59,6 +59,8 @@ def start_cluster(mesh):
         name=name, port=7310) for name, host in (("a", "10.0.0.11"), ("b", "10.0.0.12"))]
     mesh.wait_ready(*nodes)
     shell(". prod/admin/env; export WEFT_USER=weft-admin; weftctl -t 30s check cluster --nodes 2")
+    notes = shell(". prod/admin/env; WEFT_USER=weft-admin weftctl config import --dry-run")
+    check("5 users stay" in notes and "1 single users stay" in notes, notes)
     return nodes, lambda recipe: (
         recipe.replace("/etc/mosquitto/", "").replace("KEY", re.search(r"weft_[\w-]+", out)[0])
         .replace("mqtt.example.org:8883", f"localhost:{nodes[0].mqtts[1]}")
@@ -105,11 +107,14 @@ def an_installation_moves(mesh):
     writer = connect(old, **ADMIN)
     for number, message in enumerate(RETAINED.items()):
         writer.publish(*message, qos=number % 2, retain=True)
+    writer.publish("typed", retain=True, content_type="text/plain", message_expiry=3600)
     (a, b), fill = start_cluster(mesh)
     stop(old)
     old = start_mosquitto(mesh, CONF + fill(COPY))
     wait_until(lambda: retained(b) == RETAINED, "all retained messages are copied")
     moved = connect(b, **ADMIN)
+    moved.subscribe("typed")
+    check({"content_type", "message_expiry"} <= set(moved.message().properties), "with properties")
     for number, value in enumerate((b"new", b"newer")):  # each is set while the bridge is down
         stop(old)
         moved.publish("devices/7/state", value, retain=True)
