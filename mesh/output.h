@@ -326,7 +326,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     X(RETAIN_FAILED, warn, "retain-failed", "principal path session name address",                 \
       "A retained message was delivered but not stored, so the path keeps its previous value. At " \
       "most once per minute for each tenant.",                                                     \
-      "the topic store is full; remove topics, or raise memory.topics or topics.quotas")           \
+      "remove topics, or raise memory.topics, topics.max or topics.quotas")           \
     /* texts: prefix; values: bytes, bytes_max */                                                  \
     X(PREFIX_FULL, warn, "prefix-full", "prefix bytes bytes_max",                                  \
       "A value was refused at the quota of a path prefix. At most once per minute and prefix.",    \
@@ -345,7 +345,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* values: topics, bytes, bytes_max, refused; a minute */                                      \
     X(TOPICS_FULL, warn, "topics-full", "topics bytes bytes_max refused",                          \
       "Updates are refused at the limit of topic count or memory. At most once per minute.",       \
-      "the topic limit is reached; remove topics, or raise memory.topics on all nodes")            \
+      "remove topics, or raise memory.topics or topics.max on all nodes")            \
     /* values: members, min_members */                                                             \
     X(GRANTS_SUSPENDED, warn, "grants-suspended", "members min_members",                           \
       "This node may have missed a revocation, so it treats every grant record as empty.",         \

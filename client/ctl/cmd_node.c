@@ -500,12 +500,18 @@ static void warn_without_majority(const struct weft_result *result)
 {
     struct weft_rows nodes = result->nodes;
     struct weft_node_answer answer;
-    uint32_t members = 0, lowest = UINT32_MAX, highest = 0;
+    uint32_t members = 0, older = 0, lowest = UINT32_MAX, highest = 0;
     for (; weft_next_node(&nodes, &answer); members++) {
         uint32_t value = answer.error == WEFT_OK ? row_of(answer.rows).min_members : 0;
         lowest = value != 0 && value < lowest ? value : lowest;
         highest = value > highest ? value : highest;
+        older += answer.error == WEFT_OK && value == 0;
     }
+    if (highest > 1 && older > 0)
+        (void)fprintf(stderr,
+                      "weftctl: warning: majority writes are off, because %u of %u nodes are older "
+                      "than 0.5.0\n",
+                      older, members);
     if (highest > 1 && lowest <= members / 2)
         (void)fprintf(stderr,
                       "weftctl: warning: writes.min_members %u is no majority of %u nodes\n",

@@ -55,7 +55,7 @@ function ofStatus(status) {
         more: 'To see why:', command: 'weftctl events --past | grep shared-refused' });
     if (full >= FULL_PERCENT) problems.push({ level: 'warn',
         what: `Topic memory is ${full} % full`, address: to('topics'),
-        more: 'Remove topics, or raise memory.topics on all nodes.' });
+        more: 'Remove topics, or raise memory.topics or topics.max on all nodes.' });
     if (starting.length > 0) problems.push({ level: 'warn',
         what: `${starting.join(', ')} is not ready`, more: 'It is starting or draining.' });
     return problems;

@@ -34,6 +34,9 @@ async def replace_all(mesh, release, nodes):
         nodes.append(await asyncio.to_thread(
             start, mesh, release, kind, f"n{step}", *SETTINGS, seeds=[staying]))
         await asyncio.to_thread(mesh.wait_agreed, *nodes)
+        if step == 0:
+            _, warning = await asyncio.to_thread(mesh.ctl, nodes[-1], "check", "cluster", code=None)
+            check("majority writes are off" in warning, f"the operator is warned: {warning}")
         wanted = len(acknowledged) + 2 * PATHS
         await until(lambda: len(acknowledged) >= wanted, "writes continue")
         writer.cancel()
