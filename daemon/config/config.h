@@ -173,7 +173,8 @@ enum config_type {
       "With `topics.file`, the time after which the node serves clients even if fewer than "       \
       "`expect` members are alive.")                                                               \
     X(MIN_MEMBERS, "writes.min_members", NUMBER, mesh.min_members, 1, 10000,                       \
-      "A node that sees fewer members, including itself, refuses topic writes and is not ready.")  \
+      "A node that sees fewer members, including itself, refuses topic writes and is not ready. "  \
+      "A write is acknowledged once this many nodes have it.")                                     \
     X(AUTH_THREADS, "auth.threads", NUMBER, mesh.auth_threads, 1, 32,                              \
       "Threads that verify passwords. Each uses the memory cost of a hash, by default 64 MiB.")    \
     X(SESSIONS_MAX, "sessions.max", NUMBER, mesh.sessions_max, 1, 1000000,                         \
