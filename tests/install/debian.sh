@@ -58,7 +58,7 @@ completes() { # words that complete the last one of a command line, as far as it
 }
 
 completes "topic" weftctl to
-completes "set sub" weftctl -s : 7320 topic s
+completes "set sub subscribers" weftctl -s : 7320 topic s
 completes "--if-absent --if-value --if-version" weftctl topic set --i
 completes "packages" weftctl --key = pack
 completes "packages" weftd --peers pack
