@@ -137,8 +137,8 @@ lane_build() {
 
 lane_live() {
     lane=live
-    built release && run_tests release live -L '^live$' -j4
-    built dev && WEFT_CTL=$root/build/release/bin/weftctl run_tests dev live -L '^live$' -j4
+    built release && run_tests release live -L '^live$' -j5
+    built dev && WEFT_CTL=$root/build/release/bin/weftctl run_tests dev live -L '^live$' -j5
     built tsan && run_tests tsan all -LE '^long$' -j4
     echo done >>"$logs/$lane.results"
 }

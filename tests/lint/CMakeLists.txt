@@ -30,11 +30,11 @@ endif()
 # Format and static analysis: not part of the inner loop.
 if(WEFT_PROFILE STREQUAL "dev")
   foreach(tool format tidy cppcheck)
-    weft_test(static_${tool} LABEL static TIMEOUT 600 COMMAND
+    weft_test(static_${tool} LABEL static TIMEOUT 1500 COMMAND
       "${WEFT_PYTHON}" -B "${here}/static.py" ${tool} --build "${CMAKE_BINARY_DIR}")
     set_tests_properties(static_${tool} PROPERTIES COST 10) # longer than most others
   endforeach()
-  weft_test(static_javascript LABEL static TIMEOUT 600 COMMAND
+  weft_test(static_javascript LABEL static TIMEOUT 1500 COMMAND
     "${WEFT_PYTHON}" -B "${here}/javascript.py" --build "${CMAKE_BINARY_DIR}")
   weft_test(static_analyzer LABEL long TIMEOUT 3600 COMMAND
     "${WEFT_PYTHON}" -B "${here}/static.py" analyzer --build "${CMAKE_BINARY_DIR}")

@@ -11,7 +11,7 @@ if(WEFT_PROFILE MATCHES "^(release|dev)$")
     weft_test(python_${name} LABEL fast text COMMAND
       "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/${name}.py")
   endforeach()
-  weft_test(python_lint LABEL text COMMAND
+  weft_test(python_lint LABEL text TIMEOUT 600 COMMAND
     "${WEFT_PYTHON}" -B "${CMAKE_CURRENT_SOURCE_DIR}/lint.py" --build "${CMAKE_BINARY_DIR}")
   weft_test(python_package LABEL text COMMAND
     bash "${CMAKE_CURRENT_SOURCE_DIR}/package.sh")
