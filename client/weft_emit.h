@@ -34,10 +34,6 @@ WEFT_EXPORT struct weft_header weft_header_of(const char *name, const char *valu
 
 /* ---- emitting ---- */
 
-enum weft_emit_flag {
-    WEFT_EMIT_WITH_SENDER = 1, /* subscribers receive this session's authenticated principal */
-};
-
 /* All zero means the defaults. */
 struct weft_emit_options {
     enum weft_delivery delivery;
@@ -48,8 +44,7 @@ struct weft_emit_options {
     /* Discards the message, and a retained value, after this time: 1 s to 10 years. 0: never. */
     uint64_t ttl_ms;
     uint32_t timeout_ms;  /* 0: the client's request_timeout_ms */
-    uint64_t flags;       /* bits of enum weft_emit_flag */
-    uint64_t reserved[3]; /* must be 0 */
+    uint64_t reserved[4]; /* must be 0 */
 };
 
 /* Emits a message. The messages of one connection arrive in order, even across paths, but level 0
@@ -73,6 +68,16 @@ WEFT_EXPORT const struct weft_topic_result *weft_emit_wait(struct weft_client *c
                                                            const char *path,
                                                            const struct weft_value *value,
                                                            const struct weft_emit_options *options);
+
+/* Emit as above, and the node adds this session's authenticated principal, which subscribers read
+ * with weft_emitted_principal. */
+WEFT_EXPORT enum weft_error weft_emit_with_sender(struct weft_client *client, const char *path,
+                                                  const struct weft_value *value,
+                                                  const struct weft_emit_options *options,
+                                                  weft_topic_result_fn *callback, void *user);
+WEFT_EXPORT const struct weft_topic_result *
+weft_emit_with_sender_wait(struct weft_client *client, const char *path,
+                           const struct weft_value *value, const struct weft_emit_options *options);
 
 /* ---- receiving ---- */
 
@@ -102,14 +107,16 @@ struct weft_emitted {
     bool is_retained;   /* it was emitted with `retain` */
     bool is_removed;    /* the topic was removed, and there is no value */
     bool is_redelivery; /* it may have been delivered before */
-    /* The sender, with WEFT_EMIT_WITH_SENDER, or a published message's author. Empty: unknown. */
-    struct weft_text principal;
 };
 
 /* Receives a message. Above level 0, it is acknowledged after the callback returns. If the program
  * dies before that, a durable session receives it again, or another member of its group does. */
 typedef void weft_emitted_fn(struct weft_client *client, const struct weft_emitted *message,
                              void *user);
+
+/* Returns, within a weft_emitted_fn, the message's sender (see weft_emit_with_sender) or a
+ * published message's author. It is empty if unknown, and valid until the callback returns. */
+WEFT_EXPORT struct weft_text weft_emitted_principal(const struct weft_client *client);
 
 /* Reads the next header, as the functions in weft_rows.h do. */
 WEFT_EXPORT bool weft_next_header(struct weft_rows *rows, struct weft_header *header);

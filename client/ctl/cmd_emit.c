@@ -35,8 +35,6 @@ static int read_options(const struct ctl *ctl, struct weft_header *headers,
                                           .headers = headers,
                                           .headers_count = ctl->repeated_count,
                                           .timeout_ms = ctl->timeout_ms};
-    if (ctl_flag(ctl, FLAG_WITH_SENDER) != NULL)
-        options->flags = WEFT_EMIT_WITH_SENDER;
     for (size_t i = 0; i < ctl->repeated_count; i++) {
         const char *text = ctl->repeated[i], *equals = strchr(text, '=');
         if (equals == NULL || equals == text)
@@ -74,6 +72,14 @@ static int write_result(struct ctl *ctl, const struct weft_topic_result *result)
     return code == EXIT_COMPLETE && result->dropped > 0 ? EXIT_PARTIAL : code;
 }
 
+static const struct weft_topic_result *emit_value(struct ctl *ctl, const struct weft_value *value,
+                                                  const struct weft_emit_options *options)
+{
+    if (ctl_flag(ctl, FLAG_WITH_SENDER) != NULL)
+        return weft_emit_with_sender_wait(ctl->client, ctl->words[0], value, options);
+    return weft_emit_wait(ctl->client, ctl->words[0], value, options);
+}
+
 int cmd_emit_run(struct ctl *ctl)
 {
     struct weft_header headers[CTL_REPEATED_MAX];
@@ -86,8 +92,7 @@ int cmd_emit_run(struct ctl *ctl)
     if (code == EXIT_COMPLETE)
         code = ctl_connect(ctl);
     if (code == EXIT_COMPLETE)
-        code = write_result(ctl, weft_emit_wait(ctl->client, ctl->words[0],
-                                                value.is_present ? &value.value : NULL, &options));
+        code = write_result(ctl, emit_value(ctl, value.is_present ? &value.value : NULL, &options));
     values_input_clear(&value);
     return code;
 }

@@ -190,8 +190,9 @@ static void on_emitted(struct weft_client *client, const struct weft_emitted *me
                       : value_line(message->is_emitted ? "emitted" : "value", &topic);
     cJSON_AddNumberToObject(line, "delivery", message->delivery);
     add_headers(line, message->headers);
-    if (message->principal.bytes > 0 && (message->is_emitted || message->is_replay))
-        values_add_text(line, "principal", message->principal);
+    const struct weft_text principal = weft_emitted_principal(client);
+    if (principal.bytes > 0 && (message->is_emitted || message->is_replay))
+        values_add_text(line, "principal", principal);
     if (message->is_replay)
         cJSON_AddTrueToObject(line, "snapshot");
     if (message->is_retained)

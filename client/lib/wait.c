@@ -658,6 +658,17 @@ const struct weft_topic_result *weft_emit_wait(struct weft_client *client, const
     return wait_for_topic(client, weft_emit(client, path, value, options, on_topic, NULL));
 }
 
+const struct weft_topic_result *weft_emit_with_sender_wait(struct weft_client *client,
+                                                           const char *path,
+                                                           const struct weft_value *value,
+                                                           const struct weft_emit_options *options)
+{
+    if (!may_wait(client))
+        return &topic_in_callback;
+    return wait_for_topic(client,
+                          weft_emit_with_sender(client, path, value, options, on_topic, NULL));
+}
+
 const struct weft_topic_result *weft_publish_with_wait(struct weft_client *client, const char *path,
                                                        const struct weft_value *value,
                                                        const struct weft_publish_options *options)

@@ -85,13 +85,11 @@ enum weft_error emit_init_draft(const struct weft_client *client, struct emit_dr
     draft->memory = NULL;
     draft->fields = (struct emit){.delivery = (uint8_t)options->delivery,
                                   .ttl_ms = options->ttl_ms,
-                                  .with_sender = (options->flags & WEFT_EMIT_WITH_SENDER) != 0,
                                   .retain = options->retain,
                                   .clears = options->retain && value == NULL};
     if (!arguments_normalize_path(path, &draft->fields.path))
         return last_error_path(client, path);
-    if ((options->flags & ~(uint64_t)WEFT_EMIT_WITH_SENDER) != 0 ||
-        memcmp(options->reserved, defaults.reserved, sizeof defaults.reserved) != 0)
+    if (memcmp(options->reserved, defaults.reserved, sizeof defaults.reserved) != 0)
         return last_error_set(client, WEFT_INVALID_ARGUMENT,
                               "the reserved emit options are not 0; zero the struct first");
     if ((unsigned)options->delivery >= EMIT_LEVELS)
@@ -158,17 +156,34 @@ static enum weft_error send_draft(struct weft_client *client, const struct emit_
     return topics_send_write(client, &call, callback);
 }
 
-enum weft_error weft_emit(struct weft_client *client, const char *path,
-                          const struct weft_value *value, const struct weft_emit_options *options,
-                          weft_topic_result_fn *callback, void *user)
+static enum weft_error send_message(struct weft_client *client, const char *path,
+                                    const struct weft_value *value,
+                                    const struct weft_emit_options *options, bool with_sender,
+                                    weft_topic_result_fn *callback, void *user)
 {
     struct emit_draft draft;
     enum weft_error error = emit_init_draft(client, &draft, path, value, options);
     if (error != WEFT_OK)
         return error;
+    draft.fields.with_sender = with_sender;
     error = send_draft(client, &draft, options == NULL ? 0 : options->timeout_ms, callback, user);
     emit_clear_draft(&draft);
     return error;
+}
+
+enum weft_error weft_emit(struct weft_client *client, const char *path,
+                          const struct weft_value *value, const struct weft_emit_options *options,
+                          weft_topic_result_fn *callback, void *user)
+{
+    return send_message(client, path, value, options, false, callback, user);
+}
+
+enum weft_error weft_emit_with_sender(struct weft_client *client, const char *path,
+                                      const struct weft_value *value,
+                                      const struct weft_emit_options *options,
+                                      weft_topic_result_fn *callback, void *user)
+{
+    return send_message(client, path, value, options, true, callback, user);
 }
 
 /* ---- results ---- */

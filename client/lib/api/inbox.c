@@ -158,6 +158,22 @@ static bool has_former(const struct weft_client *client)
 
 /* ---- delivery ---- */
 
+struct weft_text weft_emitted_principal(const struct weft_client *client)
+{
+    return client_text(client->inbox.principal);
+}
+
+static bool run_callbacks(struct weft_client *client, const struct emit_audience *audience,
+                          const struct weft_emitted *message, struct span principal,
+                          uint64_t after_claim)
+{
+    const struct span outer = client->inbox.principal;
+    client->inbox.principal = principal;
+    bool has_any = emit_subscriptions_deliver(client, audience, message, after_claim);
+    client->inbox.principal = outer;
+    return has_any;
+}
+
 static void deliver(struct weft_client *client, const struct emit_delivery *fields,
                     struct span body, uint64_t after_claim)
 {
@@ -173,10 +189,9 @@ static void deliver(struct weft_client *client, const struct emit_delivery *fiel
         .is_retained = fields->is_retained,
         .is_removed = fields->clears,
         .is_redelivery = fields->is_redelivery,
-        .principal = client_text(fields->principal),
     };
     calls_value_decode(&message.value, fields->type, body);
-    (void)emit_subscriptions_deliver(client, &audience, &message, after_claim);
+    (void)run_callbacks(client, &audience, &message, fields->principal, after_claim);
     /* Slow callbacks are acknowledged one by one, so that a crash repeats few of them. */
     if (!client->is_destroyed && client->inbox.run.position != 0 &&
         reactor_recent_ns(client->context) != client->inbox.run_ns)
@@ -330,9 +345,7 @@ bool inbox_on_update(struct weft_client *client, const struct topic_update *fiel
                      const struct weft_value *value)
 {
     const struct emit_audience audience = {.path = fields->path};
-    const struct weft_emitted message = {.path = client_text(fields->path),
-                                         .value = *value,
-                                         .principal = client_text(fields->principal)};
+    const struct weft_emitted message = {.path = client_text(fields->path), .value = *value};
     /* Snapshots, late messages and amendments are for the session's other subscriptions. */
     bool is_wanted =
         !fields->is_emitted && !fields->is_snapshot && !fields->is_late && fields->amends_term == 0;
@@ -340,15 +353,13 @@ bool inbox_on_update(struct weft_client *client, const struct topic_update *fiel
         is_wanted =
             !is_duplicate(client, (struct identity){fields->instance + fields->term, fields->n,
                                                     path_map_hash(fields->path)});
-    return emit_subscriptions_deliver(client, &audience, is_wanted ? &message : NULL, 0);
+    return run_callbacks(client, &audience, is_wanted ? &message : NULL, fields->principal, 0);
 }
 
 bool inbox_on_removal(struct weft_client *client, struct span path)
 {
     const struct emit_audience audience = {.path = path};
-    const struct weft_emitted message = {.path = client_text(path),
-                                         .value.type = WEFT_BINARY,
-                                         .is_removed = true,
-                                         .principal = {"", 0}};
-    return emit_subscriptions_deliver(client, &audience, &message, 0);
+    const struct weft_emitted message = {
+        .path = client_text(path), .value.type = WEFT_BINARY, .is_removed = true};
+    return run_callbacks(client, &audience, &message, (struct span){0}, 0);
 }

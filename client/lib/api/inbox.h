@@ -12,8 +12,9 @@
 struct inbox_held;
 
 struct inbox {
-    uint32_t generation; /* counts the session's inboxes; level 2 keys have the same lifetime */
-    struct emit_ack run; /* consecutive positions whose ACK is not queued yet; position 0: none */
+    struct span principal; /* of the message whose callbacks are running */
+    uint32_t generation;   /* counts the session's inboxes; level 2 keys have the same lifetime */
+    struct emit_ack run;   /* consecutive positions whose ACK is not queued yet; position 0: none */
     enum slot_route run_route;
     uint64_t run_ns;
     struct path_map received; /* level 2 positions that were delivered, until their stub */

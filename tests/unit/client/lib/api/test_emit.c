@@ -52,7 +52,7 @@ Test(emit, explains_invalid_arguments_and_sends_nothing)
     expect_invalid((struct weft_emit_options){.delivery = WEFT_AT_LEAST_ONCE}, "callback");
     expect_invalid((struct weft_emit_options){.ttl_ms = 999}, "from 1 s");
     expect_invalid((struct weft_emit_options){.reserved[2] = 1}, "reserved");
-    expect_invalid((struct weft_emit_options){.flags = 2}, "reserved");
+    expect_invalid((struct weft_emit_options){.reserved[0] = 1}, "reserved");
     expect_invalid((struct weft_emit_options){.headers_count = 1}, "header 0");
     expect_invalid((struct weft_emit_options){.headers = &nul, .headers_count = 1}, "header 0");
     expect_invalid((struct weft_emit_options){.headers = &nameless, .headers_count = 1},
