@@ -408,7 +408,6 @@ Test(outbox, drops_a_frame_that_nobody_writes)
 
 Test(outbox, loses_and_counts_notices_beyond_a_limit)
 {
-    memory.limit[MEMORY_TABLES] = 32 << 20; /* a node has 4 GiB */
     for (int i = 0; i < 70000; i++)
         outbox_notice(outbox, NOTICE_READY, NULL, NULL);
     cr_assert_eq(outbox_totals(outbox)->notices_lost, 70000 - 65536);
