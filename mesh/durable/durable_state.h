@@ -81,11 +81,12 @@ struct hosted_part {
     uint8_t reprieves; /* of its expiry, in a row, for a member that has not responded */
     bool has_ousted;   /* `adopted_from` will be informed */
     struct name_key will_key;
-    uint32_t settling;     /* logins and transfers that await a commit and a barrier */
-    uint32_t arriving;     /* the transfers among them */
-    uint64_t adopted_from; /* the node that was considered dead, until a client or a merge comes */
-    uint64_t expires_ns;   /* without a connection; with is_ending, when it may close */
-    uint64_t absent_copy;  /* a node that was lost or fell silent while it had the session */
+    uint32_t settling;      /* logins and transfers that await a commit and a barrier */
+    uint32_t arriving;      /* the transfers among them */
+    uint64_t adopted_from;  /* the node that was considered dead, until a client or a merge comes */
+    uint64_t expires_ns;    /* without a connection; with is_ending, when it may close */
+    uint64_t absent_copy;   /* a node that was lost or fell silent while it had the session */
+    uint64_t expiry_ticket; /* its replicas have answered once this has committed; 0: not asked */
     uint64_t will_ns, grace_ns;
     uint64_t outlast_ns;   /* until then, it keeps its name against a session that it replaced */
     uint64_t connected_ns; /* when its last login completed */

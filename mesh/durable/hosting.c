@@ -28,6 +28,7 @@ enum {
     ENDING_MS = 30000,  /* other members of its groups may take this long to acknowledge */
     RELAY_MS = 2500,    /* other members have relayed the log of an unresponsive one by then */
     SILENT_MS = 500,    /* less than a fresh login on that member waits for this node */
+    PROBE_MS = 20,      /* replicas have normally answered by then */
     REPRIEVE_MS = 2000, /* between attempts to expire a session that may be in use elsewhere */
     REPRIEVES_MAX = 8,  /* a member that is not declared dead by then is reachable through others */
     RETURN_MS = 12000,  /* a node that has returned has adopted its orphans by then */
@@ -43,6 +44,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     host->connected_ns = durable_now_ns(durable);
     host->is_will_out = false;
     host->reprieves = 0;
+    host->expiry_ticket = 0;
     host->adopted_from = host->expires_ns = host->will_ns = host->grace_ns = 0;
     session->terms->will_limit_ns = 0;
     host->taker.instance = 0;
@@ -348,23 +350,43 @@ static bool enforce_tombstone(struct durable *durable, struct named *named)
            tombstones_enforce(&durable->env, named->session);
 }
 
+static bool may_lose_messages(const struct durable *durable, struct named *named)
+{
+    const struct recipient *recipient = named_recipient(durable, named);
+    bool has_messages = recipient->inbox.count > 0;
+    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next)
+        has_messages |= CONTAINER_OF(at, struct emit_subscription, of_recipient)->level > 0;
+    return has_messages && !named->host.is_ending &&
+           durable->env.context->config->hint_window_ms != 0;
+}
+
+/* Returns whether each replica has answered since the expiry, or was given up. One that is cut off
+ * would never learn of the end, and its client could resume it without the latest messages. */
+static bool has_probed_replicas(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    if (host->expiry_ticket == 0 && host->holder_count > 0) {
+        named_changed(durable, named, RECIPIENT_CHANGED_INBOX);
+        host->expiry_ticket = named_recipient(durable, named)->ticket;
+    }
+    for (uint32_t i = 0; i < host->holder_count; i++) { /* the scan may not have come this far */
+        const struct durable_peer *peer = host->holders[i].peer;
+        if (peer->out.has_failed || !peer->is_member)
+            named_note_absent_copy(durable, named, peer->instance);
+    }
+    return host->expiry_ticket <= durable->emitter->committed;
+}
+
 /* Returns whether the client may be using another copy of the session, behind a partition. If this
  * one expired, the messages that it has accepted meanwhile would be lost without a sign. */
 static bool may_be_in_use(const struct durable *durable, struct named *named)
 {
-    const struct recipient *recipient = named_recipient(durable, named);
-    if (named->host.absent_copy != 0) { /* that copy may have moved on behind the partition */
-        const struct name_entry lost = name_index_find(durable, &named->key, named->id).lost;
-        if (handover_continues(&lost, named))
-            named_note_absent_copy(durable, named, lost.instance);
-    }
-    const struct durable_peer *peer = durable_peer_of(durable, named->host.absent_copy);
-    bool has_messages = recipient->inbox.count > 0;
-    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next)
-        has_messages |= CONTAINER_OF(at, struct emit_subscription, of_recipient)->level > 0;
-    if (!has_messages || named->host.is_ending || named->host.absent_copy == 0 ||
-        durable->env.context->config->hint_window_ms == 0)
+    if (named->host.absent_copy == 0)
         return false;
+    const struct name_entry lost = name_index_find(durable, &named->key, named->id).lost;
+    if (handover_continues(&lost, named)) /* that copy has moved on behind the partition */
+        named_note_absent_copy(durable, named, lost.instance);
+    const struct durable_peer *peer = durable_peer_of(durable, named->host.absent_copy);
     if (peer == NULL || !peer->is_member) {
         named->host.reprieves = 0;
         return lost_nodes_may_return(&durable->env, named->host.absent_copy);
@@ -382,12 +404,15 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
 static void expire_session(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
-    if (!may_be_in_use(durable, named)) {
+    uint64_t probe_ms = host->expiry_ticket == 0 ? PROBE_MS : SILENT_MS;
+    bool is_at_risk = may_lose_messages(durable, named);
+    bool is_probing = is_at_risk && !has_probed_replicas(durable, named);
+    if (!is_probing && !(is_at_risk && may_be_in_use(durable, named))) {
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
         return;
     }
     host->will_ns = host->will_ns < host->expires_ns ? host->will_ns : host->expires_ns;
-    host->expires_ns = durable_now_ns(durable) + REPRIEVE_MS * MS_NS;
+    host->expires_ns = durable_now_ns(durable) + (is_probing ? probe_ms : REPRIEVE_MS) * MS_NS;
 }
 
 void hosting_advance(struct durable *durable, struct named *named)

@@ -286,3 +286,20 @@ Test(isolation, a_session_does_not_expire_while_its_replica_is_silent)
     cluster_wait_ms(20000); /* the members stay alive, so they have adopted nothing */
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
 }
+
+Test(isolation, a_session_does_not_expire_before_the_silence_of_its_replica_is_noticed)
+{
+    const struct device brief = {.expiry_s = 2};
+    devices_start(2);
+    uint32_t device = devices_open(0, brief), publisher = emitters_open(0);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_disconnect(device);
+    cluster_wait_ms(1500);
+    fall_silent();
+    cluster_wait_ms(10000);
+    devices_emit(publisher, 1, "1");
+    device = devices_resume(1, brief);
+    end_silence();
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(device, "1");
+}
