@@ -460,13 +460,15 @@ bool session_routes_has_ended(const struct emitter *emitter, struct session_id s
 }
 
 /* Returns whether a session with hints has ended, given that no node lists it. That proves little:
- * it may have moved behind a partition, or be in the file of a node that has yet to start. */
+ * it may have moved behind a partition, or be in the file of a node that has yet to start. After a
+ * restart, its host is a new member, whose log shows no lag until its first answer. */
 static bool was_seen_to_end(const struct emitter *emitter, const struct route *route,
                             const struct listed_name *addressee)
 {
     return (route->was_resumed || emit_peer_of(emitter, addressee->instance) != NULL) &&
            !lost_nodes_any_may_return(&emitter->env, 0) &&
            emit_now_ns(emitter) >= route->parked_ns + RESCAN_NS &&
+           directory_is_synced(emitter->env.directory) &&
            directory_lag(emitter->env.directory) == 0;
 }
 

@@ -319,3 +319,26 @@ Test(session_file, one_that_stays_away_causes_its_will_once)
     cluster_wait_ms(3 * DEVICES_GRACE_MS);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
 }
+
+Test(session_file, restored_hints_wait_for_the_log_of_their_host)
+{
+    cluster_nodes[1].config.copies_number = 0;
+    devices_start(2);
+    cluster_disconnect(devices_subscriber(1, 1));
+    cluster_cut_off(1);
+    cluster_wait_ms(20000);
+    devices_emit(emitters_open(0), 1, "1");
+    save(0);
+    restart_alone(1000);
+    cluster_wait_ms(20000);
+    cr_assert_eq(cluster_count(0, COUNTER_hints), 1);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_heal(1);
+    cluster_wait_ms(30000);
+    cluster_nodes[1].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(15000);
+    uint32_t device = devices_resume(1, DURABLE());
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1");
+}
