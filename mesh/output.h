@@ -307,8 +307,8 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: reason; values: id, messages */                                                      \
     X(HINTS_DROPPED, warn, "hints-dropped", "reason messages session",                             \
       "Messages for an unreachable durable session were dropped, or its hint window has ended, "   \
-      "after which losses are not counted. At most once per session and minute.",                  \
-      "restore the session's node sooner, or raise sessions.hint_window or memory.hints")          \
+      "after which losses are not counted. Only a session's first loss in a minute is logged.",    \
+      "weft_hints_dropped_total has the total; restore nodes sooner, or raise that limit")         \
     /* values: clients, min_members */                                                             \
     X(MINORITY, warn, "minority", "clients min_members",                                           \
       "The node has seen fewer members than writes.min_members for 10 s. It disconnects and "      \
@@ -334,9 +334,8 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: principal, limit; values: id, messages */                                            \
     X(INBOX_FULL, warn, "inbox-full", "principal limit messages session name address",             \
       "An emitted message was dropped because a session's inbox was full. At most once per "       \
-      "minute for each tenant and limit.",                                                         \
-      "the subscriber is slow or offline; speed it up, or raise sessions.inbox_messages, "         \
-      "sessions.inbox_bytes or memory.inboxes")                                                    \
+      "minute for each of 500 durable sessions, and otherwise for each tenant and limit.",         \
+      "the subscriber is slow or offline; speed it up, or raise the setting named in limit")       \
     /* texts: name; values: dropped; once a minute */                                              \
     X(LINK_CONGESTED, warn, "link-congested", "name dropped",                                      \
       "Level 0 messages for this member are dropped because 4 MiB are queued for it. `dropped` "   \

@@ -133,6 +133,22 @@ void hints_committed(struct emitter *emitter)
     }
 }
 
+bool hints_may_log(struct emitter *emitter, struct session_id session, enum hints_loss loss,
+                   bool has_messages)
+{
+    struct hashmap *logged = &emitter->hints.logged;
+    const struct hashmap_key key = {.high = session.instance + loss, .low = session.serial};
+    if (emit_now_ns(emitter) >= emitter->hints.log_ns) {
+        emitter->hints.log_ns = emit_now_ns(emitter) + LOG_INTERVAL_NS;
+        hashmap_clear(logged);
+    }
+    uint32_t before = hashmap_get(logged, key); /* 0: only the end of its window was logged */
+    bool is_new = before == HASHMAP_NONE || (before == 0 && has_messages);
+    /* Full inboxes get half of the lines, so that one tenant cannot hide other losses. */
+    uint32_t limit = loss == HINTS_INBOX_FULL ? LOGGED_MAX / 2 : LOGGED_MAX;
+    return is_new && logged->count < limit && hashmap_put(logged, key, has_messages);
+}
+
 void hints_note_loss(struct emitter *emitter, struct session_id session, enum hints_loss loss,
                      uint32_t messages)
 {
@@ -145,8 +161,6 @@ void hints_note_loss(struct emitter *emitter, struct session_id session, enum hi
         [HINTS_UNLISTED] = "this node has no memory for the subscriptions of the restored session",
     };
     struct context *context = emitter->env.context;
-    struct hashmap *logged = &emitter->hints.logged;
-    const struct hashmap_key key = {.high = session.instance + loss, .low = session.serial};
     context->counters[COUNTER_hints_dropped] += messages;
     if (messages > 0)
         client_events_dropped_in_transit(emitter->env.sessions,
@@ -154,13 +168,7 @@ void hints_note_loss(struct emitter *emitter, struct session_id session, enum hi
                                                             .reason = span_text("unreachable"),
                                                             .detail = span_text(reasons[loss]),
                                                             .count = messages});
-    if (context->now_ns >= emitter->hints.log_ns) {
-        emitter->hints.log_ns = context->now_ns + LOG_INTERVAL_NS;
-        hashmap_clear(logged);
-    }
-    uint32_t before = hashmap_get(logged, key); /* 0: only the end of its window was logged */
-    bool is_new = before == HASHMAP_NONE || (before == 0 && messages > 0);
-    if (!is_new || logged->count >= LOGGED_MAX || !hashmap_put(logged, key, messages > 0))
+    if (!hints_may_log(emitter, session, loss, messages > 0))
         return;
     const uint64_t values[4] = {session.instance, session.serial, messages};
     const struct span texts[3] = {span_text(reasons[loss])};

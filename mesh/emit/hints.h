@@ -50,6 +50,10 @@ void hints_remove(struct emitter *emitter, const struct target *target);
 /* Releases the window entries whose hints have committed. */
 void hints_committed(struct emitter *emitter);
 
+/* Returns whether such a loss is to be logged: once a minute per session, within a total limit. */
+bool hints_may_log(struct emitter *emitter, struct session_id session, enum hints_loss loss,
+                   bool has_messages);
+
 /* Counts and logs messages that a session will never receive. */
 void hints_note_loss(struct emitter *emitter, struct session_id session, enum hints_loss loss,
                      uint32_t messages);

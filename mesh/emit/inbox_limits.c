@@ -7,6 +7,7 @@
  * (B2) It costs a subscriber that keeps up nothing, unless such subscribers hold most of it. */
 #include "mesh/emit/inbox_limits.h"
 
+#include "mesh/emit/hints.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/session_table.h"
@@ -51,7 +52,11 @@ static void report_drop(struct emitter *emitter, const struct recipient *recipie
     context->counters[COUNTER_emit_dropped_inbox] += messages;
     if (limit == LIMIT_QUOTA)
         context->counters[COUNTER_quota_refusals] += messages;
-    if (messages == 0 || !quotas_may_log(&emitter->env.sessions->quotas, session, name))
+    if (messages == 0)
+        return;
+    bool is_new =
+        session->is_durable && hints_may_log(emitter, session->id, HINTS_INBOX_FULL, true);
+    if (!quotas_may_log(&emitter->env.sessions->quotas, session, name) && !is_new)
         return;
     const uint64_t values[4] = {session->id.instance, session->id.serial, recipient->inbox.count};
     const struct span texts[3] = {session_table_principal(session), name};

@@ -63,6 +63,16 @@ def sessions_from_a_file_get_hints_while_they_do_not_fit(mesh):
     wait_until(lambda: count(mesh, [node], "emit_interests") == 301, "no stale entry remains")
 
 
+def each_session_with_a_full_inbox_is_logged(mesh):
+    node = start(mesh, "a", [], "sessions.inbox_messages=1")
+    names, writer = park_devices(node, 16), _mqtt.connect(node)
+    for _ in range(3):
+        writer.publish("command")
+    for name in names:
+        node.wait_log(rf" inbox-full .*name={name}\b")
+    check(node.log().count(" inbox-full ") == len(names), "once each")
+
+
 def hints_outlast_simultaneous_drains_and_a_restore(mesh):
     nodes, path = [], f"{mesh.folder}/backup"
     for name in "abcd":
@@ -88,4 +98,5 @@ def hints_outlast_simultaneous_drains_and_a_restore(mesh):
 
 run_tests([full_nodes_keep_messages_for_the_sessions_that_do_not_fit,
            sessions_from_a_file_get_hints_while_they_do_not_fit,
+           each_session_with_a_full_inbox_is_logged,
            hints_outlast_simultaneous_drains_and_a_restore])
