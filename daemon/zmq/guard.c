@@ -216,12 +216,24 @@ static void guard_admit(struct guard *guard, enum channel channel, int fd, struc
     shutdown(fd, SHUT_RDWR);
 }
 
+/* Returns whether the descriptor still belongs to the connection that was accepted with it. */
+static bool guard_is_open(const struct connection *connection)
+{
+    union socket_address peer = {0};
+    return connection->fd >= 0 && address_of_peer(connection->fd, &peer) &&
+           address_socket_equal(&peer, &connection->peer);
+}
+
+/* Each port has its own monitor, so the events of a closed connection may be read after another
+ * port has reused its descriptor. They must leave the record of that port's connection alone. */
 static void guard_accepted(struct guard *guard, enum channel channel, int fd,
                            struct core_input *core)
 {
     guard->accepted[channel]++;
     core_input_count(core, COUNTER_connections_accepted, 1);
-    guard_admit(guard, channel, fd, core);
+    const struct connection *other = connection_table_at(&guard->connections, fd);
+    if (other == NULL || other->channel == channel || !guard_is_open(other))
+        guard_admit(guard, channel, fd, core);
 }
 
 /* Returns whether a connection that ended without a frame had a failed handshake. With keys libzmq
@@ -241,6 +253,8 @@ static void guard_disconnected(struct guard *guard, enum channel channel, int fd
     if (connection == NULL)
         return;
     core_input_count(core, COUNTER_connections_closed, 1);
+    if (connection->channel != channel) /* see guard_accepted */
+        return;
     if (!connection->has_number) {
         if (!has_failed && guard_is_failed_handshake(guard, connection, core->now_ns)) {
             has_failed = true;
@@ -322,14 +336,6 @@ struct connection *guard_first_frame(struct guard *guard, enum channel channel, 
         connection_table_mark_busy(&guard->connections, connection);
     }
     return connection;
-}
-
-/* Returns whether the descriptor still belongs to the connection that was accepted with it. */
-static bool guard_is_open(const struct connection *connection)
-{
-    union socket_address peer = {0};
-    return connection->fd >= 0 && address_of_peer(connection->fd, &peer) &&
-           address_socket_equal(&peer, &connection->peer);
 }
 
 void guard_lost(struct guard *guard, struct connection *connection, struct core_input *core)

@@ -247,3 +247,40 @@ Test(guard, a_cut_lets_out_what_was_sent_before)
     cr_assert_eq(fake_core_told(MESH_FRAME), 1);
     world_hang_up(&client);
 }
+
+/* -- descriptors that another port has reused -- */
+
+TestSuite(guard_reuse, .init = world_open, .fini = world_close);
+
+/* Lets the guard read one event as if it came from the monitor of the client port. */
+static void report_client_event(uint16_t event, int fd)
+{
+    void *context = zmq_ctx_new(), *monitor = world.guard.monitors[CHANNEL_CLIENT];
+    void *sender = zmq_socket(context, ZMQ_PAIR), *receiver = zmq_socket(context, ZMQ_PAIR);
+    uint8_t bytes[sizeof event + sizeof fd];
+    memcpy(bytes, &event, sizeof event);
+    memcpy(bytes + sizeof event, &fd, sizeof fd);
+    cr_assert(zmq_bind(sender, "inproc://late") == 0 &&
+              zmq_connect(receiver, "inproc://late") == 0);
+    cr_assert(zmq_send(sender, bytes, sizeof bytes, ZMQ_SNDMORE) > 0);
+    cr_assert(zmq_send(sender, "", 0, 0) == 0);
+    world.guard.monitors[CHANNEL_CLIENT] = receiver;
+    guard_drain(&world.guard, &world.core);
+    world.guard.monitors[CHANNEL_CLIENT] = monitor;
+    zmq_close(sender);
+    zmq_close(receiver);
+    zmq_ctx_term(context);
+}
+
+Test(guard_reuse, late_events_of_a_client_leave_the_connection_of_a_peer_alone)
+{
+    world_send(world_dial(CHANNEL_GOSSIP, NULL), "ping", 0);
+    cr_assert(world_until_told(MESH_FRAME, 1));
+    const struct connection *peer = connection_table_find(
+        &world.guard.connections, CHANNEL_GOSSIP, fake_core_last(MESH_FRAME)->input.connection);
+    int fd = peer->fd;
+    report_client_event(ZMQ_EVENT_ACCEPTED, fd);
+    report_client_event(ZMQ_EVENT_DISCONNECTED, fd);
+    cr_assert_eq(fake_core_counted(COUNTER_connections_closed), 1);
+    cr_assert(connection_table_at(&world.guard.connections, fd) == peer && peer->check_ns == 0);
+}
