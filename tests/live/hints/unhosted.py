@@ -64,9 +64,9 @@ def sessions_from_a_file_get_hints_while_they_do_not_fit(mesh):
 
 
 def each_session_with_a_full_inbox_is_logged(mesh):
-    node = start(mesh, "a", [], "sessions.inbox_messages=1")
+    node = start(mesh, "a", [], "sessions.inbox_messages=4")
     names, writer = park_devices(node, 16), _mqtt.connect(node)
-    for _ in range(3):
+    for _ in range(6):
         writer.publish("command")
     for name in names:
         node.wait_log(rf" inbox-full .*name={name}\b")
