@@ -61,10 +61,13 @@ static void take_notice(struct world *world, uint32_t node, const struct mesh_no
 }
 
 /* How many bytes from here on the wall clock has set: the property $StartTime, which handlers and
- * authenticators are told of, with its value's tag and length. They decide nothing. */
+ * authenticators are told of, with its value's tag and length, or a listed session's last activity. They decide nothing. */
 static size_t wall_bytes(const uint8_t *frame, size_t bytes)
 {
-    enum { KEY_BYTES = 10, VALUE_BYTES = 2 + 13 };
+    enum { KEY_BYTES = 10, VALUE_BYTES = 2 + 13, ACTIVITY_TAG = 30, ACTIVITY_BYTES = 2 + 8 };
+    if (frame[0] == ACTIVITY_TAG && bytes >= ACTIVITY_BYTES && frame[1] == 8 &&
+        frame[7] == WALL_AT_START_MS >> 40)
+        return ACTIVITY_BYTES;
     bool is_there = frame[0] == '$' && bytes >= KEY_BYTES + VALUE_BYTES &&
                     memcmp(frame, "$StartTime", KEY_BYTES) == 0;
     return is_there ? KEY_BYTES + VALUE_BYTES : 0;
