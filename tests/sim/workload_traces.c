@@ -136,7 +136,7 @@ static void open_client(struct traces *work, struct world *world, uint32_t clien
     clients_connect(world, work->first_line + client, movers_draw_node(world, UINT32_MAX));
     send_call(work, world, client, KIND_HELLO, &client_hello_schema, &hello);
     poll_trace(work, world);
-    if (client < FIRST_READER)
+    if (client < FIRST_READER || client >= CLIENTS)
         return;
     send_call(work, world, client, KIND_SUBSCRIBE, &subscription_schema, &subscription);
     work->untraced[client][SUBSCRIBES]++;
