@@ -161,6 +161,18 @@ test('older messages continue from the backend', () => withMesh(async mesh => {
     hasNoWarnings();
 }));
 
+test('older messages without a version are an error', () => withMesh(async mesh => {
+    const { urls } = await setUp(mesh, 'a');
+    await page.run(`show(${JSON.stringify(urls)}, { secret: 'ada' }, {
+        row: ['useMessages', 'open/a', { fetchOlder: () => [{ id: '7', value: 0 }] }],
+        bare: ['useMessages', 'open/b', { fetchOlder: () => [{ value: 0 }] }],
+        none: ['useMessages', 'open/c', { fetchOlder() {} }] })`);
+    for (const id of ['row', 'bare', 'none']) {
+        await page.until(`results.${id}?.olderError?.code === 'INVALID_ARGUMENT'`);
+        await shows(id, { values: [], hasOlder: true });
+    }
+}));
+
 test('hooks follow selectors and emitted messages', () => withMesh(async mesh => {
     const { backend, urls } = await setUp(mesh, 'a');
     const probes = { link: ['useConnection'], one: ['useTopicState', 'chat/+/unread'],

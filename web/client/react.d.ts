@@ -64,7 +64,7 @@ export function useMessages<T = any>(path: string, options?: MessagesOptions<T>)
 export interface MessagesOptions<T = any> {
     /** Reads from your backend where the message history ends. Return the last `limit` messages
      *  that precede `before`, the oldest first; fewer means that there are no more. Each `id` must
-     *  be the version that publish() returned, so that amendments find their message. */
+     *  be the version from publish() as a string (toJSON), so that amendments find it. */
     fetchOlder?: (page: OlderPage<T>) => StoredMessage<T>[] | Promise<StoredMessage<T>[]>;
     /** How many history entries are loaded at first and by each loadOlder(); 50. */
     pageSize?: number;

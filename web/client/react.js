@@ -149,7 +149,8 @@ export function useMessages(path, options = {}) {
     const [latest, key] = useOptions(path, { pageSize, max, fetchOlder });
     warnOptions('useMessages()', options, ['pageSize', 'max', 'fetchOlder']);
     return useStatus(key, NO_MESSAGES, (client, sink) => watchMessages(client, path, {
-        pageSize, max, fetchOlder: fetchOlder && (page => latest.current.fetchOlder?.(page) ?? []),
+        pageSize, max,
+        fetchOlder: fetchOlder && (page => (latest.current.fetchOlder ?? fetchOlder)(page)),
     }, sink));
 }
 

@@ -25,6 +25,15 @@ const messageOf = update => /** @type {Message} */ ({ ...update, id: idOf(update
 const compare = ({ version: a }, { version: b }) =>
     (a && b ? isNewer(a, b) ? 1 : -1 : Number(!!a) - Number(!!b));
 
+/** Throws unless each message has a version as its ID, because no erasure could find it otherwise.
+ *  @param {unknown} page */
+function checkStored(page) {
+    if (!Array.isArray(page) || !page.every(message =>
+        typeof message?.id === 'string' && /^\d+-[\da-f]+-\d+$/.test(message.id)))
+        throw mistake('fetchOlder must return an array of { id, value }, where id is the ' +
+            'version from publish() as a string');
+}
+
 class MessageList {
     /** The oldest first. Replaced by each change, because React compares identities.
      *  @type {Message[]} */ #messages = [];
@@ -94,6 +103,7 @@ class MessageList {
                 if (before) this.#report();
                 const read = await fetchOlder({ path, before, limit: left + 1, signal });
                 if (this.#changes !== changes) return;
+                checkStored(read);
                 const shown = new Set(this.#messages.map(({ id }) => id));
                 this.#hasStored = read.length > left;
                 add(read.slice(-left).filter(({ id }) => !shown.has(id))

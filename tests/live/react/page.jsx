@@ -22,7 +22,7 @@ function Probe({ id, hook, words }) {
     return <pre id={id}>{JSON.stringify({
         status, value, values: messages?.map(message => message.value), hasOlder, node, principal,
         users: users?.map(user => user.principal).sort(), error: error?.code,
-        failure: result.failure?.code, olderError: result.olderError?.cause.message,
+        failure: result.failure?.code, olderError: result.olderError?.cause?.message,
         topics: result.values && Object.fromEntries(result.values),
         latest: result.latest && [...result.latest.values()].map(update => update.value),
     })}</pre>;
