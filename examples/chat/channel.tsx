@@ -90,7 +90,7 @@ function Composer({ path, initial, submit, cancel }:
     return <form onSubmit={async event => {
         event.preventDefault();
         setText('');
-        if (!await submit(text)) setText(text);
+        if (!await submit(text)) setText(draft => `${text} ${draft}`.trim());
     }}>
         <input autoFocus required aria-label="Message" placeholder="Message" value={text}
             onChange={event => change(event.target.value)}
