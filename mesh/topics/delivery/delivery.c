@@ -8,6 +8,7 @@
 #include "mesh/topics/delivery/topic_append.h"
 #include "mesh/topics/index/expiry_index.h"
 #include "mesh/topics/index/history.h"
+#include "mesh/topics/index/log_writers.h"
 #include "proto/kind.h"
 
 void delivery_message_of_value(struct topic_message *message, const struct topic *topic,
@@ -347,6 +348,15 @@ struct retained_value delivery_retained_value(const struct topics *topics,
     return value;
 }
 
+/* Returns whether a third node has relayed the value of a sequencer that was cut off. */
+static bool is_adopted_from_returned(struct topics *topics, const struct topic *topic)
+{
+    if (topic->version.instance == topic->log_writer->instance)
+        return false;
+    const struct log_writer *sequencer = log_writers_find(topics, topic->version.instance);
+    return sequencer != NULL && log_writers_is_catching_up(topics, sequencer, true);
+}
+
 static void note_skipped(struct topics *topics, const struct topic *topic)
 {
     topics->skipped.at[topics->skipped.next++ % SKIPPED_VALUES_MAX] =
@@ -373,7 +383,7 @@ static void notify_observer(struct topics *topics, const struct topic_message *m
     if (whole->value.is_emitted) {
         retained = delivery_retained_value(topics, whole->topic);
         change.retained = &retained;
-        change.is_missed = topics->is_catching_up;
+        change.is_missed = topics->is_catching_up || is_adopted_from_returned(topics, whole->topic);
         if (!change.is_missed)
             note_skipped(topics, whole->topic);
     } else if (whole->history != NULL || whole->update.policy == TOPIC_POLICY_UNSUBSCRIBE) {
