@@ -192,7 +192,8 @@ static void set_isolated(struct world *world, uint32_t node, bool is_cut)
  * receive later values without the revocations, so its grants must stay suspended afterwards. */
 static void flap_link(struct grants_work *work, struct world *world)
 {
-    enum { CONTACT_MS = 30, REDIAL_MS = 60000 };
+    /* The node notices a cut within CUT_MS, but does not yet disconnect its clients. */
+    enum { CONTACT_MS = 30, REDIAL_MS = 60000, CUT_MS = 10000 };
     struct sim_clients *clients = work->movers.clients;
     uint32_t node = clients->all[clients->observers].node;
     uint32_t writer = movers_draw_node(world, node), peer = movers_draw_node(world, node);
@@ -200,7 +201,7 @@ static void flap_link(struct grants_work *work, struct world *world)
         return;
     faults_disturb(world, true);
     set_isolated(world, node, true);
-    world_run_ms(world, SETTLE_MS);
+    world_run_ms(world, CUT_MS);
     for (uint32_t user = 0; user < CHECK_GRANTS_USERS; user++)
         check_grants_write(&work->check, world, writer, user, 0);
     world_run_ms(world, BUSY_STEPS * STEP_MS);
@@ -210,7 +211,7 @@ static void flap_link(struct grants_work *work, struct world *world)
         world_run_ms(world, 1);
     world_run_ms(world, movers_draw(world, CONTACT_MS));
     set_cut(world, node, peer, true);
-    world_run_ms(world, SETTLE_MS);
+    world_run_ms(world, CUT_MS);
     check_grants_subscribe(&work->check, world, clients->observers);
     world_run_ms(world, STEP_MS);
     set_isolated(world, node, false);
