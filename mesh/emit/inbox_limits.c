@@ -150,7 +150,10 @@ static void compact_inbox(struct emitter *emitter, struct recipient *recipient)
             return;
     }
     for (uint32_t left = inbox->count; left > 0; left--) {
-        struct inbox_entry moved = *inbox_at(inbox, inbox->first);
+        const struct inbox_entry *first = inbox_at(inbox, inbox->first);
+        if (first == NULL)
+            return;
+        struct inbox_entry moved = *first;
         moved.was_sent = false; /* not at its new position */
         if (moved.message != NULL)
             recipient_append(emitter, recipient, &moved);
