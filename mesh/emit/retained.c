@@ -177,8 +177,11 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
     if (message->ttl_ms != 0 && value.ttl_ms == 0)
         value.ttl_ms = 1; /* it still replaces the previous value */
     path->written = entry;
-    if (entry->is_withdrawn || session_names_is_replaced(emitter->env.directory, entry->sender,
-                                                         emitter->env.context->instance)) {
+    /* All at once: the first failure ends the session, and then its name cannot be looked up. */
+    if (!entry->is_withdrawn && session_names_is_replaced(emitter->env.directory, entry->sender,
+                                                          emitter->env.context->instance))
+        window_withdraw(emitter, entry->sender);
+    if (entry->is_withdrawn) {
         path->code = ERROR_OUTCOME_UNKNOWN;
         list_append(&emitter->retained.due, &path->link);
     } else if (emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner)) {
