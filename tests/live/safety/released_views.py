@@ -35,7 +35,8 @@ async def replace_all(mesh, release, nodes):
             start, mesh, release, kind, f"n{step}", *SETTINGS, seeds=[staying]))
         await asyncio.to_thread(mesh.wait_agreed, *nodes)
         if step == 0:
-            _, warning = await asyncio.to_thread(mesh.ctl, nodes[-1], "check", "cluster", code=None)
+            _, warning = await asyncio.to_thread(mesh.ctl, nodes[-1], "check", "cluster",
+                                                 "--nodes", "3")
             check("majority writes are off" in warning, f"the operator is warned: {warning}")
         wanted = len(acknowledged) + 2 * PATHS
         await until(lambda: len(acknowledged) >= wanted, "writes continue")
