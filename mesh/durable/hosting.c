@@ -411,7 +411,9 @@ static void expire_session(struct durable *durable, struct named *named)
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
         return;
     }
-    host->will_ns = host->will_ns < host->expires_ns ? host->will_ns : host->expires_ns;
+    /* Only a reprieve is long enough to justify a will while the session still exists. */
+    if (!is_probing && host->expires_ns < host->will_ns)
+        host->will_ns = host->expires_ns;
     host->expires_ns = durable_now_ns(durable) + (is_probing ? probe_ms : REPRIEVE_MS) * MS_NS;
 }
 
