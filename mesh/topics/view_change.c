@@ -75,7 +75,7 @@ static void update_mode(struct topics *topics)
     view_coordinator_follow(topics, 0);
     if (views->count > 0)
         eras_learn(topics, eras_current(topics) + 1); /* so that no known view serves again */
-    topics->sequencers.has_changed = true; /* writes may be parked for a view */
+    topics->sequencers.has_changed = true;            /* writes may be parked for a view */
     sequencer_takeover_views_ended(topics);
 }
 

@@ -61,7 +61,8 @@ static void take_notice(struct world *world, uint32_t node, const struct mesh_no
 }
 
 /* How many bytes from here on the wall clock has set: the property $StartTime, which handlers and
- * authenticators are told of, with its value's tag and length, or a listed session's last activity. They decide nothing. */
+ * authenticators are told of, with its value's tag and length, or a listed session's last
+ * activity. They decide nothing. */
 static size_t wall_bytes(const uint8_t *frame, size_t bytes)
 {
     enum { KEY_BYTES = 10, VALUE_BYTES = 2 + 13, ACTIVITY_TAG = 30, ACTIVITY_BYTES = 2 + 8 };
