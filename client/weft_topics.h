@@ -231,7 +231,7 @@ WEFT_EXPORT enum weft_error weft_publish(struct weft_client *client, const char 
                                          const struct weft_value *value, uint32_t timeout_ms,
                                          weft_topic_result_fn *callback, void *user);
 
-/* Replaces the value of a retained message, or erases the message if value is NULL. Erasure is
+/* Replaces the value of a stored message, or erases the message if value is NULL. Erasure is
  * final. weft_history and replays then omit an erased message, and show a replaced one with its
  * original version, number, time and author. Needs the permission modify_topic.
  * The change is published as an amendment: a message that takes a number, and is delivered only
@@ -301,7 +301,7 @@ struct weft_rule_row {
     uint64_t reserved[4];
 };
 
-/* Fetches the retained messages of a path, oldest first.
+/* Fetches the message history of a path, oldest first.
  *   before   only messages before this version: that of the first row, for the page before. NULL:
  *            the newest ones
  *   limit    maximum rows; 0: 100. A result also ends after 900 KiB, but has at least one row
@@ -401,7 +401,7 @@ WEFT_EXPORT enum weft_error weft_subscribe(struct weft_client *client, const cha
  * WEFT_LIMIT_REACHED. */
 WEFT_EXPORT enum weft_error weft_unsubscribe(struct weft_client *client, const char *selector);
 
-/* Like weft_subscribe, with history and recovery of retained messages:
+/* Like weft_subscribe, with history and recovery of stored messages:
  *   last      first delivers this many past messages per path, with is_snapshot; at most 10,000
  *   watcher   receives what this selector matches, even if another matches it too. The struct is
  *             copied. NULL: the watcher of weft_watch, which also receives all other topics
