@@ -42,7 +42,10 @@ def configure(mesh, settings):
 
 
 def start(mesh, count, settings):
-    return _mqtt.cluster(mesh, count, "-c", configure(mesh, settings))
+    # Under sanitizers the harness sets these by flags, which take precedence over the file.
+    pairs = [f"{key}={settings[key]}" for key in ("sessions.max", "requests.in_flight")
+             if key in settings]
+    return _mqtt.cluster(mesh, count, "-c", configure(mesh, settings), *_mqtt.settings(*pairs))
 
 
 def reload(mesh, node, settings):
