@@ -19,6 +19,7 @@
 #include "daemon/storage/backup_file.h"
 #include "daemon/storage/backup_shard.h"
 #include "daemon/storage/shared_file.h"
+#include "daemon/storage/sparse_memory.h"
 #include "daemon/storage/stale_lock.h"
 #include "daemon/storage/state_file.h"
 #include "daemon/storage/topics_file.h"
@@ -233,7 +234,7 @@ static void report_contents(struct pass *pass)
 /* Returns NULL, with the report written, if there is no memory. */
 static struct pass *new_pass(char report[BACKUP_REPORT_BYTES])
 {
-    struct pass *pass = calloc(1, sizeof(*pass));
+    struct pass *pass = sparse_memory_new(sizeof(*pass));
     snprintf(report, BACKUP_REPORT_BYTES, "%s", pass == NULL ? "no memory" : "");
     if (pass == NULL)
         return NULL;
@@ -248,7 +249,7 @@ static enum backup_result end_pass(struct pass *pass, enum backup_result result)
         close(pass->fd);
     shared_file_clear(&pass->shared);
     backup_shard_clear(&pass->shard);
-    free(pass);
+    sparse_memory_free(pass, sizeof(*pass));
     return result;
 }
 

@@ -12,6 +12,7 @@
 
 #include "daemon/base/clock.h"
 #include "daemon/storage/block_file.h"
+#include "daemon/storage/sparse_memory.h"
 
 /* An acknowledged change is on disk after this interval plus one write. */
 #define TOPICS_FILE_ROUND_NS CLOCK_S_NS
@@ -195,7 +196,7 @@ static bool open_content(struct topics_file *file, const struct topics_content *
     *file = (struct topics_file){.wake_ns = UINT64_MAX};
     if (config->topics_file[0] == '\0')
         return true;
-    file->job = calloc(1, sizeof(*file->job));
+    file->job = sparse_memory_new(sizeof(*file->job));
     if (file->job == NULL)
         return config_fail(error, "topics.file: no memory");
     struct topics_job *job = file->job;
@@ -840,7 +841,7 @@ void topics_file_close(struct topics_file *file)
     if (file->path == NULL)
         return;
     close(file->job->now.fd);
-    free(file->job);
+    sparse_memory_free(file->job, sizeof(*file->job));
     file->job = NULL;
     file->path = NULL;
 }
