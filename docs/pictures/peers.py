@@ -74,7 +74,10 @@ def headline_results(page: str) -> list[str]:
     memory = read_figure(page, SECTION, "weft", "Memory per client, KiB")
     detection = read_figure(page, "Failure detection compared with Serf", "weft, 30 nodes",
                             "Crash detected by all, median, s")
-    return [f"{throughput} requests/s", f"p50 {p50} µs, p99 {p99} µs",
+    rate, ratio = (read_figure(page, "MQTT", column, "Pipelined", "1")
+                   for column in ("Messages/s", "÷ FlashMQ"))
+    return [f"{rate} messages/s, at {ratio.split()[0]} of FlashMQ's CPU time",
+            f"{throughput} requests/s", f"p50 {p50} µs, p99 {p99} µs",
             f"{requests} requests/s, {memory} KiB per client", f"{detection} s"]
 
 
