@@ -220,7 +220,7 @@ static bool open_content(struct topics_file *file, const struct topics_content *
         return true;
     if (job->now.fd >= 0)
         close(job->now.fd);
-    free(job);
+    sparse_memory_free(job, sizeof(*job));
     *file = (struct topics_file){.wake_ns = UINT64_MAX};
     return is_valid ||
            config_fail_key(config, CONFIG_TOPICS_FILE, error, "topics.file: %s", errmsg);
