@@ -294,6 +294,13 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
     return has_ended_there(durable, named, &holders) ? HANDOVER_MOVED : HANDOVER_STAYS;
 }
 
+void handover_defer_review(struct durable *durable, struct named *named)
+{
+    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+    if (holders.has_same_session || holders.has_pending) /* nothing wakes it when that is live */
+        named_recipient(durable, named)->is_refusing = true;
+}
+
 /* ---- settlements ---- */
 
 void handover_settle(struct durable *durable, struct named *named, struct settlement settlement)

@@ -22,6 +22,11 @@ enum handover_verdict {
 /* Compares the session with others of its name, and decides whether it accepts messages. */
 enum handover_verdict handover_review(struct durable *durable, struct named *named);
 
+/* Refuses messages if another live node has the session too, while this node cannot review it yet.
+ * Publishers address the highest epoch, which may be that of an outdated copy. That copy would
+ * acknowledge and drop the messages of subscriptions that the client has since made. */
+void handover_defer_review(struct durable *durable, struct named *named);
+
 /* Freezes an offline session and sends it to a member. */
 void handover_send(struct durable *durable, struct named *named, uint64_t instance,
                    enum durable_transfer kind);

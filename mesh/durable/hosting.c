@@ -421,9 +421,12 @@ void hosting_advance(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     uint64_t now_ns = durable_now_ns(durable);
-    if (named->session->phase != SESSION_PHASE_OPEN || durable->sync.phase == SYNC_PROBING ||
-        durable->stage == DURABLE_LEFT)
+    if (named->session->phase != SESSION_PHASE_OPEN || durable->stage == DURABLE_LEFT)
         return;
+    if (durable->sync.phase == SYNC_PROBING) {
+        handover_defer_review(durable, named);
+        return;
+    }
     if (now_ns >= host->taker.until_ns)
         host->taker.instance = 0;
     bool was_frozen = host->transfer.instance != 0;

@@ -269,6 +269,29 @@ Test(isolation, a_returning_host_merges_an_inbox_that_newer_messages_have_overta
     cr_assert_not_null(strchr(devices_values(device), '2'));
 }
 
+Test(isolation, an_outdated_copy_accepts_no_messages_while_its_node_probes)
+{
+    devices_start(3);
+    uint32_t device = devices_open(0, DURABLE()), publisher = emitters_open(0);
+    cluster_cut_off(0);
+    devices_await_adoption(1);
+    uint32_t adopter = cluster_count(1, COUNTER_sessions_adopted) == 1 ? 1 : 2;
+    cluster_wait_ms(1000);
+    cluster_hold(3 - adopter, adopter, CHANNEL_FORWARD); /* so that its probe gets no answer */
+    cluster_stop(adopter);
+    cluster_wait_ms(1600);
+    cluster_go_on(adopter, true);
+    cluster_heal(0);
+    cluster_wait_ms(3000);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(500);
+    end_silence();
+    cluster_wait_ms(10000);
+    EXPECT(publisher, "ok");
+    EXPECT_VALUES(device, "1");
+}
+
 Test(isolation, a_session_does_not_expire_while_its_replica_is_silent)
 {
     devices_start(3);
