@@ -68,6 +68,8 @@ enum durable_op_type {
                                 overrides that another copy may lack; `version` counts its relays */
     /* A client that claims to be that of the session `id` tried to log in `age_ms` ago. */
     DURABLE_POSTPONE = 30,
+    /* Begins a block of a file that was written before the previous block had been synced. */
+    DURABLE_TENTATIVE = 31,
 };
 
 /* Why a STATE transfers the session to its receiver. */

@@ -379,6 +379,7 @@ struct durable {
         bool is_continuing;  /* the last block of changes was full */
         uint32_t round_left; /* sessions */
         uint64_t written_ns; /* of the last block */
+        uint64_t batch;      /* with `topics.fsync: always`, the one that syncs it */
         uint64_t dumping;    /* handle of the session whose dump spans blocks; 0: none */
         uint32_t dumping_slot;
         bool is_dump_outdated;

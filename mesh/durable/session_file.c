@@ -1,5 +1,10 @@
 /* session_file.c - a reader tolerates missing blocks, and changes of sessions that it does not
- * know, because a replacing file begins in the middle of the stream of changes. */
+ * know, because a replacing file begins in the middle of the stream of changes.
+ *
+ * A power cut can keep an unsynced block and lose the one before it. The later block's marks would
+ * then cover messages that the inbox lacks, and their publishers' retries would be acknowledged and
+ * dropped as duplicates. With `topics.fsync: always`, such a block is therefore *tentative*, and a
+ * change in it is skipped if it builds on missing entries. Nothing in it was acknowledged yet. */
 #include "mesh/durable/session_file.h"
 
 #include "mesh/durable/named.h"
@@ -45,6 +50,14 @@ static size_t fill_block(struct durable *durable, enum durable_channel channel, 
     struct writer writer;
     writer_init(&writer, block, MESH_PERSIST_BYTES_MAX);
     durable_block_encode_head(&head, &writer);
+    if (channel == DURABLE_CHANGES) {
+        struct context *context = durable->env.context;
+        const struct durable_op tentative = {.type = DURABLE_TENTATIVE};
+        if (!disk_sync_is_done(context, MESH_FILE_SESSIONS, durable->file.batch))
+            schema_group_encode(&durable_op_schema, &tentative, &writer);
+        if (context->config->syncs_always)
+            durable->file.batch = context->disk.files[MESH_FILE_SESSIONS].sealed + 1;
+    }
     while (ops->first != NULL && MESH_PERSIST_BYTES_MAX - writer.left <
                                      MESH_PERSIST_PART_BYTES + DURABLE_BLOCK_HEAD_BYTES) {
         struct op_chunk *chunk = op_stream_pop(ops);
@@ -144,12 +157,14 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
 /* ---- restoring ---- */
 
 static void restore_op(struct durable *durable, const struct op_reader *reader,
-                       const struct durable_op *op)
+                       const struct durable_op *op, bool is_tentative)
 {
     struct named *named = named_find_replica(durable, NULL, op->handle);
     if (op->type == DURABLE_DROP && named != NULL)
         named_destroy(durable, named);
     if (op->type != DURABLE_STATE || !state_codec_is_valid(op) || op->kept_bytes > 0)
+        return;
+    if (is_tentative && state_codec_lacks_entries(named, reader, op))
         return;
     if (named == NULL && op->is_whole)
         named = named_new_replica(durable, NULL, op->handle);
@@ -170,8 +185,11 @@ bool session_file_restore(struct durable *durable, struct span block)
     durable->run_since_ns = context->now_ns;
     struct op_reader *reader = &durable->file.readers[head.channel];
     uint64_t delay_ms = context->wall_ms > head.wall_ms ? context->wall_ms - head.wall_ms : 0;
-    while (op_stream_read(reader, &head.ops, context->now_ns, delay_ms, &op))
-        restore_op(durable, reader, &op);
+    bool is_tentative = false;
+    while (op_stream_read(reader, &head.ops, context->now_ns, delay_ms, &op)) {
+        is_tentative = is_tentative || op.type == DURABLE_TENTATIVE;
+        restore_op(durable, reader, &op, is_tentative);
+    }
     return true;
 }
 

@@ -347,6 +347,29 @@ bool state_codec_is_valid(const struct durable_op *op)
            (op->record.bytes == 0 ? !op->is_whole : decode_record(op->record, &record, &key));
 }
 
+bool state_codec_lacks_entries(const struct named *named, const struct op_reader *stream,
+                               const struct durable_op *op)
+{
+    uint64_t next = op->is_whole || named == NULL ? 1 : named->replica.inbox.next;
+    uint64_t listed = 0, carried = 0;
+    struct reader reader;
+    for (reader_init(&reader, op->ranges); reader.left > 0;) {
+        uint64_t first = reader_u64(&reader), end = first + reader_u32(&reader);
+        (void)reader_u8(&reader);
+        if (end > next)
+            listed += end - (first > next ? first : next);
+    }
+    for (reader_init(&reader, op->entries); reader.left > 0;) {
+        uint64_t position = reader_u64(&reader);
+        struct session_id id = {.instance = reader_u64(&reader)};
+        id.serial = reader_u64(&reader);
+        (void)reader_span(&reader, DURABLE_ENTRY_BYTES - 3 * sizeof(uint64_t));
+        if (position >= next && (session_id_is_none(id) || op_stream_message(stream, id) != NULL))
+            carried++;
+    }
+    return carried < listed;
+}
+
 /* Settles the entries from *at up to `end`, or reduces them to stubs. */
 static void reduce(struct inbox_store *store, struct inbox *inbox, uint64_t at, uint64_t end,
                    bool leaves_stubs)

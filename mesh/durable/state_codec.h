@@ -21,6 +21,11 @@ struct span state_codec_encode_record(const struct durable *durable, const struc
 /* Returns whether a STATE operation is well-formed. */
 bool state_codec_is_valid(const struct durable_op *op);
 
+/* Returns whether a valid STATE lists entries or messages that an earlier, missing operation has
+ * carried. `named` is the replica that it changes, and may be NULL if the STATE is whole. */
+bool state_codec_lacks_entries(const struct named *named, const struct op_reader *stream,
+                               const struct durable_op *op);
+
 /* Returns whether a member without space for large inboxes still replicates one of this size. */
 bool state_codec_is_small(const struct durable *durable, uint64_t bytes);
 

@@ -102,6 +102,49 @@ Test(session_file, restores_subscriptions_messages_and_keys)
     EXPECT(device, "jobs/a=4/1@4");
 }
 
+static void sync_file(void)
+{
+    struct mesh *mesh = cluster_nodes[0].mesh;
+    mesh_receive(mesh, &(struct mesh_input){.type = MESH_FILE_SYNCED,
+                                            .now_ns = cluster_now_ns,
+                                            .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS,
+                                            .amount = MESH_FILE_SESSIONS,
+                                            .number = mesh_persist_seal(mesh, MESH_FILE_SESSIONS)});
+    cluster_wait_ms(600); /* the next tick pulls its output */
+}
+
+/* Writes two messages in a block each, and restarts without the first block. */
+static uint32_t restart_without_a_block(bool was_synced)
+{
+    devices_start(1);
+    uint32_t device = devices_subscriber(0, 2);
+    cluster_nodes[0].config.syncs_always = true;
+    cluster_tell(device, MESH_RECONFIGURED);
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 7);
+    save(0);
+    sync_file(); /* of its intent, so it is routed now */
+    cr_assert_gt(mesh_persist_session_changes(cluster_nodes[0].mesh, block), 0);
+    if (was_synced)
+        sync_file();
+    EMIT(device, "jobs/a", "2", .delivery = 1);
+    save(0);
+    cluster_nodes[0].config.syncs_always = false;
+    restart_alone(0);
+    return devices_resume(0, DURABLE());
+}
+
+Test(session_file, delivers_a_retry_whose_unsynced_block_was_lost_before_a_later_one)
+{
+    uint32_t device = restart_without_a_block(false);
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 7);
+    EXPECT_VALUES(device, "1");
+}
+
+Test(session_file, uses_the_blocks_after_one_that_was_synced_and_then_damaged)
+{
+    EXPECT_VALUES(restart_without_a_block(true), "2");
+}
+
 Test(session_file, continues_after_a_compaction_and_a_restart)
 {
     devices_start(1);
