@@ -29,8 +29,13 @@ static bool on_registered(void *self, struct handler *handler)
         session_routes_wake(emitter, lost_hosts_note_name(emitter, handler));
     if (kind == OWNERSHIP_KIND_NAME && emitter->on_name_registered != NULL)
         emitter->on_name_registered(emitter->owner, handler);
-    return (kind != OWNERSHIP_KIND_NODE_INTEREST && kind != OWNERSHIP_KIND_SESSION_INTEREST) ||
-           interest_index_add(&emitter->index, handler, &handler->interest);
+    if (kind != OWNERSHIP_KIND_NODE_INTEREST && kind != OWNERSHIP_KIND_SESSION_INTEREST)
+        return true;
+    if (!interest_index_add(&emitter->index, handler, &handler->interest))
+        return false;
+    if (handler->interest != NULL)
+        routing_interest_added(emitter, handler->interest);
+    return true;
 }
 
 static void on_unregistered(void *self, struct interest *interest)

@@ -249,6 +249,22 @@ static void collect_interest(struct emitter *emitter, struct window_entry *entry
         address_node(emitter, peer);
 }
 
+void routing_interest_added(struct emitter *emitter, const struct interest *interest)
+{
+    struct window_entry *entry = emitter->window.routing;
+    if (entry == NULL || interest->is_member || entry->level == 0 || interest->level == 0)
+        return;
+    const struct emit_peer *peer = live_peer(emitter, interest->shard);
+    if (peer == NULL || (!peer->wants_entry && emitter->index.walk.first == NULL))
+        return; /* that node has no level 0 subscription for it */
+    const struct selector_node *node =
+        interest_index_match(&emitter->index, emit_message_path(entry->message));
+    while (node != NULL && node != interest->node)
+        node = node->trie.next;
+    if (node != NULL)
+        collect_interest(emitter, entry, interest);
+}
+
 /* Addresses the sessions and nodes of a selector, but leaves a large audience to the walk. */
 static void collect_node(struct emitter *emitter, struct window_entry *entry,
                          const struct selector_node *node)

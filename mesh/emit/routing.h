@@ -23,6 +23,10 @@ void routing_send_to_returned(struct emitter *emitter, const struct emit_message
  * slice of work, it pauses until the next tick. */
 void routing_update(struct emitter *emitter);
 
+/* Adds a new subscription to the message that is between two slices, if that matches. Its node
+ * assumes that the session was addressed, and would skip the session's level 0 subscriptions. */
+void routing_interest_added(struct emitter *emitter, const struct interest *interest);
+
 static inline bool routing_has_work(const struct emitter *emitter)
 {
     const struct transfer *transfer = transfers_first(emitter->peers);

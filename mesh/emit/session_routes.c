@@ -186,6 +186,8 @@ void session_routes_add(struct emitter *emitter, struct window_entry *entry,
             target->level = level > target->level ? level : target->level;
             return;
         }
+        if (target->is_continued && target->of_route.previous == NULL)
+            return; /* the overlapping one may have been acknowledged already */
     }
     target = emit_message_pool_take(&emitter->store.pool, sizeof *target);
     *target = (struct target){.entry = entry,

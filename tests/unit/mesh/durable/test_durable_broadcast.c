@@ -62,6 +62,20 @@ Test(broadcast, merges_overlapping_subscriptions_and_keeps_groups)
     cr_assert(strstr(received, "all=1/2") != NULL && strstr(received, "+group") != NULL);
 }
 
+Test(broadcast, reaches_a_session_once_that_adds_an_overlapping_subscription_meanwhile)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        uint32_t device = devices_open(i % 2, DURABLE(.is_fresh = true));
+        SUBSCRIBE(device, "all", .delivery = 0);
+        EMIT(publisher, "all", "1", .delivery = 1);
+        cluster_wait_ms(i < 2 ? 1 : 35); /* while its targets are collected, or sent */
+        SUBSCRIBE(device, "+", .delivery = 1);
+        cluster_wait_ms(1000);
+        EXPECT(publisher, "ok");
+        EXPECT_VALUES(device, "1");
+    }
+}
+
 Test(broadcast, reaches_sessions_that_move_or_lose_their_node_meanwhile)
 {
     for (uint32_t i = 0; i < DEVICES; i++)
