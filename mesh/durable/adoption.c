@@ -311,6 +311,7 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
     if (session_id_equal(into->id, replica->id) && epoch >= into->session->epoch &&
         into->session->phase == SESSION_PHASE_OPEN)
         (void)handover_reclaim(durable, into, epoch);
+    named_note_absent_copy(durable, into, record.absent_copy); /* a third one */
     into->host.adopted_from = 0;
     count(durable->env.context, COUNTER_sessions_merged);
     named_destroy(durable, replica);

@@ -281,6 +281,8 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         durable_arm(durable, &named->timer, next_review_ns(durable, named));
     if (host->transfer.instance != 0 && awaits_release(durable, named, winner))
         return HANDOVER_WAITS;
+    /* A receiver that has not answered may be serving the client behind a partition. */
+    named_note_absent_copy(durable, named, host->transfer.instance);
     if (winner != NULL) {
         recipient->is_refusing = recipient->is_refusing || holders.has_same_session;
         return lose(durable, named, winner);

@@ -5,11 +5,11 @@ set -u
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 
-while read -r seed nodes minutes faults workload _; do
+while read -r seed nodes minutes faults rest; do
     [[ $seed =~ ^[0-9]+$ ]] || continue
-    [[ $workload == --* ]] || workload=
+    [[ $rest =~ ^(--[a-z-]+ +([0-9]\.[0-9.]+ )?)* ]] # the options precede the description
     simulate --seed "$seed" --nodes "$nodes" --minutes "$minutes" --faults "$faults" \
-        ${workload:+"$workload"}
+        ${BASH_REMATCH[0]}
 done <"$here/seeds.txt"
 [ "${WEFT_PROFILE:-release}" = release ] || exit "$failed" # seeds.sh covers the sanitizers
 

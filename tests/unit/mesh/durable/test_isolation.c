@@ -292,6 +292,29 @@ Test(isolation, an_outdated_copy_accepts_no_messages_while_its_node_probes)
     EXPECT_VALUES(device, "1");
 }
 
+Test(isolation, a_session_does_not_expire_after_a_handover_to_a_node_that_is_cut_off)
+{
+    const struct device brief = {.expiry_s = 3};
+    devices_start(2);
+    uint32_t device = devices_open(0, brief), publisher = emitters_open(0);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_disconnect(device);
+    cluster_wait_ms(500);
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    device = devices_hello(1, brief);
+    cluster_nodes[0].waits_to[1] = 0;
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_release();
+    cr_assert_eq(cluster_count(1, COUNTER_sessions_taken), 1);
+    fall_silent();
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    cluster_wait_ms(10000);
+    devices_emit(publisher, 1, "1");
+    end_silence();
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(device, "1");
+}
+
 Test(isolation, a_session_does_not_expire_while_its_replica_is_silent)
 {
     devices_start(3);
