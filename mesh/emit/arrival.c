@@ -296,6 +296,13 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
     return code;
 }
 
+/* Returns the origin's mark if it stands at this message, or NULL. */
+static struct mark *find_mark(const struct arrival *arrival, struct recipient *recipient)
+{
+    struct mark *mark = marks_find(&recipient->inbox.marks, arrival->origin);
+    return mark != NULL && mark->seq == arrival->seq ? mark : NULL;
+}
+
 enum error arrival_deliver_target(struct arrival *arrival, const struct emit_target *target)
 {
     struct emitter *emitter = arrival->emitter;
@@ -305,16 +312,15 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL)
         return ERROR_UNHANDLED;
-    bool is_refused = recipient->is_frozen || recipient->is_refusing;
-    if (target->group == 0 && (!is_refused || find_level(arrival, recipient) > 0)) { /* (A3) */
-        recipient->addressed_origin = arrival->origin;
-        recipient->addressed_seq = arrival->seq;
-    }
-    if (is_refused) {
+    if (recipient->is_frozen || recipient->is_refusing) {
         recipient->has_refused = true;
         return ERROR_MOVED;
     }
     enum error code = deliver_once(arrival, recipient, target);
+    /* (A3) Other origins' messages can arrive before the last slice of this one. */
+    struct mark *mark = target->group == 0 ? find_mark(arrival, recipient) : NULL;
+    if (mark != NULL)
+        mark->was_addressed = true;
     /* Also of a duplicate, whose first copy may not have committed yet. */
     if (recipient->ticket > arrival->ticket)
         arrival->ticket = recipient->ticket;
@@ -336,13 +342,14 @@ static void add_match(const struct emitter *emitter, struct recipient **matches,
 }
 
 /* Returns whether the session gets the message by address: earlier, now, or after it has moved. */
-static bool is_addressed_to(const struct arrival *arrival, const struct recipient *recipient)
+static bool is_addressed_to(const struct arrival *arrival, struct recipient *recipient)
 {
     bool is_local = arrival->origin == arrival->emitter->env.context->instance;
     /* After a refusal, the sender withholds targets, so the lack of one proves nothing. */
     uint64_t passed =
         is_local || recipient->has_refused ? UINT64_MAX : arrival->emitter->barrier.passed;
-    if (recipient->addressed_seq == arrival->seq && recipient->addressed_origin == arrival->origin)
+    const struct mark *mark = find_mark(arrival, recipient);
+    if (mark != NULL && mark->was_addressed)
         return true;
     if (has_other_attempt(arrival, &recipient->inbox.marks))
         return true;

@@ -182,6 +182,7 @@ bool marks_admit(struct marks *marks, struct memory *memory, uint64_t origin, ui
         if (mark.gap_to == 0 && marks->gaps != NULL)
             close_gap(marks, memory, &marks->all[at], seq);
         mark.seq = seq;
+        mark.was_addressed = false;
         mark.expires_s = 0;
         mark.gap_to = mark.gap_to == 0 ? seq : mark.gap_to;
         mark.changed = ++marks->changes;
@@ -207,6 +208,7 @@ void marks_raise(struct marks *marks, struct memory *memory, uint64_t origin, ui
     if (seq <= mark->seq)
         return;
     mark->seq = seq;
+    mark->was_addressed = false;
     mark->expires_s = 0;
     mark->changed = ++marks->changes;
 }

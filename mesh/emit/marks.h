@@ -19,6 +19,7 @@ struct mark {
     uint64_t retried;   /* the highest among the retries */
     uint64_t changed;   /* marks.changes when `seq` last rose */
     bool is_new;        /* the last marks_admit was true */
+    bool was_addressed; /* `seq` has come to this node with a target outside groups */
     uint32_t expires_s; /* for marks_expire; 0: never. A new message from the origin resets it */
 };
 

@@ -165,10 +165,9 @@ struct recipient {
     } load; /* see group_load.h */
 
     /* Used by arrival.c: */
-    uint64_t stamp;                           /* the arrival that matched it last .. */
-    uint8_t level;                            /* .. at this level */
-    struct recipient *next;                   /* among its matches */
-    uint64_t addressed_origin, addressed_seq; /* the last addressed message outside groups */
+    uint64_t stamp;         /* the arrival that matched it last .. */
+    uint8_t level;          /* .. at this level */
+    struct recipient *next; /* among its matches */
 
     struct replay *replay; /* NULL: no subscription has one pending */
 };

@@ -76,6 +76,20 @@ Test(broadcast, reaches_a_session_once_that_adds_an_overlapping_subscription_mea
     }
 }
 
+Test(broadcast, is_not_repeated_at_level_0_after_a_message_from_another_node)
+{
+    uint32_t device = clients[1], other = emitters_open(2);
+    SUBSCRIBE(device, "+", .delivery = 0);
+    SUBSCRIBE(device, "own/a", .delivery = 1);
+    EMIT(publisher, "all", "1", .delivery = 1);
+    for (int ms = 0; ms < 1000 && cluster_letters(device, KIND_DELIVER) == 0; ms++)
+        cluster_wait_ms(1);
+    emitters_request(device, KIND_UNSUBSCRIBE, (struct subscription){.selector = span_text("all")});
+    EMIT(other, "own/a", "2", .delivery = 1);
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "1 2");
+}
+
 Test(broadcast, reaches_sessions_that_move_or_lose_their_node_meanwhile)
 {
     for (uint32_t i = 0; i < DEVICES; i++)
