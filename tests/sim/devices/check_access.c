@@ -53,12 +53,27 @@ void check_access_heard(struct fleet *fleet, const struct message *message)
         device->ungranted_ns = fleet->world->now_ns + SECOND_NS;
 }
 
+/* A grant may have been written at any node, and lost with it or cut off. */
+static enum waiver grant_waiver(const struct fleet *fleet, const struct device *device)
+{
+    return scope_split_waiver(fleet, scope_of_nodes(fleet, UINT32_MAX, device->grant_asked_ns));
+}
+
 bool check_access_may_deny(const struct fleet *fleet, const struct device *device,
                            const struct entry *entry)
 {
     uint64_t since_ns = entry->sent_ns;
-    return fleet->has_grants && ledger_is_secret(entry) &&
-           (device->ungranted_ns >= since_ns || fleet_split_since(fleet, since_ns) != WAIVER_NONE);
+    if (!fleet->has_grants || !ledger_is_secret(entry))
+        return false;
+    if (device->ungranted_ns >= since_ns ||
+        scope_is_damaged(fleet, scope_of_delivery(fleet, device, entry)))
+        return true;
+    /* A node suspends grants while it is cut off, and only an inbox keeps messages meanwhile. */
+    bool has_inbox = device->is_durable && entry->receipts[device->index].level > 0;
+    if (has_inbox && device->ungranted_ns < fleet->incidents.period_ns)
+        return false;
+    return (fleet->incidents.partition_ns >= since_ns || fleet->incidents.beyond_ns >= since_ns) &&
+           grant_waiver(fleet, device) != WAIVER_NONE;
 }
 
 void check_access_received(struct fleet *fleet, const struct device *device,
@@ -77,8 +92,11 @@ void check_access_received(struct fleet *fleet, const struct device *device,
         (fleet->world->now_ns < released_ns + IN_TRANSIT_MS * MS_NS ||
          device->slow_ns >= revoked_ns ||
          incidents_any_impaired(&fleet->incidents, NODE_BIT(device->node), revoked_ns));
+    /* Every node has a revocation of an earlier period, so no partition hides it. */
+    bool is_known = revoked_ns < fleet->incidents.period_ns &&
+                    fleet->incidents.damaged_ns < device->grant_asked_ns;
     fleet_verify(fleet, PROMISE_ACCESS, device->is_granted || revoked_ns == 0 || may_be_queued,
-                 fleet_split_since(fleet, device->grant_asked_ns),
+                 is_known ? WAIVER_NONE : grant_waiver(fleet, device),
                  "d%u receives m%u, although its grant was revoked at %.3f s", device->index,
                  entry->number, (double)revoked_ns / 1e9);
 }

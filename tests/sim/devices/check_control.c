@@ -267,6 +267,16 @@ static bool addresses(const struct order *order, const struct sighting *session)
     return order->principal == NULL || strcmp(order->principal, session->principal) == 0;
 }
 
+static enum waiver order_waiver(const struct fleet *fleet, const struct sighting *session,
+                                const struct order *order)
+{
+    struct scope scope = {.since_ns = order->sent_ns};
+    for (uint32_t i = 0; i < fleet->count; i++)
+        if (strcmp(fleet->devices[i].principal, session->principal) == 0)
+            scope_add_session(&scope, fleet, &fleet->devices[i]);
+    return scope_overlap_waiver(fleet, scope);
+}
+
 static void verify_session(struct fleet *fleet, const struct sighting *session)
 {
     const struct control *control = fleet->control;
@@ -290,8 +300,7 @@ static void verify_session(struct fleet *fleet, const struct sighting *session)
             continue;
         fleet_verify(
             fleet, target == REGISTER_CLOSED ? PROMISE_CLOSED : PROMISE_CHANGED,
-            written_ns[target] >= order->sent_ns,
-            fleet->incidents.beyond_ns >= order->sent_ns ? WAIVER_BEYOND : WAIVER_NONE,
+            written_ns[target] >= order->sent_ns, order_waiver(fleet, session, order),
             "session %016" PRIx64 " of %s has r%u = %u, although c%u of %.3f s set it to %u",
             session->id.serial, session->principal, target, session->values[target],
             (unsigned)(order - control->orders) + 1, (double)order->sent_ns / 1e9, order->value);

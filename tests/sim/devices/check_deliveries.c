@@ -34,9 +34,6 @@ static void record_debt(struct fleet *fleet, const struct device *device, struct
         receipt->slot = (uint8_t)i;
         receipt->level = level;
         receipt->confirmed_ns = slot->confirmed_ns;
-        receipt->located_ns = fleet->incidents.period_ns;
-        if (device->state != DEVICE_OPEN && device->opened_ns < receipt->located_ns)
-            receipt->located_ns = device->opened_ns;
     }
 }
 
@@ -81,6 +78,8 @@ static void verify_intact(struct fleet *fleet, const struct device *device,
 {
     char text[LEDGER_TEXT_BYTES];
     struct span path = ledger_path(entry, text);
+    struct scope scope = scope_of_session(fleet, device, device->session_ns);
+    scope_add_session(&scope, fleet, &fleet->devices[entry->device]);
     bool has_header = entry->has_header && device->protocol != PROTOCOL_MQTT3;
     fleet_verify(fleet, PROMISE_WANTED,
                  span_equal(delivery->path, path) && delivery->level <= entry->level &&
@@ -89,7 +88,7 @@ static void verify_intact(struct fleet *fleet, const struct device *device,
                  WAIVER_NONE, "d%u receives m%u with another path, level, flag or header",
                  device->index, entry->number);
     fleet_verify(fleet, PROMISE_WANTED, has_subscription(device, entry, delivery),
-                 fleet_split_since(fleet, device->session_ns),
+                 scope_split_waiver(fleet, scope),
                  "d%u receives m%u at level %u, which none of its subscriptions allows",
                  device->index, entry->number, delivery->level);
 }
@@ -99,37 +98,27 @@ static void verify_wanted(struct fleet *fleet, const struct device *device,
 {
     const struct receipt *receipt = &entry->receipts[device->index];
     uint64_t now_ns = fleet->world->now_ns;
+    struct scope scope = scope_of_delivery(fleet, device, entry);
+    enum waiver waiver = scope_split_waiver(fleet, scope);
     bool has_moved = delivery->level == 0 && (entry->nodes & ~NODE_BIT(device->node)) != 0;
     if (is_skipped_own(device, entry) && entry->session == device->session && entry->will == 0)
-        fleet_verify(fleet, PROMISE_WANTED, false,
-                     has_moved ? WAIVER_MOVED : fleet_split_since(fleet, entry->sent_ns),
+        fleet_verify(fleet, PROMISE_WANTED, false, has_moved ? WAIVER_MOVED : waiver,
                      "d%u receives its own m%u", device->index, entry->number);
     if (entry->acked_ns != 0 && entry->acked_ns < device->session_ns && entry->sends == 1)
-        fleet_verify(fleet, PROMISE_WANTED, false, fleet_split_since(fleet, entry->sent_ns),
+        fleet_verify(fleet, PROMISE_WANTED, false, waiver,
                      "d%u receives m%u, which is older than its session", device->index,
                      entry->number);
     if (receipt->is_owed && device->slots[receipt->slot].withdrawn_ns < entry->sent_ns)
-        fleet_verify(fleet, PROMISE_WANTED, delivery->level >= receipt->level,
-                     fleet_split_since(fleet, entry->sent_ns),
+        fleet_verify(fleet, PROMISE_WANTED, delivery->level >= receipt->level, waiver,
                      "d%u receives m%u at level %u instead of %u", device->index, entry->number,
                      delivery->level, receipt->level);
     if (entry->ttl_ms != 0 && entry->acked_ns != 0 && !delivery->is_redelivery &&
         device->slow_ns < entry->sent_ns)
         fleet_verify(fleet, PROMISE_WANTED,
                      now_ns < entry->acked_ns + (entry->ttl_ms + TTL_MARGIN_MS) * MS_NS,
-                     fleet_impairment_since(fleet, entry->sent_ns),
+                     scope_impairment_waiver(fleet, scope),
                      "d%u receives m%u after its ttl of %u ms", device->index, entry->number,
                      entry->ttl_ms);
-}
-
-/* A partition excuses only what passes between sessions that it has separated. */
-static enum waiver confine(const struct fleet *fleet, enum waiver waiver,
-                           const struct device *device, const struct entry *entry)
-{
-    uint64_t since_ns = entry->sent_ns;
-    uint32_t nodes = entry->nodes | fleet_nodes_of(fleet, device, since_ns) |
-                     fleet_nodes_of(fleet, &fleet->devices[entry->device], since_ns);
-    return fleet_confine(fleet, waiver, nodes, since_ns);
 }
 
 /* A resent message may be delivered late if its first copy rightly was not. */
@@ -143,9 +132,8 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
                            check_access_may_deny(fleet, device, entry);
     if (entry->sends > 1 && may_have_missed)
         return WAIVER_RETRIED;
-    enum waiver waiver =
-        (receipt->level > 0 ? fleet_division_since : fleet_split_since)(fleet, entry->sent_ns);
-    return confine(fleet, waiver, device, entry);
+    struct scope scope = scope_of_delivery(fleet, device, entry);
+    return (receipt->level > 0 ? scope_division_waiver : scope_split_waiver)(fleet, scope);
 }
 
 /* Checks a message against the newest one of a class that it must not follow. */
@@ -204,9 +192,8 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
     /* An unplugged node holds back a level 2 message that its publisher may retry. */
     bool is_held = delivery->level == 2 && entry->sends > 1 && receipt->position != 0 &&
                    entry->session == fleet->devices[entry->device].session;
-    enum waiver waiver =
-        (is_held ? fleet_division_since : fleet_split_since)(fleet, entry->sent_ns);
-    waiver = confine(fleet, waiver, device, entry);
+    struct scope scope = scope_of_delivery(fleet, device, entry);
+    enum waiver waiver = (is_held ? scope_division_waiver : scope_split_waiver)(fleet, scope);
     bool is_resumed = delivery->level == 1 && receipt->visit != device->visit &&
                       delivery->is_redelivery && delivery->position == receipt->position;
     if (entry->level == 0 && !entry->retain)
@@ -297,23 +284,6 @@ static bool may_have_expired(const struct fleet *fleet, const struct device *dev
             device->lazy_ns >= since_ns || fleet->incidents.disturbed_ns >= since_ns);
 }
 
-/* Returns whether a node of this message or of this session was lost or cut off. Failures of other
- * nodes excuse nothing, however many there are. */
-static bool was_exposed(const struct fleet *fleet, const struct device *device,
-                        const struct entry *entry, uint32_t nodes)
-{
-    uint64_t since_ns = entry->receipts[device->index].located_ns;
-    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
-        if (node == device->node || device->left_ns[node] >= since_ns)
-            nodes |= NODE_BIT(node);
-    }
-    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
-        if (incidents_any_apart(&fleet->incidents, nodes, node, since_ns))
-            return true;
-    }
-    return incidents_any_lost(&fleet->incidents, nodes, since_ns);
-}
-
 static enum waiver partition_waiver(const struct fleet *fleet, const struct device *device,
                                     const struct entry *entry)
 {
@@ -324,13 +294,16 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
     const struct receipt *receipt = &entry->receipts[device->index];
     if (!device->is_durable)
         return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;
-    if (incidents->damaged_ns >= since_ns && was_exposed(fleet, device, entry, nodes))
+    struct scope scope = scope_of_nodes(fleet, nodes, since_ns);
+    scope_add_session(&scope, fleet, device);
+    if (scope_is_damaged(fleet, scope))
         return WAIVER_BEYOND;
     if (incidents->partition_ns < since_ns)
         return WAIVER_NONE;
     /* If its client changes sides, it may resume a copy that lacks the subscription. */
     if (receipt->is_unlearned || (receipt->confirmed_ns >= incidents->onset_ns &&
-                                  device->attempt_ns >= receipt->confirmed_ns))
+                                  device->attempt_ns >= receipt->confirmed_ns &&
+                                  scope_split_waiver(fleet, scope) != WAIVER_NONE))
         return WAIVER_UNLEARNED;
     return receipt->has_collided ? WAIVER_PARTITION : WAIVER_NONE;
 }
@@ -341,7 +314,9 @@ static enum waiver loss_waiver(const struct fleet *fleet, const struct device *d
     const struct receipt *receipt = &entry->receipts[device->index];
     if (receipt->level == 0) {
         uint32_t nodes = entry->nodes | NODE_BIT(device->node);
-        enum waiver trouble = fleet_trouble_since(fleet, nodes, entry->sent_ns);
+        enum waiver trouble = scope_split_waiver(fleet, scope_of_delivery(fleet, device, entry));
+        if (trouble == WAIVER_NONE)
+            trouble = scope_trouble_waiver(fleet, scope_of_nodes(fleet, nodes, entry->sent_ns));
         if (trouble != WAIVER_NONE)
             return trouble;
         if (device->slow_ns >= entry->sent_ns)

@@ -72,16 +72,16 @@ void check_groups_hung_up(struct fleet *fleet, const struct device *device)
     }
 }
 
-/* A partition excuses nothing if the publisher, all members and these nodes stay on one side. */
-static enum waiver split_waiver(const struct fleet *fleet, uint32_t slot, const struct entry *entry,
-                                uint32_t nodes)
+/* Returns the scope of the message, its publisher and all members. */
+static struct scope scope_of_group(const struct fleet *fleet, uint32_t slot,
+                                   const struct entry *entry)
 {
-    nodes |= entry->nodes;
+    struct scope scope = scope_of_nodes(fleet, entry->nodes, entry->sent_ns);
     for (uint32_t i = 0; i < fleet->count; i++) {
         if (i == entry->device || fleet->devices[i].slots[slot].is_wanted)
-            nodes |= fleet_nodes_of(fleet, &fleet->devices[i], entry->sent_ns);
+            scope_add_session(&scope, fleet, &fleet->devices[i]);
     }
-    return fleet_confine(fleet, fleet_split_since(fleet, entry->sent_ns), nodes, entry->sent_ns);
+    return scope;
 }
 
 void check_groups_received(struct fleet *fleet, const struct device *device, struct entry *entry,
@@ -93,11 +93,13 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
     bool has_cause =
         delivery->level == 1 && (entry->sends > 1 || group->churn_ns >= since_ns ||
                                  fleet->incidents.loss_ns >= fleet_before(since_ns, LINGER_MS));
+    struct scope scope = scope_of_group(fleet, delivery->group, entry);
     /* A replica of a member's inbox may have had the message when it was cut off. */
-    enum waiver waiver = split_waiver(fleet, delivery->group, entry, ~entry->unaware);
+    scope.nodes |= ~entry->unaware;
+    enum waiver waiver = scope_split_waiver(fleet, scope);
     if (entry->level == 0)
         waiver = WAIVER_NONE;
-    else if (waiver == WAIVER_NONE &&
+    else if (waiver == WAIVER_NONE && scope.has_lost_node &&
              fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
         waiver = WAIVER_NODE_LOST; /* the publisher's, or one that was passing the message on */
     else if (waiver == WAIVER_NONE && delivery->level == 1 && entry->path == PATH_SECRET_JOB &&
@@ -144,17 +146,19 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
     const struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
     const struct group *group = &fleet->groups[slot - SLOT_GROUP];
     uint64_t since_ns = entry->sent_ns;
+    struct scope scope = scope_of_group(fleet, slot, entry);
     /* In a partition, only durable members keep messages, and only if their sessions last. */
     bool is_kept = roll.are_durable && group->ghost_ns < fleet->incidents.onset_ns &&
-                   fleet->incidents.damaged_ns < since_ns;
-    enum waiver waiver = is_kept ? WAIVER_NONE : split_waiver(fleet, slot, entry, 0);
+                   !scope_is_damaged(fleet, scope);
+    enum waiver waiver = is_kept ? WAIVER_NONE : scope_split_waiver(fleet, scope);
     if (waiver != WAIVER_NONE)
         return waiver;
     if (receipt->is_unlearned)
         return WAIVER_UNLEARNED;
     if (roll.has_forfeited)
         return WAIVER_FORFEITED;
-    if (fleet->world->subject == SUBJECT_EMIT && group->left_ns >= since_ns &&
+    if (fleet->world->subject == SUBJECT_EMIT && scope.has_lost_node &&
+        group->left_ns >= since_ns &&
         fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
         return WAIVER_NODE_LOST; /* a member without a name has no replica */
     if (receipt->is_dropped)

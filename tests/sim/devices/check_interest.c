@@ -44,10 +44,9 @@ void check_interest_forwarded(void *state, struct world *world, uint32_t node,
             continue;
         uint64_t since_ns = fleet_before(entry->sent_ns, LINGER_MS);
         fleet_update(fleet);
-        bool is_late =
-            incidents_any_impaired(&fleet->incidents, NODE_BIT(node) | NODE_BIT(to), since_ns);
+        struct scope scope = scope_of_nodes(fleet, NODE_BIT(node) | NODE_BIT(to), since_ns);
         fleet_verify(fleet, PROMISE_INTEREST, has_interest(fleet, to, entry, since_ns),
-                     is_late ? WAIVER_IMPAIRED : fleet_split_since(fleet, since_ns),
+                     scope_impairment_waiver(fleet, scope),
                      "n%u sends m%u to n%u, which has no subscriber for it", node, entry->number,
                      to);
     }

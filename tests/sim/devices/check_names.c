@@ -16,8 +16,10 @@ enum {
 static enum waiver absence_waiver(const struct fleet *fleet, const struct device *device)
 {
     const struct incidents *incidents = &fleet->incidents;
-    if (incidents->beyond_ns >= device->opened_ns)
-        return WAIVER_BEYOND;
+    enum waiver waiver =
+        scope_overlap_waiver(fleet, scope_of_session(fleet, device, device->opened_ns));
+    if (waiver != WAIVER_NONE)
+        return waiver;
     if (incidents_any_without_copy(incidents, fleet->world, NODE_BIT(device->node),
                                    device->attempt_ns) ||
         fleet_is_unsettled(fleet, device))
@@ -25,6 +27,15 @@ static enum waiver absence_waiver(const struct fleet *fleet, const struct device
     if (((device->session_skipped | incidents->unsynced) & NODE_BIT(device->node)) != 0)
         return WAIVER_BARRIER;
     return device->stale_ns >= device->opened_ns ? WAIVER_RETRIED : WAIVER_NONE;
+}
+
+/* A replica that misses the end of its session can bring it back, and may be on any node. */
+static struct scope scope_with_replicas(const struct fleet *fleet, const struct device *device,
+                                        uint64_t since_ns)
+{
+    struct scope scope = scope_of_nodes(fleet, UINT32_MAX, since_ns);
+    scope_add_session(&scope, fleet, device);
+    return scope;
 }
 
 static bool verify_held(struct fleet *fleet, const struct device *device, bool is_resumed)
@@ -36,10 +47,11 @@ static bool verify_held(struct fleet *fleet, const struct device *device, bool i
                                            ? SILENCE_MS
                                            : 100);
     if (device->attempt_ns > device->ended_ns + expiry_ns + EXPIRY_MARGIN_MS * MS_NS) {
-        fleet_verify(fleet, PROMISE_PRESENT, !is_resumed,
-                     fleet_trouble_since(fleet, UINT32_MAX, device->ended_ns),
-                     "d%u resumes a session that expired %u s after %.3f s", device->index,
-                     device->expiry_s, (double)device->ended_ns / 1e9);
+        fleet_verify(
+            fleet, PROMISE_PRESENT, !is_resumed,
+            scope_trouble_waiver(fleet, scope_with_replicas(fleet, device, device->ended_ns)),
+            "d%u resumes a session that expired %u s after %.3f s", device->index, device->expiry_s,
+            (double)device->ended_ns / 1e9);
         return false;
     }
     if (fleet->world->now_ns >= left_ns + expiry_ns)
@@ -63,7 +75,9 @@ bool check_names_opened(struct fleet *fleet, const struct device *device, bool i
         return verify_held(fleet, device, is_resumed);
     /* A copy of the discarded session may survive a failure at that moment, but no later one. */
     uint64_t since_ns = device->discarded_ns;
-    enum waiver waiver = since_ns == 0 ? WAIVER_NONE : fleet_split_since(fleet, since_ns);
+    enum waiver waiver =
+        since_ns == 0 ? WAIVER_NONE
+                      : scope_split_waiver(fleet, scope_with_replicas(fleet, device, since_ns));
     if (waiver == WAIVER_NONE && device->is_discard_unsure)
         waiver = WAIVER_NODE_LOST;
     fleet_verify(fleet, PROMISE_PRESENT, !is_resumed, waiver,
@@ -97,8 +111,9 @@ void check_names_failed(struct fleet *fleet, const struct device *device, const 
     /* The loss of another node must not disturb an open connection. */
     bool has_cause =
         fleet_has_node_failed(fleet, device->node, device->life) || incidents->impaired != 0 ||
-        fleet_split_since(fleet, since_ns) != WAIVER_NONE || device->stale_ns >= since_ns ||
-        device->slow_ns >= device->attempt_ns || may_lack_members(fleet) ||
+        scope_split_waiver(fleet, scope_of_session(fleet, device, since_ns)) != WAIVER_NONE ||
+        device->stale_ns >= since_ns || device->slow_ns >= device->attempt_ns ||
+        may_lack_members(fleet) ||
         (device->state != DEVICE_OPEN &&
          (incidents->disturbed_ns >= since_ns || incidents->joining_ns >= device->attempt_ns));
     fleet_verify(fleet, PROMISE_SERVICE, has_cause, WAIVER_NONE,
@@ -116,9 +131,11 @@ void check_names_replaced(struct fleet *fleet, const struct device *device)
     if (fleet_has_node_failed(fleet, device->node, device->life) ||
         check_control_may_have_closed(fleet, device))
         return;
-    fleet_verify(
-        fleet, PROMISE_UNIQUE, !are_both_gone, fleet_impairment_since(fleet, device->attempt_ns),
-        "d%u and d%u have one name, and both connections are closed", device->index, twin->index);
+    struct scope scope = scope_of_session(fleet, device, device->attempt_ns);
+    scope_add_session(&scope, fleet, twin);
+    fleet_verify(fleet, PROMISE_UNIQUE, !are_both_gone, scope_impairment_waiver(fleet, scope),
+                 "d%u and d%u have one name, and both connections are closed", device->index,
+                 twin->index);
 }
 
 /* ---- when a period ends ----------------------------------------------------------------------*/

@@ -30,6 +30,14 @@ static uint64_t newest_request_ns(const struct device *device, const struct entr
     return asked_ns;
 }
 
+/* Any node may sequence a value, and one that was lost just before delays its write. */
+static struct scope scope_of_value(const struct fleet *fleet, const struct entry *entry)
+{
+    struct scope scope = scope_of_nodes(fleet, UINT32_MAX, fleet_before(entry->sent_ns, RACE_MS));
+    scope.since_ns = entry->sent_ns;
+    return scope;
+}
+
 void check_retained_received(struct fleet *fleet, struct device *device, struct entry *entry,
                              const struct delivery *delivery)
 {
@@ -44,7 +52,7 @@ void check_retained_received(struct fleet *fleet, struct device *device, struct 
     if (*newest == 0 || delivery->is_redelivery)
         return;
     const struct entry *newer = fleet_entry(fleet, *newest);
-    enum waiver waiver = fleet_trouble_since(fleet, UINT32_MAX, newer->sent_ns);
+    enum waiver waiver = scope_trouble_waiver(fleet, scope_of_value(fleet, newer));
     /* A barrier waits for an unanswered write for a second, and failover may take longer. */
     bool is_stored = newer->acked_ns != 0 && newer->acked_ns < newest_request_ns(device, entry);
     if (waiver == WAIVER_NODE_LOST)
@@ -106,18 +114,33 @@ void check_retained_heard(struct fleet *fleet, uint32_t observer, const struct m
 
 /* ---- when a period ends ----------------------------------------------------------------------*/
 
+static bool has_majority_writes(const struct world *world)
+{
+    return world->min_members > (world->nodes_count - (world->spare != UINT32_MAX)) / 2 &&
+           world->older == NULL;
+}
+
 static enum waiver storage_waiver(const struct fleet *fleet, const struct entry *latest)
 {
     const struct incidents *incidents = &fleet->incidents;
-    if (incidents->beyond_ns >= latest->sent_ns)
+    bool is_acked = latest->level > 0 && latest->will == 0;
+    if (incidents->beyond_ns >= latest->sent_ns && scope_of_value(fleet, latest).has_lost_node &&
+        (!is_acked || incidents->damaged_ns >= latest->sent_ns ||
+         !has_majority_writes(fleet->world)))
         return WAIVER_BEYOND;
-    if (incidents->split_seen_ns >= fleet_before(latest->sent_ns, REJOIN_MS))
+    if (!(is_acked && has_majority_writes(fleet->world)) &&
+        (incidents->tangled_ns >= latest->sent_ns ||
+         incidents->split_seen_ns >= fleet_before(latest->sent_ns, REJOIN_MS)))
         return WAIVER_PARTITION;
     if (has_raced(fleet, latest) ||
         (latest->level == 0 && fleet->devices[latest->device].opened_ns >= incidents->period_ns))
         return WAIVER_CONCURRENT;
-    return latest->level == 0 ? fleet_trouble_since(fleet, latest->nodes, latest->sent_ns)
-                              : WAIVER_NONE;
+    if (latest->level > 0)
+        return WAIVER_NONE;
+    enum waiver waiver = scope_split_waiver(fleet, scope_of_value(fleet, latest));
+    return waiver != WAIVER_NONE
+               ? waiver
+               : scope_trouble_waiver(fleet, scope_of_nodes(fleet, latest->nodes, latest->sent_ns));
 }
 
 static bool has_later(const struct device *device, const struct entry *value)
@@ -130,9 +153,12 @@ static enum waiver replay_waiver(const struct fleet *fleet, const struct device 
 {
     uint64_t since_ns = fleet->incidents.period_ns;
     bool is_replayed = value->acked_ns != 0 && value->acked_ns < slot->asked_ns;
-    if (fleet->incidents.beyond_ns >= since_ns)
-        return WAIVER_BEYOND;
-    if (slot->skipped != 0 || fleet->incidents.unsynced != 0)
+    uint32_t nodes = value->will != 0 ? UINT32_MAX : value->nodes | NODE_BIT(device->node);
+    struct scope scope = scope_of_nodes(fleet, nodes, since_ns);
+    enum waiver waiver = scope_overlap_waiver(fleet, scope);
+    if (waiver != WAIVER_NONE)
+        return waiver;
+    if (slot->skipped != 0 || (fleet->incidents.unsynced & nodes) != 0)
         return WAIVER_BARRIER;
     if (check_access_may_deny(fleet, device, value))
         return WAIVER_REVOKED;
@@ -144,8 +170,7 @@ static enum waiver replay_waiver(const struct fleet *fleet, const struct device 
     if (is_replayed)
         return WAIVER_NONE;
     if (value->state != ENTRY_ACCEPTED || value->level == 0 || slot->level == 0)
-        return fleet_trouble_since(
-            fleet, value->will != 0 ? UINT32_MAX : value->nodes | NODE_BIT(device->node), since_ns);
+        return scope_trouble_waiver(fleet, scope);
     return WAIVER_NONE;
 }
 

@@ -135,20 +135,22 @@ void check_wills_ended(struct fleet *fleet, struct device *device, enum ending e
 /* ---- verdicts --------------------------------------------------------------------------------*/
 
 /* A partition concerns a will if it separates the will's node from one that may have a replica of
- * it, from another one that its client has used, or from the witness. */
-static enum waiver division_waiver(const struct fleet *fleet, const struct will *will)
+ * it, from another one that its client has used, or from a witness. */
+static struct scope scope_of_will(const struct fleet *fleet, const struct will *will)
 {
-    const struct entry *entry = fleet_entry(fleet, will->number);
-    uint64_t since_ns = entry->sent_ns;
-    uint32_t nodes = ~will->unaware | fleet_nodes_of(fleet, &fleet->devices[0], since_ns) |
-                     fleet_nodes_of(fleet, &fleet->devices[entry->device], since_ns);
-    return fleet_confine(fleet, fleet_division_since(fleet, since_ns), nodes, since_ns);
+    struct scope scope =
+        scope_of_delivery(fleet, &fleet->devices[0], fleet_entry(fleet, will->number));
+    for (uint32_t i = 0; i < fleet->count; i++)
+        if ((will->witnesses >> i & 1) != 0)
+            scope_add_session(&scope, fleet, &fleet->devices[i]);
+    scope.nodes |= ~will->unaware;
+    return scope;
 }
 
 static enum waiver will_waiver(const struct fleet *fleet, const struct will *will)
 {
     const struct entry *entry = fleet_entry(fleet, will->number);
-    enum waiver waiver = division_waiver(fleet, will);
+    enum waiver waiver = scope_division_waiver(fleet, scope_of_will(fleet, will));
     uint32_t nodes = will->successors | (will->is_orphaned ? 0 : NODE_BIT(will->node));
     if (waiver != WAIVER_NONE)
         return waiver;
@@ -216,7 +218,7 @@ static void verify_published(struct fleet *fleet, const struct will *will)
                  "the will m%u is published %s", will->number,
                  will->is_repeated ? "twice" : "early");
     if (waiver == WAIVER_NONE) /* a node that returns delivers the retained values that it missed */
-        waiver = fleet_split_since(fleet, fleet_entry(fleet, will->number)->sent_ns);
+        waiver = scope_split_waiver(fleet, scope_of_will(fleet, will));
     fleet_verify(fleet, PROMISE_ONLINE, !will->has_overtaken, waiver,
                  "the will m%u follows a message of its client's next connection", will->number);
 }
@@ -231,6 +233,8 @@ void check_wills_received(struct fleet *fleet, const struct device *device,
     bool is_news = will->seen_ns == 0 || is_repeat || overtakes;
     if (will->seen_ns == 0)
         will->seen_ns = fleet->world->now_ns;
+    if (is_repeat || overtakes)
+        will->witnesses |= UINT32_C(1) << device->index;
     will->is_repeated |= is_repeat;
     will->has_overtaken |= overtakes;
     if (will->verdict != WILL_OPEN && is_news)
@@ -240,9 +244,8 @@ void check_wills_received(struct fleet *fleet, const struct device *device,
 /* After a partition, a client whose will was published is made to reconnect. */
 static void settle_open(struct fleet *fleet, const struct will *will)
 {
-    bool is_beyond = fleet->incidents.beyond_ns >= fleet_entry(fleet, will->number)->sent_ns;
     fleet_verify(fleet, PROMISE_NO_WILL, will->seen_ns == 0,
-                 is_beyond ? WAIVER_BEYOND : WAIVER_NONE,
+                 scope_overlap_waiver(fleet, scope_of_will(fleet, will)),
                  "the will m%u was published at %.3f s, and its connection is still open",
                  will->number, (double)will->seen_ns / 1e9);
 }
@@ -293,7 +296,8 @@ void check_wills_settle(struct fleet *fleet)
         } else if (will->verdict == WILL_OPEN) {
             enum will_verdict verdict = decide(fleet, will);
             fleet->lacks |= fleet->is_trial && verdict == WILL_OPEN &&
-                            fleet_division_since(fleet, will->ended_ns) == WAIVER_NONE;
+                            fleet->incidents.beyond_ns < will->ended_ns &&
+                            fleet->incidents.divided_ns < will->ended_ns;
             if (verdict == WILL_REQUIRED)
                 settle_required(fleet, will);
             if (verdict != WILL_OPEN)

@@ -4,7 +4,7 @@
 #ifndef WEFT_TESTS_SIM_DEVICES_CHECKS_H
 #define WEFT_TESTS_SIM_DEVICES_CHECKS_H
 
-#include "tests/sim/devices/fleet.h"
+#include "tests/sim/devices/scope.h"
 
 /* Bits 28 to 31 of an observer's correlation. */
 enum checks_question {

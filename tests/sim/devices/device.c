@@ -297,7 +297,7 @@ static bool admit(struct fleet *fleet, struct device *device, const struct deliv
         return true;
     }
     fleet_verify(fleet, PROMISE_ONCE, known->number == number,
-                 fleet_split_since(fleet, device->session_ns),
+                 scope_split_waiver(fleet, scope_of_session(fleet, device, device->session_ns)),
                  "d%u receives m%u at position %" PRIu64 ", where m%u awaits its release",
                  device->index, number, delivery->position, known->number);
     if (known->number != number && number != 0)

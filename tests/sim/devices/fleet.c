@@ -10,7 +10,16 @@ uint32_t fleet_draw(struct fleet *fleet, uint32_t below)
 
 void fleet_update(struct fleet *fleet)
 {
-    incidents_update(&fleet->incidents, fleet->world);
+    struct incidents *incidents = &fleet->incidents;
+    uint64_t now_ns = fleet->world->now_ns;
+    incidents_update(incidents, fleet->world);
+    if (incidents->loss_ns < now_ns && incidents->unsynced == 0)
+        return;
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        uint32_t nodes = fleet_nodes_of(fleet, &fleet->devices[i], now_ns);
+        if (incidents_any_lost(incidents, nodes, now_ns) || (incidents->unsynced & nodes) != 0)
+            fleet->devices[i].orphaned_ns = UINT64_MAX;
+    }
 }
 
 void fleet_verify(struct fleet *fleet, enum promise promise, bool is_kept, enum waiver waiver,
@@ -39,20 +48,6 @@ void fleet_verify(struct fleet *fleet, enum promise promise, bool is_kept, enum 
     world_note(fleet->world, "excused (%s): %s", promises_waiver_name(waiver), line);
 }
 
-enum waiver fleet_split_since(const struct fleet *fleet, uint64_t since_ns)
-{
-    if (fleet->incidents.beyond_ns >= since_ns)
-        return WAIVER_BEYOND;
-    return fleet->incidents.partition_ns >= since_ns ? WAIVER_PARTITION : WAIVER_NONE;
-}
-
-enum waiver fleet_division_since(const struct fleet *fleet, uint64_t since_ns)
-{
-    enum waiver waiver = fleet_split_since(fleet, since_ns);
-    return waiver == WAIVER_PARTITION && fleet->incidents.divided_ns < since_ns ? WAIVER_NONE
-                                                                                : waiver;
-}
-
 uint32_t fleet_nodes_of(const struct fleet *fleet, const struct device *device, uint64_t since_ns)
 {
     uint32_t nodes = 0;
@@ -62,38 +57,6 @@ uint32_t fleet_nodes_of(const struct fleet *fleet, const struct device *device, 
             nodes |= NODE_BIT(node);
     }
     return nodes;
-}
-
-enum waiver fleet_confine(const struct fleet *fleet, enum waiver waiver, uint32_t nodes,
-                          uint64_t since_ns)
-{
-    const struct incidents *incidents = &fleet->incidents;
-    since_ns = since_ns < incidents->period_ns ? since_ns : incidents->period_ns;
-    if (waiver != WAIVER_PARTITION || incidents_any_lost(incidents, nodes, since_ns))
-        return waiver;
-    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
-        if ((nodes & NODE_BIT(node)) != 0 && incidents_any_apart(incidents, nodes, node, since_ns))
-            return waiver;
-    }
-    return WAIVER_NONE;
-}
-
-enum waiver fleet_impairment_since(const struct fleet *fleet, uint64_t since_ns)
-{
-    enum waiver waiver = fleet_trouble_since(fleet, UINT32_MAX, since_ns);
-    return waiver == WAIVER_NODE_LOST ? WAIVER_NONE : waiver;
-}
-
-enum waiver fleet_trouble_since(const struct fleet *fleet, uint32_t nodes, uint64_t since_ns)
-{
-    if (fleet->incidents.disturbed_ns < since_ns)
-        return WAIVER_NONE;
-    if (fleet_split_since(fleet, since_ns) != WAIVER_NONE)
-        return fleet_split_since(fleet, since_ns);
-    if (incidents_any_impaired(&fleet->incidents, nodes, since_ns))
-        return WAIVER_IMPAIRED;
-    bool is_lost = nodes == UINT32_MAX || incidents_any_lost(&fleet->incidents, nodes, since_ns);
-    return is_lost ? WAIVER_NODE_LOST : WAIVER_NONE;
 }
 
 bool fleet_is_unsettled(const struct fleet *fleet, const struct device *device)

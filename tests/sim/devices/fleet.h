@@ -4,7 +4,7 @@
  * incidents.h.
  *
  *     habits, rounds -> device -> device_native, device_mqtt -> clients.h
- *                          '----> check_* -> fleet, ledger, incidents
+ *                          '----> check_* -> scope -> fleet, ledger, incidents
  *
  * Memory: workload_devices.c owns it. */
 #ifndef WEFT_TESTS_SIM_DEVICES_FLEET_H
@@ -129,6 +129,7 @@ struct device {
     uint64_t discarded_ns;    /* when the last durable one was discarded */
     bool is_discard_unsure;   /* a failure coincided with that */
     uint64_t left_ns[INCIDENTS_NODES_MAX]; /* when it last turned from that node to another */
+    uint64_t orphaned_ns;                  /* a node that may have hosted it was lost */
     uint64_t forfeited_ns;                 /* when one was lost under a waiver */
     struct slot slots[SLOTS];
     struct inflight inflight[FLEET_INFLIGHT_MAX];
@@ -158,6 +159,7 @@ struct will {
     uint32_t node, life;
     uint32_t successors; /* nodes at which the client has tried to return */
     uint32_t unaware;    /* nodes that were apart from its own before it existed */
+    uint32_t witnesses;  /* devices that received it twice or late */
     uint32_t delay_ms;   /* at most the session's expiry */
     bool was_open, has_returned_fresh, has_attempted_fresh;
     bool is_orphaned; /* the node failed while the connection was open */
@@ -215,32 +217,15 @@ static inline bool fleet_chance(struct fleet *fleet, uint32_t percent)
     return fleet_draw(fleet, 100) < percent;
 }
 
-/* Brings the incidents and the count of drops up to date. */
+/* Brings the incidents and their effects on sessions up to date. */
 void fleet_update(struct fleet *fleet);
 
 /* Counts one obligation, and fails the world if it is not kept and has no waiver. */
 void fleet_verify(struct fleet *fleet, enum promise promise, bool is_kept, enum waiver waiver,
                   const char *format, ...) __attribute__((format(printf, 5, 6)));
 
-/* Returns the waiver for several failures or a partition since then, or WAIVER_NONE. */
-enum waiver fleet_split_since(const struct fleet *fleet, uint64_t since_ns);
-
-/* The same for the promises that also hold when a node is unplugged. */
-enum waiver fleet_division_since(const struct fleet *fleet, uint64_t since_ns);
-
 /* Returns the nodes that the device has used since then, or since the period began. */
 uint32_t fleet_nodes_of(const struct fleet *fleet, const struct device *device, uint64_t since_ns);
-
-/* Withdraws WAIVER_PARTITION if these nodes have stayed on one side since then. The sessions of a
- * lost node may have continued on either side. */
-enum waiver fleet_confine(const struct fleet *fleet, enum waiver waiver, uint32_t nodes,
-                          uint64_t since_ns);
-
-/* Like fleet_split_since, and also waives for an impaired node. A single loss has no waiver. */
-enum waiver fleet_impairment_since(const struct fleet *fleet, uint64_t since_ns);
-
-/* Returns the waiver for anything that happened to these nodes since then, or WAIVER_NONE. */
-enum waiver fleet_trouble_since(const struct fleet *fleet, uint32_t nodes, uint64_t since_ns);
 
 /* Returns whether the device changed its session and moved during a partition, so that the copy
  * which prevails may lack the change. */

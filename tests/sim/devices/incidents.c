@@ -79,6 +79,8 @@ static void note_partitions(struct incidents *incidents, const struct world *wor
             incidents->apart_ns[by][of] = incidents->apart_ns[of][by] = UINT64_MAX;
             incidents->partition_ns = incidents->disturbed_ns = UINT64_MAX;
             incidents->split_seen_ns = world->now_ns;
+            if (!incidents->is_scripted)
+                incidents->tangled_ns = UINT64_MAX;
             if (incidents->unplugged == 0)
                 incidents->divided_ns = UINT64_MAX;
         }
@@ -142,6 +144,7 @@ void incidents_end_period(struct incidents *incidents, struct world *world)
     close_record(&incidents->disturbed_ns, end_ns);
     close_record(&incidents->partition_ns, end_ns);
     close_record(&incidents->divided_ns, end_ns);
+    close_record(&incidents->tangled_ns, end_ns);
     close_record(&incidents->beyond_ns, end_ns);
     close_record(&incidents->damaged_ns, end_ns);
     for (uint32_t node = 0; node < INCIDENTS_NODES_MAX; node++) {
@@ -163,6 +166,11 @@ static uint32_t nodes_since(const uint64_t records[INCIDENTS_NODES_MAX], uint64_
         if (records[node] != 0 && records[node] >= since_ns)
             nodes |= NODE_BIT(node);
     return nodes;
+}
+
+bool incidents_are_severe(const struct incidents *incidents)
+{
+    return incidents->beyond_ns == UINT64_MAX || incidents->partition_ns == UINT64_MAX;
 }
 
 bool incidents_any_impaired(const struct incidents *incidents, uint32_t nodes, uint64_t since_ns)

@@ -25,6 +25,7 @@ struct incidents {
     uint64_t apart_ns[INCIDENTS_NODES_MAX][INCIDENTS_NODES_MAX]; /* both ran, one was held dead */
     uint64_t partition_ns;                                       /* any of those */
     uint64_t divided_ns;    /* one in which clients may have reached both sides */
+    uint64_t tangled_ns;    /* one in a storm, which need not have two sides */
     uint64_t joining_ns;    /* when a node was last not ready yet; exact */
     uint64_t split_seen_ns; /* when views last showed a partition; exact */
     uint64_t beyond_ns;     /* more than one failure before replicas were rebuilt */
@@ -54,6 +55,9 @@ void incidents_end_period(struct incidents *incidents, struct world *world);
 
 /* Returns whether nodes agree, at least two are ready, and none has replicas to rebuild. */
 bool incidents_are_repaired(struct world *world);
+
+/* Returns whether the period has had a partition or several failures. This is no waiver. */
+bool incidents_are_severe(const struct incidents *incidents);
 
 /* Return whether any of these nodes was impaired, was lost, or was apart from `other`, since
  * then. */

@@ -53,7 +53,6 @@ struct receipt {
     uint32_t session, visit; /* of the latest delivery */
     uint64_t position;
     uint64_t confirmed_ns; /* of the subscription */
-    uint64_t located_ns;   /* when the session's node was last certain, before it was sent */
 };
 
 enum entry_state { ENTRY_PENDING, ENTRY_ACCEPTED, ENTRY_ABANDONED };

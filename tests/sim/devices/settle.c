@@ -110,7 +110,7 @@ void settle_period(struct fleet *fleet, bool wakes_all)
     struct world *world = fleet->world;
     fleet->is_busy = false;
     fleet_update(fleet);
-    bool is_split = fleet_split_since(fleet, UINT64_MAX) != WAIVER_NONE;
+    bool is_split = incidents_are_severe(&fleet->incidents);
     world_note(world, "the period settles");
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct device *device = &fleet->devices[i];
@@ -132,6 +132,9 @@ void settle_period(struct fleet *fleet, bool wakes_all)
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct device *device = &fleet->devices[i];
         device->session_skipped = 0;
+        /* Until its client returns, an adopted session may be on any node. */
+        if (device->orphaned_ns == UINT64_MAX && device->state == DEVICE_OPEN)
+            device->orphaned_ns = world->now_ns - 1;
         if (device->stale_ns == UINT64_MAX)
             device->stale_ns = world->now_ns - 1;
         for (uint32_t slot = 0; slot < SLOTS; slot++)
