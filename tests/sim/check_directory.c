@@ -347,9 +347,20 @@ static bool is_right(struct check_directory *check, const struct world *world)
     return check->difference[0] == '\0';
 }
 
+/* If only a minority was healed, the sessions do change once more: its nodes disconnect their
+ * users. Returns the time until then, from which the bound counts. */
+static uint64_t disconnect_delay_ms(const struct world *world)
+{
+    enum { MINORITY_MS = 10000 };
+    uint32_t members = 0;
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        members += world_is_running(world, node) && !world->nodes[node].is_apart;
+    return members < world->min_members ? MINORITY_MS : 0;
+}
+
 void check_directory_converge(struct check_directory *check, struct world *world)
 {
-    uint64_t bound_ms = check_members_bound_ms(world);
+    uint64_t bound_ms = disconnect_delay_ms(world) + check_members_bound_ms(world);
     uint64_t end_ns = world->now_ns + bound_ms * MS;
     while (!world_has_failed(world)) {
         ask_all(check, world);

@@ -45,6 +45,7 @@ for workload in '' --retries '--retries --nodes 3' --texts --expiry '--older 0.4
     simulate --seed 1 --runs 20 --minutes 0.5 --majority $workload
 done
 simulate --seed 1 --runs 20 --minutes 0.5 --grants
+simulate --seed 53 --runs 8 --minutes 0.5 --nodes 3 --grants --flap
 simulate --seed 1 --runs 60 --minutes 0.5 --expiry
 simulate --seed 1 --runs 10 --logins --nodes 2
 simulate --seed 1 --runs "$devices" --churn --nodes 3

@@ -192,8 +192,9 @@ static void set_isolated(struct world *world, uint32_t node, bool is_cut)
  * receive later values without the revocations, so its grants must stay suspended afterwards. */
 static void flap_link(struct grants_work *work, struct world *world)
 {
-    /* The node notices a cut within CUT_MS, but does not yet disconnect its clients. */
-    enum { CONTACT_MS = 30, REDIAL_MS = 60000, CUT_MS = 10000 };
+    enum { CONTACT_MS = 30, REDIAL_MS = 60000, SHORT_CUT_MS = 10000, LONG_CUT_MS = 20000 };
+    /* A minority keeps its users through the short cut, and disconnects them in the long one. */
+    uint32_t cut_ms = world->seed % 2 == 0 ? SHORT_CUT_MS : LONG_CUT_MS;
     struct sim_clients *clients = work->movers.clients;
     uint32_t node = clients->all[clients->observers].node;
     uint32_t writer = movers_draw_node(world, node), peer = movers_draw_node(world, node);
@@ -201,7 +202,7 @@ static void flap_link(struct grants_work *work, struct world *world)
         return;
     faults_disturb(world, true);
     set_isolated(world, node, true);
-    world_run_ms(world, CUT_MS);
+    world_run_ms(world, cut_ms);
     for (uint32_t user = 0; user < CHECK_GRANTS_USERS; user++)
         check_grants_write(&work->check, world, writer, user, 0);
     world_run_ms(world, BUSY_STEPS * STEP_MS);
@@ -211,7 +212,7 @@ static void flap_link(struct grants_work *work, struct world *world)
         world_run_ms(world, 1);
     world_run_ms(world, movers_draw(world, CONTACT_MS));
     set_cut(world, node, peer, true);
-    world_run_ms(world, CUT_MS);
+    world_run_ms(world, cut_ms);
     check_grants_subscribe(&work->check, world, clients->observers);
     world_run_ms(world, STEP_MS);
     set_isolated(world, node, false);
