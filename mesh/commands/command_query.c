@@ -245,6 +245,7 @@ static void query_status(struct commands *commands, struct command_result *reply
         .shared_is_refused = commands->env.status->shared_is_refused,
         .rights_hash = permissions_hash(config->permissions, config->permissions_count),
         .min_members = config->min_members,
+        .syncs_always = config->syncs_always,
         .copies_due = session_replicator_waiting(commands->failover),
         .named_due = durable_sessions_due(commands->durable),
         .hints = commands->env.context->counters[COUNTER_hints],

@@ -548,6 +548,7 @@ export const TABLES = {
         '18 named_due uint 4294967295',
         '19 min_members uint 4294967295',
         '24 hints uint',
+        '25 syncs_always bool',
     ],
     counter_row: [
         '1 name! text 128',

@@ -126,6 +126,16 @@ def compaction_ends_under_continuous_writes(mesh):
     check({row.path: row.value for row in rows} == written, "all writes are kept")
 
 
+def the_check_warns_of_a_node_that_does_not_sync(mesh):
+    machines = DiskMachines(mesh)
+    a, b = boot(machines, 2)
+    words = "-t", f"{LIMIT_S}s", "check", "cluster", "--nodes"
+    check("fsync" not in mesh.ctl(a, *words, "2")[1], "equal settings cause no warning")
+    mesh.wait_agreed(a, b, machines.boot(2, 3, "topics.fsync=interval"))
+    errors = mesh.ctl(a, *words, "3")[1]
+    check("topics.fsync is always on only 2 of 3 nodes" in errors, f"the check warns: {errors}")
+
+
 def mistakes_are_named(mesh):
     for value, text in (("always", "set topics.file"), ("never", "must be interval or always")):
         node = mesh.spawn("a", "--set", f"topics.fsync={value}")
@@ -136,4 +146,4 @@ _partitions.enter_own_network()
 run_tests([nothing_is_acknowledged_while_a_disk_stalls, a_peer_does_not_replace_the_own_disk,
            the_disk_of_the_peer_is_awaited, a_failed_sync_stops_writes_until_the_file_is_rewritten,
            sessions_avoid_a_failing_disk, compaction_ends_under_continuous_writes,
-           mistakes_are_named])
+           the_check_warns_of_a_node_that_does_not_sync, mistakes_are_named])
