@@ -167,6 +167,8 @@
     X(topic_updates, "Topic updates and messages sequenced by this node.")                         \
     X(topic_updates_forwarded, "Topic updates forwarded to their sequencer.")                      \
     X(topic_updates_parked, "Topic updates held in a queue until they could be sequenced.")        \
+    X(replica_timeouts, "Times that commits stopped waiting for a silent replica.")                \
+    X(emit_left_behind, "Messages still being routed when their session left this node.")          \
     X(writes_unreplicated, "Writes acknowledged while this node had no peer.")                     \
     X(topics_file_syncs, "Batches of changes synced to topics.file or its sessions file.")         \
     X(writes_deduplicated, "Repeated writes that received their original result.")                 \

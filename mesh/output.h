@@ -414,6 +414,14 @@ static inline const char *mesh_denial_text(uint64_t denial)
     X(NAME_LOST, error, "name-lost", "name",                                                       \
       "Another live node has this name. This node exits with code 4.",                             \
       "another live node has this name; give each node a unique name")                             \
+    /* texts: name */                                                                              \
+    X(REPLICA_SILENT, info, "replica-silent", "name",                                              \
+      "This member was silent for 2 s, so sessions commit without their replicas there.", "")      \
+    /* values: session, messages */                                                                \
+    X(MESSAGES_LEFT_BEHIND, info, "messages-left-behind", "messages session",                      \
+      "A session left while this node was routing its messages. A crash now can lose those for "   \
+      "groups.",                                                                                   \
+      "")                                                                                          \
     /* stopped: texts: by, why */                                                                  \
     X(MESH_REFUSED, error, "refused", "by why",                                                    \
       "A live node has this name, or all seeds refuse this node. It exits with code 4.",           \

@@ -353,6 +353,17 @@ static void doubt_network(struct durable *durable)
     }
 }
 
+/* Reports that commits no longer wait for this member. After its stream has failed, none did. */
+static void report_silent_replica(struct context *context, const struct durable_peer *peer)
+{
+    const struct link *link = links_of_instance(context->links, peer->instance);
+    const struct span texts[3] = {span_text(link == NULL ? "" : link->name)};
+    if (peer->out.has_failed)
+        return;
+    count(context, COUNTER_replica_timeouts);
+    outbox_notice(context->outbox, NOTICE_REPLICA_SILENT, NULL, texts);
+}
+
 /* Stops replicating to unresponsive members, and forgets those that were lost long ago. */
 static void review_peers(struct durable *durable)
 {
@@ -364,6 +375,7 @@ static void review_peers(struct durable *durable)
                 peer_stream_destroy(durable, peer);
         } else if (peer->has_streams && durable->sync.phase != SYNC_PROBING &&
                    peer_stream_has_timed_out(durable, peer)) {
+            report_silent_replica(durable->env.context, peer);
             replicator_drop_peer(durable, peer, 0);
             doubt_network(durable);
         } else if (peer->out.full_until_ns != 0 &&

@@ -267,13 +267,16 @@ static void advance_ending(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     if (has_finished(durable, named) ||
-        (host->taker.instance != 0 && has_waited(durable, named, WILL_MS)))
+        (host->taker.instance != 0 && has_waited(durable, named, WILL_MS))) {
+        window_report_left_behind(durable->emitter, named->id,
+                                  named_recipient(durable, named)->reassigning);
         handover_close(durable, named, host->reason);
-    else if (!named->session->terms->has_will)
+    } else if (!named->session->terms->has_will) {
         durable_arm(durable, &named->timer,
                     host->expires_ns > durable_now_ns(durable)
                         ? host->expires_ns
                         : durable_poll_ns(durable, host->expires_ns));
+    }
 }
 
 /* Returns whether its messages have reached other nodes, or have had the time to. What is left

@@ -276,8 +276,19 @@ static void detach_reassignment(struct emitter *emitter, struct recipient *recip
     entry->position = 0;
 }
 
+void window_report_left_behind(struct emitter *emitter, struct session_id session,
+                               uint32_t messages)
+{
+    struct context *context = emitter->env.context;
+    const uint64_t values[4] = {session.instance, session.serial, messages};
+    context->counters[COUNTER_emit_left_behind] += messages;
+    if (messages > 0)
+        outbox_notice(context->outbox, NOTICE_MESSAGES_LEFT_BEHIND, values, NULL);
+}
+
 void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
 {
+    uint32_t earlier = emitter->window.left_behind;
     if (recipient->reassigning == 0 && recipient->emitting == 0)
         return;
     for (struct list_node *at = emitter->window.entries.first; at != NULL; at = at->next) {
@@ -295,6 +306,8 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
         emitter->window.left_behind += !entry->is_left_behind;
         entry->is_left_behind = true;
     }
+    window_report_left_behind(emitter, recipient->session->id,
+                              emitter->window.left_behind - earlier);
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX | RECIPIENT_CHANGED_KEYS);
 }
 

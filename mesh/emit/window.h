@@ -74,6 +74,10 @@ void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient
  * messages that this node is still routing for it. O(window), if there are any. */
 void window_leave_behind(struct emitter *emitter, struct recipient *recipient);
 
+/* Counts and logs messages, if any, that a session's replicas no longer protect. */
+void window_report_left_behind(struct emitter *emitter, struct session_id session,
+                               uint32_t messages);
+
 /* Stops the pending retained writes of a session that continues elsewhere, where they could replace
  * later ones. O(pending writes). */
 void window_withdraw(struct emitter *emitter, struct session_id sender);

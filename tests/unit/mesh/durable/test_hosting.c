@@ -45,6 +45,7 @@ static void move_while_reassigning(void)
 Test(hosting, a_member_moves_without_what_it_is_passing_to_another)
 {
     move_while_reassigning();
+    cr_assert_eq(devices_total(COUNTER_emit_left_behind), 1);
     release_all();
     EXPECT_VALUES(other, "unsent");
     EXPECT_VALUES(moved, "");

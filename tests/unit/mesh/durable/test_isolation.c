@@ -329,6 +329,7 @@ Test(isolation, a_session_does_not_expire_while_its_replica_is_silent)
         cluster_wait_ms(100);
     }
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 1);
+    cr_assert_gt(cluster_count(0, COUNTER_replica_timeouts), 0);
     cluster_wait_ms(20000); /* the members stay alive, so they have adopted nothing */
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
 }
