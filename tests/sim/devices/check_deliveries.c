@@ -73,13 +73,22 @@ static bool has_subscription(const struct device *device, const struct entry *en
     return false;
 }
 
+/* A message from before the session began may come from the inbox of the previous one. */
+static struct scope scope_of_unwanted(const struct fleet *fleet, const struct device *device,
+                                      const struct entry *entry)
+{
+    return entry->sent_ns < device->session_ns ? scope_with_replicas(fleet, device, entry->sent_ns)
+                                               : scope_of_delivery(fleet, device, entry);
+}
+
 static void verify_intact(struct fleet *fleet, const struct device *device,
                           const struct entry *entry, const struct delivery *delivery)
 {
     char text[LEDGER_TEXT_BYTES];
     struct span path = ledger_path(entry, text);
-    struct scope scope = scope_of_session(fleet, device, device->session_ns);
-    scope_add_session(&scope, fleet, &fleet->devices[entry->device]);
+    struct scope scope = scope_of_unwanted(fleet, device, entry);
+    scope.since_ns = device->session_ns;
+    scope_add_session(&scope, fleet, device);
     bool has_header = entry->has_header && device->protocol != PROTOCOL_MQTT3;
     fleet_verify(fleet, PROMISE_WANTED,
                  span_equal(delivery->path, path) && delivery->level <= entry->level &&
@@ -98,7 +107,7 @@ static void verify_wanted(struct fleet *fleet, const struct device *device,
 {
     const struct receipt *receipt = &entry->receipts[device->index];
     uint64_t now_ns = fleet->world->now_ns;
-    struct scope scope = scope_of_delivery(fleet, device, entry);
+    struct scope scope = scope_of_unwanted(fleet, device, entry);
     enum waiver waiver = scope_split_waiver(fleet, scope);
     bool has_moved = delivery->level == 0 && (entry->nodes & ~NODE_BIT(device->node)) != 0;
     if (is_skipped_own(device, entry) && entry->session == device->session && entry->will == 0)

@@ -29,15 +29,6 @@ static enum waiver absence_waiver(const struct fleet *fleet, const struct device
     return device->stale_ns >= device->opened_ns ? WAIVER_RETRIED : WAIVER_NONE;
 }
 
-/* A replica that misses the end of its session can bring it back, and may be on any node. */
-static struct scope scope_with_replicas(const struct fleet *fleet, const struct device *device,
-                                        uint64_t since_ns)
-{
-    struct scope scope = scope_of_nodes(fleet, UINT32_MAX, since_ns);
-    scope_add_session(&scope, fleet, device);
-    return scope;
-}
-
 static bool verify_held(struct fleet *fleet, const struct device *device, bool is_resumed)
 {
     uint64_t expiry_ns = device->expiry_s * SECOND_NS;

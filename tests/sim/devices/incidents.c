@@ -1,8 +1,8 @@
 #include "tests/sim/devices/incidents.h"
 
 /* In a storm, any fault other than the end of a process impairs all nodes until the period ends,
- * because its delays outlast it. Together with a loss, that counts as two failures: an owner that
- * cannot reach its replica commits alone. */
+ * because its delays outlast it. Together with a loss, that counts as two failures only if a
+ * running node was declared dead, joined meanwhile, or was given up as a replica. */
 
 void incidents_init(struct incidents *incidents, const struct faults *faults)
 {
@@ -97,6 +97,14 @@ void incidents_note_login(struct incidents *incidents, uint32_t node)
         incidents->divided_ns = UINT64_MAX;
 }
 
+void incidents_note_silence(struct incidents *incidents, const struct world *world,
+                            struct span name)
+{
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        if (world_is_running(world, node) && span_equal(name, span_text(world->nodes[node].name)))
+            incidents->has_silent_replica = true;
+}
+
 bool incidents_are_repaired(struct world *world)
 {
     uint32_t ready = 0;
@@ -122,8 +130,9 @@ void incidents_update(struct incidents *incidents, struct world *world)
         note_partitions(incidents, world);
     if (incidents->is_exposed && incidents_are_repaired(world))
         incidents->is_exposed = false;
-    if (!incidents->is_scripted && (incidents->partition_ns == UINT64_MAX ||
-                                    (incidents->has_loss && incidents->impaired != 0)))
+    bool is_weakened = incidents->has_silent_replica || incidents->unsynced != 0;
+    if (!incidents->is_scripted &&
+        (incidents->partition_ns == UINT64_MAX || (incidents->has_loss && is_weakened)))
         incidents->beyond_ns = UINT64_MAX;
     /* A node that joins in a storm may form a cluster of its own, like one that has lost all. */
     if (incidents->beyond_ns == UINT64_MAX && (!incidents->is_scripted || world->copies == 0) &&
@@ -153,7 +162,7 @@ void incidents_end_period(struct incidents *incidents, struct world *world)
             close_record(&incidents->apart_ns[node][other], end_ns);
     }
     incidents->impaired = incidents->unsynced = incidents->unplugged = 0;
-    incidents->has_loss = false;
+    incidents->has_loss = incidents->has_silent_replica = false;
     incidents->period_ns = world->now_ns;
 }
 
@@ -168,9 +177,10 @@ static uint32_t nodes_since(const uint64_t records[INCIDENTS_NODES_MAX], uint64_
     return nodes;
 }
 
-bool incidents_are_severe(const struct incidents *incidents)
+bool incidents_overlap(const struct incidents *incidents)
 {
-    return incidents->beyond_ns == UINT64_MAX || incidents->partition_ns == UINT64_MAX;
+    return incidents->beyond_ns == UINT64_MAX ||
+           (!incidents->is_scripted && incidents->has_loss && incidents->impaired != 0);
 }
 
 bool incidents_any_impaired(const struct incidents *incidents, uint32_t nodes, uint64_t since_ns)

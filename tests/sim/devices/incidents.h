@@ -24,18 +24,19 @@ struct incidents {
     uint64_t loss_ns;                          /* the latest of those */
     uint64_t apart_ns[INCIDENTS_NODES_MAX][INCIDENTS_NODES_MAX]; /* both ran, one was held dead */
     uint64_t partition_ns;                                       /* any of those */
-    uint64_t divided_ns;    /* one in which clients may have reached both sides */
-    uint64_t tangled_ns;    /* one in a storm, which need not have two sides */
-    uint64_t joining_ns;    /* when a node was last not ready yet; exact */
-    uint64_t split_seen_ns; /* when views last showed a partition; exact */
-    uint64_t beyond_ns;     /* more than one failure before replicas were rebuilt */
-    uint64_t damaged_ns;    /* the same, and one of them may have destroyed all copies */
-    uint32_t impaired;      /* a bit for each node, in this period */
-    uint32_t unsynced;      /* nodes that joined while others were impaired */
-    uint32_t unplugged;     /* the node that was cut off from its clients too, as a bit */
-    bool is_scripted;       /* a round injects the failures, and stays within the promise */
-    bool is_exposed;        /* replicas have not been rebuilt since the last loss */
-    bool has_loss;          /* in this period */
+    uint64_t divided_ns;     /* one in which clients may have reached both sides */
+    uint64_t tangled_ns;     /* one in a storm, which need not have two sides */
+    uint64_t joining_ns;     /* when a node was last not ready yet; exact */
+    uint64_t split_seen_ns;  /* when views last showed a partition; exact */
+    uint64_t beyond_ns;      /* more than one failure before replicas were rebuilt */
+    uint64_t damaged_ns;     /* the same, and one of them may have destroyed all copies */
+    uint32_t impaired;       /* a bit for each node, in this period */
+    uint32_t unsynced;       /* nodes that joined while others were impaired */
+    uint32_t unplugged;      /* the node that was cut off from its clients too, as a bit */
+    bool is_scripted;        /* a round injects the failures, and stays within the promise */
+    bool is_exposed;         /* replicas have not been rebuilt since the last loss */
+    bool has_loss;           /* in this period */
+    bool has_silent_replica; /* commits stopped waiting for a running node, in this period */
     uint64_t strikes;
     uint32_t lives[INCIDENTS_NODES_MAX]; /* of running nodes; 0: down */
 };
@@ -51,13 +52,17 @@ void incidents_impair(struct incidents *incidents, const struct world *world, ui
 /* Records a login that reaches a node. */
 void incidents_note_login(struct incidents *incidents, uint32_t node);
 
+/* Records that a node has given up its replicas on the member with this name. */
+void incidents_note_silence(struct incidents *incidents, const struct world *world,
+                            struct span name);
+
 void incidents_end_period(struct incidents *incidents, struct world *world);
 
 /* Returns whether nodes agree, at least two are ready, and none has replicas to rebuild. */
 bool incidents_are_repaired(struct world *world);
 
-/* Returns whether the period has had a partition or several failures. This is no waiver. */
-bool incidents_are_severe(const struct incidents *incidents);
+/* Returns whether faults have overlapped in this period. This is no waiver. */
+bool incidents_overlap(const struct incidents *incidents);
 
 /* Return whether any of these nodes was impaired, was lost, or was apart from `other`, since
  * then. */

@@ -23,6 +23,14 @@ struct scope scope_of_session(const struct fleet *fleet, const struct device *de
     return scope;
 }
 
+struct scope scope_with_replicas(const struct fleet *fleet, const struct device *device,
+                                 uint64_t since_ns)
+{
+    struct scope scope = scope_of_nodes(fleet, UINT32_MAX, since_ns);
+    scope_add_session(&scope, fleet, device);
+    return scope;
+}
+
 struct scope scope_of_delivery(const struct fleet *fleet, const struct device *device,
                                const struct entry *entry)
 {

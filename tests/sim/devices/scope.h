@@ -17,6 +17,11 @@ struct scope scope_of_nodes(const struct fleet *fleet, uint32_t nodes, uint64_t 
 struct scope scope_of_session(const struct fleet *fleet, const struct device *device,
                               uint64_t since_ns);
 
+/* Returns the scope of a session that has ended. A replica that missed the end can bring the
+ * session and its inbox back, and may be on any node. */
+struct scope scope_with_replicas(const struct fleet *fleet, const struct device *device,
+                                 uint64_t since_ns);
+
 /* Returns the scope of a message, its publisher's session and this subscriber's. */
 struct scope scope_of_delivery(const struct fleet *fleet, const struct device *device,
                                const struct entry *entry);

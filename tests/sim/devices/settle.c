@@ -89,7 +89,7 @@ static void await_calm(struct fleet *fleet, uint32_t calm_ms)
 /* A session that may have lost changes is replaced, so that the next period is strict again. */
 static bool refresh_damaged(struct fleet *fleet)
 {
-    bool is_any = false, is_beyond = fleet->incidents.beyond_ns == UINT64_MAX;
+    bool is_any = false, is_beyond = incidents_overlap(&fleet->incidents);
     bool rewrites_grants = fleet->has_grants && is_beyond;
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct device *device = &fleet->devices[i];
@@ -110,7 +110,8 @@ void settle_period(struct fleet *fleet, bool wakes_all)
     struct world *world = fleet->world;
     fleet->is_busy = false;
     fleet_update(fleet);
-    bool is_split = incidents_are_severe(&fleet->incidents);
+    bool is_split =
+        incidents_overlap(&fleet->incidents) || fleet->incidents.partition_ns == UINT64_MAX;
     world_note(world, "the period settles");
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct device *device = &fleet->devices[i];

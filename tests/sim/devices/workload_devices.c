@@ -49,6 +49,9 @@ static void on_refused(void *state, struct span principal, struct span value)
 static void on_notice(void *state, struct world *world, uint32_t node,
                       const struct mesh_notice *notice)
 {
+    struct fleet *fleet = state;
+    if (notice->code == NOTICE_REPLICA_SILENT)
+        incidents_note_silence(&fleet->incidents, world, notice->texts[0]);
     if (world->nodes[node].core != NULL) /* it logs before it has a client or a member */
         mesh_observe_refusals(core_mesh(world->nodes[node].core), on_refused, state);
     if (notice->code == NOTICE_MEMBER || notice->code == NOTICE_READY)
