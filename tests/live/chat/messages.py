@@ -91,7 +91,8 @@ async def amend_and_send(mesh, a, b):
 
 def every_client_names_authors_and_notifies(mesh):
     a = start(mesh, "a")
-    asyncio.run(amend_and_send(mesh, a, start(mesh, "b", a)))
+    mesh.wait_agreed(a, b := start(mesh, "b", a))
+    asyncio.run(amend_and_send(mesh, a, b))
     line = mesh.ctl(start(mesh, "c", a), "-o", "jsonl", "topic", "sub", "--emitted", "--count", "1",
                     "door")[0]
     check(json.loads(line)["principal"] == "site", "a joiner replays the retained value's sender")

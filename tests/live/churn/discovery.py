@@ -33,8 +33,10 @@ def a_reused_address_does_not_merge_two_clusters(mesh):
     ours, theirs = machines.start(0), machines.start(5)
     for index, end, state in ((1, signal.SIGTERM, "left"), (2, signal.SIGKILL, "dead")):
         departed = machines.start(index, seeds=[ours.host])
+        mesh.wait_agreed(ours, departed)
         departed.signal(end)
         departed.wait_exit()
+        wait_until(lambda: mesh.members(ours)[f"n{index}"] == state, f"the node counts as {state}")
         stranger = machines.start(index, seeds=[theirs.host])  # even the name is the same
         stranger.wait_log(" refused name=n0 .*another cluster")
         check(mesh.members(ours)[f"n{index}"] == state, "the stranger is no member")

@@ -1,6 +1,5 @@
 """_logins.py - a cluster whose authentication handler `gate` denies the user eve."""
 
-import asyncio
 import json
 import os
 
@@ -20,10 +19,9 @@ def words(mesh, chain, *others):
 
 
 async def start_gate(node, **options):
-    """The handler's program logs in through the step `users`, and does not reconnect."""
-    passwords = asyncio.Queue()
-    passwords.put_nowait("secret")  # a second connection waits for another one
-    keeper = weft.Client(node.clients, principal="keeper", credentials=passwords.get, **options)
+    """The handler's program logs in through the step `users`, and cannot fail over."""
+    keeper = weft.Client(node.clients, principal="keeper", credentials="secret", **options)
+    keeper._session.servers.learn = lambda addresses: None
     await keeper.open()
     await keeper.handle_logins(
         "gate", lambda login: login.deny() if login.principal == "eve" else login.abstain())

@@ -60,6 +60,7 @@ async def a_paused_node_undoes_nothing(mesh, connect):
                for kind in ("pump", "fan") for i in range(10)]
     devices.append(_mqtt.connect(b, "without-replica"))
     nodes.wait_replicated()
+    mesh.wait_agreed(*nodes)  # the others know the last session only from the directory
     b.signal(signal.SIGSTOP)
     nodes.wait_dead(b)
     await wait_count(controller, "has $Name", 20)

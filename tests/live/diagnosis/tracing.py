@@ -36,10 +36,11 @@ def a_trace_follows_a_client_that_connects_later(mesh):
     for i in range(3):
         wait_event(topic, event="deliver", name=f"r{i}", bytes=999, encoding="base64")
 
-    small = device(b, "pump", "plant/+", version=V5, keepalive=1, packet_max=200)
+    small = device(b, "pump", "plant/+", version=V5, packet_max=200)
     writer.publish("plant/large", b"x" * 300)
     wait_event(client, event="dropped", reason="too_large", path="plant/large")
-    small.wait_closed()
+    small.disconnect()
+    device(b, "pump", version=V5, keepalive=1).wait_closed()
     wait_event(client, event="disconnected", reason="keepalive_timeout")
     (broken := device(b, "pump")).send(b"\xc1\0")
     broken.wait_closed()

@@ -15,11 +15,12 @@ def orphans_wait_for_a_new_node(mesh):
     cluster.broadcast(b"kept")
     cluster.kill(cluster[1])
     cluster[0].wait_log(r" sessions-unhosted sessions=\d+ session=")
-    check(cluster.gauges("sessions_unhosted")[0] >= 580 - 300 - 256, "they are counted")
+    wait_until(lambda: cluster.gauges("sessions_unhosted")[0] >= 580 - 300 - 256,
+               "they are counted")
     check(cluster.gauges("capacity_permille")[0] > 1000, "the node is over its capacity")
     cluster.add("n2", "sessions.max=1000")
     cluster.agree()
-    check(cluster.gauges("sessions_unhosted") == [0, 0], "all are hosted")
+    wait_until(lambda: cluster.gauges("sessions_unhosted") == [0, 0], "all are hosted")
     cluster.verify(names, [b"kept"])
 
 

@@ -73,8 +73,8 @@ def a_crowd_on_the_zeromq_ports_spares_others(mesh):
     ports = [zeromq_port(a, name) for name in ("clients", "gossip", "forward")]
     silent = [shake_hands("127.0.0.3", ports[i % 3]) for i in range(DESCRIPTORS)]
     connect(a, "device")
-    check(mesh.counters(a)["connections_refused_address"] > 0, f"some of {len(silent)} are closed")
     a.wait_log("connections-evicted .*address=127.0.0.3 .*ZeroMQ")
+    check(mesh.counters(a)["connections_refused_address"] > 0, f"some of {len(silent)} are closed")
 
 
 def a_broken_device_does_not_ban_its_nat(mesh):
@@ -86,8 +86,8 @@ def a_broken_device_does_not_ban_its_nat(mesh):
         shake_hands(NAT, port).close()
     wait_until(lambda: mesh.counters(a)["connections_closed"] >= 400, "the node has noticed")
     silent = [shake_hands(NAT, port) for _ in range(100)]
-    check(mesh.counters(a)["connections_refused_address"] > 0, f"{len(silent)} are too many now")
     a.wait_log(f"connections-evicted .*address={NAT} ")
+    check(mesh.counters(a)["connections_refused_address"] > 0, f"{len(silent)} are too many now")
     # From here on, every local connection to the node comes from that address.
     subprocess.run(["ip", "route", "replace", "local", "127.0.0.1", "dev", "lo", "src", NAT,
                     "table", "local"], check=True)

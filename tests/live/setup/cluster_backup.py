@@ -91,10 +91,12 @@ def a_large_inbox_is_restored_on_one_shard(mesh):
 def a_change_of_members_fails_the_backup(mesh):
     a, b = start_cluster(mesh, "ab")
     backup = PausedBackup(mesh, a, b)
-    mesh.wait_ready(mesh.start("c", seeds=[a]))
+    mesh.wait_ready(c := mesh.start("c", seeds=[a]))
     check("the members changed" in backup.finish(code=1), "the reason is reported")
     check("end record is missing" in weftd("--verify", backup.path, code=1), "it is not intact")
-    check(mesh.counters(b)["backups_failed"] == 1 and " backup-failed " in b.log(), "and logged")
+    b.wait_log(" backup-failed ")
+    check(mesh.counters(b)["backups_failed"] == 1, "the failure is counted")
+    mesh.wait_agreed(a, b, c)
     mesh.ctl(a, "-t", "30s", "cluster", "backup", backup.path)
 
 

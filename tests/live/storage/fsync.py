@@ -106,7 +106,8 @@ def sessions_avoid_a_failing_disk(mesh):
     add_device(a)
     with disk_is(b, "failing"):
         _mqtt.connect(a).publish("alarm", b"fire")
-        check(mesh.counters(a)["sessions_unreplicated"] == 1, "the missing replica is reported")
+        wait_until(lambda: mesh.counters(a)["sessions_unreplicated"] == 1,
+                   "the missing replica is reported")
 
 
 def compaction_ends_under_continuous_writes(mesh):
