@@ -5,7 +5,10 @@ import os
 
 from _mqtt import settings
 from _python import weft
-from _shared import hash_of
+
+# It is cheap, because nodes hash at low priority, which a busy machine starves.
+HASH = ("$argon2id$v=19$m=8,t=2,p=1$F5sTjo5JMgFPDkPscLD/dQ$"
+        "6ncy/tTDchOQoupuLapkYIlPJ6/a4aHtXBV8zRSfIl0")
 
 
 def words(mesh, chain, *others):
@@ -13,7 +16,7 @@ def words(mesh, chain, *others):
     path = os.path.join(mesh.folder, "users")
     with open(os.open(path, os.O_CREAT | os.O_WRONLY, 0o600), "w") as file:
         for name, role in (("keeper", "ops"), ("admin", "ops"), ("eve", "user")):
-            file.write(f"{name} {hash_of('secret')} {role}\n")
+            file.write(f"{name} {HASH} {role}\n")
     return settings(f"auth.chain={chain}", f"auth.users_file={path}", "auth.anonymous_roles=ops",
                     f"permissions={json.dumps({'ops': ['*'], 'user': ['read']})}", *others)
 
