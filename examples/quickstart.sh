@@ -107,8 +107,8 @@ helpers=()
 # ---- install and build -------------------------------------------------------------------------
 
 if [ -z "${WEFT_BIN:-}" ]; then
-    say "Installing what is missing, then building. The first time takes some two minutes."
-    echo "What happens stands in $state/log"
+    say "Installing what is missing, then building. The first time takes about two minutes."
+    echo "The log is in $state/log"
     # shellcheck source=examples/packages.sh
     . "$root/examples/packages.sh"
     # shellcheck disable=SC2086 # a list of words on purpose
@@ -141,7 +141,7 @@ start_node() { # name, more arguments
     wait_for "$state/$name.log" " listening "
 }
 
-say "Start three nodes. The first is alone; the others are told one address and find the rest."
+say "Start three nodes. The second and third join through the first one's address."
 start_node a --set web.port=0
 seed=$(address_of a gossip)
 start_node b --seed "$seed" --set web.port=0
@@ -162,19 +162,19 @@ weftctl -s "$b" reply hello "hi from the handler on b" >"$state/reply.out" 2>"$s
 started+=($!) helpers+=($!)
 wait_for "$state/reply.err" "weftctl: ready"
 
-say "A client of node a asks; the request crosses to b and the answer comes back."
+say "A client of node a sends a request, and the handler on b responds."
 run weftctl -s "$a" req --wait 5s hello "who is there?"
 
 # ---- a topic, the same on every node -----------------------------------------------------------
 
-say "A client of node c watches topics. One is set on node a, and every node has it."
+say "A client of node c subscribes to topics. One is set on node a, and every node has it."
 printf '$ weftctl -s %s topic sub "prices/**" &\n' "$c"
 weftctl -s "$c" topic sub 'prices/**' >"$state/sub.out" 2>"$state/sub.err" &
 started+=($!) helpers+=($!)
 wait_for "$state/sub.err" "weftctl: ready"
 run weftctl -s "$a" topic set prices/tea 4.20 --type double --retry
 wait_for "$state/sub.out" "prices/tea"
-echo "The watcher on c was shown:"
+echo "The subscriber on c received:"
 cat "$state/sub.out"
 
 # ---- a session on c, closed from a -------------------------------------------------------------
@@ -192,7 +192,7 @@ run weftctl -s "$a" session ls
 run weftctl -s "$a" session close "$id" --reason "the quick start is over"
 wait "$opener" 2>/dev/null
 wait_for "$state/open.out" "closed_by_controller"
-echo "The client on c was told: $(grep closed_by "$state/open.out")"
+echo "The client on c received: $(grep closed_by "$state/open.out")"
 
 # ---- a short load ------------------------------------------------------------------------------
 
@@ -237,13 +237,13 @@ echo "$(weftctl -s "$a" session ls -f 'has demo' -o jsonl | grep -c .) of 120 se
     "and all $(grep -c "hi from" "$state/load.out") requests were answered."
 
 if [ "$keep" = yes ]; then
-    say "That was weft, and the nodes go on. Some commands to try:"
+    say "The nodes keep running. Some commands to try:"
     echo "  PATH=$bin:\$PATH"
     echo "  weftctl -s $b cluster status"
     echo "  weftctl -s $b session open &"
     echo "  weftctl -s $c session ls"
     echo "  weftbench req -s $a,$b,$c -c 50 -d 10s --route mixed --check"
-    say "To end the nodes: examples/quickstart.sh --stop"
+    say "To stop the nodes: examples/quickstart.sh --stop"
     say "To chat from one node to another, open both:"
     echo "  http://$web_a/examples/chat.html"
     echo "  http://$web_b/examples/chat.html"

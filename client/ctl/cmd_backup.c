@@ -123,7 +123,7 @@ int cmd_backup_export(struct ctl *ctl)
     if (fflush(stdout) != 0 && !ctl_is_stdout_closed())
         code = output_error_report("INTERNAL", "the output can't be written");
     if (code == EXIT_COMPLETE && (has_rules || ctl->words_count == 0))
-        output_error_note("NOTE", "an export omits retained messages, grants and the shared "
+        output_error_note("NOTE", "an export omits message histories, grants and the shared "
                                   "configuration; `weftd --backup` saves them");
     if (left_out > 0)
         output_error_note("NOTE",

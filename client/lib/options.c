@@ -68,7 +68,7 @@ static bool validate_text(const char *name, const char *text, size_t bytes_max,
 
 bool options_validate(const struct weft_options *options, char errmsg[ARGUMENTS_ERRMSG_BYTES])
 {
-    if (!validate_text("mesh's name", options->mesh, NAME_BYTES_MAX, errmsg) ||
+    if (!validate_text("cluster name", options->mesh, NAME_BYTES_MAX, errmsg) ||
         !validate_text("principal", options->principal, PRINCIPAL_BYTES_MAX, errmsg) ||
         !validate_text("client type", options->client_type, NAME_BYTES_MAX, errmsg) ||
         !validate_text("environment", options->environment, TEXT_BYTES_MAX, errmsg))

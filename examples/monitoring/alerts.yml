@@ -239,7 +239,7 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "retained messages use {{ $value | humanizePercentage }} of memory.history on {{ $labels.instance }}"
+          summary: "message histories use {{ $value | humanizePercentage }} of memory.history on {{ $labels.instance }}"
           todo: "Tighten the rules in `weftctl topic rules`, or raise memory.history on every node."
 
       - alert: WeftHistoryEvicted

@@ -60,7 +60,7 @@ def an_export_names_what_it_omits_and_is_accepted_by_its_cluster(mesh):
     mesh.ctl(a, "topic", "set", "price", "4")
     for selector in (["chat/1"], []):
         export, notes = mesh.ctl(a, "topic", "export", *selector, code=None)
-        check("omits retained messages" in notes and "weftd --backup" in notes, notes)
+        check("omits message histories" in notes and "weftd --backup" in notes, notes)
     done = mesh.json(a, "topic", "import", write(mesh, "same", export.encode()))
     check(done == {"set": 1, "kept": 1, "refused": 0}, f"the shared rule is kept: {done}")
     other = write(mesh, "other", export.replace('"last":5', '"last":6').encode())

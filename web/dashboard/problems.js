@@ -83,7 +83,7 @@ function ofHistory(counters) {
     const ages = Object.values(counters).map(each => each.history_eviction_age_seconds ?? 0);
     const latest = Math.min(...ages.filter(seconds => seconds > 0));
     return latest > EVICTION_RECENT_S ? [] : [{ level: 'warn', what: 'History was evicted',
-        more: `Retained messages were last dropped ${age(latest)} ago. Retain fewer, or raise `
+        more: `History entries were last dropped ${age(latest)} ago. Keep fewer, or raise `
             + 'memory.history on all nodes.' }];
 }
 

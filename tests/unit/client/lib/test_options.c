@@ -74,7 +74,7 @@ Test(options, other_texts_and_numbers_are_named)
         {.request_timeout_ms = 300001},
         {.credentials = "", .credentials_bytes = 1 << 20},
     };
-    static const char *const texts[] = {"mesh's name is not valid UTF-8",
+    static const char *const texts[] = {"cluster name is not valid UTF-8",
                                         "principal is not valid UTF-8",
                                         "request_timeout_ms is 300001", "credentials"};
     for (size_t i = 0; i < sizeof options / sizeof *options; i++)
