@@ -29,6 +29,17 @@ void *memory_resize(struct memory *memory, enum memory_kind kind, void *block, s
     return other;
 }
 
+void *memory_extend(struct memory *memory, enum memory_kind kind, void *block, size_t old_bytes,
+                    size_t new_bytes)
+{
+    require(new_bytes > old_bytes);
+    if (!memory_reserve(memory, kind, new_bytes))
+        return NULL;
+    void *other = realloc(block, new_bytes);
+    memory_release(memory, kind, other == NULL ? new_bytes : old_bytes);
+    return other;
+}
+
 void memory_free(struct memory *memory, enum memory_kind kind, void *block, size_t bytes)
 {
     if (block == NULL)

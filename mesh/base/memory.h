@@ -38,6 +38,11 @@ void *memory_new(struct memory *memory, enum memory_kind kind, size_t bytes);
 void *memory_resize(struct memory *memory, enum memory_kind kind, void *block, size_t old_bytes,
                     size_t new_bytes);
 
+/* Enlarges a block likewise, but leaves the new bytes undefined. The allocator can then remap a
+ * large array, whereas copying it would stall the node with a page fault for every 4 KiB. */
+void *memory_extend(struct memory *memory, enum memory_kind kind, void *block, size_t old_bytes,
+                    size_t new_bytes);
+
 /* Reserves bytes, so that memory_new of as many bytes after memory_release stays within the limit.
  * Returns false and changes nothing if the limit would be exceeded. */
 static inline bool memory_reserve(struct memory *memory, enum memory_kind kind, size_t bytes)

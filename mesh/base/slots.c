@@ -25,7 +25,7 @@ static bool grow_cells(struct slots *slots)
         return false;
     uint32_t capacity = slots->capacity == 0 ? SLOTS_INITIAL : 2 * slots->capacity;
     union slots_cell *cells =
-        memory_resize(slots->memory, MEMORY_DIRECTORY, slots->cells,
+        memory_extend(slots->memory, MEMORY_DIRECTORY, slots->cells,
                       slots->capacity * sizeof cells[0], capacity * sizeof cells[0]);
     if (cells == NULL)
         return false;

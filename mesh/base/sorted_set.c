@@ -80,7 +80,7 @@ static bool reserve_leaf(struct sorted_set *set, struct memory *memory)
         return true;
     uint32_t capacity = 2 * set->capacity + 1;
     struct sorted_leaf *leaves =
-        memory_resize(memory, MEMORY_DIRECTORY, set->leaves, set->capacity * sizeof *leaves,
+        memory_extend(memory, MEMORY_DIRECTORY, set->leaves, set->capacity * sizeof *leaves,
                       capacity * sizeof *leaves);
     if (leaves == NULL)
         return false;
