@@ -25,7 +25,7 @@ enum {
     DESCRIPTORS_SPARE = 64,
 };
 
-static const uint64_t SWEEP_NS = 100000000, AVOID_NS = 1000000000;
+static const uint64_t SWEEP_NS = 100000000, AVOID_NS = 1000000000, WARNING_NS = 10000000000;
 
 struct slot {
     struct fleet_client client; /* first, because it is the owner of the connection */
@@ -46,6 +46,7 @@ struct fleet_worker {
     uint64_t now_ns, phase_ns, progress_ns, timeout_ns;
     uint64_t avoided_until_ns[BENCH_NODES_MAX];
     char failure[400]; /* the last one */
+    uint64_t next_warning_ns;
 };
 
 /* ---- connections ---- */
@@ -82,6 +83,10 @@ static void on_ended(void *owner, const char *why)
         worker->avoided_until_ns[slot->server] = worker->now_ns + AVOID_NS;
     snprintf(worker->failure, sizeof worker->failure, "%s: %s",
              worker->part.settings->servers[slot->server], why);
+    if (state == CLIENT_CONNECTING && worker->now_ns >= worker->next_warning_ns) {
+        worker->next_warning_ns = worker->now_ns + WARNING_NS;
+        fprintf(stderr, "weftbench: a device could not log in to %s\n", worker->failure);
+    }
 }
 
 /* Keeps a device on one server, and spreads those of a failing server evenly over the others. */

@@ -56,6 +56,16 @@ def lost_sessions_messages_and_statuses_are_counted(mesh):
           f"one session with its inbox and one status are missing: {fleet}")
 
 
+def a_refused_login_is_reported_while_it_is_retried(mesh):
+    nodes = Nodes(mesh, 1, "sessions.max=10")
+    bench = mesh.run("weftbench", [os.path.join(BIN, "weftbench"), "fleet", "-c", "30",
+                                   "-s", f"{nodes[0].host}:{PORT}", "--timeout", "120s"])
+    bench.wait_log("could not log in to .*CONNACK")
+    bench.signal(signal.SIGINT)
+    check(bench.wait_exit(30) != 0, "the interrupted run fails")
+
+
 _partitions.enter_own_network()
 run_tests([a_fleet_survives_a_crash_and_removes_itself,
-           lost_sessions_messages_and_statuses_are_counted])
+           lost_sessions_messages_and_statuses_are_counted,
+           a_refused_login_is_reported_while_it_is_retried])
