@@ -11,6 +11,7 @@
 #include "mesh/minority.h"
 #include "mesh/node/admission.h"
 #include "mesh/node/context.h"
+#include "mesh/reload.h"
 #include "mesh/services.h"
 #include "mesh/sessions/sessions.h"
 #include "mesh/shared_config/shared_config.h"
@@ -35,6 +36,7 @@ struct mesh {
     struct shared_config *shared;
     struct announcement announcement;
     struct minority minority;
+    struct reload reload;
     struct backlog backlog;
     bool has_run_timers; /* since the last pull ended */
     struct drain drain;

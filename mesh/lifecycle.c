@@ -31,6 +31,9 @@
 #define FLUSH_NS (1000 * MS_NS)
 #define FLUSH_POLL_NS (5 * MS_NS)
 
+/* The limits of one slice. Visiting a session costs a cache miss, and closing it some 20 us. */
+enum { VISITED_AT_ONCE = 16384, CLOSED_AT_ONCE = 256 };
+
 static void log_synced(struct mesh *mesh)
 {
     uint64_t values[4] = {
@@ -180,15 +183,19 @@ bool lifecycle_holds_clients(const struct mesh *mesh)
     return !is_waiting_for_members && mesh->context.now_ns - mesh->started_ns < HOLD_CLIENTS_NS;
 }
 
-static void close_sessions(struct mesh *mesh, bool has_backlog)
+static void refuse_clients(struct mesh *mesh, bool is_stopping)
 {
-    struct session *next, *session = sessions_next(mesh->sessions, NULL);
     sessions_set_ready(mesh->sessions, false);
     auth_stop(&mesh->services->auth);
-    failover_stop(&mesh->services->failover, true);
+    failover_stop(&mesh->services->failover, is_stopping);
     durable_refuse_logins(mesh->services->durable);
-    for (; session != NULL; session = next) {
-        next = sessions_next(mesh->sessions, session);
+}
+
+/* Visits that many sessions, and closes them unless their input is still to be processed. */
+static void close_sessions(struct mesh *mesh, uint32_t visits, bool has_backlog)
+{
+    struct session *session;
+    for (; visits > 0 && (session = sessions_rotate_unparked(mesh->sessions)) != NULL; visits--) {
         if (session->terms != NULL && session->is_connection_lost)
             continue; /* its replicas adopt it */
         if (!has_backlog || session->is_connection_lost ||
@@ -201,9 +208,42 @@ static void close_sessions(struct mesh *mesh, bool has_backlog)
     event_pump_dispatch(mesh);
 }
 
+static void stop_services(struct mesh *mesh)
+{
+    durable_stop(mesh->services->durable);
+    mesh->drain.ends_ns = mesh->context.now_ns + FLUSH_NS;
+    if (topics_retire(mesh->topics))
+        timer_wheel_set(mesh->context.deadlines, &mesh->drain.deadline,
+                        mesh->context.now_ns + SET_RETIRE_MS * MS_NS);
+    else
+        lifecycle_stop_due(mesh);
+}
+
+static void close_slice(struct deadline *due)
+{
+    struct mesh *mesh = due->owner;
+    uint32_t visits = mesh->drain.unclosed < CLOSED_AT_ONCE ? mesh->drain.unclosed : CLOSED_AT_ONCE;
+    mesh->drain.unclosed -= visits;
+    close_sessions(mesh, visits, mesh->stage != MESH_STOPPING);
+    if (mesh->drain.unclosed > 0)
+        timer_wheel_set(mesh->context.deadlines, due, mesh->context.now_ns);
+    else if (mesh->stage == MESH_STOPPING)
+        stop_services(mesh);
+}
+
+static void begin_closing(struct mesh *mesh)
+{
+    refuse_clients(mesh, true);
+    timer_wheel_cancel(mesh->context.deadlines, &mesh->drain.closing);
+    mesh->drain.closing = deadline_make(close_slice, mesh);
+    mesh->drain.unclosed = sessions_unparked(mesh->sessions);
+    close_slice(&mesh->drain.closing);
+}
+
 void lifecycle_stop_prepare(struct mesh *mesh)
 {
-    close_sessions(mesh, true);
+    if (mesh->stage != MESH_STOPPING)
+        begin_closing(mesh);
 }
 
 void lifecycle_stop_begin(struct mesh *mesh)
@@ -212,14 +252,7 @@ void lifecycle_stop_begin(struct mesh *mesh)
         return;
     lifecycle_drain_end(mesh);
     mesh->stage = MESH_STOPPING;
-    close_sessions(mesh, false);
-    durable_stop(mesh->services->durable);
-    mesh->drain.ends_ns = mesh->context.now_ns + FLUSH_NS;
-    if (topics_retire(mesh->topics))
-        timer_wheel_set(mesh->context.deadlines, &mesh->drain.deadline,
-                        mesh->context.now_ns + SET_RETIRE_MS * MS_NS);
-    else
-        lifecycle_stop_due(mesh);
+    begin_closing(mesh);
 }
 
 static bool is_confirmed(struct mesh *mesh)
@@ -257,7 +290,8 @@ void lifecycle_stop_update(struct mesh *mesh)
     if (mesh->stage == MESH_TERMINATED)
         return;
     if (membership_is_refused(mesh->membership, &code, texts)) {
-        close_sessions(mesh, false);
+        refuse_clients(mesh, true);
+        close_sessions(mesh, sessions_unparked(mesh->sessions), false); /* its last iteration */
         emit_stopped(mesh, code, texts);
     } else if (mesh->stage == MESH_STOPPING && membership_has_left(mesh->membership)) {
         emit_stopped(mesh, mesh->drain.at_risk > 0 ? NOTICE_DRAIN_INCOMPLETE : NOTICE_LEFT, texts);
@@ -301,14 +335,6 @@ static void schedule_drain(struct mesh *mesh, uint64_t wait_ns)
     timer_wheel_set(context->deadlines, &mesh->drain.deadline, context->now_ns + wait_ns);
 }
 
-static void refuse_clients(struct mesh *mesh)
-{
-    sessions_set_ready(mesh->sessions, false);
-    auth_stop(&mesh->services->auth);
-    failover_stop(&mesh->services->failover, false);
-    durable_refuse_logins(mesh->services->durable);
-}
-
 /* Starts moving sessions to other nodes, if there are any. */
 static void start_moving_sessions(struct mesh *mesh)
 {
@@ -320,7 +346,7 @@ static void start_moving_sessions(struct mesh *mesh)
         lifecycle_stop_begin(mesh);
         return;
     }
-    refuse_clients(mesh);
+    refuse_clients(mesh, false);
     drain->stage = DRAIN_ON;
     drain->moved = 0;
     drain->migrated = mesh->context.counters[COUNTER_sessions_migrated];
@@ -472,7 +498,9 @@ static void request_due_moves(struct mesh *mesh)
 {
     struct drain *drain = &mesh->drain;
     uint64_t due = moves_due(mesh);
-    while (drain->notified < due && drain->next < sessions_used(mesh->sessions)) {
+    uint32_t end = drain->next + 4 * VISITED_AT_ONCE; /* consecutive slots are cheaper to visit */
+    while (drain->notified < due && drain->next < end &&
+           drain->next < sessions_used(mesh->sessions)) {
         struct session *session = sessions_at(mesh->sessions, drain->next++);
         if (session->phase != SESSION_PHASE_OPEN || session->is_connection_lost ||
             session->leaving.state != SESSION_STAYS)
@@ -480,6 +508,28 @@ static void request_due_moves(struct mesh *mesh)
         drain->notified++;
         request_move(mesh, session);
     }
+}
+
+static bool is_connected(const struct session *session)
+{
+    return session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost;
+}
+
+/* Advances the moves in the next slice of the current poll. */
+static void poll_moves(struct mesh *mesh)
+{
+    struct drain *drain = &mesh->drain;
+    uint32_t closed = 0;
+    for (uint32_t i = 0; i < VISITED_AT_ONCE && closed < CLOSED_AT_ONCE && drain->unpolled > 0;
+         i++) {
+        struct session *session = sessions_rotate_unparked(mesh->sessions);
+        drain->unpolled--;
+        if (session == NULL || !is_connected(session) || session->leaving.state == SESSION_STAYS)
+            continue;
+        lifecycle_advance_move(mesh, session);
+        closed += !is_connected(session);
+    }
+    event_pump_dispatch(mesh);
 }
 
 static bool is_drained(struct mesh *mesh)
@@ -498,14 +548,15 @@ void lifecycle_drain_due(struct mesh *mesh)
         start_moving_sessions(mesh);
         return;
     }
-    request_due_moves(mesh);
-    struct session *next, *session = sessions_next(mesh->sessions, NULL);
-    for (; session != NULL && sessions_drain_connected(mesh->sessions) > 0; session = next) {
-        next = sessions_next(mesh->sessions, session);
-        if (!session->is_connection_lost && session->leaving.state != SESSION_STAYS)
-            lifecycle_advance_move(mesh, session);
+    if (drain->unpolled == 0) {
+        request_due_moves(mesh);
+        drain->unpolled = sessions_unparked(mesh->sessions);
     }
-    event_pump_dispatch(mesh);
+    poll_moves(mesh);
+    if (drain->unpolled > 0) {
+        schedule_drain(mesh, 0);
+        return;
+    }
     if (is_drained(mesh) || mesh->context.now_ns >= drain->ends_ns)
         lifecycle_stop_begin(mesh);
     else
@@ -522,8 +573,8 @@ void lifecycle_drain_end(struct mesh *mesh)
     drain->stage = DRAIN_OFF;
     if (!is_on)
         return;
-    while ((session = sessions_next(mesh->sessions, session)) != NULL) {
-        if (!session->is_connection_lost)
+    while ((session = sessions_next_unparked(mesh->sessions, session)) != NULL) {
+        if (is_connected(session))
             aborted += services_in_flight(mesh->services, session);
     }
     mesh->context.counters[COUNTER_drain_cut] += aborted;

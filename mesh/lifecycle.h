@@ -30,7 +30,7 @@ bool lifecycle_holds_clients(const struct mesh *mesh);
 /* Closes the sessions without queued input, and accepts no new ones. */
 void lifecycle_stop_prepare(struct mesh *mesh);
 
-/* Closes all sessions, and leaves the mesh. */
+/* Closes all sessions, in slices, and then leaves the mesh. */
 void lifecycle_stop_begin(struct mesh *mesh);
 
 /* Leaves the mesh when the timer expires: peers know that this node sequences no topic. */
@@ -64,10 +64,13 @@ struct drain {
     uint32_t sessions; /* connected when the drain began */
     uint32_t notified; /* of them, those whose move has begun */
     uint32_t next;     /* slot of the next one */
+    uint32_t unpolled; /* sessions that the current poll has yet to visit */
     uint32_t moved, finished;
     uint32_t at_risk;         /* sessions that no staying member can continue */
     uint64_t migrated;        /* the counter when the drain began */
     struct deadline deadline; /* also used for the shutdown that follows */
+    struct deadline closing;  /* between two slices of closing the sessions .. */
+    uint32_t unclosed;        /* .. of which so many remain to be visited */
 };
 
 /* Starts draining. The node stops at once if no other member is alive, or no limit is set. */

@@ -321,11 +321,9 @@ void services_permissions_changed(struct services *services, struct session *ses
         auth_handlers_permissions_changed(&services->auth, session);
         return;
     }
-    session = sessions_next(services->env.sessions, NULL);
-    while (session != NULL) {
-        struct session *next = sessions_next(services->env.sessions, session);
-        recheck_session(services, session); /* this may close the session, if its queue is full */
-        session = next;
+    while ((session = sessions_next_unparked(services->env.sessions, session)) != NULL) {
+        if (session->phase == SESSION_PHASE_OPEN)
+            recheck_session(services, session);
     }
     room_members_reconfigured(&services->presence);
     /* Last, because it calls handlers that are still registered, and may end other sessions. */

@@ -7,6 +7,7 @@
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_overrides.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/topics/topics.h"
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -124,6 +125,17 @@ static enum error unsubscribe_session(struct commands *commands, struct session 
     return topics_unsubscribe(commands->env.topics, session, selector);
 }
 
+static enum error subscribe_session(struct commands *commands, struct session *session,
+                                    struct span selector)
+{
+    struct sessions *sessions = commands->env.sessions;
+    if (!permissions_allow_subscription(sessions_permissions(sessions),
+                                        sessions_permission_set(sessions, session), selector))
+        return ERROR_ACCESS_DENIED;
+    session_table_set_parked(sessions, session, false); /* a reload must recheck this at once */
+    return topics_subscribe(commands->env.topics, session, selector);
+}
+
 const char *command_apply_errmsg(uint8_t verb, enum error error)
 {
     if (error == ERROR_ACCESS_DENIED)
@@ -156,10 +168,7 @@ enum error command_apply(struct commands *commands, const struct command_effect 
     else if (effect->verb == COMMAND_CHANGE_ROLES)
         error = session_overrides_change_roles(sessions, session, &effect->remove, &effect->add);
     else if (effect->verb == COMMAND_SUBSCRIBE)
-        error = permissions_allow_subscription(sessions_permissions(sessions),
-                                               &session->permissions, effect->selector)
-                    ? topics_subscribe(commands->env.topics, session, effect->selector)
-                    : ERROR_ACCESS_DENIED;
+        error = subscribe_session(commands, session, effect->selector);
     else if (effect->verb == COMMAND_UNSUBSCRIBE)
         error = unsubscribe_session(commands, session, effect->selector);
     else

@@ -88,7 +88,7 @@ void command_explain_session(const struct service_env *env, const struct session
                              const struct command *command, bool with_details,
                              struct command_result *reply)
 {
-    struct explained whom = {.set = &session->permissions,
+    struct explained whom = {.set = sessions_permission_set(env->sessions, session),
                              .principal = session_table_principal(session),
                              .with_details = with_details};
     (void)properties_find(&session->properties, subject_key_text(KEY_ROLES), &whom.roles);

@@ -63,7 +63,7 @@ static const char *find_verdict(const struct subscriber_search *search,
                                 const struct session *session,
                                 const struct emit_subscription *subscription, struct strbuf *detail)
 {
-    const struct sessions *sessions = search->commands->env.sessions;
+    struct sessions *sessions = search->commands->env.sessions;
     const char *verdict = NULL;
     strbuf_start(detail, "");
     enum permission needed =

@@ -6,6 +6,7 @@
  *      addresses it too, and then the copy that comes second is dropped. */
 #include "mesh/emit/arrival.h"
 
+#include "mesh/emit/broadcasts.h"
 #include "mesh/emit/downgrades.h"
 #include "mesh/emit/group_load.h"
 #include "mesh/emit/holdback.h"
@@ -117,7 +118,8 @@ static void hold_back(struct arrival *arrival, struct recipient *recipient,
                       const struct emit_subscription *member)
 {
     struct emitter *emitter = arrival->emitter;
-    bool is_shared = arrival->message != NULL && arrival->level == 0;
+    bool is_shared = arrival->message != NULL && arrival->level == 0 && !arrival->is_uncharged;
+    arrival->is_uncharged = false;
     if (!holdback_push(emitter, recipient, hold_message(arrival), is_shared, member))
         recipient_note_loss(emitter, recipient, arrival->fields->path);
     else if (member == NULL)
@@ -316,6 +318,7 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
         recipient->has_refused = true;
         return ERROR_MOVED;
     }
+    broadcasts_catch_up(emitter, recipient);
     enum error code = deliver_once(arrival, recipient, target);
     /* (A3) Other origins' messages can arrive before the last slice of this one. */
     struct mark *mark = target->group == 0 ? find_mark(arrival, recipient) : NULL;
@@ -432,10 +435,41 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
         }
     }
     for (; matches != NULL; matches = matches->next) {
+        broadcasts_catch_up(emitter, matches);
         if (matches->number > emitter->retained.recipients_at_loss)
             dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
     }
     return dropped;
+}
+
+static void deliver_broadcast(struct emitter *emitter, struct broadcast *broadcast,
+                              struct recipient *recipient)
+{
+    struct emit_message *message = broadcast->message;
+    const struct emit_delivery fields = {.path = emit_message_path(message),
+                                         .is_retained = message->is_retained,
+                                         .is_event = message->is_event};
+    struct arrival arrival = {.emitter = emitter,
+                              .fields = &fields,
+                              .value = emit_message_value(message),
+                              .encoded = emit_message_encoded(message),
+                              .is_stored = broadcast->is_stored,
+                              .is_uncharged = broadcast->is_uncharged,
+                              .message = message,
+                              .shared = broadcast->shared};
+    (void)deliver(&arrival, recipient, 0, NULL);
+    broadcast->shared = arrival.shared;
+    broadcast->is_uncharged = arrival.is_uncharged;
+}
+
+static void begin_broadcast(struct arrival *arrival, struct recipient *served)
+{
+    const struct broadcast broadcast = {.deliver = deliver_broadcast,
+                                        .message = emit_message_hold(hold_message(arrival)),
+                                        .sender = arrival->sender,
+                                        .is_stored = arrival->is_stored,
+                                        .is_uncharged = true};
+    broadcasts_add(arrival->emitter, broadcast, arrival->matches, served);
 }
 
 uint32_t arrival_deliver_node(struct arrival *arrival)
@@ -443,6 +477,7 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
     struct emitter *emitter = arrival->emitter;
     struct recipient *matches = NULL;
     uint32_t dropped = 0;
+    bool is_broadcast = false;
     if (is_duplicate(arrival, &emitter->marks, false, false))
         return deliver_to_newer(arrival);
     if (is_expired(arrival))
@@ -452,7 +487,10 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
          node = node->trie.next) {
         if (node->local == NULL)
             continue;
-        collect_listed(arrival, node->local, &matches);
+        if (broadcasts_is_large(emitter, node->local) && arrival->level == 0)
+            is_broadcast = true;
+        else
+            collect_listed(arrival, node->local, &matches);
         if (node->local->batches == NULL)
             continue;
         /* A batch must suit all followers, and they were only checked for read_topic. */
@@ -461,8 +499,12 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
         else
             send_to_followers(arrival, node->local);
     }
-    for (; matches != NULL; matches = matches->next)
-        dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
+    for (struct recipient *at = matches; at != NULL; at = at->next) {
+        broadcasts_catch_up(emitter, at);
+        dropped += deliver(arrival, at, at->level, NULL) == ERROR_LIMIT_REACHED;
+    }
+    if (is_broadcast)
+        begin_broadcast(arrival, matches);
     return dropped;
 }
 
@@ -518,6 +560,7 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
         }
     }
     for (; matches != NULL; matches = matches->next) {
+        broadcasts_catch_up(emitter, matches);
         if (!recipient_is_listening(matches) ||
             !recipient_may_read(emitter, matches, change->path, false) ||
             retained_values_is_subscribed(emitter->env.topics, matches->session, change->path))

@@ -12,7 +12,8 @@ struct arrival {
     struct span value;
     struct span encoded; /* both as a DELIVER message; may be empty */
     uint8_t level;
-    bool is_stored; /* it is the path's value here, so a replay has nothing older */
+    bool is_stored;    /* it is the path's value here, so a replay has nothing older */
+    bool is_uncharged; /* `message` exists, but no limit will count it once it is held back */
     uint64_t expires_ns;
     struct session_id sender;            /* for skip_own; none if it is on another node */
     uint64_t origin, seq;                /* compared with the marks; seq 0: it comes only once */

@@ -278,7 +278,7 @@ static bool may_join(const struct emitter *emitter, const struct session *sessio
     if (emit_is_system(text) && !recipient_takes_system(session, false))
         return false;
     return permissions_cover_emitted(sessions_permissions(emitter->env.sessions),
-                                     &session->permissions, text);
+                                     sessions_permission_set(emitter->env.sessions, session), text);
 }
 
 /* Sets the options and the directory entry. Returns false, with the old options, at a limit. */

@@ -2,6 +2,7 @@
 #include "mesh/emit/emitter.h"
 
 #include "mesh/emit/barrier.h"
+#include "mesh/emit/broadcasts.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/following.h"
 #include "mesh/emit/hints.h"
@@ -135,6 +136,7 @@ struct emitter *emitter_new(const struct service_env *env)
 
 static void clear_tables(struct emitter *emitter)
 {
+    broadcasts_clear(emitter);
     session_routes_clear(emitter);
     hints_clear(emitter);
     lost_hosts_clear(emitter);

@@ -2,6 +2,7 @@
  * subscription, because the batches of two selectors would lose the publisher's order. */
 #include "mesh/emit/following.h"
 
+#include "mesh/emit/broadcasts.h"
 #include "mesh/emit/recipient.h"
 
 /* A batch costs three allocations per pull, which is as much as this many single deliveries. */
@@ -30,6 +31,7 @@ static bool may_follow(const struct emitter *emitter, const struct recipient *re
 
 void following_stop(struct emitter *emitter, struct recipient *recipient)
 {
+    broadcasts_catch_up(emitter, recipient);
     if (recipient->follower.groups == NULL)
         return;
     struct emit_subscription *subscription = first_of(recipient);
@@ -65,6 +67,7 @@ static void set_unlisted(struct recipient *recipient, bool is_unlisted)
 void following_update(struct emitter *emitter, struct recipient *recipient)
 {
     bool is_offline = recipient->session->is_durable && recipient->session->is_connection_lost;
+    broadcasts_catch_up(emitter, recipient);
     if (is_offline)
         following_stop(emitter, recipient);
     set_unlisted(recipient, is_offline);

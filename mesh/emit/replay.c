@@ -4,6 +4,7 @@
  * has many of them, one joint scan instead matches each topic against all its subscriptions. */
 #include "mesh/emit/replay.h"
 
+#include "mesh/emit/broadcasts.h"
 #include "mesh/emit/following.h"
 #include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
@@ -371,6 +372,8 @@ void replay_late_value(struct emitter *emitter, struct emit_subscription *subscr
 {
     struct recipient *recipient = subscription->recipient;
     struct replay *replay = recipient->replay;
+    if (subscription->may_be_stale)
+        broadcasts_catch_up(emitter, recipient);
     if (!subscription->may_be_stale || replay == NULL || !recipient_is_listening(recipient) ||
         subscription->replay_state == REPLAY_AWAITS_REPLY ||
         !recipient_may_read(emitter, recipient, value->path, false) ||
@@ -401,6 +404,7 @@ static void end_replay(struct emitter *emitter, struct recipient *recipient)
 static void serve_replay(struct emitter *emitter, struct replay *replay)
 {
     struct recipient *recipient = replay->recipient;
+    broadcasts_catch_up(emitter, recipient); /* they may supersede stored values */
     if (!recipient_can_send(emitter, recipient)) {
         move_replay(replay, NULL);
         return;

@@ -33,6 +33,7 @@ enum emit_timer {
     EMIT_TIMER_CONGESTED, /* retries recipients whose queue was full */
     EMIT_TIMER_SHRINK,    /* frees the rings of empty inboxes */
     EMIT_TIMER_REPLAY,
+    EMIT_TIMER_BROADCASTS,
     EMIT_TIMER_LOAD, /* reviews the members of groups */
     EMIT_TIMERS
 };
@@ -169,6 +170,7 @@ struct recipient {
     uint8_t level;          /* .. at this level */
     struct recipient *next; /* among its matches */
 
+    uint64_t broadcast;    /* the last one that it has had; see broadcasts.h */
     struct replay *replay; /* NULL: no subscription has one pending */
 };
 
@@ -448,6 +450,13 @@ struct emitter {
         uint64_t late_until_ns; /* until then, some subscription may be stale */
         uint32_t budget;        /* left in the round */
     } replays;
+
+    struct {
+        struct list pending;
+        uint64_t bytes, made;
+        uint32_t selector; /* the index of the one that the oldest has reached .. */
+        uint32_t left;     /* .. and its subscriptions to visit; 0: it has not begun */
+    } broadcasts;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

@@ -15,6 +15,7 @@ static void open_offline(struct sessions *sessions, struct session *session)
     session->is_connection_lost = true;
     sessions->disconnected++;
     session_table_link(sessions, session);
+    session_table_set_parked(sessions, session, true);
     send_queue_block(&session->outbound);
 }
 

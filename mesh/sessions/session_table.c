@@ -52,6 +52,7 @@ static struct session *take_slot(struct sessions *sessions, uint32_t slot, uint3
     session_table_init_queue(sessions, session);
     sessions->opening++;
     sessions->taken++;
+    list_append(&sessions->unparked, &session->unparked);
     return session;
 }
 
@@ -77,6 +78,15 @@ struct session *session_table_allocate_offline(struct sessions *sessions)
     return session;
 }
 
+void session_table_set_parked(struct sessions *sessions, struct session *session, bool is_parked)
+{
+    if (is_parked)
+        list_remove(&sessions->unparked, &session->unparked);
+    else if (session->is_parked)
+        list_append(&sessions->unparked, &session->unparked);
+    session->is_parked = is_parked;
+}
+
 void session_table_move_connection(struct sessions *sessions, struct session *from,
                                    struct session *to)
 {
@@ -84,6 +94,7 @@ void session_table_move_connection(struct sessions *sessions, struct session *fr
     *hashmap_slot(&sessions->by_connection, connection_key(from->connection)) = to->slot;
     to->connection = from->connection;
     to->is_connection_lost = false;
+    session_table_set_parked(sessions, to, false);
     from->is_connection_lost = true;
     sessions->disconnected--;
 }
@@ -143,6 +154,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
     sessions->arriving -= session->phase == SESSION_PHASE_ARRIVING;
     sessions->operators -= session->has_operator_slot;
     sessions->taken--;
+    list_remove(&sessions->unparked, &session->unparked);
     session->phase = SESSION_PHASE_FREE;
     session->next_free = sessions->first_free;
     sessions->first_free = session->slot;
@@ -264,7 +276,7 @@ static void update_rate_limits(const struct sessions *sessions, struct session *
     session->admission_threshold = is_free ? session->outbound.messages_max / 4 : 0;
 }
 
-void session_table_update_permissions(struct sessions *sessions, struct session *session)
+void session_table_resolve_permissions(struct sessions *sessions, struct session *session)
 {
     struct span roles = {0}, claims = {0}, name = {0};
     properties_find(&session->properties, subject_key_text(KEY_NAME), &name);
@@ -274,6 +286,12 @@ void session_table_update_permissions(struct sessions *sessions, struct session 
     session->permissions =
         session_table_resolve(sessions, session_table_principal(session), roles, claims);
     permissions_set_name(sessions->permissions, &session->permissions, name);
+    session->reloads = sessions->reloads;
+}
+
+void session_table_update_permissions(struct sessions *sessions, struct session *session)
+{
+    session_table_resolve_permissions(sessions, session);
     quotas_assign(&sessions->quotas, session);
     update_rate_limits(sessions, session);
 }

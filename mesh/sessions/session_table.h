@@ -51,7 +51,8 @@ struct sessions {
     uint32_t operators;                  /* of these, those with has_operator_slot */
     uint32_t used;                       /* slots from here on were never touched */
     uint32_t first_free;                 /* linked by next_free */
-    struct list open;
+    struct list open, unparked;
+    uint32_t reloads; /* counts the compilations of `permissions` */
     uint32_t connections_closing;
     uint32_t disconnected; /* number of open sessions without a connection */
     uint32_t opening, arriving;
@@ -133,7 +134,13 @@ struct value_set *session_table_read_grants(const struct sessions *sessions, str
 struct permission_set session_table_resolve(struct sessions *sessions, struct span principal,
                                             struct span roles, struct span claims);
 
-/* Recomputes the session's permissions and rate limits from its properties. */
+/* Parks or unparks a session; see sessions_next_unparked. */
+void session_table_set_parked(struct sessions *sessions, struct session *session, bool is_parked);
+
+/* Recomputes the session's permissions from its properties. */
+void session_table_resolve_permissions(struct sessions *sessions, struct session *session);
+
+/* Does that, and also updates its quota and rate limits. */
 void session_table_update_permissions(struct sessions *sessions, struct session *session);
 
 /* Test whether a connection is closing, and forget it once the daemon confirms the disconnect. */

@@ -119,6 +119,7 @@ struct session {
     enum close_reason reason; /* ENDED */
     struct span goodbye;      /* ENDED: text for the client; valid until sessions_free */
     bool is_connection_lost;  /* nothing can be sent now; if OPEN, it is disconnected */
+    bool is_parked;           /* see sessions_next_unparked */
     bool is_announced;        /* it is in the event queue */
     bool supports_packs;      /* its client understands REQUESTS */
     bool supports_pieces;     /* its client understands appended pieces */
@@ -164,6 +165,8 @@ struct session {
     struct session_quota quota;
     uint64_t invalid_ns[2]; /* times of its last two invalid messages, newest first; 0: none */
     struct list_node link;  /* among the open sessions */
+    struct list_node unparked;
+    uint32_t reloads; /* of the table, when `permissions` was resolved */
     uint32_t next_free;
     uint32_t next_of_principal, previous_of_principal; /* used by session_table.c */
     uint32_t next_event;
@@ -247,6 +250,15 @@ struct session *sessions_at(struct sessions *sessions, uint32_t slot);
 /* Iterates over the open sessions, oldest first, from NULL to NULL. */
 struct session *sessions_next(struct sessions *sessions, const struct session *after);
 
+/* Iterates likewise over the sessions, in any phase, that are not parked. A parked session is a
+ * named one without a client, which has nothing but its inbox, its will and emitted subscriptions. */
+struct session *sessions_next_unparked(struct sessions *sessions, const struct session *after);
+
+/* Moves the first of those to the end and returns it; NULL: there are none. A sweep in slices needs
+ * no cursor then: sessions_unparked calls reach all that existed at its start. */
+struct session *sessions_rotate_unparked(struct sessions *sessions);
+uint32_t sessions_unparked(const struct sessions *sessions);
+
 uint32_t sessions_open(const struct sessions *sessions);     /* including disconnected ones */
 uint32_t sessions_opening(const struct sessions *sessions);  /* OPENING */
 uint32_t sessions_capacity(const struct sessions *sessions); /* all slots are below this */
@@ -256,8 +268,13 @@ uint32_t sessions_used(const struct sessions *sessions);     /* slots used so fa
 const struct auth_chain *sessions_chain(const struct sessions *sessions);
 struct span sessions_anonymous_roles(const struct sessions *sessions);
 
+/* Returns the session's permissions. Those of a parked session must be read through this, because
+ * they may refer to the rules from before a reload. */
+const struct permission_set *sessions_permission_set(struct sessions *sessions,
+                                                     const struct session *session);
+
 /* Returns whether the session has the permission at a parsed path; see permissions_allow. */
-bool sessions_is_permitted(const struct sessions *sessions, const struct session *session,
+bool sessions_is_permitted(struct sessions *sessions, const struct session *session,
                            enum permission permission, struct span path);
 
 /* Returns whether grants are suspended, and one might give the session that permission at a path
@@ -285,12 +302,8 @@ const struct permissions *sessions_permissions(const struct sessions *sessions);
 enum error sessions_change_roles(struct sessions *sessions, struct session *session,
                                  const struct roles *remove, const struct roles *add);
 
-/* Compiles a new configuration and updates every session's permissions. O(sessions). */
+/* Compiles a new configuration and updates the permissions of all unparked sessions. */
 void sessions_reconfigured(struct sessions *sessions);
-
-/* Closes the sessions of principals that the shared configuration bans. O(those principals and
- * their sessions). */
-void sessions_close_banned(struct sessions *sessions);
 
 /* Queues a message to the client. A full queue closes the session with queue_limit_reached. */
 void sessions_send(struct sessions *sessions, struct session *session,

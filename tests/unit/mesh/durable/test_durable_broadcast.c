@@ -112,6 +112,7 @@ Test(broadcast, level_0_reaches_a_session_that_was_offline)
     cluster_wait_ms(10);
     uint32_t returned = devices_resume(1, device_of(1));
     EMIT(publisher, "all", "2", .delivery = 0);
+    cluster_wait_ms(10);
     EXPECT(returned, "all=2");
 }
 
@@ -128,4 +129,77 @@ Test(broadcast, a_group_finds_the_member_that_returns)
     cluster_wait_ms(2000);
     EMIT(publisher, "jobs/a", "2", .delivery = 0);
     EXPECT_VALUES(returned, "1 2");
+}
+
+/* Each node has 20 subscribers, and a slice of a level 0 message has 8. */
+Test(broadcast, level_0_takes_slices_and_reaches_everyone_in_order)
+{
+    EMIT(publisher, "all", "1", .delivery = 0);
+    EMIT(publisher, "all", "2", .delivery = 0);
+    cluster_wait_ms(1);
+    cr_assert_lt(devices_total(COUNTER_emit_delivered), DEVICES);
+    cluster_disconnect(clients[0]);
+    cluster_disconnect(clients[DEVICES - 1]);
+    cluster_wait_ms(20);
+    for (uint32_t i = 1; i < DEVICES - 1; i++)
+        EXPECT(clients[i], "all=1 all=2");
+}
+
+Test(broadcast, later_messages_neither_overtake_level_0_nor_wait_for_it)
+{
+    SUBSCRIBE(clients[57], "a", .delivery = 1);
+    SUBSCRIBE(clients[58], "b", .delivery = 1);
+    SUBSCRIBE(clients[59], "a", .group = span_text("g"));
+    EMIT(publisher, "all", "1", .delivery = 0);
+    EMIT(publisher, "a", "2", .delivery = 0);
+    EXPECT(clients[57], "all=1 a=2");
+    EMIT(publisher, "b", "3", .delivery = 1);
+    cluster_wait_ms(20);
+    EXPECT(clients[57], "");
+    EXPECT_VALUES(clients[58], "1 3");
+    EXPECT_VALUES(clients[59], "1 2");
+}
+
+Test(broadcast, level_0_arrives_once_through_overlapping_selectors_and_batches)
+{
+    uint32_t follower = emitters_open(0);
+    SUBSCRIBE(follower, "all", .delivery = 0);
+    SUBSCRIBE(publisher, "all", .skip_own = true);
+    SUBSCRIBE(clients[0], "all/**", .delivery = 0);
+    for (uint32_t i = 0; i < DEVICES; i++)
+        SUBSCRIBE(clients[i], "+", .delivery = 0);
+    EMIT(publisher, "all", "1", .delivery = 0);
+    SUBSCRIBE(follower, "other", .delivery = 0);
+    cluster_wait_ms(20);
+    EXPECT(publisher, "");
+    EXPECT(follower, "all=1");
+    for (uint32_t i = 0; i < DEVICES; i++)
+        EXPECT(clients[i], "all=1");
+}
+
+Test(broadcast, level_0_is_for_those_who_were_subscribed_when_it_arrived)
+{
+    const struct subscription all = {.selector = span_text("all")};
+    uint32_t late = emitters_open(0);
+    EMIT(publisher, "all", "1", .delivery = 0);
+    emitters_request(late, KIND_SUBSCRIBE, all);
+    for (uint32_t i = 0; i < DEVICES; i++)
+        emitters_request(clients[i], KIND_UNSUBSCRIBE, all);
+    cluster_wait_ms(20);
+    EXPECT(late, "done");
+    for (uint32_t i = 0; i < DEVICES; i++)
+        EXPECT(clients[i], "all=1 done");
+}
+
+Test(broadcast, a_burst_at_level_0_is_bounded_and_loses_nothing)
+{
+    enum { MESSAGES = 70 }; /* six more than may be pending */
+    for (uint32_t i = 0; i < MESSAGES; i++)
+        EMIT(publisher, "all", i < 6 ? "1" : "2", .delivery = 0);
+    EXPECT_VALUES(clients[0], "1 1 1 1 1 1");
+    for (uint32_t i = 0; i < DEVICES; i++)
+        cluster_clients[clients[i]].discards = true;
+    cluster_wait_ms(500);
+    cr_assert_eq(devices_total(COUNTER_emit_delivered), (uint64_t)MESSAGES * DEVICES);
+    EMIT(publisher, "all", "pending at the end", .delivery = 0);
 }

@@ -109,3 +109,86 @@ Test(slices, a_long_iteration_does_not_expire_more_sessions)
     cluster_wait_ms(3000);
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
 }
+
+/* ---- reloads ---- */
+
+/* Parks a subscriber of `jobs/+` in a slot that the first slice of a reload does not reach. */
+static struct session *park_subscriber(const char *group)
+{
+    uint32_t client = devices_open(0, DURABLE());
+    SUBSCRIBE(client, "jobs/+", .delivery = 1, .group = span_text(group));
+    cluster_disconnect(client);
+    cluster_wait_ms(10);
+    return sessions_find(cluster_nodes[0].mesh->sessions, cluster_clients[client].session);
+}
+
+static void restrict_reading(uint32_t client)
+{
+    static const struct mesh_permission narrow[] = {{"*", "read_topic:jobs/open"},
+                                                    {"*", "update_topic"}};
+    cluster_nodes[0].config.permissions = narrow;
+    cluster_nodes[0].config.permissions_count = 2;
+    cluster_tell(client, MESH_RECONFIGURED);
+}
+
+Test(slices, a_reload_binds_offline_sessions_before_its_sweep_reaches_them)
+{
+    start_with_copies(0);
+    const struct session *session = park_subscriber("");
+    uint32_t publisher = emitters_open(0), reloads = session->reloads;
+    restrict_reading(publisher);
+    cr_assert_eq(session->reloads, reloads);
+    EMIT(publisher, "jobs/secret", "1", .delivery = 1);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_denied), 1);
+    EMIT(publisher, "jobs/open", "2", .delivery = 1);
+    EXPECT_VALUES(devices_resume(0, DURABLE()), "2");
+}
+
+Test(slices, repeated_reloads_reach_the_last_offline_member_of_a_group)
+{
+    start_with_copies(0);
+    (void)park_subscriber("g");
+    uint32_t client = emitters_open(0);
+    restrict_reading(client);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_interests), 1);
+    restrict_reading(client);
+    restrict_reading(client);
+    cr_assert_eq(cluster_count(0, COUNTER_emit_interests), 0);
+}
+
+Test(slices, a_ban_ends_offline_sessions_in_slices)
+{
+    static struct span anonymous;
+    start_with_copies(0);
+    anonymous = span_text("");
+    uint32_t client = emitters_open(0);
+    cluster_nodes[0].config.banned = &anonymous;
+    cluster_nodes[0].config.banned_count = 1;
+    cluster_tell(client, MESH_RECONFIGURED);
+    cr_assert_eq(devices_closed(client), CLOSE_REASON_ACCESS_DENIED);
+    cr_assert_gt(sessions_open(cluster_nodes[0].mesh->sessions), DEVICES / 2);
+    cluster_wait_ms(3000);
+    cr_assert_eq(sessions_open(cluster_nodes[0].mesh->sessions), 0);
+}
+
+/* ---- shutdown ---- */
+
+Test(slices, a_stop_closes_sessions_in_slices_and_misses_none)
+{
+    enum { CLIENTS = 300 };
+    uint32_t clients[CLIENTS];
+    devices_begin();
+    cluster_nodes[0].config.sessions_max = DEVICES;
+    devices_start(2);
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        clients[i] = i % 10 == 9 ? devices_open(0, device_of(i)) : emitters_open(0);
+    cluster_tell(clients[0], MESH_STOP);
+    cr_assert_eq(devices_closed(clients[CLIENTS - 1]), 0);
+    cluster_disconnect(clients[CLIENTS - 2]);
+    cluster_tell(clients[0], MESH_STOP);
+    cluster_wait_ms(3000);
+    for (uint32_t i = 0; i < CLIENTS; i++)
+        cr_assert(i == CLIENTS - 2 || devices_closed(clients[i]) == CLOSE_REASON_NODE_STOPPING);
+    cr_assert(cluster_nodes[0].is_stopped);
+    devices_await_adoption(CLIENTS / 10);
+}
