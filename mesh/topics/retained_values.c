@@ -120,7 +120,7 @@ bool retained_values_has_passed(const struct retained_cursor *cursor, struct spa
     return topic_tree_compare(path, span_of(cursor->path, cursor->bytes)) <= 0;
 }
 
-enum retained_scan retained_values_next(const struct topics *topics, struct span selector,
+enum retained_scan retained_values_next(struct topics *topics, struct span selector,
                                         struct retained_cursor *cursor, uint32_t *budget,
                                         struct retained_value *value)
 {
@@ -130,7 +130,7 @@ enum retained_scan retained_values_next(const struct topics *topics, struct span
         --*budget;
         if (topic == NULL)
             return RETAINED_END;
-        if (topic_tree_is_selected(&topics->tree, selector, topic, &next) &&
+        if (topic_tree_step_indexed(&topics->tree, selector, topic, &next) &&
             is_current(topics, topic)) {
             *value = delivery_retained_value(topics, topic);
             return RETAINED_FOUND;

@@ -49,7 +49,7 @@ enum retained_scan { RETAINED_FOUND, RETAINED_PAUSED, RETAINED_END };
 
 /* Finds the next unexpired value that the selector matches, and takes one from *budget for each
  * topic visited. The cursor stays before a found value until retained_values_pass. */
-enum retained_scan retained_values_next(const struct topics *topics, struct span selector,
+enum retained_scan retained_values_next(struct topics *topics, struct span selector,
                                         struct retained_cursor *cursor, uint32_t *budget,
                                         struct retained_value *value);
 void retained_values_pass(struct retained_cursor *cursor, struct span path);

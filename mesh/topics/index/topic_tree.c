@@ -142,6 +142,53 @@ struct topic *topic_tree_find_message(const struct topic_tree *tree, struct span
     return find_entry(tree, (struct key){TOPIC_ENTRY_MESSAGE, path, version});
 }
 
+struct segment_key {
+    unsigned position;
+    struct span segment, path;
+};
+
+/* Returns a key with an empty segment if the path is too short. */
+static struct segment_key segment_key_of(const struct topic *topic, unsigned position)
+{
+    struct segment_key key = {.position = position, .path = topic_tree_path(topic)};
+    struct span rest = key.path;
+    for (unsigned i = 0; i <= position; i++)
+        key.segment = rest.bytes > 0 ? selector_segment(&rest) : rest;
+    return key;
+}
+
+static bool is_below_segment(const void *topic, const void *segment_key)
+{
+    const struct segment_key *key = segment_key, own = segment_key_of(topic, key->position);
+    int order = topic_tree_compare(own.segment, key->segment);
+    return (order != 0 ? order : topic_tree_compare(own.path, key->path)) < 0;
+}
+
+/* Adds a topic to an index that has reached its slot, or removes it. Without memory, the index
+ * becomes incomplete from that slot on, so it may already have a topic that is added later. */
+static void update_index(struct topic_tree *tree, unsigned position, struct topic *topic,
+                         bool is_added)
+{
+    struct segment_index *index = &tree->by_segment[position];
+    if (group_of(topic->type) != 0 ||
+        (is_added ? topic->slot >= index->slots : index->topics.count == 0))
+        return;
+    const struct segment_key key = segment_key_of(topic, position);
+    struct sorted_position at = sorted_set_seek(&index->topics, is_below_segment, &key);
+    if (key.segment.bytes == 0 || (sorted_set_get(&index->topics, at) == topic) == is_added)
+        return;
+    if (!is_added)
+        sorted_set_remove(&index->topics, tree->memory, at);
+    else if (!sorted_set_insert(&index->topics, tree->memory, at, topic))
+        index->slots = topic->slot;
+}
+
+static void update_indexes(struct topic_tree *tree, struct topic *topic, bool is_added)
+{
+    for (unsigned i = 1; i < TREE_INDEXED_SEGMENTS && group_of(topic->type) == 0; i++)
+        update_index(tree, i, topic, is_added);
+}
+
 /* Returns the number of levels: each further one with a chance of one in four. */
 static uint8_t height_of(const struct topic_tree *tree, uint64_t hash)
 {
@@ -183,6 +230,7 @@ static struct topic *insert_entry(struct topic_tree *tree, uint8_t type, struct 
         *links[i] = topic;
     }
     tree->count++;
+    update_indexes(tree, topic, true);
     return topic;
 }
 
@@ -210,6 +258,7 @@ void topic_tree_remove(struct topic_tree *tree, struct topic *topic)
     for (int i = 0; i < topic->levels; i++)
         *links[i] = topic->next[i];
     tree->count--;
+    update_indexes(tree, topic, false);
     slots_remove(&tree->slots, topic->slot);
     memory_free(tree->memory, MEMORY_TOPICS, topic, bytes_of(topic->levels, topic->path_bytes));
 }
@@ -326,6 +375,55 @@ bool topic_tree_is_selected(const struct topic_tree *tree, struct span selector,
         break;
     }
     *next = if_topic(seek(tree, (struct key){.path = span_of(bound.path, bound.bytes)}, NULL));
+    return false;
+}
+
+/* Counts a step that an incomplete index might have saved. Once such steps have cost about as much
+ * as building it does, each of them adds a topic. */
+static void extend_index(struct topic_tree *tree, unsigned position)
+{
+    enum { MISSES_MIN = 1024 };
+    struct segment_index *index = &tree->by_segment[position];
+    if (index->misses < MISSES_MIN + 2 * tree->count) {
+        index->misses++;
+        return;
+    }
+    struct topic *topic = slots_next(&tree->slots, &index->slots);
+    if (topic == NULL)
+        index->slots = UINT32_MAX;
+    else
+        update_index(tree, position, topic, true);
+}
+
+/* Returns the first topic from this one on that has that segment at the position; NULL: none. */
+static struct topic *seek_segment(const struct topic_tree *tree, unsigned position,
+                                  struct span segment, const struct topic *from)
+{
+    const struct sorted_set *topics = &tree->by_segment[position].topics;
+    const struct segment_key key = {position, segment, topic_tree_path(from)};
+    struct topic *found = sorted_set_get(topics, sorted_set_seek(topics, is_below_segment, &key));
+    if (found == NULL || !span_equal(segment_key_of(found, position).segment, segment))
+        return NULL;
+    return found;
+}
+
+bool topic_tree_step_indexed(struct topic_tree *tree, struct span selector,
+                             const struct topic *topic, struct topic **next)
+{
+    if (topic_tree_is_selected(tree, selector, topic, next))
+        return true;
+    bool follows_any = false;
+    for (unsigned i = 0; i < TREE_INDEXED_SEGMENTS && selector.bytes > 0 && *next != NULL; i++) {
+        struct span wanted = selector_segment(&selector);
+        follows_any = follows_any || selector_is_any(wanted);
+        if (!follows_any || selector_is_any(wanted) || selector_is_rest(wanted) ||
+            span_equal(segment_key_of(*next, i).segment, wanted))
+            continue;
+        if (tree->by_segment[i].slots == UINT32_MAX)
+            *next = seek_segment(tree, i, wanted, *next);
+        else
+            extend_index(tree, i);
+    }
     return false;
 }
 

@@ -6,10 +6,12 @@
 #include "common/list.h"
 #include "mesh/base/records.h"
 #include "mesh/base/slots.h"
+#include "mesh/base/sorted_set.h"
 #include "proto/topic_entry.h"
 
 enum {
     TREE_LEVELS = 12, /* each holds a quarter of the one below: enough for TREE_ENTRIES_MAX */
+    TREE_INDEXED_SEGMENTS = 8,
     TREE_SLOT_BITS = 24,
     /* Four times the highest topics.max: topics and tombstones take half, and the rest is for
      * messages, grants, and the sides of a partition that each filled up. More slot bits would
@@ -87,6 +89,14 @@ struct topic {
     struct topic *next[]; /* by level; the path follows */
 };
 
+/* The topics in the order of their nth segment, and then of their paths. It lets a selector such as
+ * `+/17/state` find its matches without visiting every first segment. */
+struct segment_index {
+    struct sorted_set topics;
+    uint32_t slots;  /* it has the topics in the slots below this; UINT32_MAX: it is complete */
+    uint32_t misses; /* steps of scans that it might have saved */
+};
+
 struct topic_tree {
     struct memory *memory;
     struct topic *first[TREE_LEVELS];
@@ -94,6 +104,7 @@ struct topic_tree {
     uint64_t salt; /* secret, so that clients can't choose paths with bad heights */
     struct slots slots;
     uint32_t keys; /* number of keys given so far */
+    struct segment_index by_segment[TREE_INDEXED_SEGMENTS];
 };
 
 void topic_tree_init(struct topic_tree *tree, struct memory *memory, uint64_t salt);
@@ -155,6 +166,11 @@ struct topic *topic_tree_next_selected_after(const struct topic_tree *tree, stru
  * continue, or NULL at the end. O(1) on a match, otherwise O(log topics). */
 bool topic_tree_is_selected(const struct topic_tree *tree, struct span selector,
                             const struct topic *topic, struct topic **next);
+
+/* Does the same, but skips ahead by the literals that follow a `+`. A segment's index takes 12
+ * bytes per topic, so these calls build it, one topic each, only once its lack has proved costly. */
+bool topic_tree_step_indexed(struct topic_tree *tree, struct span selector,
+                             const struct topic *topic, struct topic **next);
 
 /* Returns the first entry of any type after that path (empty: the very first). O(log topics). */
 struct topic *topic_tree_next_after(const struct topic_tree *tree, uint8_t type, struct span path);

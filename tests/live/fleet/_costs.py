@@ -87,6 +87,18 @@ def leading_wildcards_one_at_a_time(nodes, size, measured):
         expect_topics(reader, writer, topics)
 
 
+def leading_wildcards_of_many_sessions(nodes, size, measured):
+    writer = connect(nodes[0])
+    topics = [f"site{i}/{i}/t" for i in range(size)]
+    writer.publish_many([(topic, b"x") for topic in topics], retain=True)
+    with measured:
+        for i, topic in enumerate(topics):
+            reader = connect(nodes[0])
+            reader.subscribe(f"+/{i}/t")
+            check(reader.message().topic == topic, "each session gets its retained message")
+            reader.disconnect()
+
+
 def groups_on_one_topic(nodes, size, measured):
     reader, writer = connect(nodes[0], "reader", persistent=True), connect(nodes[1])
     subscribe_all(reader, [f"$share/g{i}/jobs" for i in range(size)])
@@ -110,7 +122,8 @@ def offline_members(nodes, size, measured):
 
 LOADS = [filters_with_identifiers, one_subscription_at_a_time, filters_over_retained_messages,
          leading_wildcards_over_retained_messages, leading_wildcards_one_at_a_time,
-         filters_of_a_clean_session, groups_on_one_topic, offline_members]
+         leading_wildcards_of_many_sessions, filters_of_a_clean_session, groups_on_one_topic,
+         offline_members]
 
 
 def run(mesh, load, size, *words):

@@ -1,5 +1,6 @@
 /* test_topic_tree.c - compares ordered walks and selectors with a test of every topic. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "mesh/topics/index/topic_tree.h"
 #include "proto/path.h"
@@ -137,4 +138,50 @@ Test(topic_tree, without_memory_is_unchanged)
     cr_assert_null(topic_tree_add(&tree, TOPIC_ENTRY_SET, span_text("b")));
     cr_assert_null(topic_tree_find(&tree, TOPIC_ENTRY_SET, span_text("b")));
     topic_tree_check(&tree);
+}
+
+/* Compares an indexed scan with a plain one, and returns its steps. */
+static uint32_t scan_indexed(struct span selector)
+{
+    uint32_t steps = 0;
+    struct topic *next, *expected = topic_tree_next_selected(&tree, selector, span_text(""));
+    for (struct topic *at = topic_tree_next(&tree, NULL); at != NULL; at = next, steps++) {
+        if (!topic_tree_step_indexed(&tree, selector, at, &next))
+            continue;
+        cr_assert_eq(at, expected);
+        expected = topic_tree_next_selected_after(&tree, selector, at);
+    }
+    cr_assert_null(expected);
+    return steps;
+}
+
+Test(topic_tree, indexed_scans_stay_correct_while_topics_change)
+{
+    char text[PATHS_TEXT_BYTES];
+    for (int i = 0; i < 6000; i++) {
+        add(paths_draw(&numbers, text));
+        struct topic *old =
+            topic_tree_next_after(&tree, TOPIC_ENTRY_SET, paths_draw(&numbers, text));
+        if (old != NULL && tree.count > 300)
+            topic_tree_remove(&tree, old);
+        (void)scan_indexed(paths_draw_selector(&numbers, text));
+    }
+    cr_assert_eq(tree.by_segment[1].slots, UINT32_MAX);
+}
+
+Test(topic_tree, repeated_scans_behind_a_wildcard_become_cheap_once_there_is_memory)
+{
+    char text[32];
+    for (int i = 0; i < 1000; i++) {
+        (void)snprintf(text, sizeof text, "site%d/device/%d/t", i, i);
+        add(span_text(text));
+    }
+    memory.limit[MEMORY_DIRECTORY] = memory.used[MEMORY_DIRECTORY] + 5000;
+    for (int i = 0; i < 10; i++)
+        cr_assert_geq(scan_indexed(span_text("+/device/17/t")), 1000);
+    memory.limit[MEMORY_DIRECTORY] = UINT64_MAX;
+    for (int i = 0; i < 2; i++)
+        (void)scan_indexed(span_text("+/device/17/t"));
+    cr_assert_leq(scan_indexed(span_text("+/device/500/t")), 3);
+    cr_assert_eq(tree.by_segment[1].slots + tree.by_segment[3].slots, 0, "they would not help");
 }
