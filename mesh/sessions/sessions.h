@@ -251,7 +251,7 @@ struct session *sessions_at(struct sessions *sessions, uint32_t slot);
 struct session *sessions_next(struct sessions *sessions, const struct session *after);
 
 /* Iterates likewise over the sessions, in any phase, that are not parked. A parked session is a
- * named one without a client, which has nothing but its inbox, its will and emitted subscriptions. */
+ * named one without a client, which has only its inbox, its will and emitted subscriptions. */
 struct session *sessions_next_unparked(struct sessions *sessions, const struct session *after);
 
 /* Moves the first of those to the end and returns it; NULL: there are none. A sweep in slices needs

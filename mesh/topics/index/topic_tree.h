@@ -168,7 +168,7 @@ bool topic_tree_is_selected(const struct topic_tree *tree, struct span selector,
                             const struct topic *topic, struct topic **next);
 
 /* Does the same, but skips ahead by the literals that follow a `+`. A segment's index takes 12
- * bytes per topic, so these calls build it, one topic each, only once its lack has proved costly. */
+ * bytes per topic, so these calls build it, one topic each, only once its lack proves costly. */
 bool topic_tree_step_indexed(struct topic_tree *tree, struct span selector,
                              const struct topic *topic, struct topic **next);
 
