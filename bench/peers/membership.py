@@ -89,15 +89,10 @@ class Agents:
         self.selector.register(process.stdout, selectors.EVENT_READ, number)
 
     def kill(self, number):
-        """Returns when the signal was sent."""
         process = self.processes.pop(number)
-        self.selector.unregister(process.stdout)
-        process.send_signal(signal.SIGKILL)
-        sent = time.monotonic()
+        process.kill()
         process.wait()
         process.stdout.close()
-        del self.views[number]
-        return sent
 
     def hear(self, number, line):
         match = self.kind.said.search(line)
@@ -143,16 +138,21 @@ class Agents:
                      f"{JOIN_LIMIT_S} s")
         return time.monotonic() - begun
 
-    def crash(self):
+    def crash(self, signal_number: int) -> tuple[float | None, int]:
         """One of them, at no fixed place between two probes; seconds until the last one knows,
-        None when that took too long; and how many others were called dead meanwhile."""
+        None when that took too long; and how many others were called dead meanwhile. SIGSTOP stands
+        for a lost machine, because a frozen process neither answers nor refuses connections."""
         victim = random.randrange(2, self.count + 1)
         self.listen(random.random())
         self.deaths.clear()
-        sent = self.kill(victim)
+        self.selector.unregister(self.processes[victim].stdout)
+        del self.views[victim]
+        self.processes[victim].send_signal(signal_number)
+        sent = time.monotonic()
         knows = self.listen(KILL_LIMIT_S,
                             lambda: all(victim not in view for view in self.views.values()))
         took = time.monotonic() - sent
+        self.kill(victim)
         false = sum(whom != victim for _, whom in self.deaths)
         self.launch(victim)
         if not self.listen(JOIN_LIMIT_S, self.is_whole):
@@ -209,7 +209,8 @@ def measure(kind, count, options):
     with Agents(kind, count) as agents:
         joins.append(agents.join())
         figures = agents.idle(options.idle)
-        crashes = [agents.crash() for _ in range(options.kills)]
+        crashes = [agents.crash(signal.SIGKILL) for _ in range(options.kills)]
+        freezes = [agents.crash(signal.SIGSTOP) for _ in range(options.kills)]
     known = [took for took, _ in crashes if took is not None]
     if len(known) < len(crashes):
         print(f"{kind.name}: {len(crashes) - len(known)} crashes were not known to all after "
@@ -217,13 +218,15 @@ def measure(kind, count, options):
     figures["join_s"] = statistics.median(joins)
     figures["kill_s"] = statistics.median(known) if known else float("inf")
     figures["kill_worst_s"] = max(known) if known else float("inf")
-    figures["false_deaths"] += sum(false for _, false in crashes)
+    figures["freeze_s"] = statistics.median(took or float("inf") for took, _ in freezes)
+    figures["false_deaths"] += sum(false for _, false in crashes + freezes)
     return figures
 
 
 ROWS = [("all see all after a start at once, s", "join_s", "{:.2f}", 1),
         ("kill -9 known to the last, s (median)", "kill_s", "{:.2f}", 0.1),
         ("kill -9 known to the last, s (worst)", "kill_worst_s", "{:.2f}", None),
+        ("freeze known to the last, s (median)", "freeze_s", "{:.2f}", None),
         ("idle: share of a core, %", "cpu_percent", "{:.2f}", 1),
         ("idle: resident, MiB", "resident_mib", "{:.1f}", 1),
         ("idle: on the wire, bytes/s an agent", "wire_bytes_s", "{:.0f}", 3),

@@ -6,7 +6,8 @@
 Every node has --pairs publishers, which together send --rate messages per second, and as many
 subscribers. Each subscriber is on another node than its publisher, and the pairs use all links
 evenly. weftbench generates and verifies the same load for both systems, which take turns; the
-result is the median of the rounds. One more run has a third node without clients.
+result is the median of the rounds. weft runs with ZeroMQ clients and with MQTT clients, whose
+messages pass through fewer threads. One more run has a third node without clients.
 
 Keep `Cores` well below the machine's: servers that wait for a core batch more, and look cheaper.
 """
@@ -25,6 +26,7 @@ from _chart import line_chart  # noqa: E402
 from _servers import Server, nats_server, run_weftbench  # noqa: E402
 
 Row = dict[str, Any]
+WORKLOADS = {"weft": "emit", "weft, MQTT": "mqtt"}
 
 
 def start_nats(folder: str, count: int) -> list[Server]:
@@ -40,8 +42,9 @@ def measure(options: argparse.Namespace, system: str, nodes: int, spare: int = 0
     """Runs the load once on a new cluster, and returns weftbench's report."""
     load = ["-c", options.pairs * nodes, "-r", options.rate * nodes, "-z", options.size, "--route",
             "remote", "--spare", spare, "--warmup", "1s", "-d", f"{options.seconds}s"]
-    if system == "weft":
-        return run_weftbench(options, ["emit", "--spawn", nodes + spare, *load], options.seconds)
+    if system in WORKLOADS:
+        words = [WORKLOADS[system], "--spawn", nodes + spare, *load]
+        return run_weftbench(options, words, options.seconds)
     with tempfile.TemporaryDirectory() as folder:
         servers = start_nats(folder, nodes + spare)
         addresses = ",".join(f"127.0.0.1:{4222 + number}" for number in range(nodes + spare))
@@ -54,10 +57,12 @@ def measure(options: argparse.Namespace, system: str, nodes: int, spare: int = 0
 
 def summarize(system: str, nodes: int, reports: list[Any]) -> Row:
     costs = [report["cost"]["cpu_us_per_receipt"] for report in reports]
+    medians = [report["latency_us"]["p50"] for report in reports]
     return {"system": system, "nodes": nodes, "cpu_us": statistics.median(costs),
             "cpu_us_min": min(costs), "cpu_us_max": max(costs),
             "per_s": statistics.median(report["receipts"]["per_s"] for report in reports),
-            "p50_us": statistics.median(report["latency_us"]["p50"] for report in reports),
+            "p50_us": statistics.median(medians), "p50_us_min": min(medians),
+            "p50_us_max": max(medians),
             "p99_us": statistics.median(report["latency_us"]["p99"] for report in reports)}
 
 
@@ -83,9 +88,11 @@ def print_result(result: Any) -> None:
     print("| Nodes | System | Messages/s | CPU per message, µs | Cores | p50, µs | p99, µs |")
     print("|---|---|---|---|---|---|---|")
     for row in result["rows"]:
+        spread = (f" ({row['p50_us_min']:,.0f} to {row['p50_us_max']:,.0f})"
+                  if "p50_us_min" in row else "")  # --draw also reads results of 0.4.0
         print(f"| {row['nodes']} | {row['system']} | {row['per_s']:,.0f} | {row['cpu_us']:.2f} "
               f"({row['cpu_us_min']:.2f} to {row['cpu_us_max']:.2f}) | "
-              f"{row['cpu_us'] * row['per_s'] / 1e6:.2f} | {row['p50_us']:,.0f} | "
+              f"{row['cpu_us'] * row['per_s'] / 1e6:.2f} | {row['p50_us']:,.0f}{spread} | "
               f"{row['p99_us']:,.0f} |")
     for system, percent in result["spare_percent"].items():
         first, *_, last = [row for row in result["rows"] if row["system"] == system]
@@ -121,7 +128,7 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if len(set(options.nodes)) < 2 or min(options.nodes) < 2 or options.rounds < 1:
         parser.error("--nodes takes two or more sizes of at least 2, and --rounds at least 1")
-    options.systems = ["weft"] if options.no_peers else ["weft", "NATS"]
+    options.systems = ["weft"] if options.no_peers else [*WORKLOADS, "NATS"]
     return options
 
 
