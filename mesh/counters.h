@@ -198,7 +198,7 @@
     X(messages_amended, "Messages that this node erased or replaced as their sequencer.")          \
     X(history_bytes, "Bytes of messages counted against memory.history.")                          \
     X(history_bytes_max, "The value of memory.history.")                                           \
-    X(history_evicted, "Retained messages that this node evicted at memory.history.")              \
+    X(history_evicted, "History entries that this node evicted at memory.history.")                \
     X(history_paths_forgotten, "Paths whose whole history this node dropped at memory.history.")   \
     X(emit_accepted, "Emitted messages accepted from this node's sessions.")                       \
     X(emit_refused, "Emitted messages refused as invalid, denied or at a limit.")                  \
