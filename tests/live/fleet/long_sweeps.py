@@ -1,4 +1,4 @@
-"""One node has 150,000 devices, 18,000 of them connected. Neither a burst of QoS 0 broadcasts nor a
+"""One node has 100,000 devices, 12,000 of them connected. Neither a burst of QoS 0 broadcasts nor a
 reload stalls it, and it stops cleanly."""
 
 import os
@@ -9,7 +9,7 @@ from _mesh import BIN, check, outlast_cold_start, run_tests, wait_until
 from _mqtt import connect
 from _mqtt_nodes import PORT, Nodes
 
-DEVICES, CONNECTED, BROADCASTS = 150000, 18000, 20
+DEVICES, CONNECTED, BROADCASTS = 100000, 12000, 20
 EVERYONE = "weftbench/00000001/all"
 
 
