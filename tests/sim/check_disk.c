@@ -269,16 +269,21 @@ static void newest_comes_last(struct probe *probe, struct world *world)
 }
 
 /* All lose their power at the same moment, in the middle of writes. Each acknowledged write is on
- * two disks, so one of them may be lost as well. */
+ * two disks, so one of them may be lost as well. That excludes a node that ran alone, and a cluster
+ * with a namesake, which does not return and so takes a disk with it already. */
 static void lose_all_at_once(struct probe *probe, struct world *world)
 {
     uint32_t members = world->nodes_count - (world->spare != UINT32_MAX);
     disk_topics_slow_down(world);
     change(probe, world, 200 + draw(world, 1500));
-    for (uint32_t node = 0; node < world->nodes_count; node++)
+    uint32_t running = 0;
+    bool has_namesake = world->spare != UINT32_MAX && world->nodes[world->spare].core != NULL;
+    for (uint32_t node = 0; node < world->nodes_count; node++) {
+        running += world->nodes[node].core != NULL;
         if (world->nodes[node].core != NULL)
             disk_topics_cut(world, node);
-    if (members > 1 && draw(world, 4) > 0)
+    }
+    if (running > 1 && !has_namesake && draw(world, 4) > 0)
         disk_topics_wipe(world, draw(world, members));
     world->expect = members;
     start_all(world);
