@@ -539,14 +539,17 @@ const struct topic_version *check_sets_now(const struct check_sets *check, uint3
 void check_sets_count_lost(struct check_sets *check, const struct world *world)
 {
     const struct set_view *view = first_view(check);
+    uint32_t copies = 0;
+    for (uint32_t client = 0; client < check->clients->observers; client++)
+        copies += check->views[client].round == check->round;
     for (uint32_t i = 0; view != NULL && i < check->count; i++) {
         struct set *set = &check->sets[i];
         if (!is_acknowledged(set))
             continue;
         set->is_lost = is_missing(check, view, set);
         check->lost += set->is_lost;
-        if (view->versions[set->path].term != 0)
-            set->losses = world->losses; /* every node has it now */
+        if (view->versions[set->path].term != 0 && copies > 1)
+            set->losses = world->losses; /* it survives the next single loss again */
     }
 }
 
