@@ -215,6 +215,7 @@ static void load_cursors(struct topics *topics, struct span cursors)
     uint32_t number = 0;
     do {
         log->snapshot.requested = 0;
+        log->snapshot.is_requested = false;
         if (log->snapshot.is_backfilled) {
             topics->snapshot.own_generation++;
             log->snapshot.is_backfilled = false;
@@ -223,8 +224,10 @@ static void load_cursors(struct topics *topics, struct span cursors)
     } while ((log = log_writers_next(topics, &number)) != NULL);
     while (replica_set_heads_next(&cursors, &cursor, &error)) {
         log = log_writers_find(topics, cursor.writer);
-        if (log != NULL)
-            log->snapshot.requested = cursor.have;
+        if (log == NULL)
+            continue;
+        log->snapshot.requested = cursor.have;
+        log->snapshot.is_requested = true;
     }
 }
 
@@ -256,7 +259,7 @@ static bool encode_sections(struct topics *topics, uint64_t forgotten, struct sp
     struct arena *scratch = &topics->context->scratch;
     struct log_head *heads;
     struct writer writer;
-    uint32_t count = log_writers_heads(topics, &heads);
+    uint32_t count = log_writers_snapshot_heads(topics, &heads);
     struct log_chunk *chunks = count == 0 ? NULL : arena_new(scratch, count * sizeof *chunks);
     if (chunks == NULL)
         return false;

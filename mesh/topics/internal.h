@@ -52,6 +52,7 @@ struct snapshot_positions {
     uint64_t received;  /* the cursor of the incoming one */
     uint64_t requested; /* the cursor of the pull that is being served */
     uint64_t sent;      /* the highest in any outgoing one */
+    bool is_requested;  /* that pull names this log */
     bool is_backfilled; /* something was inserted below that since */
 };
 

@@ -150,20 +150,31 @@ static bool is_worth_reporting(const struct log_writer *log_writer)
     return was_member || log_writer->count > 0 || log_writer->receipts.count > 0;
 }
 
-uint32_t log_writers_heads(struct topics *topics, struct log_head **heads)
+static uint32_t collect_heads(struct topics *topics, bool with_requested, struct log_head **heads)
 {
     uint32_t count = replica_set_heads(&topics->replicas, true, heads), kept = 0;
     bool keeps_all = must_keep_empty_logs(topics);
     for (uint32_t i = 0; i < count; i++) {
         struct log_head head = (*heads)[i];
         const struct log_writer *log_writer = log_writers_find(topics, head.writer);
-        if (log_writer == NULL || !(keeps_all || is_worth_reporting(log_writer)))
+        if (log_writer == NULL || !(keeps_all || is_worth_reporting(log_writer) ||
+                                    (with_requested && log_writer->snapshot.is_requested)))
             continue;
         head.file_term = log_writer->file_term;
         head.is_file = log_writers_is_file(topics, log_writer);
         (*heads)[kept++] = head;
     }
     return kept;
+}
+
+uint32_t log_writers_heads(struct topics *topics, struct log_head **heads)
+{
+    return collect_heads(topics, false, heads);
+}
+
+uint32_t log_writers_snapshot_heads(struct topics *topics, struct log_head **heads)
+{
+    return collect_heads(topics, true, heads);
 }
 
 void log_writers_clear(struct topics *topics)

@@ -69,6 +69,10 @@ void log_writers_forget_removal(struct topics *topics, uint64_t term);
  * there are; 0 without memory. */
 uint32_t log_writers_heads(struct topics *topics, struct log_head **heads);
 
+/* The same for a full snapshot, with the empty logs that its pull names. The receiver may be
+ * waiting for one of them, which had entries when it was reported, or has them at another peer. */
+uint32_t log_writers_snapshot_heads(struct topics *topics, struct log_head **heads);
+
 void log_writers_clear(struct topics *topics);
 
 #endif

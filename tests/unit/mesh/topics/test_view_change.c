@@ -5,6 +5,7 @@
 
 #include "mesh/core.h"
 #include "mesh/topics/index/eras.h"
+#include "mesh/topics/index/log_writers.h"
 #include "tests/unit/mesh/topics/writers.h"
 
 enum { X = 0, S = 1, T = 2 }; /* S sequences `path`, and T succeeds it */
@@ -179,6 +180,18 @@ Test(view_change, a_joiner_gets_several_chunks_and_honors_earlier_receipts)
     writers_kill(X);
     cr_assert_eq(code_at(S, append(S, "a")), ERROR_OK);
     writers_expect_value(path, "a");
+}
+
+/* After a cold start, a file's log is empty at peers that got its entries from another file. */
+Test(view_change, a_snapshot_completes_a_log_that_is_empty_at_its_sender)
+{
+    const struct log_head file = {.writer = 77, .have = 5, .is_file = true};
+    replica_skip_to(&log_writers_learn(topics_at(X), &file)->replica, &topics_at(X)->log,
+                    file.have);
+    struct replica *replica = &log_writers_learn(topics_at(S), &file)->replica;
+    replica_follow_dead(replica, &topics_at(S)->log, topics_at(X)->own.instance, file.have);
+    cluster_wait_ms(SECOND);
+    cr_assert_eq(replica->have, file.have);
 }
 
 Test(view_change, follows_the_setting_of_every_member)
