@@ -13,7 +13,7 @@ import { withShop } from '../../tests/live/_shop.mjs';
 import { openShop, parkTracker } from './shop.mjs';
 
 const HERE = dirname(fileURLToPath(import.meta.url));
-const WIDE = [1280, 800], SHORT = [1280, 545];
+const WIDE = [1280, 800], SHORT = [1280, 650];
 const CURVES_S = 40; // so that the curves of the rates have a shape
 
 const pause = seconds => new Promise(resolve => setTimeout(resolve, seconds * 1000));
