@@ -144,6 +144,8 @@ void views_prepare_use(struct topics *topics, const struct topic *topic)
     const struct log_writer *source = topic == NULL ? NULL : topic->log_writer;
     if (!views_is_serving(topics) || source == NULL || source == &topics->own)
         return;
+    if (topic->type == TOPIC_ENTRY_RULE || topic->type == TOPIC_ENTRY_GRANT)
+        return; /* any node writes these in any view, and they have no receipts */
     if (!log_writers_is_file(topics, source) &&
         is_within_cut(topics->views.served, source->instance, topic->position))
         return;
