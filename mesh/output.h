@@ -305,9 +305,9 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "the largest paths lose messages before their retention rule allows it; raise "              \
       "memory.history or narrow the rules")                                                        \
     /* texts: reason; values: id, messages */                                                      \
-    X(HINTS_DROPPED, warn, "hints-dropped", "reason messages session",                             \
-      "Messages for an unreachable durable session were dropped, or its hint window has ended, "   \
-      "after which losses are not counted. Only a session's first loss in a minute is logged.",    \
+    X(HINTS_DROPPED, warn, "hints-dropped", "reason messages session principal name",              \
+      "Messages for an unreachable durable session were dropped. Its lines, up to 10 s late, add " \
+      "up to its loss; 0 means an unknown number. Session 0 sums those beyond 1,000 a minute.",    \
       "weft_hints_dropped_total has the total; restore nodes sooner, or raise that limit")         \
     /* values: clients, min_members */                                                             \
     X(MINORITY, warn, "minority", "clients min_members",                                           \

@@ -89,6 +89,7 @@ FIELDS(durable_name) = {
     FIELD(durable_name, 5, is_durable, BOOL, OPTIONAL, 0),
     FIELD(durable_name, 6, is_fresh, BOOL, OPTIONAL, 0),
     FIELD(durable_name, 7, is_certified, BOOL, OPTIONAL, 0),
+    FIELD(durable_name, 8, client, BYTES, OPTIONAL, DURABLE_CLIENT_BYTES_MAX),
 };
 SCHEMA(durable_name);
 

@@ -8,6 +8,7 @@
 
 enum {
     DURABLE_KEY_BYTES = 17, /* a directory path of OWNERSHIP_KIND_NAME: a letter and a digest */
+    DURABLE_CLIENT_BYTES_MAX = 400, /* what a directory value has room for */
     DURABLE_LETTER_NAME = 'n',
     DURABLE_LETTER_QUEUE = 'q', /* in the record of a hint queue, which is not in the directory */
     DURABLE_NODES_MAX = 8, /* that share a session: its host, and present and former replicas */
@@ -66,6 +67,10 @@ enum durable_op_type {
     DURABLE_FENCE = 12, /* does nothing; its acknowledgment covers earlier messages on the link */
     DURABLE_OVERRIDDEN = 13, /* the sender's copy has ended with this `record`, which has
                                 overrides that another copy may lack; `version` counts its relays */
+    /* Only in a file: `bytes` are the part at `offset` of the directory shard of the lost node
+     * `handle`, as of the `version` of its log. It is kept `until_ms` (Unix time). `is_whole` marks
+     * the last part, and `is_fresh` a node that may still be running. Version 0 drops the shard. */
+    DURABLE_SHARD = 35,
     /* A client that claims to be that of the session `id` tried to log in `age_ms` ago. */
     DURABLE_POSTPONE = 30,
     /* Begins a block of a file that was written before the previous block had been synced. */
@@ -149,6 +154,8 @@ struct durable_name {
     bool is_durable;
     bool is_fresh;     /* the session was opened to discard an older one */
     bool is_certified; /* its client has a certificate, so a token cannot take the name */
+    /* Of a durable session, for log events: its principal if that fits, a zero, and its name. */
+    struct span client;
 };
 
 /* A block of the sessions file: channel u8, run_ms u64, wall_ms u64, then groups of durable_op. */

@@ -475,6 +475,38 @@ bool directory_pull_lost(struct directory *directory, uint64_t instance, uint64_
     return true;
 }
 
+const struct directory_shard *directory_find_shard(const struct directory *directory,
+                                                   uint64_t instance)
+{
+    const struct host *host = host_find(directory, instance);
+    return host == NULL ? NULL : host->shard;
+}
+
+bool directory_restore_lost(struct directory *directory, uint64_t instance, uint64_t head,
+                            struct span entries)
+{
+    struct directory_entry entry;
+    enum error error = ERROR_OK;
+    if (instance == 0 || instance == directory->context->instance ||
+        host_find(directory, instance) != NULL)
+        return false;
+    struct host *host = directory_host_new(&directory->index, &directory->replicas, instance);
+    if (host == NULL)
+        return false;
+    host->shard->is_present = false;
+    while (error == ERROR_OK && directory_entry_next(&entries, instance, &entry, &error))
+        error = directory_shard_apply(host->shard, &entry);
+    replica_skip_to(&host->replica, &directory->log, head);
+    if (error != ERROR_OK || host->replica.have == 0) {
+        directory_host_destroy(&host, &directory->replicas);
+        return false;
+    }
+    ring_restart(&host->ring, head);
+    host->shard->lost_ns = directory->context->now_ns;
+    directory_host_gone(host, &directory->log);
+    return true;
+}
+
 void directory_push(struct directory *directory)
 {
     if (directory->log.pushed < log_head(&directory->log))

@@ -99,6 +99,15 @@ uint64_t directory_keep_lost(struct directory *directory, uint64_t instance, boo
 bool directory_pull_lost(struct directory *directory, uint64_t instance, uint64_t member,
                          uint64_t head);
 
+/* Returns the shard of another node, live or lost; NULL: there is none. */
+const struct directory_shard *directory_find_shard(const struct directory *directory,
+                                                   uint64_t instance);
+
+/* Adds a lost node's shard from its entries as of `head`. Returns false, and adds nothing, if that
+ * node is known, or the entries are malformed or do not fit. O(entries). */
+bool directory_restore_lost(struct directory *directory, uint64_t instance, uint64_t head,
+                            struct span entries);
+
 /* Returns whether this node has another's log up to that version. */
 bool directory_has_log(const struct directory *directory, uint64_t instance, uint64_t version);
 

@@ -14,11 +14,12 @@
 #include "mesh/durable/replica_store.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/session_backup.h"
-#include "mesh/durable/session_file.h"
+#include "mesh/durable/shard_file.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emitter.h"
+#include "mesh/emit/hints.h"
 #include "mesh/emit/lost_hosts.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/service_base/tombstones.h"
@@ -214,6 +215,7 @@ void durable_destroy(struct durable **durable)
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
         op_stream_writer_clear(&self->file.writers[channel]);
         op_stream_reader_clear(&self->file.readers[channel]);
+        shard_file_clear(self, (enum durable_channel)channel);
     }
     chain_clear(&self->emitter->chains, &self->committing);
     chain_clear(&self->emitter->chains, &self->passing);
@@ -409,7 +411,6 @@ enum error durable_from_node(struct durable *durable, uint64_t instance,
     if (peer == NULL || !peer->is_member)
         return ERROR_OK;
     durable->has_work = true;
-    session_file_restored(durable);
     return message->kind == KIND_REPLICATE ? replica_store_receive(durable, peer, message)
                                            : receive_acknowledgment(durable, peer, message);
 }
@@ -670,7 +671,6 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
 {
     if (durable->stage == DURABLE_STARTING) {
         struct named *named;
-        session_file_restored(durable);
         for (uint32_t slot = 0;
              is_file_outdated && (named = slots_next(&durable->named, &slot)) != NULL;) {
             if (named->session == NULL && named->replica.source == NULL)
@@ -719,6 +719,7 @@ void durable_stop(struct durable *durable)
 void durable_leave(struct durable *durable)
 {
     enter_stage(durable, DURABLE_LEFT);
+    hints_flush_losses(durable->emitter);
 }
 
 bool durable_is_flushed(const struct durable *durable)

@@ -374,6 +374,7 @@ struct durable {
         struct disk_progress tickets;
         struct op_writer writers[DURABLE_CHANNELS];
         struct op_reader readers[DURABLE_CHANNELS];
+        struct list shards[DURABLE_CHANNELS]; /* see shard_file.h */
         bool is_restoring;
         bool is_emptied;     /* by a drain */
         bool is_continuing;  /* the last block of changes was full */

@@ -3,11 +3,11 @@
 #include "mesh/durable/mark_expiry.h"
 
 #include "mesh/durable/name_index.h"
+#include "mesh/emit/session_names.h"
 #include "mesh/emit/window.h"
 
 enum {
     LETTER_ORIGIN = 'o',
-    PATH_BYTES = 9,
     PIN_S = 30,        /* after a departure, or after a sweep has last seen a reason for the pin */
     RETURN_S = 3600,   /* a node that was declared dead may return within this time .. */
     RETURNING_MAX = 8, /* .. unless so many have failed since, as with preemptible machines */
@@ -34,19 +34,6 @@ static uint32_t now_s(const struct durable *durable)
 
 /* ---- pins ---- */
 
-static struct directory_entry entry_of(const struct durable *durable, uint64_t origin,
-                                       uint8_t path[PATH_BYTES])
-{
-    struct writer writer;
-    writer_init(&writer, path, PATH_BYTES);
-    writer_u8(&writer, LETTER_ORIGIN);
-    writer_u64(&writer, origin);
-    return (struct directory_entry){
-        .session = {.instance = durable->env.context->instance, .serial = origin},
-        .handler_kind = OWNERSHIP_KIND_NAME,
-        .path = span_of(path, PATH_BYTES)};
-}
-
 static bool is_member(const struct durable *durable, uint64_t origin)
 {
     return peers_find(durable->env.peers, origin) != NULL;
@@ -54,9 +41,11 @@ static bool is_member(const struct durable *durable, uint64_t origin)
 
 static bool is_pinned(const struct durable *durable, uint64_t origin)
 {
-    uint8_t bytes[PATH_BYTES];
-    const struct handler *at =
-        directory_first_name(durable->env.directory, entry_of(durable, origin, bytes).path);
+    uint8_t bytes[SESSION_NAMES_NODE_BYTES];
+    const struct handler *at = directory_first_name(
+        durable->env.directory,
+        session_names_node_entry(durable->env.context->instance, LETTER_ORIGIN, origin, bytes)
+            .path);
     for (; at != NULL; at = handler_index_next_name(at)) {
         if (at->shard->visibility == SHARD_LIVE)
             return true;
@@ -77,8 +66,9 @@ static struct pin *pin_origin(struct durable *durable, uint64_t origin)
     while (pin != NULL && pin->origin != origin)
         pin = pin_at(pin->link.previous);
     if (pin == NULL) {
-        uint8_t path[PATH_BYTES];
-        const struct directory_entry entry = entry_of(durable, origin, path);
+        uint8_t path[SESSION_NAMES_NODE_BYTES];
+        const struct directory_entry entry =
+            session_names_node_entry(durable->env.context->instance, LETTER_ORIGIN, origin, path);
         pin = memory_new(memory, MEMORY_TABLES, sizeof *pin);
         if (pin == NULL || directory_put(durable->env.directory, &entry) != ERROR_OK) {
             memory_free(memory, MEMORY_TABLES, pin, sizeof *pin);
@@ -107,8 +97,9 @@ static void expire_pins(struct durable *durable)
                           !is_member(durable, pin->origin) && returning++ < RETURNING_MAX;
         if (may_return || pin->expires_s > now_s(durable))
             continue;
-        uint8_t path[PATH_BYTES];
-        const struct directory_entry entry = entry_of(durable, pin->origin, path);
+        uint8_t path[SESSION_NAMES_NODE_BYTES];
+        const struct directory_entry entry = session_names_node_entry(
+            durable->env.context->instance, LETTER_ORIGIN, pin->origin, path);
         directory_delete(durable->env.directory, &entry);
         free_pin(durable, pin);
     }

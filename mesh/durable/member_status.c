@@ -3,11 +3,12 @@
 #include "mesh/durable/member_status.h"
 
 #include "mesh/durable/durable_state.h"
+#include "mesh/emit/session_names.h"
 #include "mesh/sessions/session_capacity.h"
 
 enum {
     LETTER_STATUS = 's',
-    PATH_BYTES = 9,
+    PATH_BYTES = SESSION_NAMES_NODE_BYTES,
     WORDS = sizeof(struct member_status) / sizeof(uint32_t),
     PUBLISH_MS = 1000,
     CAPACITY_STEP_PERMILLE = 10, /* so that ordinary traffic does not change the entry */
@@ -15,13 +16,7 @@ enum {
 
 static struct directory_entry entry_of(uint64_t instance, uint8_t path[PATH_BYTES])
 {
-    struct writer writer;
-    writer_init(&writer, path, PATH_BYTES);
-    writer_u8(&writer, LETTER_STATUS);
-    writer_u64(&writer, instance);
-    return (struct directory_entry){.session = {.instance = instance, .serial = instance},
-                                    .handler_kind = OWNERSHIP_KIND_NAME,
-                                    .path = span_of(path, PATH_BYTES)};
+    return session_names_node_entry(instance, LETTER_STATUS, instance, path);
 }
 
 uint64_t member_status_capacity_ppm(const struct durable *durable)

@@ -2,10 +2,11 @@
 #include "mesh/durable/name_index.h"
 
 #include "mesh/base/blake2b.h"
+#include "mesh/emit/session_names.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
-enum { LETTER_WILL = 'w', LETTER_GRACE = 'g', VALUE_BYTES_MAX = 64 };
+enum { LETTER_WILL = 'w', LETTER_GRACE = 'g' };
 
 /* A principal is text, so the zero byte ends it. A will begins with its length. */
 static struct name_key digest(uint8_t letter, const struct session *session, struct span first,
@@ -119,14 +120,16 @@ static struct directory_entry entry_of(const struct named *named, const struct n
 bool name_index_register(struct durable *durable, const struct named *named,
                          const struct durable_name *name)
 {
-    uint8_t value[VALUE_BYTES_MAX];
-    struct writer writer;
-    writer_init(&writer, value, sizeof value);
+    uint8_t value[OWNERSHIP_VALUE_BYTES_MAX];
     struct durable_name listed = *name;
+    struct span principal = {0}, client_name = {0};
     listed.is_certified = named->session != NULL && session_terms_is_certified(named->session);
-    schema_encode(&durable_name_schema, &listed, &writer);
+    if (named->session != NULL) {
+        principal = session_table_principal(named->session);
+        client_name = session_terms_name(named->session);
+    }
     struct directory_entry entry = entry_of(named, &named->key);
-    entry.value = span_of(value, sizeof value - writer.left);
+    entry.value = session_names_encode(listed, principal, client_name, value);
     return directory_put(durable->env.directory, &entry) == ERROR_OK;
 }
 

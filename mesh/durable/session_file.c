@@ -8,6 +8,7 @@
 #include "mesh/durable/session_file.h"
 
 #include "mesh/durable/named.h"
+#include "mesh/durable/shard_file.h"
 #include "mesh/durable/state_codec.h"
 
 /* An idle node records that it is running, because expiry timers stand still while it is not. */
@@ -97,6 +98,7 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
     }
     if (durable->file.round_left == 0)
         op_stream_forget(ops);
+    shard_file_write(durable, DURABLE_CHANGES);
     durable->file.is_continuing = false;
     if (ops->first == NULL && !is_clock_due(durable))
         return 0;
@@ -129,6 +131,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
     session_file_restored(durable);
     if (*cursor == 0) {
         op_stream_writer_clear(ops);
+        shard_file_clear(durable, DURABLE_DUMP);
         op_stream_forget(&durable->file.writers[DURABLE_CHANGES]); /* the new file lacks them */
         durable->file.dumping = 0;
     }
@@ -140,6 +143,10 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
             continue;
         write_session(durable, named, DURABLE_DUMP, &(struct state_cursor){0});
         last = named;
+    }
+    if (ops->first == NULL) { /* all sessions are written */
+        shard_file_write(durable, DURABLE_DUMP);
+        *cursor = ops->first == NULL ? *cursor : UINT32_MAX;
     }
     if (ops->first == NULL)
         op_stream_forget(ops);
@@ -160,6 +167,8 @@ static void restore_op(struct durable *durable, const struct op_reader *reader,
                        const struct durable_op *op, bool is_tentative)
 {
     struct named *named = named_find_replica(durable, NULL, op->handle);
+    if (op->type == DURABLE_SHARD)
+        shard_file_read(durable, (enum durable_channel)(reader - durable->file.readers), op);
     if (op->type == DURABLE_DROP && named != NULL)
         named_destroy(durable, named);
     if (op->type != DURABLE_STATE || !state_codec_is_valid(op) || op->kept_bytes > 0)
@@ -199,6 +208,7 @@ void session_file_restored(struct durable *durable)
     if (!durable->file.is_restoring)
         return;
     durable->file.is_restoring = false;
+    shard_file_restore(durable);
     durable->file.written_ns = durable_now_ns(durable);
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++)
         op_stream_reader_clear(&durable->file.readers[channel]);

@@ -3,23 +3,11 @@
 #include "mesh/durable/survivors.h"
 
 #include "mesh/durable/named.h"
+#include "mesh/emit/session_names.h"
 
-enum { LETTER_HOST = 'h', PATH_BYTES = 9, VALUE_BYTES = 16 };
+enum { LETTER_HOST = 'h', VALUE_BYTES = 16 };
 
 _Static_assert(RECORD_BUCKETS <= 64, "a bucket is a bit of a u64");
-
-static struct directory_entry entry_of(const struct durable *durable, uint64_t host,
-                                       uint8_t path[PATH_BYTES])
-{
-    struct writer writer;
-    writer_init(&writer, path, PATH_BYTES);
-    writer_u8(&writer, LETTER_HOST);
-    writer_u64(&writer, host);
-    return (struct directory_entry){
-        .session = {.instance = durable->env.context->instance, .serial = host},
-        .handler_kind = OWNERSHIP_KIND_NAME,
-        .path = span_of(path, PATH_BYTES)};
-}
 
 static uint32_t count_hosts(const struct durable *durable)
 {
@@ -28,7 +16,7 @@ static uint32_t count_hosts(const struct durable *durable)
 
 void survivors_add(struct durable *durable, struct survived_host host)
 {
-    uint8_t path[PATH_BYTES];
+    uint8_t path[SESSION_NAMES_NODE_BYTES];
     if (host.instance == 0 || host.buckets == 0)
         return;
     for (uint32_t i = 0; i < count_hosts(durable); i++) {
@@ -43,7 +31,8 @@ void survivors_add(struct durable *durable, struct survived_host host)
     }
     struct survived_host *oldest =
         &durable->survived.hosts[durable->survived.count++ % SURVIVED_MAX];
-    const struct directory_entry entry = entry_of(durable, oldest->instance, path);
+    const struct directory_entry entry = session_names_node_entry(
+        durable->env.context->instance, LETTER_HOST, oldest->instance, path);
     directory_delete(durable->env.directory, &entry);
     *oldest = host;
 }
@@ -62,7 +51,7 @@ void survivors_write(const struct durable *durable, struct op_writer *writer)
 
 void survivors_register(struct durable *durable, const struct durable_peer *lost)
 {
-    uint8_t path[PATH_BYTES], value[VALUE_BYTES];
+    uint8_t path[SESSION_NAMES_NODE_BYTES], value[VALUE_BYTES];
     struct writer writer;
     survivors_add(durable,
                   (struct survived_host){lost->instance, lost->in.buckets, lost->in.placement});
@@ -71,7 +60,8 @@ void survivors_register(struct durable *durable, const struct durable_peer *lost
         writer_init(&writer, value, sizeof value);
         writer_u64(&writer, host->buckets);
         writer_u64(&writer, host->placement);
-        struct directory_entry entry = entry_of(durable, host->instance, path);
+        struct directory_entry entry = session_names_node_entry(durable->env.context->instance,
+                                                                LETTER_HOST, host->instance, path);
         entry.value = span_of(value, sizeof value);
         (void)directory_put(durable->env.directory, &entry); /* without memory, the file decides */
     }
@@ -81,9 +71,10 @@ void survivors_register(struct durable *durable, const struct durable_peer *lost
 static bool is_registered(const struct durable *durable, uint64_t host, uint32_t bucket,
                           uint64_t placement)
 {
-    uint8_t bytes[PATH_BYTES];
-    const struct handler *at =
-        directory_first_name(durable->env.directory, entry_of(durable, host, bytes).path);
+    uint8_t bytes[SESSION_NAMES_NODE_BYTES];
+    const struct handler *at = directory_first_name(
+        durable->env.directory,
+        session_names_node_entry(durable->env.context->instance, LETTER_HOST, host, bytes).path);
     for (; at != NULL; at = handler_index_next_name(at)) {
         struct reader reader;
         reader_init(&reader, handler_index_value(at));

@@ -4,8 +4,7 @@
 
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/session_names.h"
-
-enum { VALUE_BYTES_MAX = 32 };
+#include "mesh/filter/subject.h"
 
 static struct durable_record record_of(const struct named *named)
 {
@@ -24,16 +23,25 @@ static struct directory_entry entry_of(const struct durable_record *record,
                                     .path = session_names_unhosted_path(record->key, path)};
 }
 
+static struct span find_property(struct span groups, enum key key)
+{
+    struct property property;
+    enum error error;
+    while (schema_group_next(&property_schema, &groups, &property, &error)) {
+        if (span_equal(property.key, subject_key_text(key)))
+            return property.value;
+    }
+    return (struct span){0};
+}
+
 bool unhosted_list(struct durable *durable, struct named *named)
 {
     const struct durable_record record = record_of(named);
     const struct durable_name name = {.number = record.number, .is_durable = true};
-    uint8_t path[SESSION_NAMES_UNHOSTED_BYTES], value[VALUE_BYTES_MAX];
+    uint8_t path[SESSION_NAMES_UNHOSTED_BYTES], value[OWNERSHIP_VALUE_BYTES_MAX];
     struct directory_entry entry = entry_of(&record, path);
-    struct writer writer;
-    writer_init(&writer, value, sizeof value);
-    schema_encode(&durable_name_schema, &name, &writer);
-    entry.value = span_of(value, sizeof value - writer.left);
+    entry.value = session_names_encode(name, find_property(record.properties, KEY_PRINCIPAL),
+                                       find_property(record.properties, KEY_NAME), value);
     named->replica.listed_ns = durable_now_ns(durable);
     return directory_put(durable->env.directory, &entry) == ERROR_OK &&
            emit_subscriptions_list_unhosted(durable->emitter, named->id, record.subscriptions,

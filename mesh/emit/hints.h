@@ -18,13 +18,14 @@ enum hints_loss {
     HINTS_UNWANTED,
     HINTS_STRANDED,
     HINTS_UNLISTED,
+    HINTS_UNKNOWN,
     HINTS_LOSSES
 };
 
 void hints_init(struct emitter *emitter);
 void hints_clear(struct emitter *emitter);
 
-/* Encodes an address with one reference. It keeps the instance, session, key and login number. */
+/* Encodes an address with one reference. It keeps instance, session, key, number and client. */
 struct emit_message *hints_encode_address(struct emitter *emitter,
                                           const struct listed_name *addressee, uint64_t expires_ns);
 
@@ -50,11 +51,14 @@ void hints_remove(struct emitter *emitter, const struct target *target);
 /* Releases the window entries whose hints have committed. */
 void hints_committed(struct emitter *emitter);
 
-/* Returns whether such a loss is to be logged: once a minute per session, within a total limit. */
-bool hints_may_log(struct emitter *emitter, struct session_id session, enum hints_loss loss,
-                   bool has_messages);
+/* Returns whether a full inbox is to be logged: once a minute per session, within a total limit. */
+bool hints_may_log_inbox(struct emitter *emitter, struct session_id session);
 
-/* Counts and logs messages that a session will never receive. */
+/* Logs the losses that were only counted so far. A timer does so too. */
+void hints_flush_losses(struct emitter *emitter);
+
+/* Counts messages that a session will never receive; 0: their number is unknown. The first loss is
+ * logged at once, and later ones as sums, so that the session's lines add up to its total. */
 void hints_note_loss(struct emitter *emitter, struct session_id session, enum hints_loss loss,
                      uint32_t messages);
 

@@ -54,8 +54,7 @@ static void report_drop(struct emitter *emitter, const struct recipient *recipie
         context->counters[COUNTER_quota_refusals] += messages;
     if (messages == 0)
         return;
-    bool is_new =
-        session->is_durable && hints_may_log(emitter, session->id, HINTS_INBOX_FULL, true);
+    bool is_new = session->is_durable && hints_may_log_inbox(emitter, session->id);
     if (!quotas_may_log(&emitter->env.sessions->quotas, session, name) && !is_new)
         return;
     const uint64_t values[4] = {session->id.instance, session->id.serial, recipient->inbox.count};

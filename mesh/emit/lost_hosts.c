@@ -5,6 +5,7 @@
 
 #include "mesh/emit/barrier_requests.h"
 #include "mesh/emit/hints.h"
+#include "mesh/emit/session_listing.h"
 #include "mesh/service_base/lost_nodes.h"
 
 #define ORPHANED_NS (30000 * MS_NS)  /* as long as replicas try to adopt a session */
@@ -17,7 +18,6 @@
 
 enum {
     LETTER_LOST = 'l',
-    PATH_BYTES = 9,
     LOG_ROW_BYTES = 17, /* see struct emit_barrier */
     TICK_MS = 100,      /* the unit of continued_sessions.ticks */
     VERDICT_MS = 500,   /* an adopter learns of a node's death at most this much earlier */
@@ -31,6 +31,7 @@ struct lost_host {
     struct list_node link;
     uint64_t instance;
     uint64_t lost_ns, until_ns; /* its hint window */
+    uint64_t until_ms; /* its end as offered and stored; 0: the shard is not worth that yet */
     uint64_t due_ns;
     struct hashmap fates;     /* of the sessions that are not unreachable */
     struct session_id cursor; /* of the scan */
@@ -108,6 +109,8 @@ void lost_hosts_clear(struct emitter *emitter)
 {
     while (emitter->lost.hosts.first != NULL)
         free_host(emitter, host_at(emitter->lost.hosts.first));
+    for (struct session_listing *listing; (listing = session_listing_first(emitter)) != NULL;)
+        session_listing_free(emitter, listing);
     forget_continued(&emitter->lost.continued[0]);
     forget_continued(&emitter->lost.continued[1]);
 }
@@ -186,19 +189,6 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
 
 /* ---- offers ---- */
 
-static struct directory_entry offer_of(const struct emitter *emitter, uint64_t instance,
-                                       uint8_t path[PATH_BYTES])
-{
-    struct writer writer;
-    writer_init(&writer, path, PATH_BYTES);
-    writer_u8(&writer, LETTER_LOST);
-    writer_u64(&writer, instance);
-    return (struct directory_entry){
-        .session = {.instance = emitter->env.context->instance, .serial = instance},
-        .handler_kind = OWNERSHIP_KIND_NAME,
-        .path = span_of(path, PATH_BYTES)};
-}
-
 /* After a single loss, replicas adopt all sessions, so a restarting node need not pull a shard. */
 static bool may_lack_replicas(const struct emitter *emitter, const struct lost_host *host)
 {
@@ -212,34 +202,47 @@ static bool may_lack_replicas(const struct emitter *emitter, const struct lost_h
 static void offer_shard(struct emitter *emitter, struct lost_host *host, uint64_t head)
 {
     const struct context *context = emitter->env.context;
-    uint8_t path[PATH_BYTES], value[2 * sizeof(uint64_t)];
+    uint8_t path[SESSION_NAMES_NODE_BYTES], value[2 * sizeof(uint64_t)];
     struct writer writer;
-    if (host->is_offered || context->now_ns >= host->until_ns || !may_lack_replicas(emitter, host))
+    if (host->is_offered || context->now_ns >= host->until_ns ||
+        (host->until_ms == 0 && !may_lack_replicas(emitter, host)))
         return;
+    if (host->until_ms == 0)
+        host->until_ms = context->wall_ms + (host->until_ns - context->now_ns) / MS_NS;
     writer_init(&writer, value, sizeof value);
     writer_u64(&writer, head);
-    writer_u64(&writer, context->wall_ms + (host->until_ns - context->now_ns) / MS_NS);
-    struct directory_entry offer = offer_of(emitter, host->instance, path);
+    writer_u64(&writer, host->until_ms);
+    struct directory_entry offer =
+        session_names_node_entry(emitter->env.context->instance, LETTER_LOST, host->instance, path);
     offer.value = span_of(value, sizeof value);
     host->is_offered = directory_put(emitter->env.directory, &offer) == ERROR_OK;
 }
 
 static void release_shard(struct emitter *emitter, struct lost_host *host)
 {
-    uint8_t path[PATH_BYTES];
-    const struct directory_entry offer = offer_of(emitter, host->instance, path);
+    uint8_t path[SESSION_NAMES_NODE_BYTES];
+    const struct directory_entry offer =
+        session_names_node_entry(emitter->env.context->instance, LETTER_LOST, host->instance, path);
     directory_delete(emitter->env.directory, &offer);
     (void)directory_keep_lost(emitter->env.directory, host->instance, false);
     host->is_settled = true;
 }
 
-static void note_offer(struct emitter *emitter, struct span path)
+static uint64_t offered_head(const struct handler *offer)
 {
+    struct reader reader;
+    reader_init(&reader, handler_index_value(offer));
+    return reader_u64(&reader);
+}
+
+static void note_offer(struct emitter *emitter, const struct handler *offer)
+{
+    const struct span path = handler_index_path(offer);
     struct reader reader;
     reader_init(&reader, path);
     bool is_joining =
         emitter->synced_ns == 0 || emit_now_ns(emitter) - emitter->synced_ns < JOINING_NS;
-    if (!is_joining || path.bytes != PATH_BYTES || reader_u8(&reader) != LETTER_LOST)
+    if (!is_joining || path.bytes != SESSION_NAMES_NODE_BYTES || reader_u8(&reader) != LETTER_LOST)
         return;
     uint64_t instance = reader_u64(&reader);
     if (instance == 0 || emit_peer_of(emitter, instance) != NULL)
@@ -247,19 +250,35 @@ static void note_offer(struct emitter *emitter, struct span path)
     struct lost_host *host = find_host(emitter, instance);
     if (host == NULL && (host = add_host(emitter, instance)) != NULL)
         host->is_pulling = true;
+    if (host != NULL && host->until_ms != 0 && !host->is_settled &&
+        !directory_has_log(emitter->env.directory, instance, offered_head(offer)))
+        host->is_pulling = true; /* this node's file had less of the log */
+}
+
+static void limit_window(const struct context *context, struct lost_host *host, uint64_t until_ms)
+{
+    uint64_t left_ms = until_ms > context->wall_ms ? until_ms - context->wall_ms : 0;
+    if (left_ms < context->config->hint_window_ms)
+        host->until_ns = context->now_ns + left_ms * MS_NS;
 }
 
 static void pull_shard(struct emitter *emitter, struct lost_host *host)
 {
     const struct context *context = emitter->env.context;
     struct directory *directory = emitter->env.directory;
-    uint8_t path[PATH_BYTES];
-    const struct handler *offer =
-        directory_first_name(directory, offer_of(emitter, host->instance, path).path);
+    uint8_t path[SESSION_NAMES_NODE_BYTES];
+    const struct handler *offer = NULL;
     bool is_staged = false;
-    for (; offer != NULL && offer->shard->visibility != SHARD_LIVE;
-         offer = handler_index_next_name(offer))
-        is_staged = is_staged || offer->shard->visibility == SHARD_STAGED;
+    for (const struct handler *at = directory_first_name(
+             directory, session_names_node_entry(emitter->env.context->instance, LETTER_LOST,
+                                                 host->instance, path)
+                            .path);
+         at != NULL; at = handler_index_next_name(at)) {
+        is_staged = is_staged || at->shard->visibility == SHARD_STAGED;
+        if (at->shard->visibility == SHARD_LIVE && at->shard->writer != context->instance &&
+            (offer == NULL || offered_head(at) > offered_head(offer)))
+            offer = at;
+    }
     host->due_ns = context->now_ns + POLL_MS * MS_NS;
     if (offer == NULL) { /* unless it is still on its way, it was withdrawn */
         host->is_pulling = is_staged || context->now_ns - host->lost_ns < VERDICT_MS * MS_NS ||
@@ -268,10 +287,8 @@ static void pull_shard(struct emitter *emitter, struct lost_host *host)
     }
     struct reader reader;
     reader_init(&reader, handler_index_value(offer));
-    uint64_t head = reader_u64(&reader), until_ms = reader_u64(&reader);
-    uint64_t left_ms = until_ms > context->wall_ms ? until_ms - context->wall_ms : 0;
-    if (left_ms < context->config->hint_window_ms)
-        host->until_ns = context->now_ns + left_ms * MS_NS;
+    uint64_t head = reader_u64(&reader);
+    limit_window(context, host, reader_u64(&reader));
     host->is_pulling = !directory_pull_lost(directory, host->instance, offer->shard->writer, head);
 }
 
@@ -283,12 +300,79 @@ bool lost_hosts_are_pulled(const struct emitter *emitter)
     return host == NULL;
 }
 
+/* ---- restarts ---- */
+
+bool lost_hosts_next_kept(const struct emitter *emitter, struct kept_shard *kept)
+{
+    const struct lost_host *next = NULL;
+    for (const struct lost_host *host = host_at(emitter->lost.hosts.first); host != NULL;
+         host = host_at(host->link.next)) {
+        if (host->until_ms != 0 && !host->is_settled && host->instance > kept->instance &&
+            (next == NULL || host->instance < next->instance) &&
+            directory_has_log(emitter->env.directory, host->instance, 1))
+            next = host;
+    }
+    if (next == NULL)
+        return false;
+    *kept = (struct kept_shard){
+        .instance = next->instance,
+        .head = directory_keep_lost(emitter->env.directory, next->instance, true),
+        .until_ms = next->until_ms,
+        .may_return = lost_nodes_may_return(&emitter->env, next->instance)};
+    return true;
+}
+
+bool lost_hosts_restore(struct emitter *emitter, const struct kept_shard *kept, struct span entries)
+{
+    const struct context *context = emitter->env.context;
+    if (kept->until_ms <= context->wall_ms ||
+        !directory_restore_lost(emitter->env.directory, kept->instance, kept->head, entries))
+        return false;
+    struct lost_host *host = find_host(emitter, kept->instance);
+    if (host == NULL && (host = add_host(emitter, kept->instance)) == NULL)
+        return false;
+    host->until_ms = kept->until_ms;
+    limit_window(context, host, kept->until_ms);
+    if (kept->may_return)
+        lost_nodes_restore(&emitter->env, kept->instance);
+    offer_shard(emitter, host, kept->head); /* before a member without it can become ready */
+    return true;
+}
+
+/* Returns whether a session has existed unknown to this node while it accepted messages. That is
+ * so if it started during a partition and found the shard nowhere, or if the session was in a file
+ * that no node had read. A session that has merely moved is still listed by its former host. */
+static bool was_unknown(const struct emitter *emitter, const struct handler *name,
+                        const struct listed_name *listed)
+{
+    const struct emit_peer *peer = emit_peer_of(emitter, listed->instance);
+    if (peer == NULL || !listed->name.is_durable || listed->name.number >= peer->rejoin.unknown_ms)
+        return false;
+    for (const struct hosted *table = session_index_origins_first(&name->shard->directory->origins,
+                                                                  listed->session.instance);
+         table != NULL; table = table->next) {
+        if (table->shard != name->shard && table->shard->visibility != SHARD_STAGED &&
+            directory_shard_session(table->shard, listed->session).state != 0)
+            return false;
+    }
+    for (const struct handler *other =
+             directory_first_of_session(emitter->env.directory, listed->session);
+         other != NULL; other = handler_index_next_of_session(other)) {
+        if (other->shard != name->shard ||
+            (other != name && session_names_decode(other).instance != 0))
+            return false;
+    }
+    return true;
+}
+
 struct session_id lost_hosts_note_name(struct emitter *emitter, const struct handler *handler)
 {
     const struct listed_name live = session_names_decode(handler);
     struct session_id replaced = {0};
     if (live.instance == 0)
-        note_offer(emitter, handler_index_path(handler));
+        note_offer(emitter, handler);
+    else if (was_unknown(emitter, handler, &live))
+        hints_note_loss(emitter, live.session, HINTS_UNKNOWN, 0);
     if (live.instance == 0 || handler->shard->visibility != SHARD_LIVE)
         return replaced;
     if (!live.name.is_served)
@@ -366,10 +450,12 @@ static bool review_host(struct emitter *emitter, struct lost_host *host)
         return head != 0;
     if (!scan_slice(emitter, host))
         return true;
-    if (host->unreachable == 0 || host->is_expiring)
+    if (host->unreachable == 0 || host->is_expiring) {
         release_shard(emitter, host);
-    else
+        lost_nodes_forget_restored(&emitter->env, host->instance);
+    } else {
         offer_shard(emitter, host, head);
+    }
     host->due_ns += (PAUSE_MS + host->scanned / SCANNED_PER_PAUSE_MS) * MS_NS;
     host->cursor = (struct session_id){0};
     host->scanned = host->unreachable = 0;
@@ -382,6 +468,39 @@ static bool review_host(struct emitter *emitter, struct lost_host *host)
  * first, the session seems to have ended. Routing therefore pauses until this node has every log as
  * far as its members have it. That includes the log of a new host that has not returned, whose
  * sessions then get hints. No timeout ends the pause, so publishers may get OUTCOME_UNKNOWN. */
+
+/* Copies the entries of the host's unreachable sessions, before more of its log removes them. */
+static void list_unreachable(struct emitter *emitter, const struct lost_host *host)
+{
+    const struct context *context = emitter->env.context;
+    if (host->is_settled || emitter->lost.rejoin_ns == 0 || context->now_ns >= host->until_ns)
+        return;
+    struct session_listing *listing = session_listing_new(
+        emitter, host->instance, context->wall_ms + (host->until_ns - context->now_ns) / MS_NS);
+    struct session_id session = {0};
+    while (directory_next_session_of(emitter->env.directory, host->instance, &session)) {
+        if (get_fate(host, session) == FATE_UNREACHABLE)
+            session_listing_add(emitter, listing, session);
+    }
+    session_listing_add_interests(emitter, listing);
+}
+
+/* A session that has left the log of a member has ended, or else the survey has found its new host.
+ * If that node is lost again, though, no other may know that host. Such sessions therefore
+ * get a shard of their own, and hints until they reappear or the window ends. */
+static void keep_vanished(struct emitter *emitter)
+{
+    struct session_listing *listing;
+    while ((listing = session_listing_first(emitter)) != NULL) {
+        const struct kept_shard kept = {
+            .instance = listing->writer, .head = 1, .until_ms = listing->until_ms};
+        if (emit_peer_of(emitter, listing->host) == NULL &&
+            session_listing_select_vanished(emitter, listing) &&
+            !lost_hosts_restore(emitter, &kept, span_of(listing->entries, listing->bytes)))
+            session_listing_report(emitter, listing);
+        session_listing_free(emitter, listing);
+    }
+}
 
 /* Asks all members, again if need be, which logs they have. */
 static void begin_survey(struct emitter *emitter)
@@ -456,6 +575,8 @@ static bool await_log(struct emitter *emitter, uint64_t instance, uint64_t head,
     if (host == NULL)
         host = add_host(emitter, instance);
     if (host != NULL && head > host->head) {
+        if (host->witness == 0)
+            list_unreachable(emitter, host);
         host->head = head;
         host->witness = witness;
     }
@@ -522,6 +643,7 @@ static void review_rejoin(struct emitter *emitter)
                          !barrier_is_confirmed(emitter, emitter->lost.barrier) ||
                          directory_lag(emitter->env.directory) != 0);
     if (is_survey_complete(emitter) && pull_logs(emitter) && !expects_more) {
+        keep_vanished(emitter);
         emitter->lost.rejoin_ns = 0;
         return;
     }
@@ -561,10 +683,15 @@ void lost_hosts_add(struct emitter *emitter, uint64_t instance)
 void lost_hosts_remove(struct emitter *emitter, uint64_t instance)
 {
     struct lost_host *host = find_host(emitter, instance);
+    struct emit_peer *peer = emit_peer_of(emitter, instance);
+    if (peer != NULL && emitter->lost.has_accepted &&
+        !directory_has_log(emitter->env.directory, instance, 1))
+        peer->rejoin.unknown_ms = emitter->env.context->wall_ms;
     if (host == NULL)
         return;
     if (!host->is_settled)
         lost_hosts_await_rejoin(emitter, host->lost_ns);
+    list_unreachable(emitter, host);
     release_shard(emitter, host);
     free_host(emitter, host);
 }

@@ -2,7 +2,7 @@
  *
  * While one of them is unreachable, the directory keeps that node's shard for sessions.hint_window,
  * so that messages are still addressed to its subscriptions. Nodes that start meanwhile pull the
- * shard from a member.
+ * shard from a member, or read it from their file (mesh/durable/shard_file.h).
  * Memory: MEMORY_TABLES; a hash map entry per session whose fate is known. */
 #ifndef WEFT_MESH_EMIT_LOST_HOSTS_H
 #define WEFT_MESH_EMIT_LOST_HOSTS_H
@@ -17,12 +17,28 @@ enum session_fate {
     FATE_DISCARDED, /* its client has asked for a fresh session */
 };
 
+/* A lost node's shard that must outlast a restart of this node. */
+struct kept_shard {
+    uint64_t instance;
+    uint64_t head;     /* of its log */
+    uint64_t until_ms; /* the Unix time at which its hint window ends */
+    bool may_return;   /* see lost_nodes_may_return */
+};
+
 void lost_hosts_init(struct emitter *emitter);
 void lost_hosts_clear(struct emitter *emitter);
 
 /* Record that a member is lost or has left, and that a node is a member (again). */
 void lost_hosts_add(struct emitter *emitter, uint64_t instance);
 void lost_hosts_remove(struct emitter *emitter, uint64_t instance);
+
+/* Advances to the shard with the next higher instance. Returns false if there is none. */
+bool lost_hosts_next_kept(const struct emitter *emitter, struct kept_shard *kept);
+
+/* Adds such a shard to the directory. Returns false if its window has ended, the directory knows
+ * that node already, or the entries are malformed or do not fit. */
+bool lost_hosts_restore(struct emitter *emitter, const struct kept_shard *kept,
+                        struct span entries);
 
 /* Pauses routing until this node's directory has caught up after a partition or a stall. */
 void lost_hosts_await_rejoin(struct emitter *emitter, uint64_t lost_ns);

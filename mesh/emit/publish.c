@@ -331,6 +331,7 @@ static enum error publish_in_window(struct emitter *emitter, struct session *ses
                       "the session has 65,536 unreleased keys, or the node has no memory for it");
 
     struct emit_delivery fields = accept_message(emitter, session, emit);
+    emitter->lost.has_accepted |= emit->delivery > 0;
     if (emit->delivery == EMIT_AT_LEAST_ONCE && !emit->retain &&
         publish_directly(emitter, session, message, &fields))
         return ERROR_OK;

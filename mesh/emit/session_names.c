@@ -2,6 +2,36 @@
 
 enum { LETTER_UNHOSTED = 'u' };
 
+struct directory_entry session_names_node_entry(uint64_t writer, uint8_t letter, uint64_t instance,
+                                                uint8_t path[SESSION_NAMES_NODE_BYTES])
+{
+    struct writer out;
+    writer_init(&out, path, SESSION_NAMES_NODE_BYTES);
+    writer_u8(&out, letter);
+    writer_u64(&out, instance);
+    return (struct directory_entry){.session = {.instance = writer, .serial = instance},
+                                    .handler_kind = OWNERSHIP_KIND_NAME,
+                                    .path = span_of(path, SESSION_NAMES_NODE_BYTES)};
+}
+
+struct span session_names_encode(struct durable_name name, struct span principal,
+                                 struct span client_name, uint8_t value[OWNERSHIP_VALUE_BYTES_MAX])
+{
+    uint8_t client[DURABLE_CLIENT_BYTES_MAX];
+    struct writer writer;
+    writer_init(&writer, client, sizeof client);
+    if (principal.bytes + client_name.bytes < sizeof client)
+        writer_span(&writer, principal);
+    writer_u8(&writer, 0);
+    writer_span(&writer, client_name);
+    name.client =
+        span_of(client, name.is_durable && !writer.is_bad ? sizeof client - writer.left : 0);
+    writer_init(&writer, value, OWNERSHIP_VALUE_BYTES_MAX);
+    schema_encode(&durable_name_schema, &name, &writer);
+    require(!writer.is_bad);
+    return span_of(value, OWNERSHIP_VALUE_BYTES_MAX - writer.left);
+}
+
 static struct listed_name decode_name(const struct handler *handler, struct span key)
 {
     struct listed_name listed = {
@@ -29,6 +59,15 @@ struct listed_name session_names_find(const struct directory *directory, struct 
             listed = session_names_decode(handler);
     }
     return listed;
+}
+
+struct span session_names_find_client(const struct directory *directory, struct session_id session)
+{
+    struct span client = session_names_find_unhosted(directory, session).name.client;
+    for (const struct handler *handler = directory_first_of_session(directory, session);
+         handler != NULL && client.bytes == 0; handler = handler_index_next_of_session(handler))
+        client = session_names_decode(handler).name.client;
+    return client;
 }
 
 struct listed_name session_names_find_later(const struct directory *directory, struct span key,

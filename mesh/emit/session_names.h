@@ -1,4 +1,4 @@
-/* session_names.h - reads the names that mesh/durable registers in the directory.
+/* session_names.h - encodes and reads the directory entries of OWNERSHIP_KIND_NAME.
  * Memory: none. A result points into the directory, and is valid until that changes. */
 #ifndef WEFT_MESH_EMIT_SESSION_NAMES_H
 #define WEFT_MESH_EMIT_SESSION_NAMES_H
@@ -12,6 +12,19 @@ struct listed_name {
     struct span key;
     struct durable_name name;
 };
+
+/* Returns the entry, without a value, in which `writer` records something about a node. Its path is
+ * a letter for the subject, and that node's instance. */
+enum { SESSION_NAMES_NODE_BYTES = 9 };
+struct directory_entry session_names_node_entry(uint64_t writer, uint8_t letter, uint64_t instance,
+                                                uint8_t path[SESSION_NAMES_NODE_BYTES]);
+
+/* Encodes the value of a name's entry. That of a durable session gets its client's identity. */
+struct span session_names_encode(struct durable_name name, struct span principal,
+                                 struct span client_name, uint8_t value[OWNERSHIP_VALUE_BYTES_MAX]);
+
+/* Returns the `client` of any name under which the session is listed; empty: it is unknown. */
+struct span session_names_find_client(const struct directory *directory, struct session_id session);
 
 /* Decodes a registration, which need not be a session's name. */
 struct listed_name session_names_decode(const struct handler *handler);

@@ -27,6 +27,7 @@ enum emit_timer {
     EMIT_TIMER_ROUTING,   /* ends the pause between two slices */
     EMIT_TIMER_SWEEP,     /* reviews the routes that are stalled or have hints */
     EMIT_TIMER_LOST_HOSTS,
+    EMIT_TIMER_LOSSES,    /* logs dropped hints */
     EMIT_TIMER_MEMBERS,   /* repeats the barrier of subscriptions that a member may lack */
     EMIT_TIMER_WINDOW,    /* emit.timeout */
     EMIT_TIMER_RETAINED,  /* retries writes */
@@ -315,6 +316,8 @@ struct emit_peer {
     } barrier;
 
     struct {
+        /* The Unix time at which it first joined, if this node had accepted messages; or 0. */
+        uint64_t unknown_ms;
         uint64_t head;    /* this much of its directory log is needed to end the pause */
         bool is_surveyed; /* it is known which logs it has */
         bool wants_logs;  /* in the answer to its own request */
@@ -411,17 +414,19 @@ struct emitter {
         uint64_t replica_bytes;  /* .. and about this much for those of others */
         struct chain committing; /* window entries */
         struct hashmap logged;   /* the sessions whose losses were logged, until log_ns */
+        struct slots tallies;    /* their losses since */
         uint64_t log_ns;
     } hints;
 
     struct {
-        struct list hosts;
+        struct list hosts, listings;
         struct continued_sessions continued[2]; /* the newer one first */
         uint64_t continued_ns;                  /* when the older is dropped */
         uint64_t rejoin_ns;  /* routing is paused, and members are surveyed again then; 0: not */
         uint64_t barrier;    /* the first of the current survey */
         uint64_t divided_ns; /* the nodes that were lost since then are expected back .. */
         bool is_overdue;     /* .. unless they have had their time */
+        bool has_accepted;   /* a message of level 1 or 2, since this node started */
     } lost;
 
     struct {

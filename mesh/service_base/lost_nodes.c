@@ -14,21 +14,43 @@ static struct lost_node *find_lost(const struct service_env *env, uint64_t insta
     return NULL;
 }
 
+/* Returns a free entry, or else that of the earliest loss. */
+static struct lost_node *find_oldest(const struct service_env *env)
+{
+    struct lost_node *all = env->lost_nodes->all, *oldest = all;
+    for (uint32_t i = 1; i < LOST_NODES_MAX; i++) {
+        if (all[i].lost_ns < oldest->lost_ns)
+            oldest = &all[i];
+    }
+    return oldest;
+}
+
+void lost_nodes_restore(const struct service_env *env, uint64_t instance)
+{
+    *find_oldest(env) = (struct lost_node){.node.instance = instance,
+                                           .lost_ns = env->context->now_ns,
+                                           .is_restored = true,
+                                           .is_vacated = true};
+}
+
+void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance)
+{
+    struct lost_node *lost = find_lost(env, instance);
+    if (lost != NULL && lost->is_restored)
+        *lost = (struct lost_node){0};
+}
+
 void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_permanent)
 {
     const struct node *node = peers_find(env->peers, instance);
-    struct lost_node *all = env->lost_nodes->all, *lost = find_lost(env, instance);
+    struct lost_node *lost = find_lost(env, instance);
     uint64_t now_ns = env->context->now_ns;
     if (is_permanent && lost != NULL)
         *lost = (struct lost_node){0};
     if (is_permanent || node == NULL || instance == env->context->instance)
         return;
     env->lost_nodes->is_unreplaced = true;
-    lost = all;
-    for (uint32_t i = 1; i < LOST_NODES_MAX; i++) {
-        if (all[i].lost_ns < lost->lost_ns)
-            lost = &all[i];
-    }
+    lost = find_oldest(env);
     *lost = (struct lost_node){
         .node = *node,
         .lost_ns = now_ns,

@@ -12,8 +12,9 @@ struct lost_node {
     struct node node; /* as it was in peers.h; instance 0: the entry is free */
     uint64_t lost_ns;
     struct session_id stranded; /* the session of it that was last found to be nowhere else */
-    bool has_ended;             /* its process has */
-    bool is_vacated;            /* that, or all its sessions have moved or were closed */
+    bool is_restored;
+    bool has_ended;  /* its process has */
+    bool is_vacated; /* that, or all its sessions have moved or were closed */
 };
 
 struct lost_nodes {
@@ -25,6 +26,12 @@ struct lost_nodes {
 /* Record membership changes. Call lost_nodes_gone while peers.h still has the node. */
 void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_permanent);
 void lost_nodes_returned(const struct service_env *env, uint64_t instance);
+
+/* Records a node that was lost before this one restarted. Commands do not wait for it. */
+void lost_nodes_restore(const struct service_env *env, uint64_t instance);
+
+/* Forgets such a node, whose replacement membership would never report. */
+void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance);
 
 /* Records that a node's host has refused a connection, which shows that its process has ended. */
 void lost_nodes_refused(const struct service_env *env, uint64_t instance);

@@ -1,5 +1,7 @@
 """lost_nodes.py - sessions that exist only in the files of stopped nodes, or nowhere any more."""
 
+import re
+
 import _partitions
 from _mesh import check, run_tests, wait_until
 from _mqtt import connect, expect_messages
@@ -38,12 +40,15 @@ def a_node_is_removed_during_broadcasts(mesh):
     connect(nodes[0]).publish_many([("command", payload) for payload in payloads[1:]])
     kept, dropped = count(mesh, nodes[:1]), count(mesh, nodes[:1], "hints_dropped")
     check(kept > 0 and dropped > 0 and kept + dropped == 5000, f"{kept} and {dropped} add up")
-    wait_until(lambda: nodes[0].log().count("memory.hints is full") == 10, "each session is logged")
     nodes.drain(nodes[0])
+    lines = re.findall(r'memory.hints is full" messages=(\d+) .* name=(\w+)', nodes[0].log())
+    logged = {name: sum(int(lost) for lost, of in lines if of == name) for name in names}
+    check(sum(logged.values()) == dropped, f"the lines name the clients, and add up: {logged}")
     wait_until(lambda: count(mesh, nodes[1:2]) == kept, "a drain passes the hints on")
     device = connect(nodes[1], names[0], persistent=True)
     check(not device.connack.is_present, "the client learns that its session is lost")
     left = wait_until(lambda: kept - count(mesh, nodes[1:2]), "the new session inherits its hints")
+    check(left + logged[names[0]] == len(payloads), "each message was either kept or logged")
     expect_messages(device, connect(nodes[1]), payloads[:left])
 
 

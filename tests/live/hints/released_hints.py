@@ -1,4 +1,4 @@
-"""released_hints.py - an earlier release receives hints, and skips those in a sessions file."""
+"""released_hints.py - an earlier release receives hints, and skips hints and shards in a file."""
 
 import signal
 

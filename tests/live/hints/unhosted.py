@@ -47,6 +47,7 @@ def sessions_from_a_file_get_hints_while_they_do_not_fit(mesh):
     unhosted = count(mesh, [node], "sessions_unhosted")
     check(count(mesh, [node], "hints_dropped") == unhosted - 1 > 0, "each loss is counted")
     node.wait_log(" hints-dropped ")
+    check(" name=a" in node.log().split(" hints-dropped ")[1].split("\n")[0], "it names the client")
     node.signal(signal.SIGTERM)
     node.wait_exit()
 

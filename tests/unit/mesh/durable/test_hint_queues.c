@@ -196,7 +196,7 @@ Test(hint_queues, that_no_member_has_room_for_are_reported_by_a_drain)
 }
 
 /* Cuts node 0 off, and moves the session from node 1 to FAR. Only node 1 then returns. */
-static void move_behind_partition(uint32_t expiry_s)
+static void begin_partial_return(uint32_t expiry_s)
 {
     const struct device terms = {.expiry_s = expiry_s};
     devices_start(3);
@@ -210,6 +210,11 @@ static void move_behind_partition(uint32_t expiry_s)
     cluster_cut_off(FAR);
     cluster_wait_ms(20000);
     cluster_heal(0);
+}
+
+static void move_behind_partition(uint32_t expiry_s)
+{
+    begin_partial_return(expiry_s);
     cluster_wait_ms(60000);
     devices_emit(emitters_open(0), 2, "2");
 }
@@ -221,6 +226,21 @@ Test(hint_queues, are_kept_for_a_session_whose_new_host_returns_late)
     cr_assert_eq(cluster_count(0, COUNTER_hints), 2);
     heal();
     expect_resumed("1 2");
+}
+
+Test(hint_queues, are_kept_if_the_only_node_that_knows_the_new_host_is_lost_again)
+{
+    cluster_nodes[1].config.copies_number = 0;
+    begin_partial_return(DEVICES_HOUR_S);
+    cluster_cut_off(1);                     /* node 0 has its log, but not yet that of FAR */
+    devices_emit(emitters_open(0), 1, "2"); /* no subscription matches it during the pause */
+    cluster_wait_ms(60000);
+    devices_emit(emitters_open(0), 2, "3");
+    cr_assert_eq(cluster_count(0, COUNTER_hints), 3);
+    cluster_heal(FAR);
+    cluster_wait_ms(15000);
+    cr_assert_eq(cluster_count(0, COUNTER_hints), 0);
+    expect_resumed("1 2 3");
 }
 
 Test(hint_queues, are_not_needed_for_a_copy_whose_original_has_moved_on)

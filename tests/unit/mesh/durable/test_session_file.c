@@ -1,4 +1,5 @@
 /* test_session_file.c - sessions across restarts, with a file in memory. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "tests/unit/mesh/durable/devices.h"
@@ -384,4 +385,70 @@ Test(session_file, restored_hints_wait_for_the_log_of_their_host)
     uint32_t device = devices_resume(1, DURABLE());
     cluster_wait_ms(100);
     EXPECT_VALUES(device, "1");
+}
+
+/* Leaves node 0 alone, with the shard of a node that has the only copy of a session. Its
+ * subscriptions take several blocks. */
+static void lose_shard(void)
+{
+    cluster_nodes[1].config.copies_number = 0;
+    devices_start(2);
+    uint32_t device = devices_subscriber(1, 2);
+    for (int i = 0; i < 400; i++) {
+        char selector[512];
+        snprintf(selector, sizeof selector, "%0200d/%0200d", i, i);
+        SUBSCRIBE(device, selector, .delivery = 1);
+        cluster_forget(device);
+    }
+    cluster_disconnect(device);
+    cluster_cut_off(1);
+    cluster_wait_ms(30000);
+    save(0);
+    cr_assert_gt(files[0].count, 1);
+}
+
+static void restart_and_emit(uint64_t down_ms, const char *value, uint64_t hints)
+{
+    restart_alone(down_ms);
+    devices_emit(emitters_open(0), 2, value);
+    cr_assert_eq(cluster_count(0, COUNTER_hints), hints);
+}
+
+Test(session_file, keeps_the_subscriptions_behind_a_partition_through_restarts_and_compactions)
+{
+    lose_shard();
+    restart_and_emit(0, "1", 1);
+    compact(0);
+    restart_and_emit(0, "2", 2);
+    cluster_heal(1);
+    cluster_wait_ms(60000);
+    EXPECT_VALUES(devices_resume(1, DURABLE()), "1 2");
+    cr_assert(!cluster_heard(0, NOTICE_HINTS_DROPPED));
+}
+
+Test(session_file, drops_the_shard_of_a_node_that_has_returned)
+{
+    lose_shard();
+    cluster_heal(1);
+    cluster_wait_ms(60000);
+    save(0);
+    cluster_crash(1);
+    restart_and_emit(0, "1", 0);
+}
+
+Test(session_file, ignores_a_shard_whose_window_has_ended_meanwhile)
+{
+    cluster_nodes[0].config.hint_window_ms = 60000;
+    lose_shard();
+    restart_and_emit(60000, "1", 0);
+}
+
+Test(session_file, logs_the_sessions_of_a_shard_that_lacks_its_end)
+{
+    lose_shard();
+    free((void *)(uintptr_t)files[0].blocks[--files[0].count].data);
+    restart_and_emit(0, "1", 0);
+    cluster_heal(1);
+    cluster_wait_ms(60000);
+    cr_assert(cluster_heard(0, NOTICE_HINTS_DROPPED));
 }
