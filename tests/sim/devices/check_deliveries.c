@@ -73,12 +73,14 @@ static bool has_subscription(const struct device *device, const struct entry *en
     return false;
 }
 
-/* A message from before the session began may come from the inbox of the previous one. */
+/* A message from before the session began may come from the inbox of the previous one. A will
+ * may have been published by any replica of its session. */
 static struct scope scope_of_unwanted(const struct fleet *fleet, const struct device *device,
                                       const struct entry *entry)
 {
-    return entry->sent_ns < device->session_ns ? scope_with_replicas(fleet, device, entry->sent_ns)
-                                               : scope_of_delivery(fleet, device, entry);
+    return entry->sent_ns < device->session_ns || entry->will != 0
+               ? scope_with_replicas(fleet, device, entry->sent_ns)
+               : scope_of_delivery(fleet, device, entry);
 }
 
 static void verify_intact(struct fleet *fleet, const struct device *device,
