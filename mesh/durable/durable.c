@@ -422,6 +422,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer == NULL || peer->is_member)
         return;
     peer->is_member = true;
+    peer->is_gone = false; /* another process may have held its name for a while */
     member_status_load(durable, peer);
     rebalance_members_changed(durable);
     peer->was_linked = peer->was_linked || durable_is_reachable(durable, peer);

@@ -344,6 +344,21 @@ void handover_repeat_barriers(struct durable *durable)
     }
 }
 
+/* A member that missed the barrier may hold a replica of the former host, which cannot drop it any
+ * more. If that member is cut off, it adopts the replica, and the client may resume it there. */
+static void note_skipped_members(struct durable *durable, struct named *named, uint64_t barrier)
+{
+    const struct durable_peer *peer;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        const struct emit_peer *member = emit_peer_of(durable->emitter, peer->instance);
+        bool was_skipped = member != NULL
+                               ? member->barrier.confirmed < barrier
+                               : durable_now_ns(durable) - peer->lost_ns < TRANSFER_MS * MS_NS;
+        if (was_skipped && peer->has_streams)
+            named_note_absent_copy(durable, named, peer->instance);
+    }
+}
+
 void handover_settled(struct durable *durable, const struct settlement *settlement)
 {
     struct named *named = named_find_handle(durable, settlement->handle);
@@ -352,6 +367,8 @@ void handover_settled(struct durable *durable, const struct settlement *settleme
     if (named == NULL)
         return;
     struct hosted_part *host = &named->host;
+    if (host->name.base_version != 0 && settlement->barrier <= durable->emitter->barrier.incomplete)
+        note_skipped_members(durable, named, settlement->barrier);
     host->settling--;
     host->arriving -= settlement->release.instance != 0;
     struct recipient *recipient = named_recipient(durable, named);
