@@ -268,6 +268,51 @@ static void note_link_breaks(struct emitter *emitter, struct recipient *recipien
     recipient->link_breaks = emitter->link_breaks;
 }
 
+/* Returns a matching subscription that wants a replay, unless one is older than the last loss. */
+static const struct emit_subscription *find_newer(const struct arrival *arrival,
+                                                  const struct recipient *recipient)
+{
+    const struct emitter *emitter = arrival->emitter;
+    const struct emit_subscription *newer = NULL;
+    for (const struct selector_node *node = arrival->matches; node != NULL;
+         node = node->trie.next) {
+        const struct emit_subscription *own =
+            node->local == NULL ? NULL : emit_subscription_of(emitter, recipient, node->local->id);
+        if (own != NULL && own->unknown_until <= emitter->retained.barrier_at_loss)
+            return NULL;
+        if (own != NULL && own->wants_replay && own->level > 0)
+            newer = own;
+    }
+    return newer;
+}
+
+/* Does for a durable session what deliver_to_newer does for others. Its mark has passed the first
+ * attempt, but a subscription made since then may have had neither that nor the value. */
+static void replay_to_newer(struct arrival *arrival, struct recipient *recipient)
+{
+    struct emitter *emitter = arrival->emitter;
+    const struct emit_delivery *fields = arrival->fields;
+    struct marks *marks = &recipient->inbox.marks;
+    if (!fields->is_retained || !is_retry(arrival) || arrival->value.bytes == 0 ||
+        emit_peer_of(emitter, fields->origin) != NULL ||
+        marks_have_retry(marks, fields->origin, fields->seq))
+        return;
+    const struct emit_subscription *newer = find_newer(arrival, recipient);
+    if (newer == NULL || !recipient_may_read(emitter, recipient, fields->path, false))
+        return;
+    const struct inbox_entry entry = {.message = hold_message(arrival),
+                                      .tag = newer->tag,
+                                      .level = emit_lower_level(arrival->level, newer->level),
+                                      .is_replay = true};
+    marks_add_retry(marks, &emitter->env.context->memory, fields->origin, fields->seq);
+    if (!inbox_limits_admit(emitter, recipient, entry.message)) {
+        emit_note_refusal(emitter, recipient->session, entry.message);
+        return;
+    }
+    replay_supersede(emitter, recipient, fields->path, false);
+    recipient_append(emitter, recipient, &entry);
+}
+
 /* The sender repeats a target at the session's next host if it lacks the acknowledgement. It must
  * get a group's refusal again, or no other member would receive the message. */
 static enum error deliver_once(struct arrival *arrival, struct recipient *recipient,
@@ -281,6 +326,8 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
     if (arrival->seq == 0 && group == 0 && is_repeated_hint(arrival, marks, target))
         return ERROR_OK;
     if (is_duplicate(arrival, marks, target->is_continued, group != 0)) {
+        if (group == 0)
+            replay_to_newer(arrival, recipient);
         if (group == 0 || !marks_have_refusal(marks, arrival->origin, arrival->seq, group))
             return ERROR_OK;
         const struct emit_subscription *member = emit_subscription_of(emitter, recipient, group);

@@ -378,6 +378,7 @@ void emitter_node_gone(struct emitter *emitter, const struct node *node)
 {
     struct emit_peer *peer = &emitter->peers[node->slot];
     emitter->retained.recipients_at_loss = emitter->recipients_made;
+    emitter->retained.barrier_at_loss = emitter->barrier.started;
     lost_hosts_add(emitter, node->instance);
     routing_peer_lost(emitter, peer);
     link_receiver_clear(emitter, peer);

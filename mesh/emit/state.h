@@ -447,6 +447,7 @@ struct emitter {
         uint64_t recent_until_ns;    /* other nodes may still lack a write until then */
         uint64_t returned_ns;        /* the latest of all peers */
         uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
+        uint64_t barrier_at_loss;    /* barrier.started at that time */
     } retained;
 
     struct {

@@ -5,6 +5,7 @@
 #include "mesh/emit/window.h"
 
 #include "mesh/sessions/client_events.h"
+#include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
 
 void window_init(struct emitter *emitter)
@@ -311,8 +312,24 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX | RECIPIENT_CHANGED_KEYS);
 }
 
+/* Returns whether a session may have messages or its will in the window. */
+static bool may_have_entries(const struct emitter *emitter, struct session_id sender)
+{
+    const struct session *session = sessions_find(emitter->env.sessions, sender);
+    const struct recipient *recipient = session == NULL ? NULL : emitter->recipients[session->slot];
+    return recipient == NULL || recipient->emitting > 0 ||
+           (session->terms != NULL && session->terms->has_will);
+}
+
 void window_withdraw(struct emitter *emitter, struct session_id sender)
 {
+    /* Routing pauses at the end of a partition, which is just when replaced logins are found. */
+    struct list_node *unrouted =
+        may_have_entries(emitter, sender) ? emitter->window.unrouted.first : NULL;
+    for (; unrouted != NULL; unrouted = unrouted->next) {
+        struct window_entry *entry = CONTAINER_OF(unrouted, struct window_entry, queued);
+        entry->is_withdrawn = entry->is_withdrawn || session_id_equal(entry->sender, sender);
+    }
     for (struct list_node *at = emitter->retained.pending.first; at != NULL; at = at->next) {
         struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_write);
         entry->is_withdrawn = entry->is_withdrawn || session_id_equal(entry->sender, sender);

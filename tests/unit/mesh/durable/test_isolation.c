@@ -315,6 +315,46 @@ Test(isolation, a_session_does_not_expire_after_a_handover_to_a_node_that_is_cut
     EXPECT_VALUES(device, "1");
 }
 
+Test(isolation, a_session_does_not_expire_after_moving_away_from_a_replica_that_is_cut_off)
+{
+    const struct device brief = {.expiry_s = 3};
+    cluster_nodes[0].config.copies_number = 2;
+    cluster_nodes[1].config.copies_number = 0;
+    devices_start(3);
+    uint32_t device = devices_open(0, brief);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_disconnect(device);
+    cluster_wait_ms(500);
+    cluster_cut_off(2);
+    cluster_disconnect(devices_resume(1, brief));
+    cluster_wait_ms(15000);
+    devices_emit(emitters_open(1), 1, "1");
+    cluster_heal(2);
+    EXPECT_VALUES(devices_resume(1, brief), "1");
+}
+
+/* The old value waits unrouted on node 0, because its intent cannot commit. */
+Test(isolation, an_unrouted_value_of_a_replaced_login_is_not_written)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    cluster_nodes[0].config.emit_timeout_ms = 60000;
+    devices_start(3);
+    uint32_t device = devices_open(0, DURABLE());
+    cluster_cut_off(0);
+    EMIT(device, "jobs/a", "0", .delivery = 2, .key = 7);
+    EMIT(device, "status", "old", .delivery = 1, .retain = true);
+    cluster_wait_ms(12000);
+    device = devices_open(1, DURABLE(.is_fresh = true));
+    EMIT(device, "status", "new", .delivery = 1, .retain = true);
+    devices_await(device, KIND_EMITTED);
+    cluster_heal(0);
+    cluster_wait_ms(15000);
+    uint32_t witness = devices_witness(2);
+    cluster_wait_ms(100);
+    EXPECT_VALUES(witness, "new");
+}
+
 Test(isolation, a_session_does_not_expire_while_its_replica_is_silent)
 {
     devices_start(3);
