@@ -222,12 +222,16 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
                  receipt->position, entry->sends);
 }
 
-/* A merged value arrives at level 0, apart from its message and in addition to it. */
-static bool may_be_merged(const struct fleet *fleet, const struct entry *entry,
-                          const struct delivery *delivery)
+/* A merged value arrives at level 0, apart from its message and in addition to it. A node
+ * cannot distinguish the end of a partition from the delayed frames of a crashed member. */
+static bool may_be_merged(const struct fleet *fleet, const struct device *device,
+                          const struct entry *entry, const struct delivery *delivery)
 {
+    uint64_t since_ns = fleet_before(fleet->world->now_ns, MERGE_MS);
+    uint64_t revived_ns = fleet->incidents.revived_ns[device->node];
     return entry->retain && delivery->level == 0 &&
-           fleet->incidents.partition_ns >= fleet_before(fleet->world->now_ns, MERGE_MS);
+           (fleet->incidents.partition_ns >= since_ns ||
+            (revived_ns >= since_ns && revived_ns >= entry->sent_ns));
 }
 
 static void receive_live(struct fleet *fleet, struct device *device, struct entry *entry,
@@ -235,7 +239,7 @@ static void receive_live(struct fleet *fleet, struct device *device, struct entr
 {
     struct receipt *receipt = &entry->receipts[device->index];
     bool is_repeat = receipt->count > 0 && receipt->session == device->session;
-    if (may_be_merged(fleet, entry, delivery)) {
+    if (may_be_merged(fleet, device, entry, delivery)) {
         fleet_verify(fleet, PROMISE_ONCE, !is_repeat, WAIVER_PARTITION,
                      "d%u receives the retained m%u again", device->index, entry->number);
         if (entry->will != 0 && !receipt->is_merged) /* only its first copy has an order */

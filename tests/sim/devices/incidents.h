@@ -24,10 +24,11 @@ struct incidents {
     uint64_t loss_ns;                          /* the latest of those */
     uint64_t apart_ns[INCIDENTS_NODES_MAX][INCIDENTS_NODES_MAX]; /* both ran, one was held dead */
     uint64_t partition_ns;                                       /* any of those */
-    uint64_t divided_ns;     /* one in which clients may have reached both sides */
-    uint64_t tangled_ns;     /* one in a storm, which need not have two sides */
-    uint64_t joining_ns;     /* when a node was last not ready yet; exact */
-    uint64_t split_seen_ns;  /* when views last showed a partition; exact */
+    uint64_t divided_ns;                      /* one in which clients may have reached both sides */
+    uint64_t tangled_ns;                      /* one in a storm, which need not have two sides */
+    uint64_t revived_ns[INCIDENTS_NODES_MAX]; /* it last saw a dead member return; exact */
+    uint64_t joining_ns;                      /* when a node was last not ready yet; exact */
+    uint64_t split_seen_ns;                   /* when views last showed a partition; exact */
     uint64_t beyond_ns;      /* more than one failure before replicas were rebuilt */
     uint64_t damaged_ns;     /* the same, and one of them may have destroyed all copies */
     uint32_t impaired;       /* a bit for each node, in this period */

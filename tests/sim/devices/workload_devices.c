@@ -50,6 +50,8 @@ static void on_notice(void *state, struct world *world, uint32_t node,
                       const struct mesh_notice *notice)
 {
     struct fleet *fleet = state;
+    if (notice->code == NOTICE_MEMBER && span_equal(notice->texts[2], span_text("alive again")))
+        fleet->incidents.revived_ns[node] = world->now_ns;
     if (notice->code == NOTICE_REPLICA_SILENT)
         incidents_note_silence(&fleet->incidents, world, notice->texts[0]);
     if (world->nodes[node].core != NULL) /* it logs before it has a client or a member */
