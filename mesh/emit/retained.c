@@ -181,8 +181,12 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
     if (!entry->is_withdrawn && session_names_is_replaced(emitter->env.directory, entry->sender,
                                                           emitter->env.context->instance))
         window_withdraw(emitter, entry->sender);
-    /* After emit.timeout, its publisher may have stored a newer value through another node. */
-    if (entry->is_withdrawn || (entry->token == 0 && emit_now_ns(emitter) >= entry->deadline_ns)) {
+    /* After emit.timeout, its publisher may have stored a newer value through another node. For a
+     * will, the check above rules that out, but only while its session exists. */
+    bool is_overdue =
+        emit_now_ns(emitter) >= entry->deadline_ns &&
+        (entry->token == 0 || sessions_find(emitter->env.sessions, entry->sender) == NULL);
+    if (entry->is_withdrawn || is_overdue) {
         path->code = ERROR_OUTCOME_UNKNOWN;
         list_append(&emitter->retained.due, &path->link);
     } else if (emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner)) {
