@@ -289,13 +289,32 @@ static uint32_t node_of(const struct world *world, uint64_t instance)
     return 32;
 }
 
+/* Returns whether a majority has restarted behind a partition, and has never reached a node that
+ * still serves. The manual forbids that, because the two sides are then separate clusters. */
+static bool has_restarted_apart(const struct world *world)
+{
+    for (uint32_t of = 0; of < world->nodes_count; of++) {
+        uint32_t strangers = 0;
+        if (of == world->spare || !world_is_running(world, of) || !world->nodes[of].is_ready)
+            continue;
+        for (uint32_t by = 0; by < world->nodes_count; by++)
+            strangers += by != of && world_is_running(world, by) &&
+                         views_at(world->views, by, of)->instance != world->nodes[of].instance;
+        if (strangers >= world->min_members)
+            return true;
+    }
+    return false;
+}
+
 /* A node's own view excuses nothing unless faults explain it. The view when the SET was sent counts
  * too, because a slow client may read the acknowledgement only after the partition has healed. */
 static void note_isolation(const struct check_sets *check, const struct world *world,
                            struct set *set, uint64_t instance)
 {
-    if (world->min_members > 1 && world->older == NULL)
-        return; /* with views, neither a partition nor a stopped clock excuses anything */
+    if (world->min_members > 1 && world->older == NULL) {
+        set->was_alone = has_restarted_apart(world);
+        return; /* with views, neither a partition nor a stopped clock excuses a loss */
+    }
     for (uint32_t node = 0; node < world->nodes_count; node++) {
         if (world->nodes[node].instance != instance)
             continue;
