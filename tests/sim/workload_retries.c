@@ -153,7 +153,10 @@ static void lose_node(struct retries_work *work, struct world *world)
 {
     uint32_t node = movers_draw_node(world, UINT32_MAX);
     enum failure failure = (enum failure)movers_draw(world, FAILURES);
-    if (movers_draw_node(world, node) == UINT32_MAX)
+    uint32_t others = 0; /* a namesake may have kept a node from restarting after the storm */
+    for (uint32_t other = 0; other < world->nodes_count; other++)
+        others += other != node && world_is_running(world, other);
+    if (movers_draw_node(world, node) == UINT32_MAX || others < world->min_members)
         return;
     check_retries_begin_round(&work->check,
                               failure == FAILURE_FREEZE ? RETRIES_RETURNS : RETRIES_LOSS);
