@@ -48,7 +48,7 @@ simulate --seed 1 --runs 20 --minutes 0.5 --grants
 simulate --seed 53 --runs 8 --minutes 0.5 --nodes 3 --grants --flap
 for failure in '81003837 --disks' '81004193 --disks --fsync' '81004361 --disks --fsync' \
     '81004643 --disks --fsync --majority' 8100{6901,6927,6939,7043,7065}' --grants' \
-    '81008025 --bursts' 8110{2771,3246}' --retries --majority'; do
+    '81008025 --bursts' 81{102771,103246,303123}' --retries --majority'; do
     simulate --seed ${failure%% *} --runs 1 --minutes 0.5 --nodes 3 ${failure#* }
 done
 simulate --seed 1 --runs 60 --minutes 0.5 --expiry
