@@ -138,6 +138,8 @@ void check_direct_listen(struct check_direct *check, struct world *world, uint32
         return;
     record->wishes ^= UINT32_C(1) << path;
     uint32_t number = (++check->registrations * CHECK_DIRECT_PATHS + path) * 2 + begins;
+    if (begins)
+        record->registering[path] = number;
     sim_clients_say(check->clients, world, client, begins ? KIND_REGISTER : KIND_UNREGISTER,
                     sim_clients_correlation(MATTER_DIRECT_LISTEN, number), &registration_schema,
                     &registration, (struct span){0});
@@ -239,7 +241,9 @@ static void handed(struct check_direct *check, struct world *world, uint32_t cli
     if (!is_meant)
         fail_unless_forged(check->faults, world, "direct",
                            "client %u is given request %u, which is not for it", client, number);
-    if ((heard >> ask->path & 1) == 0 && record->state != CLIENT_APART)
+    /* A request can fall between a registration and its removal while both are unconfirmed. */
+    bool is_registering = record_of(check, client)->registering[ask->path] != 0;
+    if ((heard >> ask->path & 1) == 0 && !is_registering && record->state != CLIENT_APART)
         fail_unless_forged(check->faults, world, "direct",
                            "client %u is given request %u, and does not listen", client, number);
     if (++part->handed > 1)
@@ -369,8 +373,10 @@ static void listening(struct check_direct *check, struct world *world, uint32_t 
                       const struct message *message)
 {
     uint32_t number = (uint32_t)message->correlation;
-    uint32_t bit = UINT32_C(1) << number / 2 % CHECK_DIRECT_PATHS;
+    uint32_t path = number / 2 % CHECK_DIRECT_PATHS, bit = UINT32_C(1) << path;
     struct direct_client *record = record_of(check, client);
+    if (number >= record->registering[path])
+        record->registering[path] = 0;
     if (message->kind != KIND_DONE)
         world_fail(world, "direct", "client %u may not listen", client);
     record->listens = number % 2 != 0 ? record->listens | bit : record->listens & ~bit;

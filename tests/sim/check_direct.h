@@ -33,6 +33,7 @@ struct direct_client {
     uint32_t wishes, listens; /* paths that it asked to listen on, and those confirmed */
     uint32_t last[64];        /* of each caller, modulo: the last request to its session */
     uint32_t last_caller[64];
+    uint32_t registering[CHECK_DIRECT_PATHS]; /* the last unconfirmed registration; 0: none */
 };
 
 struct check_direct {
