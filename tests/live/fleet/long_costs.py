@@ -1,5 +1,7 @@
 """Ten times the filters, groups or members cost about ten times the CPU time."""
 
+import os
+
 import _costs
 from _mesh import check, run_tests
 
@@ -13,4 +15,6 @@ def costs_are_linear(mesh):
     check(max(factors) < 20, f"no cost is quadratic: {factors}")
 
 
+# Waking a thread on another core can double the CPU time, so all processes share one.
+os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
 run_tests([costs_are_linear])
