@@ -4,6 +4,7 @@ import contextlib
 import resource
 import socket
 import subprocess
+import time
 
 from _mesh import LIMIT_S, check, in_own_network, run_tests, wait_until
 from _mqtt import connect, settings, start
@@ -88,6 +89,7 @@ def a_broken_device_does_not_ban_its_nat(mesh):
     silent = [shake_hands(NAT, port) for _ in range(100)]
     a.wait_log(f"connections-evicted .*address={NAT} ")
     check(mesh.counters(a)["connections_refused_address"] > 0, f"{len(silent)} are too many now")
+    time.sleep(1)  # Only connections that have been silent for a second give up their places.
     # From here on, every local connection to the node comes from that address.
     subprocess.run(["ip", "route", "replace", "local", "127.0.0.1", "dev", "lo", "src", NAT,
                     "table", "local"], check=True)
