@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 FOLDER = Path(__file__).resolve().parent
 FIGURES = FOLDER.parent / "reference" / "benchmarks.md"
+SCALING = FOLDER.parent / "operations" / "scaling.md"
 README = FOLDER.parent.parent / "README.md"
 PICTURE = FOLDER / "peers.svg"
 SECTION = "10,000 WebSockets on one node"
@@ -76,9 +77,14 @@ def headline_results(page: str) -> list[str]:
                             "Crash detected by all, median, s")
     rate, ratio = (read_figure(page, "MQTT", column, "Pipelined", "1")
                    for column in ("Messages/s", "÷ FlashMQ"))
+    relative = read_figure(page, SECTION, "÷ NATS", "Requests/s").split()[0]
+    fleet = SCALING.read_text(encoding="utf-8").split("| Each device reconnects")[1]
+    longest = cells(fleet.splitlines()[0])[-1]
     return [f"{rate} messages/s, at {ratio.split()[0]} of FlashMQ's CPU time",
+            f"Nothing lost; the longest loop iteration takes {longest} of CPU time",
             f"{throughput} requests/s", f"p50 {p50} µs, p99 {p99} µs",
-            f"{requests} requests/s, {memory} KiB per client", f"{detection} s"]
+            f"{requests} requests/s, {relative} times NATS's; {memory} KiB per client",
+            f"{detection} s"]
 
 
 def read_panels(page: str) -> list[Panel]:
