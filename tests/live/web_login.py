@@ -153,6 +153,7 @@ def files_with_secrets_are_for_the_node_alone(mesh):
     for mode, is_open in ((0o644, True), (0o640, False)):
         os.chmod(path, mode)
         a = start(mesh, f"n{mode}", "--set", f"web.token_file={path}")
+        mesh.wait_ready(a)  # Warnings come after the line that start() waits for.
         check(("every user of this machine can read" in a.log()) == is_open, f"{mode:o} {a.log()}")
 
 
