@@ -125,8 +125,10 @@ class Process:
 
     def wait_log(self, pattern, limit_s=LIMIT_S):
         def found():
+            # Poll first, because the process may log the line and exit right after the read.
+            has_ended = self.process.poll() is not None
             match = re.search(pattern, self.log())
-            if match is None and self.process.poll() is not None:
+            if match is None and has_ended:
                 raise Failed(f"{self.name} ended with {self.process.returncode} before it said "
                              f"{pattern!r}")
             return match
