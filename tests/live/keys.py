@@ -65,8 +65,9 @@ def strangers_are_refused_on_every_port(mesh):
         check(done.returncode == 1 and says in done.stderr, f"{line}: {done.stderr}")
     check(state(mesh, a) == before, "nobody's table has changed")
     check(mesh.members(a) == {"a": "alive", "b": "alive"}, "and nobody has joined")
+    wait_until(lambda: mesh.counters(a)["keys_refused"] - first["keys_refused"] >= 4,
+               "strange keys are counted")  # The node updates this counter once per second.
     last = mesh.counters(a)
-    check(last["keys_refused"] - first["keys_refused"] >= 4, f"strange keys are counted: {last}")
     check(last["connections_failed"] > first["connections_failed"] + 4, "and failed handshakes")
     wait_until(lambda: " keys-refused " in a.log(), "the log says so")
 

@@ -56,6 +56,8 @@ def pipelined_publishes_survive_lost_replies_and_their_node(mesh):
                     os.path.join(LIBRARY, "libweft.so")], check=True)
     a, b, c = mesh.trio()
     mesh.ctl(c, "topic", "keep", "orders/**", "--last", "10000")
+    for node in (a, b):
+        wait_until(lambda: mesh.json(node, "topic", "rules")["rules"], f"{node.name} has the rule")
     publishers = {}
     for path in (f"orders/{number}" for number in range(6)):  # at several sequencers
         proxy = ReplyDropper(a)

@@ -154,7 +154,7 @@ def each_page_is_for_those_that_may_read_it(mesh):
     tokens = write(mesh, "tokens", "s3cret-s3cret-s3cret\n")
     os.chmod(tokens, 0o600)
     a = start(mesh, "a", "--set", f"web.token_file={tokens}")
-    mesh.wait_ready(a)
+    wait_until(lambda: ask(a, "/readyz")[0] == 200, "the web port reports that the node is ready")
     operator = {"Authorization": "Bearer s3cret-s3cret-s3cret"}
     for path, expected in PAGES.items():
         said = tuple(ask(a, path, headers=headers)[0] for headers in (

@@ -25,12 +25,14 @@ def a_topic_is_the_same_everywhere(mesh):
     nodes = mesh.trio()
     for number, node in enumerate(nodes):
         mesh.ctl(node, "topic", "set", f"shop/{number}", f"from {node.name}")
+    mesh.wait_agreed(*nodes)  # A write is acknowledged once two of the three nodes have it.
     for node in nodes:
         listed = mesh.json(node, "topic", "ls", "shop/**")["topics"]
         check([row["path"] for row in listed] == ["shop/0", "shop/1", "shop/2"],
               f"{node.name} has all, in order: {listed}")
     out, _ = mesh.ctl(nodes[1], "topic", "rm", "shop/+")
     check("3" in out, f"three are removed: {out!r}")
+    mesh.wait_agreed(*nodes)
     for node in nodes:
         listed = mesh.json(node, "topic", "ls", "**", code=3)["topics"]
         check(listed == [], f"{node.name} has none: {listed}")
