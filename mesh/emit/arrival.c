@@ -492,18 +492,11 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
 static void deliver_broadcast(struct emitter *emitter, struct broadcast *broadcast,
                               struct recipient *recipient)
 {
-    struct emit_message *message = broadcast->message;
-    const struct emit_delivery fields = {.path = emit_message_path(message),
-                                         .is_retained = message->is_retained,
-                                         .is_event = message->is_event};
-    struct arrival arrival = {.emitter = emitter,
-                              .fields = &fields,
-                              .value = emit_message_value(message),
-                              .encoded = emit_message_encoded(message),
-                              .is_stored = broadcast->is_stored,
-                              .is_uncharged = broadcast->is_uncharged,
-                              .message = message,
-                              .shared = broadcast->shared};
+    struct emit_delivery fields;
+    struct arrival arrival = arrival_of_message(emitter, broadcast->message, &fields);
+    arrival.is_stored = broadcast->is_stored;
+    arrival.is_uncharged = broadcast->is_uncharged;
+    arrival.shared = broadcast->shared;
     (void)deliver(&arrival, recipient, 0, NULL);
     broadcast->shared = arrival.shared;
     broadcast->is_uncharged = arrival.is_uncharged;

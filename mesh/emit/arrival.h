@@ -24,6 +24,25 @@ struct arrival {
     uint64_t ticket;               /* what must commit before the arrival is acknowledged */
 };
 
+/* Returns a level 0 arrival of a stored message, without taking a reference. Fills in `fields`,
+ * which must outlive the arrival. */
+static inline struct arrival arrival_of_message(struct emitter *emitter,
+                                                struct emit_message *message,
+                                                struct emit_delivery *fields)
+{
+    *fields = (struct emit_delivery){.path = emit_message_path(message),
+                                     .origin = message->origin,
+                                     .seq = message->seq,
+                                     .is_retained = message->is_retained,
+                                     .is_event = message->is_event};
+    return (struct arrival){.emitter = emitter,
+                            .fields = fields,
+                            .value = emit_message_value(message),
+                            .encoded = emit_message_encoded(message),
+                            .expires_ns = message->expires_ns,
+                            .message = message};
+}
+
 /* Returns the DELIVER message of level 0; NULL if queue memory is exhausted. */
 struct shared_message *arrival_share(struct arrival *arrival);
 

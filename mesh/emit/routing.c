@@ -290,22 +290,13 @@ static void collect_node(struct emitter *emitter, struct window_entry *entry,
 
 static void deliver_locally(struct emitter *emitter, struct transfer *transfer)
 {
-    struct emit_message *message = transfer->message;
-    struct emit_delivery fields = {.path = emit_message_path(message),
-                                   .origin = message->origin,
-                                   .seq = message->seq,
-                                   .is_retained = message->is_retained,
-                                   .is_event = message->is_event};
-    struct arrival arrival = {.emitter = emitter,
-                              .fields = &fields,
-                              .value = emit_message_value(message),
-                              .encoded = emit_message_encoded(message),
-                              .level = transfer->level,
-                              .expires_ns = message->expires_ns,
-                              .origin = emitter->env.context->instance,
-                              .seq = transfer->seq,
-                              .matches = interest_index_match(&emitter->index, fields.path),
-                              .message = emit_message_hold(message)};
+    struct emit_delivery fields;
+    struct arrival arrival =
+        arrival_of_message(emitter, emit_message_hold(transfer->message), &fields);
+    arrival.level = transfer->level;
+    arrival.origin = emitter->env.context->instance;
+    arrival.seq = transfer->seq;
+    arrival.matches = interest_index_match(&emitter->index, fields.path);
     for (struct list_node *at = transfer->targets.first; at != NULL; at = at->next) {
         struct target *target = CONTAINER_OF(at, struct target, of_transfer);
         const struct emit_target described = transfers_describe(target);
