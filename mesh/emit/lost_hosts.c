@@ -31,13 +31,14 @@ struct lost_host {
     struct list_node link;
     uint64_t instance;
     uint64_t lost_ns, until_ns; /* its hint window */
-    uint64_t until_ms; /* its end as offered and stored; 0: the shard is not worth that yet */
+    uint64_t until_ms;          /* its end as stored and offered; 0: the shard is not stored */
     uint64_t due_ns;
     struct hashmap fates;     /* of the sessions that are not unreachable */
     struct session_id cursor; /* of the scan */
     uint32_t scanned, unreachable;
     uint64_t witness, head; /* a member that has its log up to there; 0: none has more of it */
     bool is_pulling, is_offered;
+    bool is_lasting;  /* adoptions may not cover all its sessions, so joiners need the shard */
     bool is_settled;  /* its shard is no longer needed */
     bool is_expiring; /* the scan is the last one, and logs the end of the window */
 };
@@ -199,16 +200,23 @@ static bool may_lack_replicas(const struct emitter *emitter, const struct lost_h
            emit_now_ns(emitter) - host->lost_ns >= OFFER_NS;
 }
 
+/* Makes lost_hosts_next_kept return the shard. */
+static void store_shard(const struct context *context, struct lost_host *host)
+{
+    if (host->until_ms == 0)
+        host->until_ms = context->wall_ms + (host->until_ns - context->now_ns) / MS_NS;
+}
+
 static void offer_shard(struct emitter *emitter, struct lost_host *host, uint64_t head)
 {
     const struct context *context = emitter->env.context;
     uint8_t path[SESSION_NAMES_NODE_BYTES], value[2 * sizeof(uint64_t)];
     struct writer writer;
     if (host->is_offered || context->now_ns >= host->until_ns ||
-        (host->until_ms == 0 && !may_lack_replicas(emitter, host)))
+        (!host->is_lasting && !may_lack_replicas(emitter, host)))
         return;
-    if (host->until_ms == 0)
-        host->until_ms = context->wall_ms + (host->until_ns - context->now_ns) / MS_NS;
+    host->is_lasting = true;
+    store_shard(context, host);
     writer_init(&writer, value, sizeof value);
     writer_u64(&writer, head);
     writer_u64(&writer, host->until_ms);
@@ -250,7 +258,7 @@ static void note_offer(struct emitter *emitter, const struct handler *offer)
     struct lost_host *host = find_host(emitter, instance);
     if (host == NULL && (host = add_host(emitter, instance)) != NULL)
         host->is_pulling = true;
-    if (host != NULL && host->until_ms != 0 && !host->is_settled &&
+    if (host != NULL && host->is_lasting && !host->is_settled &&
         !directory_has_log(emitter->env.directory, instance, offered_head(offer)))
         host->is_pulling = true; /* this node's file had less of the log */
 }
@@ -331,6 +339,7 @@ bool lost_hosts_restore(struct emitter *emitter, const struct kept_shard *kept, 
     struct lost_host *host = find_host(emitter, kept->instance);
     if (host == NULL && (host = add_host(emitter, kept->instance)) == NULL)
         return false;
+    host->is_lasting = true;
     host->until_ms = kept->until_ms;
     limit_window(context, host, kept->until_ms);
     if (kept->may_return)
@@ -676,8 +685,13 @@ void lost_hosts_add(struct emitter *emitter, uint64_t instance)
     if (emitter->index.count == 0 && !lacks_shard) /* no session has a subscription */
         return;
     struct lost_host *host = add_host(emitter, instance);
-    if (host != NULL)
-        host->is_pulling = lacks_shard;
+    if (host == NULL)
+        return;
+    host->is_pulling = lacks_shard;
+    /* This node may stop before a scan shows that the shard is needed. A drain does, because this
+     * verdict ends its wait for the member. */
+    if (!lacks_shard && lost_nodes_may_return(&emitter->env, instance))
+        store_shard(emitter->env.context, host);
 }
 
 void lost_hosts_remove(struct emitter *emitter, uint64_t instance)

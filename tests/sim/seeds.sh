@@ -55,7 +55,7 @@ simulate --seed 1 --runs 60 --minutes 0.5 --expiry
 simulate --seed 1 --runs 10 --logins --nodes 2
 simulate --seed 1 --runs "$devices" --churn --nodes 3
 simulate --seed 78008367 --runs 1 --churn --nodes 3
-simulate --seed 1 --runs 15 --elastic
+simulate --seed 1 --runs 16 --elastic
 simulate --seed 1 --runs "$devices" --minutes 0.5 --emit
 for nodes in 2 3 5; do
     simulate --seed 1 --runs "$devices" --minutes 0.5 --mqtt --nodes "$nodes"

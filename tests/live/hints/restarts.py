@@ -1,6 +1,7 @@
-"""restarts.py - all nodes on the publisher's side of a partition lose power."""
+"""restarts.py - all nodes on the publisher's side of a partition restart."""
 
 import re
+import signal
 
 import _partitions
 from _mesh import check, run_tests, wait_until
@@ -41,6 +42,23 @@ def the_files_have_the_subscriptions_of_the_other_side(mesh):
     check(not any(" hints-dropped " in node.log() for node in nodes), "no loss is logged")
 
 
+def a_drain_at_the_start_of_a_partition_stores_them_too(mesh):
+    nodes = Nodes(mesh, 4, "drain.limit=1m", "expect=2", "topics.wait=2s", has_files=True)
+    names = park_devices(nodes[2], 20) + park_devices(nodes[3], 20)
+    nodes.wait_replicated()
+    _partitions.cut(nodes[:2], nodes[2:])
+    for node in nodes[:2]:
+        node.signal(signal.SIGTERM)
+    for node in nodes[:2]:
+        node.wait_exit()
+    start_near_side(mesh, nodes)
+    connect(nodes[0]).publish("command", b"after")
+    _partitions.heal()
+    wait_delivered(mesh, nodes)
+    for name in names:
+        expect(return_to(nodes[0], name), [b"after"])
+
+
 def sessions_that_no_file_has_are_logged_when_they_return(mesh):
     nodes = start_cluster(mesh)
     names = park_devices(nodes[2], 10)
@@ -57,4 +75,5 @@ def sessions_that_no_file_has_are_logged_when_they_return(mesh):
 
 _partitions.enter_own_network()
 run_tests([the_files_have_the_subscriptions_of_the_other_side,
+           a_drain_at_the_start_of_a_partition_stores_them_too,
            sessions_that_no_file_has_are_logged_when_they_return])

@@ -82,12 +82,14 @@ static void dial(struct population *population, uint32_t client)
     }
     writer_init(&writer, group, sizeof group);
     schema_group_encode(&emit_schema, &will, &writer);
-    const struct client_hello hello = {.version_min = WIRE_VERSION_MIN,
-                                       .version_max = WIRE_VERSION_MAX,
-                                       .name = name_of(client, name),
-                                       .expiry_s = EXPIRY_S,
-                                       .will = span_of(group, sizeof group - writer.left),
-                                       .will_value = span_of(&client, sizeof client)};
+    struct client_hello hello = {.version_min = WIRE_VERSION_MIN,
+                                 .version_max = WIRE_VERSION_MAX,
+                                 .name = name_of(client, name),
+                                 .expiry_s = EXPIRY_S};
+    if (!population->omits_wills) {
+        hello.will = span_of(group, sizeof group - writer.left);
+        hello.will_value = span_of(&client, sizeof client);
+    }
     resident->node = node;
     resident->is_dialed = true;
     clients_connect(population->world, client, node);
@@ -242,9 +244,10 @@ void population_verify(struct population *population)
             client++;
     }
     if (client < population->count && !world_has_failed(world))
-        world_fail(world, "durable", "d%u is %s, and has %u of %u broadcasts", client,
+        world_fail(world, "durable", "d%u is %s, and has %u of %u broadcasts%s", client,
                    population->all[client].is_open ? "connected" : "not connected",
-                   population->all[client].received, population->acknowledged);
+                   population->all[client].received, population->acknowledged,
+                   population->all[client].parcels != 0 ? ", but lacks a parcel" : "");
 }
 
 void population_create(struct population *population, uint32_t count, uint32_t online)

@@ -23,6 +23,7 @@ struct resident {
 struct population {
     struct world *world;
     enum balancing balancing;
+    bool omits_wills;               /* a partition would make each side emit those of the other */
     bool is_publishing, is_waiting; /* waiting: for the answer to a broadcast */
     uint32_t acknowledged;          /* broadcasts */
     uint32_t answers;               /* to parcels and commands */

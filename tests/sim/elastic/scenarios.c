@@ -5,6 +5,7 @@
 #include "mesh/base/require.h"
 #include "tests/sim/disk_topics.h"
 #include "tests/sim/elastic/population.h"
+#include "tests/sim/views.h"
 
 enum { LIMIT_MS = 120000, GRACE_MS = 16000, WITHHELD_MS = 121000, SAVED_MS = 2500 };
 
@@ -88,7 +89,7 @@ static void await_replicas(struct stage *stage)
 }
 
 /* Starts those of the first `count` nodes that are not running. */
-static void start_nodes(struct stage *stage, uint32_t count)
+static void launch_nodes(struct stage *stage, uint32_t count)
 {
     static const uint32_t seeds[SCENARIOS_NODES] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9};
     stage->world->expect = count;
@@ -101,6 +102,11 @@ static void start_nodes(struct stage *stage, uint32_t count)
         stage->world->nodes[node].config.inbox_memory_max = stage->inbox_bytes;
         stage->world->nodes[node].config.rebalances = stage->rebalances;
     }
+}
+
+static void start_nodes(struct stage *stage, uint32_t count)
+{
+    launch_nodes(stage, count);
     expect(stage, world_run_until(stage->world, are_ready, LIMIT_MS), "service", "nodes are ready");
 }
 
@@ -222,6 +228,72 @@ static void lose_zone(struct stage *stage)
     world_crash(stage->world, zone);
     world_crash(stage->world, zone + 3);
     await_replicas(stage);
+}
+
+/* ---- restarts during a partition ---- */
+
+enum { NEAR_NODES = 2 }; /* the publisher's side */
+
+static bool is_partition_detected(struct world *world)
+{
+    for (uint32_t node = 0; node < NEAR_NODES; node++) {
+        for (uint32_t far = NEAR_NODES; far < world->nodes_count; far++) {
+            const struct view *view = views_at(world->views, node, far);
+            if (view->state == VIEW_ALIVE || view->state == VIEW_SUSPECT)
+                return false;
+        }
+    }
+    return true;
+}
+
+/* Restarts the publisher's side as early as its files must have the other side's shards. */
+static void restart_near_side(struct stage *stage)
+{
+    struct world *world = stage->world;
+    bool drains = draw(stage, 2) == 0;
+    if (!drains) {
+        expect(stage, world_run_until(world, is_partition_detected, LIMIT_MS), "service",
+               "the other side is declared dead");
+        world_run_ms(world, SAVED_MS);
+    }
+    for (uint32_t node = 0; node < NEAR_NODES; node++)
+        (drains ? world_drain : disk_topics_cut)(world, node);
+    expect(stage, world_run_until(world, have_exited, LIMIT_MS), "drains", "the drains end");
+    launch_nodes(stage, NEAR_NODES);
+    world_run_ms(world, GRACE_MS);
+}
+
+/* The far sessions have no replicas, so only the stored shards have their subscriptions. They
+ * receive parcels instead of broadcasts, because hints may be reordered. */
+static void restart_in_partition(struct stage *stage)
+{
+    struct world *world = stage->world;
+    struct population *population = &stage->population;
+    uint32_t nodes = NEAR_NODES + 1 + draw(stage, 2), sessions = 2 * nodes;
+    use_files(stage);
+    launch_nodes(stage, nodes);
+    for (uint32_t far = NEAR_NODES; far < nodes; far++)
+        world->nodes[far].config.copies_number = 0;
+    population->omits_wills = true;
+    population->balancing = BALANCING_FIXED;
+    for (uint32_t client = 0; client < sessions; client++)
+        population->all[client].node = client % nodes;
+    start_nodes(stage, nodes);
+    population_create(population, sessions, 1);
+    stop_publishing(stage);
+    for (uint32_t near = 0; near < NEAR_NODES; near++) {
+        for (uint32_t far = NEAR_NODES; far < nodes; far++) {
+            world_cut(world, near, far);
+            world_cut(world, far, near);
+        }
+    }
+    for (uint32_t round = 0; round < 2 && !world_has_failed(world); round++) {
+        restart_near_side(stage);
+        for (uint32_t client = 1; client < sessions; client++)
+            population_send_parcel(population, client);
+    }
+    world_heal(world);
+    expect(stage, world_run_until(world, are_ready, LIMIT_MS), "service", "the sides merge");
 }
 
 /* ---- full nodes ---- */
@@ -364,11 +436,12 @@ static void disconnect_all(struct stage *stage)
 void scenarios_run(struct world *world)
 {
     static void (*const scenarios[])(struct stage *) = {
-        stop_two_of_five,    stop_seven_of_ten,     stop_all,
-        stop_all_but_older,  cut_power_in_drain,    drain_into_full_nodes,
-        restart_small_nodes, overflow_last_node,    restart_with_full_inboxes,
-        crash_during_drain,  rebalance_to_new_node, rebalance_with_fixed_addresses,
-        disconnect_all,      drain_last_reachable,  lose_zone,
+        stop_two_of_five,     stop_seven_of_ten,     stop_all,
+        stop_all_but_older,   cut_power_in_drain,    drain_into_full_nodes,
+        restart_small_nodes,  overflow_last_node,    restart_with_full_inboxes,
+        crash_during_drain,   rebalance_to_new_node, rebalance_with_fixed_addresses,
+        disconnect_all,       drain_last_reachable,  lose_zone,
+        restart_in_partition,
     };
     struct stage *stage = calloc(1, sizeof *stage);
     require(stage != NULL);

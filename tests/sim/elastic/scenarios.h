@@ -1,4 +1,4 @@
-/* scenarios.h - directed runs with simultaneous drains, full nodes and rebalancing rounds. The
+/* scenarios.h - directed runs with drains, restarts, full nodes and rebalancing rounds. The
  * seed modulo the number of scenarios selects one, and the rest of it varies timing and victims. */
 #ifndef WEFT_TESTS_SIM_ELASTIC_SCENARIOS_H
 #define WEFT_TESTS_SIM_ELASTIC_SCENARIOS_H
