@@ -214,6 +214,7 @@
     X(emit_unreached, "Acknowledged messages whose interested node or session was lost.")          \
     X(hints, "Messages that this node keeps for durable sessions that cannot be reached.")         \
     X(hints_dropped, "Such messages that were dropped at a limit, or refused by the session.")     \
+    X(hint_gaps, "Times that such a session may have missed an unknown number of messages.")       \
     X(emit_retransmitted, "Emitted messages sent to a node again.")                                \
     X(emit_deduplicated, "Repeated emitted messages that were recognized and not delivered.")      \
     X(emit_reassigned, "Emitted messages passed on to another member of their group.")             \

@@ -308,7 +308,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     X(HINTS_DROPPED, warn, "hints-dropped", "reason messages session principal name",              \
       "Messages for an unreachable durable session were dropped. Its lines, up to 10 s late, add " \
       "up to its loss; 0 means an unknown number. Session 0 sums those beyond 1,000 a minute.",    \
-      "weft_hints_dropped_total has the total; restore nodes sooner, or raise that limit")         \
+      "resend what the client needs; if the reason names a limit, raise it")                       \
     /* values: clients, min_members */                                                             \
     X(MINORITY, warn, "minority", "clients min_members",                                           \
       "The node has seen fewer members than writes.min_members for 10 s. It disconnects and "      \

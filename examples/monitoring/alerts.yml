@@ -234,6 +234,21 @@ groups:
           summary: "{{ $labels.instance }} drops acknowledged messages because an inbox is full"
           todo: "`inbox-full` in its log names a session, and `weftctl session ls -o wide --sort '$Inbox'` lists the longest inboxes. Bring those clients back or close their sessions, or raise sessions.inbox_messages, sessions.inbox_bytes or memory.inboxes."
 
+      - alert: WeftHintsDropped
+        expr: increase(weft_hints_dropped_total[15m]) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} drops acknowledged messages for sessions that were unreachable"
+          todo: "`hints-dropped` in its log names the clients and the reason. Bring the lost nodes back, or raise the limit that it names."
+
+      # A gap often follows a restart so closely that no scrape has seen the counter at 0.
+      - alert: WeftHintGaps
+        expr: weft_hint_gaps_total > 0 unless weft_hint_gaps_total == weft_hint_gaps_total offset 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "durable sessions may have missed messages that {{ $labels.instance }} acknowledged"
+          todo: "`hints-dropped` with messages=0 in its log names the clients and the reason. Resend what they need."
+
       - alert: WeftHistoryNearLimit
         expr: weft_history_bytes / weft_history_limit_bytes > 0.8
         for: 5m

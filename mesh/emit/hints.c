@@ -275,7 +275,9 @@ void hints_note_loss(struct emitter *emitter, struct session_id session, enum hi
                      uint32_t messages)
 {
     emitter->env.context->counters[COUNTER_hints_dropped] += messages;
-    if (messages > 0)
+    if (messages == 0)
+        count(emitter->env.context, COUNTER_hint_gaps);
+    else
         client_events_dropped_in_transit(emitter->env.sessions,
                                          (struct trace_row){.session = session,
                                                             .reason = span_text("unreachable"),

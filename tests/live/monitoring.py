@@ -101,6 +101,8 @@ ILL = {
     "WeftNodeNearCapacity": at_a(capacity_ratio="0.9x80"),
     "WeftSessionsUnreplicated": at_a(sessions_unreplicated="3x80"),
     "WeftInboxesNearLimit": at_a(inbox_bytes="81x80"),
+    "WeftHintsDropped": at_a(hints_dropped_total="0x70 1x10"),
+    "WeftHintGaps": at_a(hint_gaps_total="_x70 7x10"),
     "WeftInboxFull": at_a(emit_dropped_inbox_total="0x70 1x10"),
     "WeftSessionsFull": at_a(sessions="100x80", sessions_limit="100x80"),
     "WeftHistoryNearLimit": at_a(history_bytes="81x80"),

@@ -69,6 +69,7 @@ def sessions_that_no_file_has_are_logged_when_they_return(mesh):
     _partitions.heal()
     pattern = r"hints-dropped .*before it knew of the session.* name=(\w+)"
     wait_until(lambda: sorted(re.findall(pattern, nodes[0].log())) == names, "each is logged")
+    check(count(mesh, nodes[:1], "hint_gaps") == len(names), "each is counted")
     mesh.wait_agreed(*nodes)
     check(" hints-dropped " not in nodes[1].log(), "a node without publishers has lost nothing")
 

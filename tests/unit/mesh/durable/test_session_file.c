@@ -424,6 +424,7 @@ Test(session_file, keeps_the_subscriptions_behind_a_partition_through_restarts_a
     cluster_wait_ms(60000);
     EXPECT_VALUES(devices_resume(1, DURABLE()), "1 2");
     cr_assert(!cluster_heard(0, NOTICE_HINTS_DROPPED));
+    cr_assert_eq(cluster_count(0, COUNTER_hint_gaps), 0);
 }
 
 Test(session_file, drops_the_shard_of_a_node_that_has_returned)
@@ -451,4 +452,14 @@ Test(session_file, logs_the_sessions_of_a_shard_that_lacks_its_end)
     cluster_heal(1);
     cluster_wait_ms(60000);
     cr_assert(cluster_heard(0, NOTICE_HINTS_DROPPED));
+    cr_assert_eq(cluster_count(0, COUNTER_hint_gaps), 1);
+}
+
+Test(session_file, counts_a_gap_when_the_window_of_a_restored_shard_ends)
+{
+    cluster_nodes[0].config.hint_window_ms = 60000;
+    lose_shard();
+    restart_alone(0);
+    cluster_wait_ms(60000);
+    cr_assert_eq(cluster_count(0, COUNTER_hint_gaps), 1);
 }
