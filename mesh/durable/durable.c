@@ -432,11 +432,14 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
         peer_stream_activate(durable, peer);
     }
     durable->is_tick_due = durable->has_work = true;
-    if (peer->lost_ns == 0)
-        return;
-    peer_sync_probe(durable, peer);
-    adoption_scan_replicas(durable, peer);
-    named_wake_all(durable); /* its names count again */
+    if (peer->lost_ns != 0) {
+        peer_sync_probe(durable, peer);
+        adoption_scan_replicas(durable, peer);
+    }
+    /* Its names count again, without being registered anew. They may be here although this process
+     * has never seen it, because lost shards also come from the file and from other members. */
+    if (peer->lost_ns != 0 || directory_has_log(durable->env.directory, instance, 1))
+        named_wake_all(durable);
 }
 
 void durable_node_gone(struct durable *durable, uint64_t instance, bool is_permanent)

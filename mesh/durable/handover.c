@@ -293,6 +293,10 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         recipient->is_refusing = true;
     else if (recipient->is_refusing || holders.has_same_session)
         stop_refusing(durable, named);
+    /* The merge is overdue. The other copy may have the first messages of a node that started
+     * behind a partition, and they must still pass this one's marks after it has moved. */
+    if (holders.has_same_session && !recipient->is_refusing)
+        marks_list_first_gaps(&recipient->inbox.marks, &durable->env.context->memory);
     return has_ended_there(durable, named, &holders) ? HANDOVER_MOVED : HANDOVER_STAYS;
 }
 

@@ -102,6 +102,13 @@ void marks_list_gaps(struct marks *marks, struct memory *memory)
     marks_set_gaps(marks, memory, list.all, list.count);
 }
 
+void marks_list_first_gaps(struct marks *marks, struct memory *memory)
+{
+    static const struct mark_gap none;
+    if (marks->gaps == NULL)
+        marks_set_gaps(marks, memory, &none, 0);
+}
+
 /* Ends a listed gap at the first message after it. Not inlined, because of its stack frame. */
 __attribute__((noinline)) static void close_gap(struct marks *marks, struct memory *memory,
                                                 const struct mark *mark, uint64_t seq)

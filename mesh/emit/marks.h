@@ -99,6 +99,9 @@ void marks_open_gaps(struct marks *marks);
 /* Lists those gaps, and from now on the one before each new origin's first message. */
 void marks_list_gaps(struct marks *marks, struct memory *memory);
 
+/* Lists only the latter kind, and leaves the gaps of known origins as they are. */
+void marks_list_first_gaps(struct marks *marks, struct memory *memory);
+
 /* Opens and lists the gap of one origin. */
 void marks_list_gap(struct marks *marks, struct memory *memory, uint64_t origin);
 

@@ -55,8 +55,10 @@ def a_drain_at_the_start_of_a_partition_stores_them_too(mesh):
     connect(nodes[0]).publish("command", b"after")
     _partitions.heal()
     wait_delivered(mesh, nodes)
+    wait_until(lambda: count(mesh, nodes, "sessions_offline") == len(names), "the copies merge")
+    connect(nodes[0]).publish("command", b"healed")
     for name in names:
-        expect(return_to(nodes[0], name), [b"after"])
+        expect(return_to(nodes[3], name), [b"after", b"healed"])
 
 
 def sessions_that_no_file_has_are_logged_when_they_return(mesh):

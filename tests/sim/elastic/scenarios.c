@@ -246,8 +246,8 @@ static bool is_partition_detected(struct world *world)
     return true;
 }
 
-/* Restarts the publisher's side as early as its files must have the other side's shards. */
-static void restart_near_side(struct stage *stage)
+/* Stops the publisher's side as early as its files must have the other side's shards. */
+static void stop_near_side(struct stage *stage)
 {
     struct world *world = stage->world;
     bool drains = draw(stage, 2) == 0;
@@ -259,21 +259,26 @@ static void restart_near_side(struct stage *stage)
     for (uint32_t node = 0; node < NEAR_NODES; node++)
         (drains ? world_drain : disk_topics_cut)(world, node);
     expect(stage, world_run_until(world, have_exited, LIMIT_MS), "drains", "the drains end");
-    launch_nodes(stage, NEAR_NODES);
-    world_run_ms(world, GRACE_MS);
 }
 
-/* The far sessions have no replicas, so only the stored shards have their subscriptions. They
- * receive parcels instead of broadcasts, because hints may be reordered. */
+static void send_parcels(struct population *population)
+{
+    for (uint32_t client = 1; client < population->count; client++)
+        population_send_parcel(population, client);
+}
+
+/* Some far sessions have no replica on the near side, so only the stored shards have their
+ * subscriptions. The others exist on both sides, and must merge. All receive parcels instead of
+ * broadcasts, because a partition may reorder messages. */
 static void restart_in_partition(struct stage *stage)
 {
     struct world *world = stage->world;
     struct population *population = &stage->population;
-    uint32_t nodes = NEAR_NODES + 1 + draw(stage, 2), sessions = 2 * nodes;
+    uint32_t nodes = NEAR_NODES + 1 + draw(stage, 2), sessions = 6 * nodes;
     use_files(stage);
     launch_nodes(stage, nodes);
-    for (uint32_t far = NEAR_NODES; far < nodes; far++)
-        world->nodes[far].config.copies_number = 0;
+    if (nodes == NEAR_NODES + 1) /* or else all its replicas would be on the near side */
+        world->nodes[NEAR_NODES].config.copies_number = 0;
     population->omits_wills = true;
     population->balancing = BALANCING_FIXED;
     for (uint32_t client = 0; client < sessions; client++)
@@ -288,12 +293,21 @@ static void restart_in_partition(struct stage *stage)
         }
     }
     for (uint32_t round = 0; round < 2 && !world_has_failed(world); round++) {
-        restart_near_side(stage);
-        for (uint32_t client = 1; client < sessions; client++)
-            population_send_parcel(population, client);
+        stop_near_side(stage);
+        launch_nodes(stage, NEAR_NODES);
+        world_run_ms(world, GRACE_MS);
+        send_parcels(population);
     }
+    if (draw(stage, 3) == 0)
+        stop_near_side(stage);
     world_heal(world);
-    expect(stage, world_run_until(world, are_ready, LIMIT_MS), "service", "the sides merge");
+    start_nodes(stage, nodes);
+    world_run_ms(world, GRACE_MS);
+    uint64_t hosted = sum_gauge(world, COUNTER_sessions_offline);
+    send_parcels(population);
+    population->balancing = BALANCING_RANDOM;
+    population_verify(population);
+    expect(stage, hosted == sessions - 1, "merges", "the copies have merged before any login");
 }
 
 /* ---- full nodes ---- */
