@@ -151,6 +151,7 @@ def ours_refused(root, path, target):
         allowed = (top == "proto" or is_door(root, target)
                    or room_of(target) in ("tests/sim", "mesh/base", "mesh/node")
                    or target in (STANDSTILL, "daemon/mqtt/mqtt_session.h", *SHARED, *PURE_COMMON)
+                   or (path == "tests/sim/devices/inspect.c" and top == "mesh")  # narrows waivers
                    or (path == "tests/sim/core.c"  # nodes that are membership alone
                        and target in ("mesh/membership/membership.h",
                                       "mesh/membership/descriptors.h",

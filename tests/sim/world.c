@@ -350,6 +350,9 @@ void world_end(struct world *world, uint32_t node, bool says_so)
     struct world_node *n = &world->nodes[node];
     if (n->core == NULL)
         return;
+    for (uint32_t i = 0; i < world->watchers_count; i++)
+        if (world->watchers[i].on_ending != NULL)
+            world->watchers[i].on_ending(world->watchers[i].state, world, node);
     views_before(world, node);
     network_process_ended(world, node, says_so);
     clients_process_ended(world, node, says_so);

@@ -139,6 +139,8 @@ struct world_watcher {
                          uint32_t peer); /* its forward link: what was under way may be lost */
     void (*on_stopped)(void *state, struct world *world, uint32_t node,
                        enum mesh_notice_code why); /* a core ended by itself */
+    void (*on_ending)(void *state, struct world *world,
+                      uint32_t node); /* for any reason; its core still exists */
     void (*on_rights)(void *state, struct world *world, uint32_t node, struct span documents,
                       const struct shared_acl *rights); /* in force from now on */
 };

@@ -18,6 +18,7 @@ void check_access_write(struct fleet *fleet, struct device *device, bool is_gran
         return;
     device->is_granted = is_granted;
     device->revision++;
+    device->grant_node = observer;
     device->grant_asked_ns = fleet->world->now_ns;
     device->grant_acked_ns = 0;
     device->ungranted_ns = UINT64_MAX;
@@ -49,14 +50,20 @@ void check_access_heard(struct fleet *fleet, const struct message *message)
         return;
     world_note(fleet->world, "d%u: its grant record is acknowledged", device->index);
     device->grant_acked_ns = fleet->world->now_ns;
+    holders_sample(fleet);
     if (device->is_granted) /* a suspended membership needs a moment to spread again */
         device->ungranted_ns = fleet->world->now_ns + SECOND_NS;
 }
 
-/* A grant may have been written at any node, and lost with it or cut off. */
-static enum waiver grant_waiver(const struct fleet *fleet, const struct device *device)
+/* Returns the waiver for nodes that do not enforce the device's latest record. It needs a failure
+ * that involves them or the node that wrote the record. */
+static enum waiver grant_waiver(const struct fleet *fleet, const struct device *device,
+                                uint32_t nodes)
 {
-    return scope_split_waiver(fleet, scope_of_nodes(fleet, UINT32_MAX, device->grant_asked_ns));
+    if (nodes == 0)
+        return WAIVER_NONE;
+    nodes |= NODE_BIT(device->grant_node);
+    return scope_split_waiver(fleet, scope_of_nodes(fleet, nodes, device->grant_asked_ns));
 }
 
 bool check_access_may_deny(const struct fleet *fleet, const struct device *device,
@@ -65,15 +72,16 @@ bool check_access_may_deny(const struct fleet *fleet, const struct device *devic
     uint64_t since_ns = entry->sent_ns;
     if (!fleet->has_grants || !ledger_is_secret(entry))
         return false;
-    if (device->ungranted_ns >= since_ns ||
-        scope_is_damaged(fleet, scope_of_delivery(fleet, device, entry)))
+    if (device->ungranted_ns >= since_ns)
+        return true;
+    uint32_t nodes = scope_with_replicas(fleet, device, since_ns).nodes;
+    if (grant_waiver(fleet, device, nodes & holders_lacking_grant(fleet, device, since_ns)) !=
+        WAIVER_NONE)
         return true;
     /* A node suspends grants while it is cut off, and only an inbox keeps messages meanwhile. */
     bool has_inbox = device->is_durable && entry->receipts[device->index].level > 0;
-    if (has_inbox && device->ungranted_ns < fleet->incidents.period_ns)
-        return false;
-    return (fleet->incidents.partition_ns >= since_ns || fleet->incidents.beyond_ns >= since_ns) &&
-           grant_waiver(fleet, device) != WAIVER_NONE;
+    return !has_inbox && (nodes & holders_suspending_grants(fleet, since_ns)) != 0 &&
+           (fleet->incidents.partition_ns >= since_ns || fleet->incidents.beyond_ns >= since_ns);
 }
 
 void check_access_received(struct fleet *fleet, const struct device *device,
@@ -95,8 +103,11 @@ void check_access_received(struct fleet *fleet, const struct device *device,
     /* Every node has a revocation of an earlier period, so no partition hides it. */
     bool is_known = revoked_ns < fleet->incidents.period_ns &&
                     fleet->incidents.damaged_ns < device->grant_asked_ns;
+    uint32_t lacking = holders_lacking_grant(
+        fleet, device, entry->sent_ns > revoked_ns ? entry->sent_ns : revoked_ns);
     fleet_verify(fleet, PROMISE_ACCESS, device->is_granted || revoked_ns == 0 || may_be_queued,
-                 is_known ? WAIVER_NONE : grant_waiver(fleet, device),
+                 is_known ? WAIVER_NONE
+                          : grant_waiver(fleet, device, lacking & NODE_BIT(device->node)),
                  "d%u receives m%u, although its grant was revoked at %.3f s", device->index,
                  entry->number, (double)revoked_ns / 1e9);
 }

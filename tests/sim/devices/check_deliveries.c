@@ -42,6 +42,7 @@ void check_deliveries_sent(struct fleet *fleet, struct entry *entry, uint32_t no
     uint32_t nodes = node == UINT32_MAX ? UINT32_MAX : NODE_BIT(node);
     entry->nodes |= node == UINT32_MAX ? 0 : nodes;
     entry->sends++;
+    holders_note_sent(fleet, entry);
     if (entry->sends > 1 && entry->retain)
         fleet->devices[entry->device].raced_ns[entry->path] = fleet->world->now_ns;
     for (uint32_t i = 0; i < fleet->count && !entry->clears; i++) {
@@ -49,8 +50,8 @@ void check_deliveries_sent(struct fleet *fleet, struct entry *entry, uint32_t no
         if (entry->sends == 1)
             record_debt(fleet, &fleet->devices[i], entry);
         const struct slot *slot = &fleet->devices[i].slots[receipt->slot];
-        receipt->is_skipped |= slot->level == 0 && (slot->skipped & nodes) != 0;
-        receipt->is_unlearned |= (slot->unaware & nodes) != 0;
+        receipt->skipped |= slot->level == 0 ? slot->skipped & nodes : 0;
+        receipt->unaware |= slot->unaware & nodes;
     }
     check_groups_sent(fleet, entry, node);
 }
@@ -73,14 +74,14 @@ static bool has_subscription(const struct device *device, const struct entry *en
     return false;
 }
 
-/* A message from before the session began may come from the inbox of the previous one. A will
- * may have been published by any replica of its session. */
+/* A message from before the session began may come from the inbox of the previous one. */
 static struct scope scope_of_unwanted(const struct fleet *fleet, const struct device *device,
                                       const struct entry *entry)
 {
-    return entry->sent_ns < device->session_ns || entry->will != 0
-               ? scope_with_replicas(fleet, device, entry->sent_ns)
-               : scope_of_delivery(fleet, device, entry);
+    struct scope scope = scope_of_delivery(fleet, device, entry);
+    if (entry->sent_ns < device->session_ns)
+        scope_add_nodes(&scope, fleet, holders_of_session(fleet, device, entry->sent_ns));
+    return scope;
 }
 
 static void verify_intact(struct fleet *fleet, const struct device *device,
@@ -137,7 +138,7 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
                                 const struct entry *entry)
 {
     const struct receipt *receipt = &entry->receipts[device->index];
-    bool may_have_missed = !receipt->was_owed || receipt->is_unlearned || receipt->level == 0 ||
+    bool may_have_missed = !receipt->was_owed || receipt->unaware != 0 || receipt->level == 0 ||
                            entry->ttl_ms != 0 || receipt->is_dropped ||
                            device->slots[receipt->slot].withdrawn_ns >= entry->sent_ns ||
                            check_access_may_deny(fleet, device, entry);
@@ -294,9 +295,27 @@ static bool may_have_expired(const struct fleet *fleet, const struct device *dev
                              const struct entry *entry)
 {
     uint64_t since_ns = entry->sent_ns;
-    return entry->ttl_ms != 0 &&
-           (device->opened_ns >= since_ns || device->slow_ns >= since_ns ||
-            device->lazy_ns >= since_ns || fleet->incidents.disturbed_ns >= since_ns);
+    if (entry->ttl_ms == 0)
+        return false;
+    /* A delivery waits for the replicas of the inbox, and at level 2 for the publisher's. */
+    struct scope scope = scope_of_delivery(fleet, device, entry);
+    scope.since_ns = fleet->incidents.period_ns < since_ns ? fleet->incidents.period_ns : since_ns;
+    scope_add_nodes(&scope, fleet,
+                    holders_of_session(fleet, device, scope.since_ns) |
+                        holders_of_session(fleet, &fleet->devices[entry->device], scope.since_ns));
+    return device->opened_ns >= since_ns || device->slow_ns >= since_ns ||
+           device->lazy_ns >= since_ns || scope_trouble_waiver(fleet, scope) != WAIVER_NONE;
+}
+
+/* Returns whether the message's last copy ended with a node, or whether it never had one because
+ * its subscription was destroyed or its session unknown. */
+static bool has_no_copy(const struct fleet *fleet, const struct device *device,
+                        const struct entry *entry)
+{
+    const struct receipt *receipt = &entry->receipts[device->index];
+    if (receipt->copies != COPIES_UNSEEN)
+        return receipt->copies == COPIES_DESTROYED && !fleet_syncs_files(fleet);
+    return receipt->is_unlisted || device->slots[receipt->slot].destroyed_ns >= entry->sent_ns;
 }
 
 static enum waiver partition_waiver(const struct fleet *fleet, const struct device *device,
@@ -304,21 +323,21 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
 {
     const struct incidents *incidents = &fleet->incidents;
     uint64_t since_ns = entry->sent_ns;
-    uint32_t nodes = entry->will != 0 ? UINT32_MAX : entry->nodes;
+    uint32_t nodes = fleet_origins(fleet, entry);
     bool is_cut_off = incidents_any_apart(incidents, nodes, device->node, since_ns);
     const struct receipt *receipt = &entry->receipts[device->index];
     if (!device->is_durable)
         return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;
     struct scope scope = scope_of_nodes(fleet, nodes, since_ns);
     scope_add_session(&scope, fleet, device);
-    if (scope_is_damaged(fleet, scope))
+    if (scope_is_damaged(fleet, scope) && has_no_copy(fleet, device, entry))
         return WAIVER_BEYOND;
     if (incidents->partition_ns < since_ns)
         return WAIVER_NONE;
     /* If its client changes sides, it may resume a copy that lacks the subscription. */
-    if (receipt->is_unlearned || (receipt->confirmed_ns >= incidents->onset_ns &&
-                                  device->attempt_ns >= receipt->confirmed_ns &&
-                                  scope_split_waiver(fleet, scope) != WAIVER_NONE))
+    if ((receipt->unaware & nodes) != 0 || (receipt->confirmed_ns >= incidents->onset_ns &&
+                                            device->attempt_ns >= receipt->confirmed_ns &&
+                                            scope_split_waiver(fleet, scope) != WAIVER_NONE))
         return WAIVER_UNLEARNED;
     return receipt->has_collided ? WAIVER_PARTITION : WAIVER_NONE;
 }
@@ -340,7 +359,7 @@ static enum waiver loss_waiver(const struct fleet *fleet, const struct device *d
     enum waiver waiver = partition_waiver(fleet, device, entry);
     if (waiver != WAIVER_NONE)
         return waiver;
-    if (receipt->is_skipped)
+    if ((receipt->skipped & fleet_origins(fleet, entry)) != 0)
         return WAIVER_BARRIER;
     /* A new session inherits what was acknowledged before its login, but no subscription. */
     if (device->forfeited_ns >= entry->sent_ns &&

@@ -15,8 +15,6 @@ static bool is_member(const struct device *device, uint32_t slot)
 
 void check_groups_sent(struct fleet *fleet, struct entry *entry, uint32_t node)
 {
-    if (entry->sends == 1 && entry->will == 0)
-        entry->unaware = incidents_unaware_of(&fleet->incidents, node);
     for (uint32_t slot = SLOT_GROUP; slot < SLOTS && entry->will == 0; slot++) {
         struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
         bool has_member = false, is_known = false;
@@ -30,7 +28,7 @@ void check_groups_sent(struct fleet *fleet, struct entry *entry, uint32_t node)
         }
         if (entry->sends == 1)
             receipt->is_owed = has_member && receipt->level > 0;
-        receipt->is_unlearned |= !is_known;
+        receipt->unaware |= is_known ? 0 : NODE_BIT(node);
     }
 }
 
@@ -95,7 +93,9 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
                                  fleet->incidents.loss_ns >= fleet_before(since_ns, LINGER_MS));
     struct scope scope = scope_of_group(fleet, delivery->group, entry);
     /* A replica of a member's inbox may have had the message when it was cut off. */
-    scope.nodes |= ~entry->unaware;
+    for (uint32_t i = 0; i < fleet->count; i++)
+        if (fleet->devices[i].slots[delivery->group].is_wanted)
+            scope.nodes |= holders_of_session(fleet, &fleet->devices[i], since_ns);
     enum waiver waiver = scope_split_waiver(fleet, scope);
     if (entry->level == 0)
         waiver = WAIVER_NONE;
@@ -114,6 +114,7 @@ void check_groups_received(struct fleet *fleet, const struct device *device, str
 
 struct roll {
     bool has_anchor, has_absent, has_laggard, may_deny, has_forfeited, are_durable;
+    bool has_unknown; /* a membership was destroyed, or unknown to the publisher's node */
 };
 
 static struct roll call_roll(const struct fleet *fleet, uint32_t slot, const struct entry *entry)
@@ -126,6 +127,8 @@ static struct roll call_roll(const struct fleet *fleet, uint32_t slot, const str
             continue;
         bool may_deny = check_access_may_deny(fleet, device, entry);
         roll.are_durable &= device->is_durable && !entry->receipts[i].has_collided;
+        roll.has_unknown |=
+            entry->receipts[i].is_unlisted || device->slots[slot].destroyed_ns >= since_ns;
         roll.may_deny |= may_deny;
         roll.has_forfeited |= device->forfeited_ns >= since_ns;
         roll.has_absent |= device->state != DEVICE_OPEN && device->slots[slot].state != SLOT_NONE;
@@ -147,13 +150,16 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
     const struct group *group = &fleet->groups[slot - SLOT_GROUP];
     uint64_t since_ns = entry->sent_ns;
     struct scope scope = scope_of_group(fleet, slot, entry);
+    bool has_no_copy = receipt->copies == COPIES_UNSEEN
+                           ? roll.has_unknown
+                           : receipt->copies == COPIES_DESTROYED && !fleet_syncs_files(fleet);
     /* In a partition, only durable members keep messages, and only if their sessions last. */
     bool is_kept = roll.are_durable && group->ghost_ns < fleet->incidents.onset_ns &&
-                   !scope_is_damaged(fleet, scope);
+                   !(scope_is_damaged(fleet, scope) && has_no_copy);
     enum waiver waiver = is_kept ? WAIVER_NONE : scope_split_waiver(fleet, scope);
     if (waiver != WAIVER_NONE)
         return waiver;
-    if (receipt->is_unlearned)
+    if (receipt->unaware != 0)
         return WAIVER_UNLEARNED;
     if (roll.has_forfeited)
         return WAIVER_FORFEITED;

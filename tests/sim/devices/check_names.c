@@ -29,6 +29,14 @@ static enum waiver absence_waiver(const struct fleet *fleet, const struct device
     return device->stale_ns >= device->opened_ns ? WAIVER_RETRIED : WAIVER_NONE;
 }
 
+/* A session does not expire while a silent node has a copy, which its client might be using. */
+static enum waiver expiry_waiver(const struct fleet *fleet, const struct device *device)
+{
+    if (holders_vanished(fleet, device, fleet_before(device->attempt_ns, EXPIRY_MARGIN_MS)) != 0)
+        return WAIVER_NODE_LOST;
+    return scope_trouble_waiver(fleet, scope_with_replicas(fleet, device, device->ended_ns));
+}
+
 static bool verify_held(struct fleet *fleet, const struct device *device, bool is_resumed)
 {
     uint64_t expiry_ns = device->expiry_s * SECOND_NS;
@@ -38,11 +46,9 @@ static bool verify_held(struct fleet *fleet, const struct device *device, bool i
                                            ? SILENCE_MS
                                            : 100);
     if (device->attempt_ns > device->ended_ns + expiry_ns + EXPIRY_MARGIN_MS * MS_NS) {
-        fleet_verify(
-            fleet, PROMISE_PRESENT, !is_resumed,
-            scope_trouble_waiver(fleet, scope_with_replicas(fleet, device, device->ended_ns)),
-            "d%u resumes a session that expired %u s after %.3f s", device->index, device->expiry_s,
-            (double)device->ended_ns / 1e9);
+        fleet_verify(fleet, PROMISE_PRESENT, !is_resumed, expiry_waiver(fleet, device),
+                     "d%u resumes a session that expired %u s after %.3f s", device->index,
+                     device->expiry_s, (double)device->ended_ns / 1e9);
         return false;
     }
     if (fleet->world->now_ns >= left_ns + expiry_ns)
@@ -70,7 +76,8 @@ bool check_names_opened(struct fleet *fleet, const struct device *device, bool i
         since_ns == 0 ? WAIVER_NONE
                       : scope_split_waiver(fleet, scope_with_replicas(fleet, device, since_ns));
     if (waiver == WAIVER_NONE && device->is_discard_unsure)
-        waiver = WAIVER_NODE_LOST;
+        waiver = scope_trouble_waiver(
+            fleet, scope_with_replicas(fleet, device, fleet_before(since_ns, SILENCE_MS)));
     fleet_verify(fleet, PROMISE_PRESENT, !is_resumed, waiver,
                  "d%u resumes a session that it discarded at %.3f s", device->index,
                  (double)since_ns / 1e9);

@@ -30,11 +30,16 @@ static uint64_t newest_request_ns(const struct device *device, const struct entr
     return asked_ns;
 }
 
-/* Any node may sequence a value, and one that was lost just before delays its write. */
+/* Returns the scope of the nodes that published and sequenced a value. A sequencer that was lost
+ * just before delays the write. */
 static struct scope scope_of_value(const struct fleet *fleet, const struct entry *entry)
 {
-    struct scope scope = scope_of_nodes(fleet, UINT32_MAX, fleet_before(entry->sent_ns, RACE_MS));
-    scope.since_ns = entry->sent_ns;
+    uint64_t before_ns = fleet_before(entry->sent_ns, RACE_MS);
+    uint32_t origins = fleet_origins(fleet, entry);
+    uint32_t nodes = origins | holders_sequencers(fleet, entry, origins, entry->sent_ns);
+    struct scope scope = scope_of_nodes(fleet, nodes, entry->sent_ns);
+    scope.has_lost_node |= incidents_any_lost(
+        &fleet->incidents, holders_sequencers(fleet, entry, nodes, before_ns), before_ns);
     return scope;
 }
 
@@ -52,7 +57,9 @@ void check_retained_received(struct fleet *fleet, struct device *device, struct 
     if (*newest == 0 || delivery->is_redelivery)
         return;
     const struct entry *newer = fleet_entry(fleet, *newest);
-    enum waiver waiver = scope_trouble_waiver(fleet, scope_of_value(fleet, newer));
+    struct scope scope = scope_of_value(fleet, newer);
+    scope_add_nodes(&scope, fleet, NODE_BIT(device->node));
+    enum waiver waiver = scope_trouble_waiver(fleet, scope);
     /* A barrier waits for an unanswered write for a second, and failover may take longer. */
     bool is_stored = newer->acked_ns != 0 && newer->acked_ns < newest_request_ns(device, entry);
     if (waiver == WAIVER_NODE_LOST)
@@ -120,27 +127,63 @@ static bool has_majority_writes(const struct world *world)
            world->older == NULL;
 }
 
-static enum waiver storage_waiver(const struct fleet *fleet, const struct entry *latest)
+/* Returns whether a majority has restarted without its data before the cluster was repaired. */
+static bool has_lost_majority(const struct fleet *fleet, uint64_t since_ns)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    uint32_t lost = incidents_nodes_since(incidents->lost_ns, incidents->period_ns);
+    return incidents->damaged_ns >= since_ns && !fleet_syncs_files(fleet) &&
+           (uint32_t)__builtin_popcount(lost) >= fleet->world->min_members;
+}
+
+/* A value is lost with its last copy, or to that of a rival sequencer which it never reached. */
+static enum waiver failure_waiver(const struct fleet *fleet, const struct entry *latest)
 {
     const struct incidents *incidents = &fleet->incidents;
     bool is_acked = latest->level > 0 && latest->will == 0;
-    if (incidents->beyond_ns >= latest->sent_ns && scope_of_value(fleet, latest).has_lost_node &&
-        (!is_acked || incidents->damaged_ns >= latest->sent_ns ||
-         !has_majority_writes(fleet->world)))
+    if (is_acked && has_majority_writes(fleet->world) && !has_lost_majority(fleet, latest->sent_ns))
+        return WAIVER_NONE;
+    /* A node that the others restart without counts as partitioned, and its file as a rival. */
+    if (incidents->beyond_ns >= latest->sent_ns &&
+        (holders_is_restored(fleet, latest) ||
+         (holders_is_rolled_back(fleet, latest) && !fleet_syncs_files(fleet))))
         return WAIVER_BEYOND;
-    if (!(is_acked && has_majority_writes(fleet->world)) &&
-        (incidents->tangled_ns >= latest->sent_ns ||
-         incidents->split_seen_ns >= fleet_before(latest->sent_ns, REJOIN_MS)))
-        return WAIVER_PARTITION;
-    if (has_raced(fleet, latest) ||
-        (latest->level == 0 && fleet->devices[latest->device].opened_ns >= incidents->period_ns))
+    struct scope scope = scope_of_value(fleet, latest);
+    scope.since_ns = fleet_before(latest->sent_ns, REJOIN_MS);
+    scope_add_nodes(&scope, fleet, holders_last_sequencer(fleet, latest));
+    enum waiver waiver = scope_split_waiver(fleet, scope);
+    if (!is_acked)
+        return waiver;
+    bool is_split =
+        incidents->tangled_ns >= latest->sent_ns || incidents->split_seen_ns >= scope.since_ns;
+    if (waiver == WAIVER_NONE || !is_split)
+        return WAIVER_NONE;
+    return has_majority_writes(fleet->world) ? WAIVER_BEYOND : WAIVER_PARTITION;
+}
+
+/* Returns whether the stored value can be an attempt with an unknown outcome that was executed
+ * after the latest message had been sent. A removal, which is value 0, cannot be identified. */
+static bool is_late_write(const struct fleet *fleet, const struct entry *latest, uint32_t value)
+{
+    const struct entry *stored =
+        value == 0 || value == UINT32_MAX ? NULL : fleet_entry(fleet, value);
+    return has_raced(fleet, latest) && holders_is_rewritten(fleet, latest) &&
+           (stored == NULL || stored->acked_ns == 0 || stored->sends > 1);
+}
+
+static enum waiver storage_waiver(const struct fleet *fleet, const struct entry *latest,
+                                  uint32_t value)
+{
+    enum waiver waiver = failure_waiver(fleet, latest);
+    if (waiver != WAIVER_NONE)
+        return waiver;
+    if (is_late_write(fleet, latest, value) ||
+        (latest->level == 0 &&
+         fleet->devices[latest->device].opened_ns >= fleet->incidents.period_ns))
         return WAIVER_CONCURRENT;
     if (latest->level > 0)
         return WAIVER_NONE;
-    enum waiver waiver = scope_split_waiver(fleet, scope_of_value(fleet, latest));
-    return waiver != WAIVER_NONE
-               ? waiver
-               : scope_trouble_waiver(fleet, scope_of_nodes(fleet, latest->nodes, latest->sent_ns));
+    return scope_trouble_waiver(fleet, scope_of_nodes(fleet, latest->nodes, latest->sent_ns));
 }
 
 static bool has_later(const struct device *device, const struct entry *value)
@@ -153,12 +196,13 @@ static enum waiver replay_waiver(const struct fleet *fleet, const struct device 
 {
     uint64_t since_ns = fleet->incidents.period_ns;
     bool is_replayed = value->acked_ns != 0 && value->acked_ns < slot->asked_ns;
-    uint32_t nodes = value->will != 0 ? UINT32_MAX : value->nodes | NODE_BIT(device->node);
+    uint32_t nodes = fleet_origins(fleet, value) | NODE_BIT(device->node);
     struct scope scope = scope_of_nodes(fleet, nodes, since_ns);
     enum waiver waiver = scope_overlap_waiver(fleet, scope);
     if (waiver != WAIVER_NONE)
         return waiver;
-    if (slot->skipped != 0 || (fleet->incidents.unsynced & nodes) != 0)
+    if ((slot->skipped & (nodes | holders_last_sequencer(fleet, value))) != 0 ||
+        (fleet->incidents.unsynced & nodes) != 0)
         return WAIVER_BARRIER;
     if (check_access_may_deny(fleet, device, value))
         return WAIVER_REVOKED;
@@ -210,7 +254,7 @@ static void settle_path(struct fleet *fleet, const struct device *publisher, uin
     }
     bool is_stored = value == (latest->clears ? 0 : latest->number);
     if (latest->state == ENTRY_ACCEPTED && !latest->is_displaced)
-        fleet_verify(fleet, PROMISE_STORED, is_stored, storage_waiver(fleet, latest),
+        fleet_verify(fleet, PROMISE_STORED, is_stored, storage_waiver(fleet, latest, value),
                      "m%u is stored instead of m%u%s", value, latest->number,
                      latest->clears ? ", which clears" : "");
     latest->is_displaced |= !is_stored && latest->state == ENTRY_ACCEPTED && !fleet->is_trial;

@@ -69,7 +69,8 @@ const struct entry *check_wills_attempt(struct fleet *fleet, struct device *devi
         (struct will){.number = entry->number,
                       .node = device->node,
                       .life = device->life,
-                      .unaware = incidents_unaware_of(&fleet->incidents, device->node),
+                      .hosts = NODE_BIT(device->node),
+                      .holders = NODE_BIT(device->node),
                       .delay_ms = device->is_durable ? delay_s * 1000 : 0};
     return entry;
 }
@@ -134,7 +135,7 @@ void check_wills_ended(struct fleet *fleet, struct device *device, enum ending e
 
 /* ---- verdicts --------------------------------------------------------------------------------*/
 
-/* A partition concerns a will if it separates the will's node from one that may have a replica of
+/* A partition concerns a will if it separates the will's node from one that has had a replica of
  * it, from another one that its client has used, or from a witness. */
 static struct scope scope_of_will(const struct fleet *fleet, const struct will *will)
 {
@@ -143,7 +144,7 @@ static struct scope scope_of_will(const struct fleet *fleet, const struct will *
     for (uint32_t i = 0; i < fleet->count; i++)
         if ((will->witnesses >> i & 1) != 0)
             scope_add_session(&scope, fleet, &fleet->devices[i]);
-    scope.nodes |= ~will->unaware;
+    scope.nodes |= will->holders;
     return scope;
 }
 
@@ -260,7 +261,7 @@ static void settle_required(struct fleet *fleet, const struct will *will)
         fleet->devices[0].slots[witness->slot].withdrawn_ns >= entry->sent_ns ||
         (witness->level == 0 && fleet->devices[0].ended_ns >= entry->sent_ns))
         return;
-    if (waiver == WAIVER_NONE && witness->is_skipped)
+    if (waiver == WAIVER_NONE && (witness->skipped & will->hosts) != 0)
         waiver = WAIVER_BARRIER;
     if (waiver == WAIVER_NONE && witness->is_dropped)
         waiver = WAIVER_INBOX_FULL;
@@ -291,8 +292,8 @@ void check_wills_settle(struct fleet *fleet)
         struct will *will = &fleet->wills[i];
         if (will->verdict == WILL_OPEN && will->ended_ns == 0) {
             settle_open(fleet, will);
-            if (!fleet->is_trial) /* every node may have a replica before the next partition */
-                will->unaware = 0;
+            if (!fleet->is_trial) /* former replicas are gone, and samples add the current ones */
+                will->hosts = will->holders = NODE_BIT(will->node);
         } else if (will->verdict == WILL_OPEN) {
             enum will_verdict verdict = decide(fleet, will);
             fleet->lacks |= fleet->is_trial && verdict == WILL_OPEN &&

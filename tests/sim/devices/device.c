@@ -136,6 +136,7 @@ static void handle_answer(struct fleet *fleet, struct device *device, const stru
     } else if (reply->kind == REPLY_ANSWER) {
         entry->state = ENTRY_ACCEPTED;
         entry->acked_ns = fleet->world->now_ns;
+        holders_note_answer(fleet, entry);
         entry->may_be_dropped = reply->may_be_dropped || entry->sends > 1;
         inflight->is_releasing = entry->level == 2;
         if (inflight->is_releasing) {
@@ -425,6 +426,7 @@ static void handle_accepted(struct fleet *fleet, struct device *device, bool is_
     device->state = DEVICE_OPEN;
     device->opened_ns = now_ns;
     device->must_refresh = false;
+    holders_sample(fleet);
     if (dialect_of(device)->give_credit != NULL)
         dialect_of(device)->give_credit(fleet, device);
     resend_inflight(fleet, device);

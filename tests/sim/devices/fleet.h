@@ -4,7 +4,7 @@
  * incidents.h.
  *
  *     habits, rounds -> device -> device_native, device_mqtt -> clients.h
- *                          '----> check_* -> scope -> fleet, ledger, incidents
+ *                          '----> check_* -> scope -> holders -> inspect, fleet, ledger, incidents
  *
  * Memory: workload_devices.c owns it. */
 #ifndef WEFT_TESTS_SIM_DEVICES_FLEET_H
@@ -55,6 +55,7 @@ struct slot {
     uint64_t renounced_ns; /* the same as the next, unless the session was forfeited */
     uint64_t withdrawn_ns; /* the client gave it up */
     uint64_t ended_ns;     /* the node confirmed that */
+    uint64_t destroyed_ns; /* no running node had it, because the last that did had ended */
 };
 
 struct inflight {
@@ -147,6 +148,7 @@ struct device {
     /* its grant */
     bool is_granted;
     uint32_t revision;
+    uint32_t grant_node;                     /* at which that revision was written */
     uint64_t grant_asked_ns, grant_acked_ns; /* the latter is 0 until the answer */
     uint64_t ungranted_ns;
 };
@@ -158,7 +160,8 @@ struct will {
     uint32_t number; /* of its message */
     uint32_t node, life;
     uint32_t successors; /* nodes at which the client has tried to return */
-    uint32_t unaware;    /* nodes that were apart from its own before it existed */
+    uint32_t hosts;      /* nodes that have hosted its session with it, and may publish it */
+    uint32_t holders;    /* those, and the nodes that have had a replica of it */
     uint32_t witnesses;  /* devices that received it twice or late */
     uint32_t delay_ms;   /* at most the session's expiry */
     bool was_open, has_returned_fresh, has_attempted_fresh;
@@ -184,6 +187,7 @@ struct fleet {
     struct incidents incidents;
     struct ledger ledger;
     struct control *control; /* see check_control.h */
+    struct holders *holders; /* see holders.h */
     struct promises promises;
     struct device devices[DEVICES_MAX];
     uint32_t count, first_line;
@@ -243,6 +247,18 @@ static inline uint64_t fleet_before(uint64_t ns, uint64_t ms)
 static inline struct entry *fleet_entry(const struct fleet *fleet, uint32_t number)
 {
     return &fleet->ledger.entries[number - 1];
+}
+
+/* Returns whether everything that was acknowledged is on a disk, so that no crash destroys it. */
+static inline bool fleet_syncs_files(const struct fleet *fleet)
+{
+    return fleet->world->syncs_always && fleet->world->disk_topics != NULL;
+}
+
+/* Returns the nodes that may have published a message or a will. */
+static inline uint32_t fleet_origins(const struct fleet *fleet, const struct entry *entry)
+{
+    return entry->will != 0 ? fleet->wills[entry->will - 1].hosts : entry->nodes;
 }
 
 /* Sends a question through an observer. Its correlation has the matter MATTER_DEVICES. */

@@ -284,6 +284,7 @@ void habits_on_due(void *state, struct world *world, uint32_t line)
     struct fleet *fleet = state;
     struct device *device = &fleet->devices[(line - fleet->first_line) / 2];
     fleet_update(fleet);
+    holders_poll(fleet);
     check_wills_watch(fleet);
     check_names_watch(fleet, device);
     check_interest_note(fleet, device);

@@ -42,7 +42,11 @@ static void note_loss(struct incidents *incidents, struct world *world, uint32_t
         incidents->disturbed_ns = UINT64_MAX;
         incidents->has_loss = true;
     }
-    if (has_ended && (world->copies == 0 || (incidents->is_exposed && !incidents->is_scripted)))
+    /* A process lingers after it has left the cluster, but its sessions are out of reach. */
+    bool has_left = has_ended || (n->core != NULL && n->was_told_to_stop &&
+                                  mesh_stage(core_mesh(n->core)) >= MESH_STOPPING);
+    if ((has_left && world->copies == 0) ||
+        (has_ended && incidents->is_exposed && !incidents->is_scripted))
         incidents->beyond_ns = UINT64_MAX;
     incidents->is_exposed |= has_ended;
     incidents->lives[node] = n->core != NULL ? n->life : 0;
@@ -168,7 +172,7 @@ void incidents_end_period(struct incidents *incidents, struct world *world)
 
 /* ---- queries ---------------------------------------------------------------------------------*/
 
-static uint32_t nodes_since(const uint64_t records[INCIDENTS_NODES_MAX], uint64_t since_ns)
+uint32_t incidents_nodes_since(const uint64_t records[INCIDENTS_NODES_MAX], uint64_t since_ns)
 {
     uint32_t nodes = 0;
     for (uint32_t node = 0; node < INCIDENTS_NODES_MAX; node++)
@@ -185,18 +189,18 @@ bool incidents_overlap(const struct incidents *incidents)
 
 bool incidents_any_impaired(const struct incidents *incidents, uint32_t nodes, uint64_t since_ns)
 {
-    return (nodes_since(incidents->impaired_ns, since_ns) & nodes) != 0;
+    return (incidents_nodes_since(incidents->impaired_ns, since_ns) & nodes) != 0;
 }
 
 bool incidents_any_lost(const struct incidents *incidents, uint32_t nodes, uint64_t since_ns)
 {
-    return (nodes_since(incidents->lost_ns, since_ns) & nodes) != 0;
+    return (incidents_nodes_since(incidents->lost_ns, since_ns) & nodes) != 0;
 }
 
 bool incidents_any_apart(const struct incidents *incidents, uint32_t nodes, uint32_t other,
                          uint64_t since_ns)
 {
-    return (nodes_since(incidents->apart_ns[other], since_ns) & nodes) != 0;
+    return (incidents_nodes_since(incidents->apart_ns[other], since_ns) & nodes) != 0;
 }
 
 bool incidents_any_without_copy(const struct incidents *incidents, const struct world *world,
@@ -204,7 +208,7 @@ bool incidents_any_without_copy(const struct incidents *incidents, const struct 
 {
     for (uint32_t node = 0; node < world->nodes_count && incidents->partition_ns >= since_ns;
          node++) {
-        int others = __builtin_popcount(nodes_since(incidents->apart_ns[node], since_ns));
+        int others = __builtin_popcount(incidents_nodes_since(incidents->apart_ns[node], since_ns));
         if ((nodes & NODE_BIT(node)) != 0 && (uint32_t)others > world->copies)
             return true;
     }
@@ -218,5 +222,5 @@ uint32_t incidents_skipped_by(const struct incidents *incidents, uint32_t node)
 
 uint32_t incidents_unaware_of(const struct incidents *incidents, uint32_t node)
 {
-    return nodes_since(incidents->apart_ns[node], UINT64_MAX);
+    return incidents_nodes_since(incidents->apart_ns[node], UINT64_MAX);
 }

@@ -62,6 +62,9 @@ void incidents_end_period(struct incidents *incidents, struct world *world);
 /* Returns whether nodes agree, at least two are ready, and none has replicas to rebuild. */
 bool incidents_are_repaired(struct world *world);
 
+/* Returns the nodes whose record has applied since then. */
+uint32_t incidents_nodes_since(const uint64_t records[INCIDENTS_NODES_MAX], uint64_t since_ns);
+
 /* Returns whether faults have overlapped in this period. This is no waiver. */
 bool incidents_overlap(const struct incidents *incidents);
 

@@ -4,7 +4,7 @@
 #ifndef WEFT_TESTS_SIM_DEVICES_LEDGER_H
 #define WEFT_TESTS_SIM_DEVICES_LEDGER_H
 
-#include "proto/span.h"
+#include "proto/topic.h"
 
 enum { DEVICES_MAX = 10, LEDGER_TEXT_BYTES = 32, LEDGER_PAYLOAD_BYTES_MAX = 20000 };
 
@@ -37,12 +37,15 @@ enum ledger_slot {
 };
 enum { GROUPS = SLOTS - SLOT_GROUP };
 
+/* What became of a message's copies in inboxes and hint queues, when a node last ended or
+ * restored one from its file. */
+enum copies { COPIES_UNSEEN, COPIES_SURVIVED, COPIES_DESTROYED };
+
 /* What one device or group is owed of a message, and has received. */
 struct receipt {
     bool is_owed;      /* it was subscribed when the message was sent; reset by the verdict */
     bool was_owed;     /* the same, never reset */
-    bool is_skipped;   /* the subscription's barrier may have skipped the publisher's node */
-    bool is_unlearned; /* that node was on the other side of a partition */
+    bool is_unlisted;  /* the publisher's node had started cut off, and did not know the session */
     bool is_dropped;   /* a node has counted it as dropped at a full inbox */
     bool has_collided; /* it came at a position whose release the device still awaited */
     bool is_replayed;  /* it has received the message as a stored value */
@@ -51,6 +54,9 @@ struct receipt {
     uint8_t device;          /* of the latest delivery */
     uint32_t count;          /* live deliveries */
     uint32_t session, visit; /* of the latest delivery */
+    uint32_t skipped;        /* nodes that the subscription's barrier may have skipped */
+    uint32_t unaware;        /* those that were on the other side of a partition when it was made */
+    enum copies copies;
     uint64_t position;
     uint64_t confirmed_ns; /* of the subscription */
 };
@@ -65,10 +71,13 @@ struct entry {
     uint32_t will;           /* its record; 0: it is none */
     uint32_t session, visit; /* of the publisher, when it was first sent */
     uint32_t sends, nodes;   /* how often it was sent, and a bit for each node */
-    uint32_t unaware;        /* nodes that were apart from the first of those by then */
     enum entry_state state;
     bool may_be_dropped; /* the answer counted a full inbox, or cannot count */
     bool is_displaced;   /* it was the last retained one, and is not stored under a waiver */
+    /* of a retained message, the versions at its path: */
+    struct topic_version previous;  /* the newest of any node when it was first sent */
+    struct topic_version answered;  /* that of the node that acknowledged it */
+    struct topic_version destroyed; /* the newest whose last copy has since ended with a node */
     uint64_t sent_ns, acked_ns;
     struct receipt receipts[DEVICES_MAX], groups[GROUPS];
 };

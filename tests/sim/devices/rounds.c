@@ -348,6 +348,8 @@ static void play_round(struct fleet *fleet)
     faults_disturb(world, true);
     if (!world_has_failed(world))
         failures[choice].inject(fleet, node);
+    if (count_running(world) < world->min_members) /* the others would refuse all devices */
+        start_all(fleet);
     await(fleet, world_agrees, "nodes do not agree");
     settle_period(fleet, false);
     start_all(fleet);

@@ -1,12 +1,17 @@
 #include "tests/sim/devices/scope.h"
 
+void scope_add_nodes(struct scope *scope, const struct fleet *fleet, uint32_t nodes)
+{
+    scope->nodes |= nodes;
+    scope->has_lost_node |= incidents_any_lost(&fleet->incidents, nodes, scope->since_ns) ||
+                            (fleet->incidents.unsynced & nodes) != 0;
+}
+
 struct scope scope_of_nodes(const struct fleet *fleet, uint32_t nodes, uint64_t since_ns)
 {
-    const struct incidents *incidents = &fleet->incidents;
-    return (struct scope){.since_ns = since_ns,
-                          .nodes = nodes,
-                          .has_lost_node = incidents_any_lost(incidents, nodes, since_ns) ||
-                                           (incidents->unsynced & nodes) != 0};
+    struct scope scope = {.since_ns = since_ns};
+    scope_add_nodes(&scope, fleet, nodes);
+    return scope;
 }
 
 void scope_add_session(struct scope *scope, const struct fleet *fleet, const struct device *device)
@@ -26,7 +31,8 @@ struct scope scope_of_session(const struct fleet *fleet, const struct device *de
 struct scope scope_with_replicas(const struct fleet *fleet, const struct device *device,
                                  uint64_t since_ns)
 {
-    struct scope scope = scope_of_nodes(fleet, UINT32_MAX, since_ns);
+    struct scope scope =
+        scope_of_nodes(fleet, holders_of_session(fleet, device, since_ns), since_ns);
     scope_add_session(&scope, fleet, device);
     return scope;
 }
@@ -34,7 +40,7 @@ struct scope scope_with_replicas(const struct fleet *fleet, const struct device 
 struct scope scope_of_delivery(const struct fleet *fleet, const struct device *device,
                                const struct entry *entry)
 {
-    struct scope scope = scope_of_nodes(fleet, entry->nodes, entry->sent_ns);
+    struct scope scope = scope_of_nodes(fleet, fleet_origins(fleet, entry), entry->sent_ns);
     scope_add_session(&scope, fleet, &fleet->devices[entry->device]);
     scope_add_session(&scope, fleet, device);
     return scope;

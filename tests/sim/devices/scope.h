@@ -5,7 +5,7 @@
 #ifndef WEFT_TESTS_SIM_DEVICES_SCOPE_H
 #define WEFT_TESTS_SIM_DEVICES_SCOPE_H
 
-#include "tests/sim/devices/fleet.h"
+#include "tests/sim/devices/holders.h"
 
 struct scope {
     uint64_t since_ns;
@@ -17,8 +17,8 @@ struct scope scope_of_nodes(const struct fleet *fleet, uint32_t nodes, uint64_t 
 struct scope scope_of_session(const struct fleet *fleet, const struct device *device,
                               uint64_t since_ns);
 
-/* Returns the scope of a session that has ended. A replica that missed the end can bring the
- * session and its inbox back, and may be on any node. */
+/* Returns the scope of a session and the nodes that have had a replica of it. One that missed the
+ * session's end can bring it and its inbox back. */
 struct scope scope_with_replicas(const struct fleet *fleet, const struct device *device,
                                  uint64_t since_ns);
 
@@ -26,6 +26,7 @@ struct scope scope_with_replicas(const struct fleet *fleet, const struct device 
 struct scope scope_of_delivery(const struct fleet *fleet, const struct device *device,
                                const struct entry *entry);
 
+void scope_add_nodes(struct scope *scope, const struct fleet *fleet, uint32_t nodes);
 void scope_add_session(struct scope *scope, const struct fleet *fleet, const struct device *device);
 
 /* Returns whether several failures may have destroyed all copies of something in the scope. */

@@ -56,8 +56,18 @@ static void on_notice(void *state, struct world *world, uint32_t node,
         incidents_note_silence(&fleet->incidents, world, notice->texts[0]);
     if (world->nodes[node].core != NULL) /* it logs before it has a client or a member */
         mesh_observe_refusals(core_mesh(world->nodes[node].core), on_refused, state);
-    if (notice->code == NOTICE_MEMBER || notice->code == NOTICE_READY)
-        fleet_update(state);
+    if (notice->code == NOTICE_MEMBER || notice->code == NOTICE_READY) {
+        fleet_update(fleet);
+        holders_sample(fleet);
+    }
+}
+
+static void on_forward(void *state, struct world *world, uint32_t node,
+                       const struct envelope *envelope, const struct message *message)
+{
+    if (message->kind == KIND_EMIT_FORWARD)
+        holders_note_forward(state, node);
+    check_interest_forwarded(state, world, node, envelope, message);
 }
 
 static void *create(struct world *world, const struct faults *faults, struct sim_clients *clients)
@@ -76,6 +86,7 @@ static void *create(struct world *world, const struct faults *faults, struct sim
                                                                   .on_lost = device_on_lost,
                                                                   .on_due = habits_on_due});
     habits_draw(fleet);
+    holders_init(fleet);
     check_control_init(fleet);
     world->front_ends = front_ends_new(world->nodes_count);
     if (world->subject == SUBJECT_MQTT &&
@@ -84,7 +95,8 @@ static void *create(struct world *world, const struct faults *faults, struct sim
     sim_clients_watch(clients, (struct sim_clients_watcher){.state = fleet, .on_heard = on_heard});
     world_watch(world, (struct world_watcher){.state = fleet,
                                               .on_notice = on_notice,
-                                              .on_forward = check_interest_forwarded});
+                                              .on_forward = on_forward,
+                                              .on_ending = holders_on_ending});
     return fleet;
 }
 
@@ -95,6 +107,7 @@ static void destroy(void *state)
         return;
     front_ends_destroy(&fleet->world->front_ends);
     check_control_clear(fleet);
+    holders_clear(fleet);
     ledger_clear(&fleet->ledger);
     free(fleet->wills);
     free(fleet);

@@ -1,0 +1,142 @@
+#include "tests/sim/devices/inspect.h"
+
+#include "mesh/base/blake2b.h"
+#include "mesh/core.h"
+#include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/state_codec.h"
+#include "mesh/emit/emit_subscriptions.h"
+#include "mesh/emit/hints.h"
+#include "mesh/emit/interest_index.h"
+#include "mesh/sessions/session_terms.h"
+#include "mesh/topics/index/sequencer_map.h"
+#include "mesh/topics/store/grant_store.h"
+
+enum { SUBSCRIPTIONS_BYTES = 2048 }; /* a device has at most ten short ones */
+
+void inspect_name_key(const char *principal, const char *name, uint8_t key[DURABLE_KEY_BYTES])
+{
+    struct blake2b hash;
+    struct writer writer;
+    uint64_t words[2];
+    blake2b_init(&hash);
+    blake2b_update(&hash, span_of(principal, strlen(principal) + 1));
+    blake2b_update(&hash, span_text(name));
+    blake2b_final(&hash, words);
+    writer_init(&writer, key, DURABLE_KEY_BYTES);
+    writer_u8(&writer, DURABLE_LETTER_NAME);
+    writer_u64(&writer, words[0]);
+    writer_u64(&writer, words[1]);
+}
+
+uint64_t inspect_group(struct span group, struct span selector)
+{
+    return interest_index_id(group, selector);
+}
+
+bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
+                          struct inspect_session *session)
+{
+    struct named *named;
+    while ((named = slots_next(&mesh->services->durable->named, cursor)) != NULL) {
+        if (name_index_is_queue(&named->key))
+            continue;
+        *session = (struct inspect_session){.id = named->id,
+                                            .key = name_key_span(&named->key),
+                                            .is_hosted = named->session != NULL,
+                                            .named = named};
+        return true;
+    }
+    return false;
+}
+
+struct span inspect_will(const struct mesh *mesh, const struct inspect_session *session)
+{
+    if (!session->is_hosted)
+        return state_codec_record(mesh->services->durable, session->named).will_value;
+    const struct session_terms *terms = session->named->session->terms;
+    return terms->has_will ? terms->will_value : span_text("");
+}
+
+bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session *session,
+                           struct span group, struct span selector)
+{
+    uint8_t bytes[SUBSCRIPTIONS_BYTES];
+    struct subscription subscription;
+    struct span encoded;
+    enum error error;
+    if (session->is_hosted) {
+        struct writer writer;
+        writer_init(&writer, bytes, sizeof bytes);
+        emit_subscriptions_encode(mesh->services->emitter, session->named->session, &writer);
+        require(!writer.is_bad);
+        encoded = span_of(bytes, sizeof bytes - writer.left);
+    } else {
+        encoded = state_codec_record(mesh->services->durable, session->named).subscriptions;
+    }
+    while (schema_group_next(&subscription_schema, &encoded, &subscription, &error))
+        if (span_equal(subscription.group, group) && span_equal(subscription.selector, selector))
+            return true;
+    return false;
+}
+
+bool inspect_knows_session(const struct mesh *mesh, struct span key, struct session_id id)
+{
+    for (const struct handler *host = directory_first_name(mesh->directory, key); host != NULL;
+         host = handler_index_next_name(host))
+        if (session_id_equal(host->session, id))
+            return true;
+    return false;
+}
+
+/* In a hint queue, each message follows its address; see hint_queues.c. */
+static void visit_inbox(const struct durable *durable, struct named *named,
+                        inspect_message_fn *visit, void *state)
+{
+    const struct inbox *inbox = named_inbox(durable, named);
+    bool is_queue = name_index_is_queue(&named->key);
+    struct span key = name_key_span(&named->key);
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry == NULL || entry->message == NULL)
+            continue;
+        const struct inspect_message message = {.key = key,
+                                                .payload = emit_message_value(entry->message),
+                                                .group = is_queue ? entry->tag : entry->group};
+        if (is_queue && at % 2 == 1)
+            key = hints_decode_address(entry->message).key;
+        else
+            visit(state, &message);
+    }
+}
+
+void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *state)
+{
+    const struct durable *durable = mesh->services->durable;
+    struct named *named;
+    for (uint32_t cursor = 0; (named = slots_next(&durable->named, &cursor)) != NULL;)
+        visit_inbox(durable, named, visit, state);
+}
+
+uint64_t inspect_sequencer(const struct mesh *mesh, struct span path)
+{
+    return sequencer_map_find(mesh->topics, topic_path_hash(path));
+}
+
+struct topic_version inspect_version(const struct mesh *mesh, struct span path)
+{
+    static const struct topic_version none;
+    const struct topic *topic = topic_tree_find(&mesh->topics->tree, TOPIC_ENTRY_SET, path);
+    return topic != NULL ? topic->version : none;
+}
+
+uint64_t inspect_grant(const struct mesh *mesh, const char *principal)
+{
+    struct stored_grants record;
+    return grant_store_find(mesh->topics, span_text(principal), &record) ? record.revision : 0;
+}
+
+bool inspect_suspends_grants(const struct mesh *mesh)
+{
+    return grant_store_is_suspended(mesh->topics);
+}

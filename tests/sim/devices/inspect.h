@@ -1,0 +1,58 @@
+/* inspect.h - reads what the core of a running node holds, without changing it. The results only
+ * narrow waivers. Whether a promise was kept is still decided by what clients receive.
+ * Memory: spans point into the core, and are valid until its next input. */
+#ifndef WEFT_TESTS_SIM_DEVICES_INSPECT_H
+#define WEFT_TESTS_SIM_DEVICES_INSPECT_H
+
+#include "mesh/mesh.h"
+#include "proto/durable.h"
+#include "proto/topic.h"
+
+/* A named session that the node hosts, or a replica of one. */
+struct inspect_session {
+    struct session_id id;
+    struct span key; /* see inspect_name_key */
+    bool is_hosted;
+    struct named *named;
+};
+
+/* A message in an inbox or a hint queue. */
+struct inspect_message {
+    struct span key; /* of its addressee */
+    struct span payload;
+    uint64_t group; /* see inspect_group; 0: none */
+};
+
+typedef void inspect_message_fn(void *state, const struct inspect_message *message);
+
+/* Compute the identifiers by which nodes know a name and a group. */
+void inspect_name_key(const char *principal, const char *name, uint8_t key[DURABLE_KEY_BYTES]);
+uint64_t inspect_group(struct span group, struct span selector);
+
+/* Iterates from a cursor of 0. Returns false at the end. */
+bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
+                          struct inspect_session *session);
+
+/* Returns the payload of the session's will; empty: it has none. */
+struct span inspect_will(const struct mesh *mesh, const struct inspect_session *session);
+
+bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session *session,
+                           struct span group, struct span selector);
+
+/* Returns whether the node's directory lists that session, on a live or a lost node. */
+bool inspect_knows_session(const struct mesh *mesh, struct span key, struct session_id id);
+
+/* Visits the messages of all inboxes and hint queues, including replicas. */
+void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *state);
+
+/* Returns the instance to which the node would send a write; 0: none. */
+uint64_t inspect_sequencer(const struct mesh *mesh, struct span path);
+
+/* Returns the version of a value or its tombstone; zeroed: the node has neither. */
+struct topic_version inspect_version(const struct mesh *mesh, struct span path);
+
+/* Returns the revision of a principal's grant record; 0: the node has none. */
+uint64_t inspect_grant(const struct mesh *mesh, const char *principal);
+bool inspect_suspends_grants(const struct mesh *mesh);
+
+#endif
