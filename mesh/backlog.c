@@ -539,7 +539,7 @@ bool backlog_hold(struct mesh *mesh, const struct mesh_input *input)
         outbox_wipe_input(mesh->context.outbox); /* a HELLO may have credentials */
     if (source_add(mesh, key, is_early ? &backlog->held : &backlog->waiting, input, 0,
                    input->bytes.bytes)) {
-        if (input->type == MESH_FRAME && input->channel == CHANNEL_CLIENT)
+        if (input->channel == CHANNEL_CLIENT)
             receive_client_held(mesh, input, 0);
         return true;
     }

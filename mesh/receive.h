@@ -10,7 +10,8 @@
 bool receive_input(struct mesh *mesh, const struct mesh_input *input, size_t *read);
 
 /* Applies the heartbeat and the credit of a queued client frame, after its first `read` bytes.
- * Otherwise a held message could wait for credit that is queued after it. */
+ * Otherwise a held message could wait for credit that is queued after it. A queued loss of the
+ * connection stops deliveries at once. */
 void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size_t read);
 
 /* Processes MESH_LINK_FRAME: a frame received on an outgoing gossip link. */

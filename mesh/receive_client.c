@@ -560,6 +560,11 @@ void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size
     struct envelope envelope;
     struct message message;
     enum error error;
+    if (input->type == MESH_CONNECTION_LOST) {
+        if (session != NULL)
+            emitter_session_hung_up(mesh->services->emitter, session);
+        return;
+    }
     reader_init(&frame, receive_rest(input, read));
     if (read == 0 && envelope_decode(&frame, CHANNEL_CLIENT, &envelope) != ERROR_OK)
         return;

@@ -415,6 +415,7 @@ void emitter_session_changed(struct emitter *emitter, struct session *session, u
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL || (changes & of_connection) == 0)
         return;
+    recipient->has_hung_up = false;
     if ((changes & SESSION_CHANGED_LOSSY) != 0)
         inbox_rewind(&recipient->inbox);
     if (sessions_state(session) == SESSION_DISCONNECTED)
@@ -429,6 +430,13 @@ void emitter_permissions_changed(struct emitter *emitter, struct session *sessio
         return;
     emit_subscriptions_recheck(emitter, recipient);
     resume_delivery(emitter, recipient);
+}
+
+void emitter_session_hung_up(struct emitter *emitter, const struct session *session)
+{
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient != NULL)
+        recipient->has_hung_up = true;
 }
 
 void emitter_session_ended(struct emitter *emitter, struct session *session)

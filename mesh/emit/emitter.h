@@ -55,6 +55,10 @@ void emitter_link_lost(struct emitter *emitter);
 void emitter_session_changed(struct emitter *emitter, struct session *session, unsigned changes);
 void emitter_permissions_changed(struct emitter *emitter, struct session *session);
 
+/* Stops sending a session's inbox while the loss of its connection waits behind held input. A
+ * group's level 2 message would otherwise count as sent, and no other member would get it. */
+void emitter_session_hung_up(struct emitter *emitter, const struct session *session);
+
 /* Frees all state of a session. Its groups' messages go to other members. */
 void emitter_session_ended(struct emitter *emitter, struct session *session);
 

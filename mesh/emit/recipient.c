@@ -488,7 +488,8 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
 bool recipient_can_send(const struct emitter *emitter, const struct recipient *recipient)
 {
     return sessions_state(recipient->session) == SESSION_ACTIVE && !recipient->is_frozen &&
-           !recipient->holds_welcome && !recipient_is_paused(emitter, recipient);
+           !recipient->holds_welcome && !recipient->has_hung_up &&
+           !recipient_is_paused(emitter, recipient);
 }
 
 static enum recipient_wait serve_recipient(struct emitter *emitter, struct recipient *recipient)
@@ -665,7 +666,7 @@ void recipient_share_backlog(struct emitter *emitter, struct recipient *recipien
 void recipient_restart(struct emitter *emitter, struct recipient *recipient)
 {
     recipient->connection++;
-    recipient->is_being_replaced = false;
+    recipient->is_being_replaced = recipient->has_hung_up = false;
     recipient->unanswered = 0;
     recipient->fence = ERROR_OK;
     recipient->has_stranded = false;

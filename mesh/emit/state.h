@@ -121,6 +121,7 @@ struct recipient {
     bool holds_welcome;     /* its queue is blocked until its login has settled */
     bool skips_level_0;     /* .. and it has not subscribed since, so it counts as offline */
     bool is_being_replaced; /* a login awaits the rest of this connection's input */
+    bool has_hung_up;       /* its connection is lost, but input from it is still queued */
     bool is_refusing;       /* addressed messages are refused */
     bool has_refused;       /* one was, for either reason */
     bool has_stranded;      /* entries stayed because their group had no connected member */

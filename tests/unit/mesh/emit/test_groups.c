@@ -151,3 +151,18 @@ Test(groups, after_a_node_is_lost_only_level_1_goes_to_another_member)
     EXPECT(publisher, "ok ok");
     cr_assert_eq(cluster_count(0, COUNTER_emit_unreached), 1);
 }
+
+Test(groups, nothing_is_sent_to_a_closed_connection_whose_input_is_held)
+{
+    SUBSCRIBE(second, "other", .delivery = 1);
+    cluster_break_forward(1, 2);
+    EMIT(first, "other", "held", .delivery = 1);
+    cluster_disconnect(first);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2);
+    uint32_t third = emitters_open(0);
+    JOIN(third);
+    cluster_mend_forward(1, 2);
+    cluster_wait_ms(100);
+    EXPECT(second, "other=held/1@1");
+    EXPECT(third, "jobs/a=1/2@1+group");
+}
