@@ -250,14 +250,18 @@ void window_release(struct emitter *emitter, struct window_entry *entry)
 void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient, uint64_t version)
 {
     struct list_node *next;
+    bool has_cancelled = false;
     for (struct list_node *at = emitter->window.unrouted.first; at != NULL; at = next) {
         struct window_entry *entry = CONTAINER_OF(at, struct window_entry, queued);
-        const struct window_key *key = entry->key == 0 || entry->owner.number != recipient->number
-                                           ? NULL
-                                           : window_find_key(emitter, recipient, entry->key);
         next = at->next;
-        if (key == NULL || key->version <= version)
+        if (entry->owner.number != recipient->number || entry->group != 0 || entry->token != 0)
             continue;
+        const struct window_key *key =
+            entry->key == 0 ? NULL : window_find_key(emitter, recipient, entry->key);
+        bool would_overtake = has_cancelled && entry->level == EMIT_AT_LEAST_ONCE;
+        if (!would_overtake && (key == NULL || key->version <= version))
+            continue;
+        has_cancelled = true;
         list_remove(&emitter->window.unrouted, at);
         entry->code = ERROR_CLUSTER_ROUTING;
         window_release(emitter, entry);

@@ -67,7 +67,8 @@ struct window_key *window_add_key(struct emitter *emitter, struct recipient *rec
 void window_remove_key(struct emitter *emitter, struct recipient *recipient,
                        struct window_key *key);
 
-/* Refuses the recipient's unrouted messages whose keys were added after that version. */
+/* Refuses the recipient's unrouted messages whose keys were added after that version, and its level
+ * 1 messages behind them. The client resends those too, and they must not overtake its retries. */
 void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient, uint64_t version);
 
 /* Prepares a session for its next host, which must not give groups a second copy of the level 2

@@ -57,6 +57,25 @@ Test(isolation, does_not_repeat_what_its_publisher_has_retried)
     EXPECT_VALUES(device, "1");
 }
 
+Test(isolation, does_not_let_later_messages_overtake_that_retry)
+{
+    devices_start(2);
+    const struct device source = DURABLE(.name = "source");
+    uint32_t device = devices_subscriber(0, 2), publisher = devices_open(1, source);
+    fall_silent();
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(8000);
+    cluster_disconnect(publisher);
+    publisher = devices_resume(0, source);
+    end_silence();
+    cluster_wait_ms(15000);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1 2");
+}
+
 Test(isolation, ends_when_an_idle_client_answers_a_ping)
 {
     devices_start(2);
