@@ -230,10 +230,11 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
         marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
+    /* The record's goes first, because only the others can be looked up again. */
+    named_note_absent_copy(durable, named, record.absent_copy);
     named_note_absent_copy(durable, named, host->adopted_from);
     named_note_absent_copy(durable, named,
                            name_index_find(durable, &named->key, named->id).lost.instance);
-    named_note_absent_copy(durable, named, record.absent_copy);
     (void)name_index_register(durable, named,
                               &named->host.name); /* without memory, logins open another session */
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);

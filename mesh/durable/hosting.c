@@ -386,6 +386,8 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
 {
     if (named->host.absent_copy == 0)
         return false;
+    if (lost_nodes_may_return(&durable->env, named->host.adopted_from))
+        named_note_absent_copy(durable, named, named->host.adopted_from);
     const struct name_entry lost = name_index_find(durable, &named->key, named->id).lost;
     if (handover_continues(&lost, named)) /* that copy has moved on behind the partition */
         named_note_absent_copy(durable, named, lost.instance);

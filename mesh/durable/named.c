@@ -285,7 +285,11 @@ static bool has_departed(const struct durable *durable, uint64_t instance)
 
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance)
 {
+    const struct durable_peer *peer = durable_peer_of(durable, instance);
+    bool may_run =
+        (peer != NULL && peer->is_member) || lost_nodes_may_return(&durable->env, instance);
     if (instance != 0 && !has_departed(durable, instance) &&
+        (may_run || named->host.absent_copy == 0) &&
         !lost_nodes_may_return(&durable->env, named->host.absent_copy))
         named->host.absent_copy = instance;
 }
@@ -295,6 +299,7 @@ void named_review_absent_copy(struct durable *durable, struct named *named)
     if (named->host.absent_copy == 0 || !has_departed(durable, named->host.absent_copy))
         return;
     named->host.absent_copy = 0;
+    named_note_absent_copy(durable, named, named->host.adopted_from);
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
 }
 

@@ -77,7 +77,8 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
 /* Starts replicating and persisting a hosted session. */
 void named_store(struct durable *durable, struct named *named);
 
-/* Records that a lost or silent node has a copy of a hosted session. */
+/* Records that a lost or silent node has a copy of a hosted session. Only one node is kept: a lost
+ * one that may return is never replaced, and one whose process has ended replaces no other. */
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance);
 
 /* Forgets that node if it has left the cluster. */

@@ -405,3 +405,32 @@ Test(adoption, a_member_whose_link_has_never_been_up_delays_no_delivery)
     cr_assert_gt(cluster_clients[device].unacked_count, 0, "no time has passed");
     EXPECT_VALUES(device, "1");
 }
+
+Test(adoption, remembers_a_copy_behind_a_partition_after_its_host_has_restarted)
+{
+    const struct device terms = {.expiry_s = 30};
+    cluster_nodes[1].config.copies_number = 2;
+    devices_start(3);
+    uint32_t device = devices_open(1, terms);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_cut_off(2);
+    cluster_wait_ms(15000);
+    cluster_disconnect(device);
+    (void)devices_resume(2, terms);
+    cluster_wait_ms(1000);
+    cluster_cut_off(1);
+    devices_await_adoption(2);
+    cluster_crash(1);
+    cluster_nodes[1].is_cut_off = false;
+    devices_restart(1, 0);
+    devices_emit(emitters_open(0), 1, "1");
+    for (int i = 0; i < 4; i++) {
+        cluster_wait_ms(10000);
+        (void)devices_resume(2, terms);
+    }
+    cluster_heal(2);
+    cluster_wait_ms(15000);
+    device = devices_resume(2, terms);
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1");
+}
