@@ -143,6 +143,19 @@ static struct roll call_roll(const struct fleet *fleet, uint32_t slot, const str
     return roll;
 }
 
+/* Returns whether a node was lost on which a member's broken connection may still have been open
+ * when the message was sent. */
+static bool has_lost_half_open(const struct fleet *fleet, uint32_t slot, uint64_t sent_ns)
+{
+    uint64_t since_ns = fleet_before(sent_ns, FLEET_HALF_OPEN_MS);
+    uint32_t nodes = 0;
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        if (fleet->devices[i].slots[slot].is_wanted)
+            nodes |= fleet_nodes_of(fleet, &fleet->devices[i], since_ns);
+    }
+    return incidents_any_lost(&fleet->incidents, nodes, sent_ns);
+}
+
 static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const struct entry *entry,
                                struct roll roll)
 {
@@ -163,7 +176,8 @@ static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const s
         return WAIVER_UNLEARNED;
     if (roll.has_forfeited)
         return WAIVER_FORFEITED;
-    if (fleet->world->subject == SUBJECT_EMIT && scope.has_lost_node &&
+    if (fleet->world->subject == SUBJECT_EMIT &&
+        (scope.has_lost_node || has_lost_half_open(fleet, slot, since_ns)) &&
         group->left_ns >= since_ns &&
         fleet->incidents.loss_ns >= fleet_before(since_ns, UNDETECTED_MS))
         return WAIVER_NODE_LOST; /* a member without a name has no replica */
