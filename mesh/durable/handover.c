@@ -94,7 +94,10 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
         named->host.transfer.version != op->version)
         return;
     session_backup_preserve(durable, named); /* the transfer may be older than the backup */
-    if (!op->is_whole && named->host.transfer.kind == DURABLE_HANDOVER) {
+    bool is_replaced = named->host.transfer.kind == DURABLE_MERGE &&
+                       !named->host.transfer.is_released &&
+                       !name_index_find(durable, &named->key, named->id).has_same_session;
+    if (!op->is_whole && !is_replaced) { /* (H2) */
         struct durable_peer *peer = durable_peer_of(durable, instance);
         require(peer != NULL); /* the operation came from its stream */
         named->host.transfer.is_released = true;
@@ -109,8 +112,6 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
         named_wake_login(durable, &named->key);
         return;
     }
-    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
-    bool is_replaced = named->host.transfer.kind == DURABLE_MERGE && !holders.has_same_session;
     handover_close(durable, named, is_replaced ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);
 }
 

@@ -239,3 +239,21 @@ Test(handover, a_frozen_session_is_replicated_again_when_its_receiver_is_lost)
     devices_await_adoption(1);
     EXPECT_VALUES(devices_resume(1, DURABLE()), "1");
 }
+
+Test(handover, a_merged_copy_stays_listed_until_every_member_knows_the_winner)
+{
+    cluster_nodes[1].config.copies_number = 2;
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(1, 1));
+    cluster_cut_off(2);
+    cluster_wait_ms(15000);
+    (void)devices_resume(2, DURABLE());
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    cluster_heal(2);
+    cluster_wait_ms(12000);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
+    cr_assert_eq(cluster_count(1, COUNTER_sessions_offline), 1);
+    release_all();
+    cluster_wait_ms(5000);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+}
