@@ -42,7 +42,6 @@ void check_deliveries_sent(struct fleet *fleet, struct entry *entry, uint32_t no
     uint32_t nodes = node == UINT32_MAX ? UINT32_MAX : NODE_BIT(node);
     entry->nodes |= node == UINT32_MAX ? 0 : nodes;
     entry->sends++;
-    holders_note_sent(fleet, entry);
     if (entry->sends > 1 && entry->retain)
         fleet->devices[entry->device].raced_ns[entry->path] = fleet->world->now_ns;
     for (uint32_t i = 0; i < fleet->count && !entry->clears; i++) {
@@ -53,6 +52,7 @@ void check_deliveries_sent(struct fleet *fleet, struct entry *entry, uint32_t no
         receipt->skipped |= slot->level == 0 ? slot->skipped & nodes : 0;
         receipt->unaware |= slot->unaware & nodes;
     }
+    holders_note_sent(fleet, entry);
     check_groups_sent(fleet, entry, node);
 }
 
@@ -268,8 +268,10 @@ static void receive_live(struct fleet *fleet, struct device *device, struct entr
 void check_deliveries_received(struct fleet *fleet, struct device *device,
                                const struct delivery *delivery)
 {
-    if (delivery->payload.bytes == 0)
-        return; /* it clears a value, and cannot be identified */
+    if (delivery->payload.bytes == 0) {
+        check_retained_cleared(fleet, device, delivery->path);
+        return;
+    }
     struct entry *entry = ledger_find(&fleet->ledger, delivery->payload);
     if (entry == NULL || delivery->group >= SLOTS ||
         (delivery->group != 0 && delivery->group < SLOT_GROUP)) {
@@ -291,20 +293,14 @@ void check_deliveries_received(struct fleet *fleet, struct device *device,
 
 /* ---- when a period ends ----------------------------------------------------------------------*/
 
+/* A node commits all its sessions in one order, so any silent member can delay a delivery. */
 static bool may_have_expired(const struct fleet *fleet, const struct device *device,
                              const struct entry *entry)
 {
     uint64_t since_ns = entry->sent_ns;
-    if (entry->ttl_ms == 0)
-        return false;
-    /* A delivery waits for the replicas of the inbox, and at level 2 for the publisher's. */
-    struct scope scope = scope_of_delivery(fleet, device, entry);
-    scope.since_ns = fleet->incidents.period_ns < since_ns ? fleet->incidents.period_ns : since_ns;
-    scope_add_nodes(&scope, fleet,
-                    holders_of_session(fleet, device, scope.since_ns) |
-                        holders_of_session(fleet, &fleet->devices[entry->device], scope.since_ns));
-    return device->opened_ns >= since_ns || device->slow_ns >= since_ns ||
-           device->lazy_ns >= since_ns || scope_trouble_waiver(fleet, scope) != WAIVER_NONE;
+    return entry->ttl_ms != 0 &&
+           (device->opened_ns >= since_ns || device->slow_ns >= since_ns ||
+            device->lazy_ns >= since_ns || fleet->incidents.disturbed_ns >= since_ns);
 }
 
 /* Returns whether the message's last copy ended with a node, or whether it never had one because
@@ -334,10 +330,14 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
         return WAIVER_BEYOND;
     if (incidents->partition_ns < since_ns)
         return WAIVER_NONE;
+    bool is_forked = device->slots[receipt->slot].forked_ns >= receipt->confirmed_ns;
+    if ((receipt->unaware & nodes) != 0 &&
+        (is_forked || receipt->is_unrouted || receipt->level == 0))
+        return WAIVER_UNLEARNED;
     /* If its client changes sides, it may resume a copy that lacks the subscription. */
-    if ((receipt->unaware & nodes) != 0 || (receipt->confirmed_ns >= incidents->onset_ns &&
-                                            device->attempt_ns >= receipt->confirmed_ns &&
-                                            scope_split_waiver(fleet, scope) != WAIVER_NONE))
+    if (is_forked && receipt->confirmed_ns >= incidents->onset_ns &&
+        device->attempt_ns >= receipt->confirmed_ns &&
+        scope_split_waiver(fleet, scope) != WAIVER_NONE)
         return WAIVER_UNLEARNED;
     return receipt->has_collided ? WAIVER_PARTITION : WAIVER_NONE;
 }

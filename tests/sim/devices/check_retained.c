@@ -72,6 +72,19 @@ void check_retained_received(struct fleet *fleet, struct device *device, struct 
                  *newest);
 }
 
+/* A message that clears has no payload to identify it, so the path's last one stands for it. */
+void check_retained_cleared(const struct fleet *fleet, struct device *device, struct span path)
+{
+    char text[LEDGER_TEXT_BYTES];
+    for (uint32_t number = fleet->ledger.count; number > 0; number--) {
+        const struct entry *entry = fleet_entry(fleet, number);
+        if (entry->clears && span_equal(path, ledger_path(entry, text))) {
+            device->newest[entry->device].cleared[entry->path] = number;
+            return;
+        }
+    }
+}
+
 /* ---- observers -------------------------------------------------------------------------------*/
 
 void check_retained_ask(struct fleet *fleet)
@@ -131,9 +144,8 @@ static bool has_majority_writes(const struct world *world)
 static bool has_lost_majority(const struct fleet *fleet, uint64_t since_ns)
 {
     const struct incidents *incidents = &fleet->incidents;
-    uint32_t lost = incidents_nodes_since(incidents->lost_ns, incidents->period_ns);
-    return incidents->damaged_ns >= since_ns && !fleet_syncs_files(fleet) &&
-           (uint32_t)__builtin_popcount(lost) >= fleet->world->min_members;
+    return incidents->majority_lost_ns >= since_ns && incidents->damaged_ns >= since_ns &&
+           !fleet_syncs_files(fleet);
 }
 
 /* A value is lost with its last copy, or to that of a rival sequencer which it never reached. */
@@ -188,7 +200,9 @@ static enum waiver storage_waiver(const struct fleet *fleet, const struct entry 
 
 static bool has_later(const struct device *device, const struct entry *value)
 {
-    return device->newest[value->device].retained[value->path] > value->number;
+    const struct newest *newest = &device->newest[value->device];
+    return newest->retained[value->path] > value->number ||
+           newest->cleared[value->path] > value->number;
 }
 
 static enum waiver replay_waiver(const struct fleet *fleet, const struct device *device,

@@ -43,6 +43,7 @@ bool check_groups_settle(struct fleet *fleet, struct entry *entry);
 
 void check_retained_received(struct fleet *fleet, struct device *device, struct entry *entry,
                              const struct delivery *delivery);
+void check_retained_cleared(const struct fleet *fleet, struct device *device, struct span path);
 void check_retained_ask(struct fleet *fleet);
 void check_retained_heard(struct fleet *fleet, uint32_t observer, const struct message *message);
 void check_retained_settle(struct fleet *fleet);

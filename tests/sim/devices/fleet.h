@@ -55,6 +55,7 @@ struct slot {
     uint64_t renounced_ns; /* the same as the next, unless the session was forfeited */
     uint64_t withdrawn_ns; /* the client gave it up */
     uint64_t ended_ns;     /* the node confirmed that */
+    uint64_t forked_ns;    /* after a partition began, a node hosted a copy that lacked it */
     uint64_t destroyed_ns; /* no running node had it, because the last that did had ended */
 };
 
@@ -89,6 +90,7 @@ struct delivery {
 struct newest {
     uint32_t queued;          /* delivered at level 1 or 2, in this session */
     uint32_t any, acked;      /* on this connection; published at level 1 or 2 */
+    uint32_t cleared[PATHS];  /* on this connection; an upper bound */
     uint32_t retained[PATHS]; /* on this connection */
 };
 

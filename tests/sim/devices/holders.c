@@ -122,14 +122,18 @@ static void mark_message(void *state, const struct inspect_message *message)
             entry->groups[slot - SLOT_GROUP].copies = marking->copies;
 }
 
-static void note_unlisted(struct fleet *fleet, struct entry *entry, uint32_t node)
+/* Records the sessions to which the node could not address the message now. */
+static void note_unknown_sessions(struct fleet *fleet, struct entry *entry, uint32_t node)
 {
     const struct mesh *mesh = mesh_of(fleet, node);
-    if (mesh == NULL || (fleet->incidents.unsynced & NODE_BIT(node)) == 0)
-        return;
-    for (uint32_t i = 0; i < fleet->count; i++)
-        entry->receipts[i].is_unlisted |=
-            !inspect_knows_session(mesh, key_of(fleet, i), fleet->holders->sessions[i]);
+    for (uint32_t i = 0; i < fleet->count && mesh != NULL; i++) {
+        struct receipt *receipt = &entry->receipts[i];
+        struct session_id id = fleet->holders->sessions[i];
+        if ((fleet->incidents.unsynced & NODE_BIT(node)) != 0)
+            receipt->is_unlisted |= !inspect_knows_session(mesh, key_of(fleet, i), id);
+        if (receipt->is_owed && fleet->incidents.partition_ns == UINT64_MAX)
+            receipt->is_unrouted |= !inspect_routes_to(mesh, path_of(fleet, entry), id);
+    }
 }
 
 /* ---- samples ---------------------------------------------------------------------------------*/
@@ -152,19 +156,38 @@ static void sample_will(struct fleet *fleet, uint32_t node, const struct inspect
     if (session->is_hosted) {
         will->hosts |= NODE_BIT(node);
         if (will->ended_ns != 0)
-            note_unlisted(fleet, entry, node);
+            note_unknown_sessions(fleet, entry, node);
     }
 }
 
-/* A destroyed subscription returns from a file, or when its client subscribes again. */
+/* Records the recent subscriptions that a copy lacks. Another session under the same name
+ * lacks them all, even if it has subscriptions of its own with the same selectors. */
+static void note_forks(struct fleet *fleet, uint32_t node, struct device *device,
+                       const struct inspect_session *session)
+{
+    bool is_rival = !session_id_equal(session->id, fleet->holders->sessions[device->index]);
+    for (uint32_t i = 0; i < SLOT_GROUP; i++) {
+        struct slot *slot = &device->slots[i];
+        if (slot->state == SLOT_CONFIRMED && slot->confirmed_ns >= fleet->incidents.onset_ns &&
+            slot->forked_ns < slot->confirmed_ns &&
+            (is_rival || !has_slot(mesh_of(fleet, node), session, device->index, i)))
+            slot->forked_ns = fleet->world->now_ns;
+    }
+}
+
 static void sample_hosted(struct fleet *fleet, uint32_t node, struct device *device,
                           const struct inspect_session *session)
 {
-    if (device->state == DEVICE_OPEN && device->node == node &&
-        device->life == fleet->world->nodes[node].life)
-        fleet->holders->sessions[device->index] = session->id;
-    if (!session_id_equal(session->id, fleet->holders->sessions[device->index]))
+    struct session_id *id = &fleet->holders->sessions[device->index];
+    bool is_used = device->state == DEVICE_OPEN && device->node == node &&
+                   device->life == fleet->world->nodes[node].life;
+    if (fleet->incidents.partition_ns == UINT64_MAX)
+        note_forks(fleet, node, device, session);
+    if (is_used)
+        *id = session->id;
+    if (!session_id_equal(session->id, *id))
         return;
+    /* A destroyed subscription returns from a file, or when its client subscribes again. */
     for (uint32_t i = 0; i < SLOTS; i++)
         if (device->slots[i].destroyed_ns == UINT64_MAX &&
             has_slot(mesh_of(fleet, node), session, device->index, i))
@@ -261,7 +284,7 @@ void holders_note_forward(struct fleet *fleet, uint32_t node)
 
 void holders_note_sent(struct fleet *fleet, struct entry *entry)
 {
-    note_unlisted(fleet, entry, fleet->devices[entry->device].node);
+    note_unknown_sessions(fleet, entry, fleet->devices[entry->device].node);
     if (!entry->retain)
         return;
     if (entry->sends == 1)
@@ -273,7 +296,7 @@ void holders_note_sent(struct fleet *fleet, struct entry *entry)
 void holders_note_answer(struct fleet *fleet, struct entry *entry)
 {
     uint32_t node = fleet->devices[entry->device].node;
-    note_unlisted(fleet, entry, node);
+    note_unknown_sessions(fleet, entry, node);
     if (entry->retain)
         entry->answered = newest_version(fleet, entry, NODE_BIT(node));
 }

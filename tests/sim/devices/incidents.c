@@ -49,6 +49,9 @@ static void note_loss(struct incidents *incidents, struct world *world, uint32_t
         (has_ended && incidents->is_exposed && !incidents->is_scripted))
         incidents->beyond_ns = UINT64_MAX;
     incidents->is_exposed |= has_ended;
+    incidents->unrepaired |= has_ended ? NODE_BIT(node) : 0;
+    if (has_ended && (uint32_t)__builtin_popcount(incidents->unrepaired) >= world->min_members)
+        incidents->majority_lost_ns = UINT64_MAX;
     incidents->lives[node] = n->core != NULL ? n->life : 0;
     if (n->core != NULL && !n->is_ready)
         incidents->joining_ns = world->now_ns;
@@ -132,8 +135,10 @@ void incidents_update(struct incidents *incidents, struct world *world)
         note_loss(incidents, world, node);
     if (!world_agrees(world) || world->spare != UINT32_MAX)
         note_partitions(incidents, world);
-    if (incidents->is_exposed && incidents_are_repaired(world))
+    if (incidents->is_exposed && incidents_are_repaired(world)) {
         incidents->is_exposed = false;
+        incidents->unrepaired = 0;
+    }
     bool is_weakened = incidents->has_silent_replica || incidents->unsynced != 0;
     if (!incidents->is_scripted &&
         (incidents->partition_ns == UINT64_MAX || (incidents->has_loss && is_weakened)))
@@ -160,6 +165,7 @@ void incidents_end_period(struct incidents *incidents, struct world *world)
     close_record(&incidents->tangled_ns, end_ns);
     close_record(&incidents->beyond_ns, end_ns);
     close_record(&incidents->damaged_ns, end_ns);
+    close_record(&incidents->majority_lost_ns, end_ns);
     for (uint32_t node = 0; node < INCIDENTS_NODES_MAX; node++) {
         close_record(&incidents->impaired_ns[node], end_ns);
         for (uint32_t other = 0; other < INCIDENTS_NODES_MAX; other++)

@@ -29,15 +29,17 @@ struct incidents {
     uint64_t revived_ns[INCIDENTS_NODES_MAX]; /* it last saw a dead member return; exact */
     uint64_t joining_ns;                      /* when a node was last not ready yet; exact */
     uint64_t split_seen_ns;                   /* when views last showed a partition; exact */
-    uint64_t beyond_ns;      /* more than one failure before replicas were rebuilt */
-    uint64_t damaged_ns;     /* the same, and one of them may have destroyed all copies */
-    uint32_t impaired;       /* a bit for each node, in this period */
-    uint32_t unsynced;       /* nodes that joined while others were impaired */
-    uint32_t unplugged;      /* the node that was cut off from its clients too, as a bit */
-    bool is_scripted;        /* a round injects the failures, and stays within the promise */
-    bool is_exposed;         /* replicas have not been rebuilt since the last loss */
-    bool has_loss;           /* in this period */
-    bool has_silent_replica; /* commits stopped waiting for a running node, in this period */
+    uint64_t beyond_ns;        /* more than one failure before replicas were rebuilt */
+    uint64_t damaged_ns;       /* the same, and one of them may have destroyed all copies */
+    uint64_t majority_lost_ns; /* writes.min_members nodes ended without a repair in between */
+    uint32_t unrepaired;       /* nodes that have ended since the last repair */
+    uint32_t impaired;         /* a bit for each node, in this period */
+    uint32_t unsynced;         /* nodes that joined while others were impaired */
+    uint32_t unplugged;        /* the node that was cut off from its clients too, as a bit */
+    bool is_scripted;          /* a round injects the failures, and stays within the promise */
+    bool is_exposed;           /* replicas have not been rebuilt since the last loss */
+    bool has_loss;             /* in this period */
+    bool has_silent_replica;   /* commits stopped waiting for a running node, in this period */
     uint64_t strikes;
     uint32_t lives[INCIDENTS_NODES_MAX]; /* of running nodes; 0: down */
 };

@@ -89,6 +89,27 @@ bool inspect_knows_session(const struct mesh *mesh, struct span key, struct sess
     return false;
 }
 
+static bool is_interest_of(const struct interest *interest, struct session_id id)
+{
+    return interest != NULL && interest->level > 0 && session_id_equal(interest->session, id) &&
+           interest->shard->visibility != SHARD_STAGED;
+}
+
+/* Matching writes only the links of its result, which the core does not keep between calls. */
+bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id)
+{
+    const struct selector_node *node = interest_index_match(&mesh->services->emitter->index, path);
+    for (; node != NULL; node = node->trie.next) {
+        if (is_interest_of(node->sole, id))
+            return true;
+        struct list_node *at = node->audience == NULL ? NULL : node->audience->interests.first;
+        for (; at != NULL; at = at->next)
+            if (is_interest_of(interest_of(at), id))
+                return true;
+    }
+    return false;
+}
+
 /* In a hint queue, each message follows its address; see hint_queues.c. */
 static void visit_inbox(const struct durable *durable, struct named *named,
                         inspect_message_fn *visit, void *state)

@@ -43,10 +43,11 @@ enum copies { COPIES_UNSEEN, COPIES_SURVIVED, COPIES_DESTROYED };
 
 /* What one device or group is owed of a message, and has received. */
 struct receipt {
-    bool is_owed;      /* it was subscribed when the message was sent; reset by the verdict */
-    bool was_owed;     /* the same, never reset */
-    bool is_unlisted;  /* the publisher's node had started cut off, and did not know the session */
-    bool is_dropped;   /* a node has counted it as dropped at a full inbox */
+    bool is_owed;     /* it was subscribed when the message was sent; reset by the verdict */
+    bool was_owed;    /* the same, never reset */
+    bool is_unlisted; /* the publisher's node had started cut off, and did not know the session */
+    bool is_unrouted; /* after a partition began, it knew no matching subscription of the session */
+    bool is_dropped;  /* a node has counted it as dropped at a full inbox */
     bool has_collided; /* it came at a position whose release the device still awaited */
     bool is_replayed;  /* it has received the message as a stored value */
     bool is_merged;    /* the same after a partition, when that looks like a live delivery */
