@@ -377,8 +377,8 @@ static void warn_unset_claims(struct config *config)
     }
 }
 
-/* Warns of settings with which grants are lost, or outlive their revocation. */
-static void warn_weak_grants(struct config *config)
+/* Warns of settings with which writes or grants are lost, or grants outlive their revocation. */
+static void warn_weak_guarantees(struct config *config)
 {
     bool uses_grants = false;
     for (uint32_t i = 0; i < config->permissions.count; i++)
@@ -392,6 +392,11 @@ static void warn_weak_grants(struct config *config)
         config_warn(config,
                     "permissions uses grants, and writes.min_members is not a majority of expect: "
                     "a partitioned node honors revoked grants; set it to %u",
+                    config->mesh.expect / 2 + 1);
+    else if (config->mesh.min_members > 1 && config->mesh.min_members <= config->mesh.expect / 2)
+        config_warn(config,
+                    "writes.min_members is not a majority of expect: a partition can lose "
+                    "acknowledged writes; set it to %u",
                     config->mesh.expect / 2 + 1);
     if (uses_grants && mesh_config_has_step(&config->mesh, "allow"))
         config_warn(config, "permissions uses grants, and auth.chain has the step allow: anyone "
@@ -671,7 +676,7 @@ bool config_check_all(struct config *config, struct config_error *error)
     warn_shared_names(config);
     warn_unset_claims(config);
     warn_handler_lockout(config);
-    warn_weak_grants(config);
+    warn_weak_guarantees(config);
     warn_mqtt(config);
     config->mesh.name = config->name;
     config->mesh.cluster = config->cluster;

@@ -58,3 +58,11 @@ Test(config_check_variables, grants_that_can_be_lost_or_outlive_a_revocation)
         strstr(WARNING(entry, "topics.file", "t", "auth.chain", "allow", NULL), "the step allow"));
     cr_expect_str_eq(WARNING("read:a", "expect", "3", NULL), "");
 }
+
+Test(config_check_variables, min_members_above_one_should_be_a_majority)
+{
+    const char *entry = "read:news";
+    cr_assert(strstr(WARNING(entry, "expect", "5", "writes.min_members", "2", NULL), "it to 3"));
+    cr_assert_str_eq(WARNING(entry, "expect", "5", "writes.min_members", "3", NULL), "");
+    cr_assert_str_eq(WARNING(entry, "expect", "5", NULL), "");
+}
