@@ -9,6 +9,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/filter/filter.h"
+#include "mesh/node/disk_sync.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/requests.h"
@@ -230,7 +231,7 @@ static void query_status(struct commands *commands, struct command_result *reply
     const struct mesh_config *config = commands->env.context->config;
     struct rows rows = {.schema = &status_row_schema};
     struct status_row row = {
-        .is_ready = commands->env.status->is_ready,
+        .is_ready = commands->env.status->is_ready && !disk_sync_is_failing(commands->env.context),
         .members = commands->env.status->members,
         .sessions = directory_session_count(commands->env.directory),
         .handlers = directory_handler_count(commands->env.directory),
