@@ -307,7 +307,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
     /* texts: reason; values: id, messages */                                                      \
     X(HINTS_DROPPED, warn, "hints-dropped", "reason messages session principal name",              \
       "Messages for an unreachable durable session were dropped. Its lines, up to 10 s late, add " \
-      "up to its loss; 0 means an unknown number. Session 0 sums those beyond 1,000 a minute.",    \
+      "up to its loss; 0 means unknown, maybe none. Session 0 sums those beyond 1,000 a minute.",  \
       "resend what the client needs; if the reason names a limit, raise it")                       \
     /* values: clients, min_members */                                                             \
     X(MINORITY, warn, "minority", "clients min_members",                                           \
