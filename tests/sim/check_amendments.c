@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/durability.h"
 #include "tests/sim/movers.h"
 
 enum {
@@ -35,9 +36,11 @@ static void say(struct check_amendments *check, struct world *world, uint32_t cl
                     (struct span){0});
 }
 
-void check_amendments_begin_round(struct check_amendments *check, bool is_storm)
+void check_amendments_begin_round(struct check_amendments *check, const struct world *world,
+                                  bool is_storm)
 {
     check->round++;
+    check->began_ns = world->now_ns;
     check->full_messages = 0;
     check->first = check->count;
     check->is_storm = is_storm;
@@ -187,6 +190,12 @@ static void note_erasure(struct check_amendments *check, uint32_t node,
     }
 }
 
+/* A message also depends on its retention rule, which is a write from before the round. */
+static enum waiver waiver_of(const struct check_amendments *check, const struct world *world)
+{
+    return check->is_storm ? durability_waiver(world, check->began_ns) : WAIVER_NONE;
+}
+
 static bool is_erased_anywhere(const struct check_amendments *check, const struct world *world,
                                const struct amendment_write *message)
 {
@@ -195,14 +204,14 @@ static bool is_erased_anywhere(const struct check_amendments *check, const struc
             has_delivered_erasure(check, message, node))
             return true;
     }
-    return message->is_erased && !check->is_storm;
+    return message->is_erased && waiver_of(check, world) == WAIVER_NONE;
 }
 
 /* A replacement without an answer may have any version. */
 static bool is_outdated(const struct check_amendments *check, const struct amendment_write *message,
                         uint32_t number)
 {
-    return !check->is_storm && message->replacement != 0 && message->replacement != number &&
+    return message->replacement != 0 && message->replacement != number &&
            check->writes[number - 1].version.term != 0;
 }
 
@@ -215,7 +224,7 @@ static void see_final(struct check_amendments *check, struct world *world, uint3
     const char *name = world->nodes[node].name;
     if (is_erased_anywhere(check, world, message))
         world_fail(world, "amendments", "%s has the erased message %u", name, published);
-    else if (is_outdated(check, message, number))
+    else if (is_outdated(check, message, number) && waiver_of(check, world) == WAIVER_NONE)
         world_fail(world, "amendments", "%s shows message %u as %u, not as %u", name, published,
                    number, message->replacement);
     else if (message->shown_at == check->sweeps && message->shown != number)
@@ -224,6 +233,27 @@ static void see_final(struct check_amendments *check, struct world *world, uint3
     message->shown = number;
     message->shown_at = check->sweeps;
     message->seen = check->fetches;
+}
+
+/* Checks that the last fetch has returned each acknowledged message, and counts the obligations. */
+static void find_lost(const struct check_amendments *check, struct world *world, uint32_t node,
+                      uint32_t path)
+{
+    enum waiver waiver = waiver_of(check, world);
+    for (uint32_t i = check->first; i < check->count; i++) {
+        struct amendment_write *write = &check->writes[i];
+        if (write->kind != AMENDMENT_PUBLISH || write->path != path || write->version.term == 0)
+            continue;
+        bool is_shown = write->seen == check->fetches;
+        bool is_kept = is_shown ? !write->is_erased && !is_outdated(check, write, write->shown)
+                                : write->may_be_erased;
+        if (!write->is_counted)
+            durability_count(world, waiver, is_kept);
+        write->is_counted = true;
+        if (!is_shown && !is_kept && waiver == WAIVER_NONE)
+            world_fail(world, "amendments", "%s lacks message %u, which nobody erased",
+                       world->nodes[node].name, i + 1);
+    }
 }
 
 static void fetched(struct check_amendments *check, struct world *world, uint32_t node,
@@ -242,13 +272,8 @@ static void fetched(struct check_amendments *check, struct world *world, uint32_
         if (is_final && number != 0)
             see_final(check, world, node, number);
     }
-    for (uint32_t i = check->first; is_final && !check->is_storm && i < check->count; i++) {
-        const struct amendment_write *write = &check->writes[i];
-        if (write->kind == AMENDMENT_PUBLISH && write->path == path && write->version.term != 0 &&
-            !write->may_be_erased && write->seen != check->fetches)
-            world_fail(world, "amendments", "%s lacks message %u, which nobody erased",
-                       world->nodes[node].name, i + 1);
-    }
+    if (is_final && check->has_rule)
+        find_lost(check, world, node, path);
 }
 
 static void on_heard(void *state, struct world *world, uint32_t client,

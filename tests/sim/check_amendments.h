@@ -19,6 +19,7 @@ struct amendment_write {
     uint32_t path;
     uint32_t message;             /* the write that published its target, or itself */
     struct topic_version version; /* zero: not acknowledged */
+    bool is_counted;
     /* of a published message: */
     bool may_be_erased, is_erased; /* an erasure was sent; one was acknowledged */
     uint32_t replacement;          /* the acknowledged one with the highest version; 0: none */
@@ -33,7 +34,8 @@ struct check_amendments {
     struct amendment_write *writes; /* [number - 1] */
     uint32_t count, capacity;
     uint32_t round, first; /* the round, and how many writes preceded it */
-    bool is_storm;         /* acknowledged writes may be lost */
+    bool is_storm;         /* acknowledged writes may be lost, with a waiver */
+    uint64_t began_ns;     /* of the round, when all nodes had the rule */
     bool has_rule;
     uint32_t full_messages; /* published to this round's full path */
     uint32_t sweeps, fetches, open_fetches;
@@ -43,7 +45,8 @@ void check_amendments_init(struct check_amendments *check, const struct faults *
                            struct sim_clients *clients);
 void check_amendments_clear(struct check_amendments *check);
 
-void check_amendments_begin_round(struct check_amendments *check, bool is_storm);
+void check_amendments_begin_round(struct check_amendments *check, const struct world *world,
+                                  bool is_storm);
 
 /* Makes a client set the rule that retains all messages. `has_rule` is set by the reply. */
 void check_amendments_keep(struct check_amendments *check, struct world *world, uint32_t client);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "tests/sim/disk_topics.h"
+#include "tests/sim/durability.h"
 #include "tests/sim/world.h"
 
 static const uint64_t MS = 1000000;
@@ -176,6 +177,7 @@ static void agree(const struct probe *probe, struct world *world, uint64_t at_ns
     }
     if (found != NULL && !world_has_failed(world))
         world_fail(world, "disk", "%s, %s", when, found);
+    check_sets_count_lost(probe->sets, world);
     judge(probe, world, at_ns, when);
 }
 
@@ -235,6 +237,8 @@ static void lose_all(struct probe *probe, struct world *world)
     change(probe, world, draw(world, 3000));
     uint64_t at_ns = world->now_ns - KEPT_MS * MS;
     cut_all(probe, world, UINT32_MAX);
+    if (world->syncs_always)
+        at_ns = world->now_ns;
     world->expect = world->nodes_count - (world->spare != UINT32_MAX);
     start_all(world);
     await_service(probe, world, "after a power cut");
@@ -278,11 +282,13 @@ static void lose_all_at_once(struct probe *probe, struct world *world)
     change(probe, world, 200 + draw(world, 1500));
     uint32_t running = 0;
     bool has_namesake = world->spare != UINT32_MAX && world->nodes[world->spare].core != NULL;
+    durability_note_power_cut(world, true);
     for (uint32_t node = 0; node < world->nodes_count; node++) {
         running += world->nodes[node].core != NULL;
         if (world->nodes[node].core != NULL)
             disk_topics_cut(world, node);
     }
+    durability_note_power_cut(world, false);
     if (running > 1 && !has_namesake && draw(world, 4) > 0)
         disk_topics_wipe(world, draw(world, members));
     world->expect = members;

@@ -13,6 +13,7 @@
 #include "mesh/base/require.h"
 #include "proto/log.h"
 #include "proto/topic_entry.h"
+#include "tests/sim/durability.h"
 
 static const char *const paths[CHECK_MESSAGES_PATHS] = {"m/event/a", "m/event/b", "m/kept/a",
                                                         "m/kept/b"};
@@ -607,6 +608,35 @@ static bool is_there(const struct world *world, uint64_t instance)
     return false;
 }
 
+static enum waiver waiver_of(const struct world *world, const struct published *message)
+{
+    return message->is_everywhere || is_there(world, message->version.instance)
+               ? WAIVER_NONE
+               : durability_waiver(world, message->asked_ns);
+}
+
+static bool is_due(const struct check_messages *check, const struct published *message)
+{
+    return message->is_told && message->code == ERROR_OK && !is_removed(check, message);
+}
+
+void check_messages_count(struct check_messages *check, const struct world *world)
+{
+    for (; check->counted < check->count; check->counted++) {
+        const struct published *message = &check->messages[check->counted];
+        bool is_lacked = false;
+        for (uint32_t client = check->clients->observers; client < check->clients->count;
+             client++) {
+            const struct message_reader *reader = &check->readers[client];
+            is_lacked |= sim_clients_is_present(check->clients, world, client) &&
+                         is_wanted(&reader->places[message->path], message) &&
+                         is_new(check, reader, client, message);
+        }
+        if (is_due(check, message))
+            durability_count(world, waiver_of(world, message), !is_lacked);
+    }
+}
+
 const char *check_messages_lacks(const void *state, const struct world *world)
 {
     const struct check_messages *check = state;
@@ -623,9 +653,8 @@ const char *check_messages_lacks(const void *state, const struct world *world)
         for (uint32_t i = 0; i < check->count; i++) {
             const struct published *message = &check->messages[i];
             const struct reader_place *place = &reader->places[message->path];
-            if (!message->is_told || message->code != ERROR_OK ||
-                !(message->is_everywhere || is_there(world, message->version.instance)) ||
-                is_removed(check, message) || !is_wanted(place, message) ||
+            if (!is_due(check, message) || waiver_of(world, message) != WAIVER_NONE ||
+                !is_wanted(place, message) ||
                 (message->heard >> (client - check->clients->observers) & 1) != 0)
                 continue;
             if (is_excused(place, message) && ++lacked[message->path] <= place->missed_total)

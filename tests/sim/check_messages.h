@@ -65,6 +65,7 @@ struct check_messages {
     uint32_t count, capacity;
     struct message_reader *readers; /* by client */
     uint32_t numbers;               /* of other questions */
+    uint32_t counted;               /* messages, as obligations */
     uint32_t removal_asked;
     bool has_rule, is_removing;
     uint64_t removed_ns[CHECK_MESSAGES_PATHS];          /* when a removal was over */
@@ -104,5 +105,8 @@ uint32_t check_messages_open(const struct check_messages *check, uint32_t client
 
 /* In quiet: says what a present reader lacks, or NULL. state: the struct check_messages. */
 const char *check_messages_lacks(const void *state, const struct world *world);
+
+/* Counts the acknowledged messages since the last call. To be called when no reader lacks any. */
+void check_messages_count(struct check_messages *check, const struct world *world);
 
 #endif

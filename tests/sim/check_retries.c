@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/durability.h"
 
 static const uint64_t MS = 1000000;
 
@@ -45,9 +46,11 @@ static struct span format_path(const struct check_retries *check, uint32_t path,
     return span_text(text);
 }
 
-void check_retries_begin_round(struct check_retries *check, enum retries_round kind)
+void check_retries_begin_round(struct check_retries *check, const struct world *world,
+                               enum retries_round kind)
 {
     check->round++;
+    check->began_ns = world->now_ns;
     check->first = check->count;
     check->kind = kind;
 }
@@ -242,6 +245,17 @@ static void see_write(struct check_retries *check, struct world *world, uint32_t
     last[write->producer] = number;
 }
 
+/* A message also depends on its retention rule, which is a write from before the round. */
+static enum waiver waiver_of(const struct check_retries *check, const struct world *world,
+                             const struct retried_write *write)
+{
+    bool is_message = mode_of(write->path) == TOPIC_SET_MESSAGE;
+    if (check->kind == RETRIES_LOSS || (check->kind != RETRIES_STORM && world->min_members > 1) ||
+        (check->kind == RETRIES_RETURNS && is_message))
+        return WAIVER_NONE;
+    return durability_waiver(world, is_message ? check->began_ns : write->first_ns);
+}
+
 /* Checks that the node has each acknowledged write. A value must be some producer's last one. */
 static void find_lost(const struct check_retries *check, struct world *world, uint32_t node,
                       uint32_t path, const uint32_t last[CHECK_RETRIES_PRODUCERS])
@@ -250,11 +264,17 @@ static void find_lost(const struct check_retries *check, struct world *world, ui
     for (uint32_t i = 0; i < CHECK_RETRIES_PRODUCERS; i++)
         is_empty = is_empty && last[i] == 0;
     for (uint32_t number = check->first + 1; number <= check->count; number++) {
-        const struct retried_write *write = &check->writes[number - 1];
+        struct retried_write *write = &check->writes[number - 1];
+        if (write->path != path || !write->is_acknowledged)
+            continue;
         bool is_replaced = mode_of(path) == TOPIC_SET_ANY && !is_empty &&
                            (last[write->producer] == 0 || last[write->producer] > number);
-        if (write->path == path && write->is_acknowledged && write->seen != check->fetches &&
-            !is_replaced) {
+        bool is_kept = write->seen == check->fetches || is_replaced;
+        enum waiver waiver = waiver_of(check, world, write);
+        if (!write->is_counted)
+            durability_count(world, waiver, is_kept);
+        write->is_counted = true;
+        if (!is_kept && waiver == WAIVER_NONE) {
             world_fail(world, "retries", "%s lacks the acknowledged write %u on path %u",
                        world->nodes[node].name, number, path);
             return;
@@ -280,8 +300,7 @@ static void fetched(struct check_retries *check, struct world *world, uint32_t c
             see_write(check, world, path, number, last);
         }
     }
-    if (check->kind == RETRIES_LOSS || (check->kind != RETRIES_STORM && world->min_members > 1) ||
-        (check->kind == RETRIES_RETURNS && mode_of(path) == TOPIC_SET_MESSAGE))
+    if (mode_of(path) != TOPIC_SET_MESSAGE || check->has_rule)
         find_lost(check, world, client, path, last);
 }
 

@@ -16,7 +16,7 @@ enum { CHECK_RETRIES_PRODUCERS = 3, CHECK_RETRIES_PATHS = 6 };
 
 /* What a round may suffer, and so what is checked. */
 enum retries_round {
-    RETRIES_STORM,    /* anything: appends are still never duplicated or reordered */
+    RETRIES_STORM,    /* anything: no append repeats or is reordered; a loss needs a waiver */
     RETRIES_RETURNS,  /* one node may be declared dead and return, which is a partition: no write
                         is duplicated, no message is lost, and only a lost write may fail */
     RETRIES_LOSS,     /* one node ends: nothing is lost or reordered either */
@@ -26,7 +26,7 @@ enum retries_round {
 struct retried_write {
     uint32_t producer, path;
     uint64_t first_ns; /* of its first attempt; 0: not sent yet */
-    bool is_over, is_acknowledged;
+    bool is_over, is_acknowledged, is_counted;
     uint32_t seen; /* the last fetch that returned it */
     struct topic_version version;
 };
@@ -48,6 +48,7 @@ struct check_retries {
     enum retries_round kind;
     uint32_t fetches, open_fetches;
     bool has_rule;
+    uint64_t began_ns; /* of the round, when all nodes had the rule */
 };
 
 void check_retries_init(struct check_retries *check, const struct faults *faults,
@@ -55,7 +56,8 @@ void check_retries_init(struct check_retries *check, const struct faults *faults
 void check_retries_clear(struct check_retries *check);
 
 /* Gives up the unanswered writes, and moves on to new paths. */
-void check_retries_begin_round(struct check_retries *check, enum retries_round kind);
+void check_retries_begin_round(struct check_retries *check, const struct world *world,
+                               enum retries_round kind);
 
 /* Makes a client set the rule that retains all messages. `has_rule` is set by the reply. */
 void check_retries_keep(struct check_retries *check, struct world *world, uint32_t client);

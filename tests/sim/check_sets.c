@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/durability.h"
 
 static const char *const paths[CHECK_SETS_PATHS] = {
     "t/conflate/x", "t/always/x",      "t/off/x",  "t/unsubscribe/x", "t/conflate/y", "t/always/y",
@@ -242,6 +243,9 @@ static void believe(struct check_sets *check, struct world *world, uint32_t numb
         fail_unless_forged(check->faults, world, "sets", "SET %u of %s was answered %s, and done",
                            number, paths[set->path], error_name(set->code));
     set->version = *version;
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        if (world->nodes[node].instance == version->instance)
+            set->sequencer = 1 + node;
     uint32_t before = number_of(topic, version);
     if (before != 0 && before != number)
         fail_unless_forged(check->faults, world, "sets",
@@ -311,7 +315,7 @@ static bool has_restarted_apart(const struct world *world)
 static void note_isolation(const struct check_sets *check, const struct world *world,
                            struct set *set, uint64_t instance)
 {
-    if (world->min_members > 1 && world->older == NULL) {
+    if (durability_has_majority(world)) {
         set->was_alone = has_restarted_apart(world);
         return; /* with views, neither a partition nor a stopped clock excuses a loss */
     }
@@ -470,6 +474,7 @@ static void on_heard(void *state, struct world *world, uint32_t client,
 void check_sets_ask_all(struct check_sets *check, struct world *world)
 {
     check->round++;
+    check->round_ns = world->now_ns;
     for (uint32_t client = 0; client < check->clients->observers; client++)
         if (sim_clients_is_present(check->clients, world, client))
             fetch_say(check, world, client, check_sets_all,
@@ -490,6 +495,12 @@ static bool must_survive(const struct world *world, const struct set *set)
                                     (!set->was_isolated && world->losses - set->losses <= 1));
 }
 
+static bool is_on_disk(const struct world *world, const struct set *set)
+{
+    return is_acknowledged(set) && set->sequencer != 0 &&
+           durability_has_synced(world, set->sequencer - 1, set->asked_ns);
+}
+
 static bool is_missing(const struct check_sets *check, const struct set_view *view,
                        const struct set *set)
 {
@@ -503,7 +514,8 @@ static bool is_kept(const struct check_sets *check, const struct world *world,
 {
     for (uint32_t i = 0; i < check->count; i++) {
         const struct set *set = &check->sets[i];
-        if (set->path == path && is_missing(check, view, set) && must_survive(world, set))
+        if (set->path == path && is_missing(check, view, set) &&
+            (must_survive(world, set) || is_on_disk(world, set)))
             return false;
     }
     return true;
@@ -528,12 +540,68 @@ static bool is_ghost(const struct check_sets *check, const struct world *world,
     return false;
 }
 
+static bool has_changed(const struct set *set)
+{
+    return set->is_told && set->code == ERROR_OK && (!set->is_remove || set->removed > 0);
+}
+
+/* Returns the latest time at which the change can have taken effect. */
+static uint64_t done_by_ns(const struct set *set)
+{
+    return set != NULL && set->is_told && set->code == ERROR_OK ? set->told_ns : UINT64_MAX;
+}
+
+/* Returns the latest time at which the topic can have got the value that it has, or have ended. */
+static uint64_t changed_by_ns(const struct check_sets *check, const struct set_view *view,
+                              uint32_t path)
+{
+    uint64_t latest_ns = 0;
+    if (view->versions[path].term != 0)
+        return done_by_ns(set_at(check, number_of(&check->topics[path], &view->versions[path])));
+    for (uint32_t i = 0; i < check->count; i++) {
+        const struct set *set = &check->sets[i];
+        if (set->path != path || (!set->is_remove && was_refused(set)))
+            continue;
+        if (set->goes_with_session)
+            return UINT64_MAX;
+        if (set->is_remove && done_by_ns(set) > latest_ns)
+            latest_ns = done_by_ns(set);
+    }
+    return latest_ns;
+}
+
+/* Returns whether the topic's state precedes an acknowledged change, by version or in real time. */
+static bool is_undone(const struct check_sets *check, const struct set_view *view,
+                      const struct set *set, uint64_t changed_ns)
+{
+    return changed_ns < set->asked_ns || (!set->is_remove && is_missing(check, view, set));
+}
+
+static bool has_forbidden_loss(const struct check_sets *check, struct world *world,
+                               const struct set_view *view, uint32_t path)
+{
+    uint64_t changed_ns = changed_by_ns(check, view, path);
+    for (uint32_t i = 0; i < check->count; i++) {
+        const struct set *set = &check->sets[i];
+        if (set->path != path || !has_changed(set) || !is_undone(check, view, set, changed_ns))
+            continue;
+        world_note(
+            world, "change %u of client %u is undone: asked at %.3f, version %" PRIu64 ".%" PRIu64,
+            i + 1, set->client, (double)set->asked_ns / 1e9, set->version.term, set->version.n);
+        if (durability_waiver(world, set->asked_ns) == WAIVER_NONE)
+            return true;
+    }
+    return false;
+}
+
 /* What is wrong with the topic as that node has it; NULL: nothing. */
-static const char *fault_of(const struct check_sets *check, const struct world *world,
+static const char *fault_of(const struct check_sets *check, struct world *world,
                             const struct set_view *view, uint32_t path)
 {
     if (!is_kept(check, world, view, path))
         return "behind what was acknowledged";
+    if (has_forbidden_loss(check, world, view, path))
+        return "as it was before an acknowledged change";
     return is_ghost(check, world, view, path)
                ? "by a SET that ended unknown before another one was asked and acknowledged"
                : NULL;
@@ -555,10 +623,29 @@ const struct topic_version *check_sets_now(const struct check_sets *check, uint3
     return view == NULL || view->versions[path].term == 0 ? NULL : &view->versions[path];
 }
 
+/* A change counts when it is first looked for, and once more if it is lost later. */
+static void count_obligations(struct check_sets *check, const struct world *world,
+                              const struct set_view *view, uint32_t path)
+{
+    uint64_t changed_ns = changed_by_ns(check, view, path);
+    for (uint32_t i = 0; i < check->count; i++) {
+        struct set *set = &check->sets[i];
+        if (set->path != path || !has_changed(set) || set->is_excused ||
+            set->told_ns >= check->round_ns)
+            continue;
+        set->is_excused = is_undone(check, view, set, changed_ns);
+        if (set->is_excused || !set->is_counted)
+            durability_count(world, durability_waiver(world, set->asked_ns), !set->is_excused);
+        set->is_counted = true;
+    }
+}
+
 void check_sets_count_lost(struct check_sets *check, const struct world *world)
 {
     const struct set_view *view = first_view(check);
     uint32_t copies = 0;
+    for (uint32_t path = 0; view != NULL && path < CHECK_SETS_PATHS; path++)
+        count_obligations(check, world, view, path);
     for (uint32_t client = 0; client < check->clients->observers; client++)
         copies += check->views[client].round == check->round;
     for (uint32_t i = 0; view != NULL && i < check->count; i++) {

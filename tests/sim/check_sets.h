@@ -3,7 +3,8 @@
  * value one version. A refused change is seen nowhere. A client that got OK finds the change at
  * its node. In quiet all nodes have the same topics. An acknowledged SET survives the loss of any
  * one node, unless faults had isolated its sequencer. A change with an unknown outcome never
- * replaces a later one that was acknowledged.
+ * replaces a later one that was acknowledged. Any other loss of an acknowledged SET or REMOVE
+ * needs a waiver of durability.h.
  * There are a few topics, two of each policy, and more where the nodes' memory of topics should
  * become full. A value begins with the number of its SET, which tells where it came from.
  * Memory: check_sets_clear frees it. */
@@ -23,11 +24,13 @@ struct set {
     uint32_t bytes;   /* of its value */
     uint32_t removed; /* topics, by a REMOVE that was answered */
     bool is_remove, is_told;
-    bool may_be_silent; /* its answer may have been lost with the client's session */
-    bool may_be_lost;   /* when it was asked, some node might be taken for lost */
-    bool was_isolated;  /* faults may have left its sequencer without a peer */
-    bool was_alone;     /* and they had */
-    bool is_lost;       /* it was acknowledged, and is gone after more than one failure */
+    bool may_be_silent;          /* its answer may have been lost with the client's session */
+    bool may_be_lost;            /* when it was asked, some node might be taken for lost */
+    bool was_isolated;           /* faults may have left its sequencer without a peer */
+    bool was_alone;              /* and they had */
+    bool is_lost;                /* it was acknowledged, and is gone after more than one failure */
+    bool is_counted, is_excused; /* as an obligation; as one that needed its waiver */
+    uint32_t sequencer;          /* 1 + the node that gave it its version; 0: not known */
     bool goes_with_session, is_conditional; /* the topic, when this creates it; by its version */
     enum error code;
     uint64_t asked_ns, told_ns;
@@ -65,6 +68,7 @@ struct check_sets {
     } asked[CHECK_SETS_FETCHES];
     struct set_view *views; /* by node */
     uint32_t round;
+    uint64_t round_ns;                      /* when it began */
     uint64_t done, not_done, unknown, full; /* answers; full: LIMIT_REACHED, one of not_done */
     uint64_t lost;                          /* acknowledged, and gone after several failures */
 };
@@ -102,7 +106,7 @@ void check_sets_seen(struct check_sets *check, struct world *world, uint32_t pat
 void check_sets_ask_all(struct check_sets *check, struct world *world);
 const char *check_sets_difference(struct check_sets *check, struct world *world);
 
-/* Counts acknowledged SETs that are gone after several failures. To be called after
+/* Counts the acknowledged changes, and those that are gone under a waiver. To be called after
  * check_sets_difference. */
 void check_sets_count_lost(struct check_sets *check, const struct world *world);
 

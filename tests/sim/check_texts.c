@@ -8,6 +8,7 @@
 #include "mesh/base/require.h"
 #include "proto/delta.h"
 #include "proto/hash.h"
+#include "tests/sim/durability.h"
 
 static const char *const paths[CHECK_TEXTS_PATHS] = {"x/a", "x/b", "x/c", "x/d"};
 
@@ -104,8 +105,12 @@ void check_texts_change(struct check_texts *check, struct world *world, uint32_t
     char piece[PIECE_BYTES];
     check->changes = enlarged(check->changes, check->changes_count, &check->changes_room,
                               sizeof *check->changes);
-    check->changes[check->changes_count++] = (struct text_change){
-        .client = client, .visit = check->clients->all[client].visit, .path = path, .way = way};
+    check->changes[check->changes_count++] =
+        (struct text_change){.client = client,
+                             .visit = check->clients->all[client].visit,
+                             .path = path,
+                             .way = way,
+                             .sent_ns = world->now_ns};
     snprintf(piece, sizeof piece, "%" PRIu32 ";", check->changes_count);
     world_note(world, "client %u changes %s: %s %s", client, paths[path], piece,
                way == TEXT_GROWS     ? "is added"
@@ -137,7 +142,8 @@ static void subscribe(void *state, struct world *world, uint32_t client)
 
 /* ---- hearing ---------------------------------------------------------------------------------*/
 
-static void answered(struct check_texts *check, uint32_t client, const struct message *message)
+static void answered(struct check_texts *check, const struct world *world, uint32_t client,
+                     const struct message *message)
 {
     uint32_t number = (uint32_t)message->correlation / QUESTIONS;
     struct topic_result result;
@@ -147,6 +153,7 @@ static void answered(struct check_texts *check, uint32_t client, const struct me
     } else if (message->kind == KIND_TOPIC && number > 0 && number <= check->changes_count &&
                schema_decode(&topic_result_schema, message->fields, &result) == ERROR_OK) {
         check->changes[number - 1].is_told = true;
+        check->changes[number - 1].told_ns = world->now_ns;
         check->changes[number - 1].code = (enum error)result.code;
         check->changes[number - 1].version =
             (struct topic_version){result.term, result.instance, result.n};
@@ -291,7 +298,7 @@ static void on_heard(void *state, struct world *world, uint32_t client,
 {
     struct check_texts *check = state;
     if (sim_clients_matter(message->correlation) == MATTER_TEXTS)
-        answered(check, client, message);
+        answered(check, world, client, message);
     else if (client < check->clients->observers)
         return;
     else if (message->kind == KIND_UPDATE)
@@ -326,6 +333,48 @@ static uint32_t occurrences(const struct reader_text *has, uint32_t number)
     return found;
 }
 
+static bool is_acknowledged(const struct text_change *change)
+{
+    return change->is_told && change->code == ERROR_OK;
+}
+
+/* Looks for the acknowledged pieces that no later value or removal can have replaced. Returns the
+ * number of one that the reader lacks without a waiver, or 0. */
+static uint32_t find_lost(const struct check_texts *check, const struct world *world,
+                          const struct text_reader *reader, bool counts)
+{
+    uint64_t replaced_ns[CHECK_TEXTS_PATHS] = {0};
+    for (uint32_t i = check->counted; i < check->changes_count; i++) {
+        const struct text_change *change = &check->changes[i];
+        uint64_t done_ns = is_acknowledged(change) ? change->told_ns : UINT64_MAX;
+        if (change->way != TEXT_GROWS && done_ns > replaced_ns[change->path])
+            replaced_ns[change->path] = done_ns;
+    }
+    for (uint32_t i = check->counted; i < check->changes_count; i++) {
+        const struct text_change *change = &check->changes[i];
+        if (!is_acknowledged(change) || change->sent_ns <= replaced_ns[change->path])
+            continue;
+        bool is_kept = occurrences(&reader->texts[change->path], i + 1) > 0;
+        enum waiver waiver =
+            check->strict != 0 ? WAIVER_NONE : durability_waiver(world, change->sent_ns);
+        if (counts)
+            durability_count(world, waiver, is_kept);
+        if (!is_kept && waiver == WAIVER_NONE)
+            return i + 1;
+    }
+    return 0;
+}
+
+void check_texts_count(struct check_texts *check, const struct world *world)
+{
+    uint32_t client = check->clients->observers;
+    while (client < check->clients->count && !sim_clients_is_present(check->clients, world, client))
+        client++;
+    if (client < check->clients->count)
+        (void)find_lost(check, world, &check->readers[client], true);
+    check->counted = check->changes_count;
+}
+
 const char *check_texts_lacks(const void *state, const struct world *world)
 {
     const struct check_texts *check = state;
@@ -338,6 +387,12 @@ const char *check_texts_lacks(const void *state, const struct world *world)
             snprintf(line, sizeof line, "client %u has no answer to SUBSCRIBE", client);
             return line;
         }
+        uint32_t lost = check->strict == 0 ? find_lost(check, world, reader, false) : 0;
+        if (lost != 0) {
+            snprintf(line, sizeof line, "client %u lacks the acknowledged piece %" PRIu32, client,
+                     lost);
+            return line;
+        }
         for (uint32_t i = check->strict == 0 ? check->changes_count : check->strict - 1;
              i < check->changes_count; i++) {
             const struct text_change *change = &check->changes[i];
@@ -346,7 +401,7 @@ const char *check_texts_lacks(const void *state, const struct world *world)
             uint32_t found = change->path == CHECK_TEXTS_EDITED
                                  ? topic_version_compare(&has->version, &change->version) >= 0
                                  : occurrences(has, i + 1);
-            if (found > 1 || (change->is_told && change->code == ERROR_OK && found == 0)) {
+            if (found > 1 || (is_acknowledged(change) && found == 0)) {
                 snprintf(line, sizeof line, "client %u has piece %" PRIu32 " of %s %u times",
                          client, i + 1, paths[change->path], found);
                 return line;

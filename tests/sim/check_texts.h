@@ -22,6 +22,7 @@ struct text_change {
     enum text_way way;
     bool is_told;
     enum error code;
+    uint64_t sent_ns, told_ns;
     struct topic_version version; /* as acknowledged */
 };
 
@@ -54,7 +55,8 @@ struct check_texts {
     struct text_seen *seen;
     uint32_t seen_count, seen_room;
     uint32_t numbers;
-    uint32_t strict; /* nothing has disturbed the mesh since this change; 0: it is disturbed */
+    uint32_t counted; /* changes that were judged for the last time */
+    uint32_t strict;  /* nothing has disturbed the mesh since this change; 0: it is disturbed */
 };
 
 void check_texts_init(struct check_texts *check, struct world *world, const struct faults *faults,
@@ -70,5 +72,8 @@ uint32_t check_texts_open(const struct check_texts *check, uint32_t client);
 
 /* In quiet: says what a present reader lacks, or NULL. state: the struct check_texts. */
 const char *check_texts_lacks(const void *state, const struct world *world);
+
+/* Counts the acknowledged changes since the last call. To be called when no reader lacks any. */
+void check_texts_count(struct check_texts *check, const struct world *world);
 
 #endif

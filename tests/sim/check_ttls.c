@@ -7,6 +7,7 @@
 #include "mesh/base/require.h"
 #include "mesh/write_timeouts.h"
 #include "proto/topic.h"
+#include "tests/sim/durability.h"
 
 static const uint64_t MS = 1000000;
 
@@ -105,6 +106,19 @@ static void fetched(struct check_ttls *check, struct world *world, uint32_t clie
     }
 }
 
+/* With a majority, a partition is no excuse, because a minority acknowledges no refresh. */
+static enum waiver waiver_of(const struct check_ttls *check, const struct world *world,
+                             uint64_t sent_ns)
+{
+    if (!check->may_be_early)
+        return WAIVER_NONE;
+    if (check->is_storm &&
+        (faults_is_on(check->faults, FAULT_CLOCK) ||
+         (world->disk_topics != NULL && faults_is_on(check->faults, FAULT_WALL))))
+        return WAIVER_CLOCK;
+    return durability_waiver(world, sent_ns);
+}
+
 /* All writes to a path have the same TTL, so the one that expired is no older than this value. */
 static void removed(struct check_ttls *check, struct world *world, uint32_t client, uint32_t path)
 {
@@ -112,8 +126,13 @@ static void removed(struct check_ttls *check, struct world *world, uint32_t clie
     check->seen[client][path] = 0;
     if (!has_ttl(path))
         fail_unless_forged(check->faults, world, "ttls", "a value without a TTL is removed");
-    else if (!check->may_be_early && number != 0 &&
-             world->now_ns < check->writes[number - 1].sent_ns + (CHECK_TTLS_MS - DRIFT_MS) * MS)
+    if (!has_ttl(path) || number == 0 || faults_can_forge(check->faults))
+        return;
+    uint64_t sent_ns = check->writes[number - 1].sent_ns;
+    bool is_early = world->now_ns < sent_ns + (CHECK_TTLS_MS - DRIFT_MS) * MS;
+    enum waiver waiver = waiver_of(check, world, sent_ns);
+    durability_count(world, waiver, !is_early);
+    if (is_early && waiver == WAIVER_NONE)
         world_fail(world, "ttls", "%s removes value %u before its TTL has run out",
                    world->nodes[client].name, number);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/durability.h"
 #include "tests/sim/loop.h"
 #include "tests/sim/world.h"
 
@@ -240,6 +241,7 @@ void disk_topics_cut(struct world *world, uint32_t node)
 void disk_topics_wipe(struct world *world, uint32_t node)
 {
     disk_clear(&world->disk_topics->all[node]);
+    durability_note_wipe(world, node);
 }
 
 void disk_topics_fill(struct world *world, uint32_t node, bool is_full)

@@ -18,6 +18,7 @@
 #include "tests/sim/churn/autoscaler.h"
 #include "tests/sim/disk_topics.h"
 #include "tests/sim/disks.h"
+#include "tests/sim/durability.h"
 #include "tests/sim/elastic/scenarios.h"
 #include "tests/sim/login_storm.h"
 #include "tests/sim/workload.h"
@@ -166,6 +167,7 @@ static void count_events(const struct run *run)
     struct run_result *result = run->result;
     tally_finish(&result->tally, run->world, run->faults);
     workload_count(run->workload, &result->tally);
+    promises_add(&result->tally.promises, durability_counts(run->world->durability));
     result->tally.items[TALLY_LINK_FAILED] += run->links.failed;
     result->tally.items[TALLY_EXPIRED] += run->resumes.expired;
     result->false_deaths = run->members.false_deaths;
@@ -225,6 +227,7 @@ static void run_storms(struct world *world, const struct run_options *options,
     struct run run = {.world = world, .result = result, .has_majority = options->has_majority};
     run.end_ns = run.world->now_ns + options->ms * MS;
     run.faults = faults_new(run.world, options->faults, options->is_swarm);
+    world->durability = durability_new(world);
     check_members_init(&run.members, run.world, run.faults);
     check_incarnations_init(&run.incarnations, run.world, run.faults);
     check_links_init(&run.links, run.world, run.faults);
@@ -243,6 +246,7 @@ static void run_storms(struct world *world, const struct run_options *options,
     check_sessions_clear(&run.sessions);
     check_resumes_clear(&run.resumes);
     workload_destroy(&run.workload);
+    durability_destroy(&world->durability);
     faults_destroy(&run.faults);
 }
 

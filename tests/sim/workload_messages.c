@@ -221,9 +221,11 @@ static void probe(void *state, struct world *world)
     publish_all(work, world, 1); /* numbers may jump here, if a split is over */
     world_run_ms(world, SETTLE_MS);
     movers_await(&work->movers, world, "in quiet");
+    check_messages_count(&work->check, world);
     check_messages_set_strict(&work->check, world, true);
     for (int i = 0; i < STEPS && !world_has_failed(world); i++)
         steps[movers_draw(world, sizeof steps / sizeof steps[0])](work, world);
+    check_messages_count(&work->check, world);
     check_messages_set_strict(&work->check, world, false);
 }
 

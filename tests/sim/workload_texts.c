@@ -132,6 +132,7 @@ static void probe(void *state, struct world *world)
                                                                          lose_node};
     struct texts_work *work = state;
     movers_await(&work->movers, world, "in quiet");
+    check_texts_count(&work->check, world);
     for (uint32_t path = 0; path < CHECK_TEXTS_PATHS; path++) {
         uint32_t client = movers_draw_node(world, UINT32_MAX);
         if (sim_clients_is_present(work->movers.clients, world, client))
@@ -141,6 +142,7 @@ static void probe(void *state, struct world *world)
     work->check.strict = work->check.changes_count + 1;
     for (int i = 0; i < STEPS && !world_has_failed(world); i++)
         steps[movers_draw(world, sizeof steps / sizeof steps[0])](work, world);
+    check_texts_count(&work->check, world);
     work->check.strict = 0;
 }
 

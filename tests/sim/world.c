@@ -15,6 +15,7 @@
 #include "tests/sim/clocks.h"
 #include "tests/sim/disk_topics.h"
 #include "tests/sim/disks.h"
+#include "tests/sim/durability.h"
 #include "tests/sim/loop.h"
 
 static const uint64_t MS = 1000000;
@@ -360,6 +361,7 @@ void world_end(struct world *world, uint32_t node, bool says_so)
         world->counters[counter] += core_counter(n->core, (enum counter)counter);
     core_destroy(&n->core);
     world->losses++;
+    durability_note_end(world, node);
     n->life++;
     n->tick_at_ns = UINT64_MAX;
     views_after(world, node);

@@ -119,6 +119,7 @@ enum world_subject {
 struct world;
 struct disks;
 struct disk_topics;
+struct durability;
 struct front_ends;
 struct shared_acl;
 
@@ -177,6 +178,7 @@ struct world {
     struct clients *clients;         /* NULL: none */
     struct disks *disks;             /* NULL: no node takes part in a shared configuration */
     struct disk_topics *disk_topics; /* NULL: topics end with the last node */
+    struct durability *durability;   /* NULL: no checker asks which writes may be lost */
     struct front_ends *front_ends;   /* NULL: no client speaks MQTT */
     uint32_t copies;                 /* replicas of each session; 0: the default */
     bool has_splits;                 /* --splits */

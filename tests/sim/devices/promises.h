@@ -1,4 +1,4 @@
-/* promises.h - counts the obligations of --emit and --mqtt, and how many of them were waived.
+/* promises.h - counts the obligations of the checkers, and how many of them were waived.
  * A waiver is a condition under which the manual makes no promise. */
 #ifndef WEFT_TESTS_SIM_DEVICES_PROMISES_H
 #define WEFT_TESTS_SIM_DEVICES_PROMISES_H
@@ -7,6 +7,9 @@
 
 /* X(NAME, name of the check) */
 #define PROMISE_LIST(X)                                                                            \
+    X(WRITE, "write")         /* an acknowledged topic write is kept, by default */                \
+    X(SYNCED, "synced")       /* the same with --fsync alone */                                    \
+    X(MAJORITY, "majority")   /* the same with --majority */                                       \
     X(DURABLE, "durable")     /* an acknowledged message reaches a durable subscription */         \
     X(CONNECTED, "connected") /* and an ordinary one whose connection lasts */                     \
     X(UNACKED, "unacked")     /* so does a level 0 delivery, without faults */                     \
@@ -33,6 +36,8 @@
 /* X(NAME, text) */
 #define WAIVER_LIST(X)                                                                             \
     X(NONE, "")                                                                                    \
+    X(STARTED_APART, "started empty in a partition")                                               \
+    X(CLOCK, "TTL under a wrong clock")                                                            \
     X(BEYOND, "several failures")                                                                  \
     X(PARTITION, "partition")                                                                      \
     X(UNLEARNED, "subscribed across a partition")                                                  \
