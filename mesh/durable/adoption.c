@@ -485,6 +485,14 @@ static bool is_superseded_here(const struct durable *durable, const struct named
                                         named, record);
 }
 
+/* Returns whether the source was lost while this node was starting, before its directory had
+ * arrived. That the directory lacks a name then does not mean that the session has ended. */
+static bool has_missed_directory(const struct durable *durable, const struct durable_peer *source)
+{
+    return source != NULL && source->lost_ns <= durable->restored_ns &&
+           !directory_has_log(durable->env.directory, source->instance, 1);
+}
+
 enum orphan_verdict { ORPHAN_WAITS, ORPHAN_IS_DUE, ORPHAN_IS_USELESS };
 
 static enum orphan_verdict review(struct durable *durable, struct named *named)
@@ -509,7 +517,8 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     }
     if (replica->seen_at != 0 && is_member(durable, replica->seen_at))
         return ORPHAN_IS_USELESS; /* it has ended there */
-    if (named_is_stale(replica) && !replica->is_overflow && holders.number == 0)
+    if (named_is_stale(replica) && !replica->is_overflow && holders.number == 0 &&
+        !has_missed_directory(durable, replica->source))
         return ORPHAN_IS_USELESS; /* its source had ended it */
     /* An older replica has adopted it. That copy must merge before it expires with its inbox. */
     if (replica->source != NULL && !named_is_stale(replica) &&
