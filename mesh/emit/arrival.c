@@ -410,7 +410,7 @@ static bool is_addressed_to(const struct arrival *arrival, struct recipient *rec
                 ? NULL
                 : emit_subscription_of(arrival->emitter, recipient, node->local->id);
         if (other != NULL && other->level > 0 && other->raised_until <= passed &&
-            other->unknown_until <= passed &&
+            (other->is_restored || other->unknown_until <= passed) &&
             !(other->skip_own && session_id_equal(recipient->session->id, arrival->sender)))
             return true;
     }

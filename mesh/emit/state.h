@@ -81,6 +81,7 @@ struct emit_subscription {
     bool may_be_stale; /* its barrier was incomplete, so its replay may have had old values */
     bool skip_own;
     bool is_addressed; /* by session interest; otherwise by node interest */
+    bool is_restored;  /* peers know it from its former host, whatever `unknown_until` is */
     bool is_suspended; /* a group member that may not read its whole selector */
     uint16_t group_bytes;
     uint8_t group[];

@@ -29,6 +29,8 @@ simulate --seed 1 --runs 15 --minutes 0.5 --nodes 3 --disks --fsync --faults non
 simulate --seed 1 --runs 15 --minutes 0.5 --nodes 3 --mqtt --fsync --faults none
 simulate --seed 17 --runs 1 --minutes 0.5 --nodes 3 --disks --fsync
 simulate --seed 77000947 --runs 5 --minutes 0.5 --nodes 3 --mqtt --fsync
+simulate --seed 86104713 --runs 1 --minutes 0.5 --nodes 3 --mqtt --fsync
+simulate --seed 86004004 --runs 12 --minutes 0.5 --nodes 3 --mqtt --majority
 simulate --seed 77000975 --runs 1 --minutes 0.5 --nodes 3 --control --fsync
 for seed in 32 61; do
     simulate --seed "$seed" --runs 3 --minutes 0.5 --nodes 3 --control --fsync --faults none
