@@ -30,16 +30,16 @@ static uint64_t newest_request_ns(const struct device *device, const struct entr
     return asked_ns;
 }
 
-/* Returns the scope of the nodes that published and sequenced a value. A sequencer that was lost
- * just before delays the write. */
+/* Returns the scope of the nodes that published and sequenced a value. It includes the sequencers
+ * just before, because a write waits until their successor has collected their logs. */
 static struct scope scope_of_value(const struct fleet *fleet, const struct entry *entry)
 {
     uint64_t before_ns = fleet_before(entry->sent_ns, RACE_MS);
-    uint32_t origins = fleet_origins(fleet, entry);
-    uint32_t nodes = origins | holders_sequencers(fleet, entry, origins, entry->sent_ns);
-    struct scope scope = scope_of_nodes(fleet, nodes, entry->sent_ns);
-    scope.has_lost_node |= incidents_any_lost(
-        &fleet->incidents, holders_sequencers(fleet, entry, nodes, before_ns), before_ns);
+    uint32_t nodes = fleet_origins(fleet, entry);
+    nodes |= holders_sequencers(fleet, entry, nodes, entry->sent_ns);
+    nodes |= holders_sequencers(fleet, entry, nodes, before_ns);
+    struct scope scope = scope_of_nodes(fleet, nodes, before_ns);
+    scope.since_ns = entry->sent_ns;
     return scope;
 }
 
@@ -51,6 +51,7 @@ void check_retained_received(struct fleet *fleet, struct device *device, struct 
     if (entry->will != 0)
         return;
     if (!delivery->is_replay) {
+        device->newest[entry->device].live_ns[entry->path] = fleet->world->now_ns;
         *newest = entry->number > *newest ? entry->number : *newest;
         return;
     }
@@ -58,7 +59,7 @@ void check_retained_received(struct fleet *fleet, struct device *device, struct 
         return;
     const struct entry *newer = fleet_entry(fleet, *newest);
     struct scope scope = scope_of_value(fleet, newer);
-    scope_add_nodes(&scope, fleet, NODE_BIT(device->node));
+    scope_add_nodes(&scope, fleet, NODE_BIT(device->node) | holders_last_sequencer(fleet, newer));
     enum waiver waiver = scope_trouble_waiver(fleet, scope);
     /* A barrier waits for an unanswered write for a second, and failover may take longer. */
     bool is_stored = newer->acked_ns != 0 && newer->acked_ns < newest_request_ns(device, entry);
@@ -80,6 +81,7 @@ void check_retained_cleared(const struct fleet *fleet, struct device *device, st
         const struct entry *entry = fleet_entry(fleet, number);
         if (entry->clears && span_equal(path, ledger_path(entry, text))) {
             device->newest[entry->device].cleared[entry->path] = number;
+            device->newest[entry->device].live_ns[entry->path] = fleet->world->now_ns;
             return;
         }
     }
@@ -205,6 +207,19 @@ static bool has_later(const struct device *device, const struct entry *value)
            newest->cleared[value->path] > value->number;
 }
 
+/* A live message supersedes the replay of its path, even an older one that a cut link has held up.
+ * Returns the nodes that may have published such a message. */
+static uint32_t find_superseding(const struct fleet *fleet, const struct device *device,
+                                 const struct slot *slot, const struct entry *value)
+{
+    const struct newest *newest = &device->newest[value->device];
+    uint32_t retained = newest->retained[value->path], cleared = newest->cleared[value->path];
+    if (newest->live_ns[value->path] < slot->asked_ns)
+        return 0;
+    return (retained == 0 ? 0 : fleet_entry(fleet, retained)->nodes) |
+           (cleared == 0 ? 0 : fleet_entry(fleet, cleared)->nodes);
+}
+
 static enum waiver replay_waiver(const struct fleet *fleet, const struct device *device,
                                  const struct slot *slot, const struct entry *value)
 {
@@ -215,8 +230,9 @@ static enum waiver replay_waiver(const struct fleet *fleet, const struct device 
     enum waiver waiver = scope_overlap_waiver(fleet, scope);
     if (waiver != WAIVER_NONE)
         return waiver;
-    if ((slot->skipped & (nodes | holders_last_sequencer(fleet, value))) != 0 ||
-        (fleet->incidents.unsynced & nodes) != 0)
+    uint32_t awaited = scope_of_value(fleet, value).nodes | holders_last_sequencer(fleet, value) |
+                       find_superseding(fleet, device, slot, value);
+    if ((slot->skipped & (nodes | awaited)) != 0 || (fleet->incidents.unsynced & nodes) != 0)
         return WAIVER_BARRIER;
     if (check_access_may_deny(fleet, device, value))
         return WAIVER_REVOKED;

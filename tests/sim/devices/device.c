@@ -97,6 +97,11 @@ void device_publish(struct fleet *fleet, struct device *device, struct entry ent
     entry.visit = device->visit;
     entry.sent_ns = fleet->world->now_ns;
     entry.state = entry.level == 0 ? ENTRY_ACCEPTED : ENTRY_PENDING;
+    /* A minority refuses to store a value, and level 0 has no answer that would report it. */
+    if (entry.level == 0 && entry.retain &&
+        !fleet_has_node_failed(fleet, device->node, device->life) &&
+        mesh_lacks_members(core_mesh(fleet->world->nodes[device->node].core)))
+        entry.state = ENTRY_ABANDONED;
     struct entry *added = ledger_add(&fleet->ledger, entry);
     if (entry.level > 0) {
         id = next_id(device);

@@ -90,6 +90,7 @@ struct delivery {
 struct newest {
     uint32_t queued;          /* delivered at level 1 or 2, in this session */
     uint32_t any, acked;      /* on this connection; published at level 1 or 2 */
+    uint64_t live_ns[PATHS];  /* when a retained message last arrived live */
     uint32_t cleared[PATHS];  /* on this connection; an upper bound */
     uint32_t retained[PATHS]; /* on this connection */
 };
