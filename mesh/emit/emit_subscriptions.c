@@ -561,6 +561,10 @@ void emit_subscriptions_recheck(struct emitter *emitter, struct recipient *recip
             member->is_suspended = !register_session(emitter, member);
             continue;
         }
+        /* While grants are suspended, its inbox keeps what no other member might receive. */
+        if (member->level > 0 && recipient->session->is_durable &&
+            recipient_is_paused(emitter, recipient))
+            continue;
         member->is_suspended = true;
         withdraw_session(emitter, member);
         recipient_reassign(emitter, recipient, member->id, REASSIGN_IF_CONNECTED);

@@ -49,3 +49,22 @@ Test(revocation, applies_to_the_inbox_and_the_replay_of_a_login_that_awaits_its_
     cluster_wait_ms(20);
     EXPECT_VALUES(device, "granted");
 }
+
+Test(suspension, leaves_a_durable_member_in_its_group, .fini = cluster_end)
+{
+    grantees_begin(2);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = 0;
+    grantees_start();
+    grantees_set(0, "ada 1 channel=7");
+    uint32_t device = log_in(2);
+    cr_assert_str_eq(devices_answer(device), "new");
+    SUBSCRIBE(device, "ch/7", .delivery = 1, .group = span_text("workers"));
+    cluster_stop(2);
+    EMIT(grantees_backends[0], "ch/7", "1", .delivery = 1);
+    cluster_wait_ms(2500);
+    cluster_go_on(2, true);
+    cluster_wait_ms(5000);
+    cr_assert(cluster_heard(2, NOTICE_GRANTS_SUSPENDED));
+    EXPECT_VALUES(device, "1");
+}
