@@ -694,6 +694,18 @@ void lost_hosts_add(struct emitter *emitter, uint64_t instance)
         store_shard(emitter->env.context, host);
 }
 
+/* Returns whether a host with unreachable sessions was lost together with another. If both restart,
+ * they adopt the sessions from their files, and may move them before this node knows both. */
+static bool awaits_several(const struct emitter *emitter)
+{
+    const struct lost_host *next, *host = host_at(emitter->lost.hosts.first);
+    for (; host != NULL && (next = host_at(host->link.next)) != NULL; host = next) {
+        if (next->lost_ns - host->lost_ns < PARTITION_NS && !(host->is_settled && next->is_settled))
+            return true;
+    }
+    return false;
+}
+
 void lost_hosts_remove(struct emitter *emitter, uint64_t instance)
 {
     struct lost_host *host = find_host(emitter, instance);
@@ -701,6 +713,8 @@ void lost_hosts_remove(struct emitter *emitter, uint64_t instance)
     if (peer != NULL && emitter->lost.has_accepted &&
         !directory_has_log(emitter->env.directory, instance, 1))
         peer->rejoin.unknown_ms = emitter->env.context->wall_ms;
+    if (host == NULL && emitter->lost.has_accepted && awaits_several(emitter))
+        lost_hosts_await_rejoin(emitter, UINT64_MAX); /* no lost instance is expected with it */
     if (host == NULL)
         return;
     if (!host->is_settled)
