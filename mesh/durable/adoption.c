@@ -476,6 +476,51 @@ void adoption_name_seen(struct durable *durable, const struct name_key *key,
     }
 }
 
+/* Returns whether an orphan has a message that the session on this node has never had. A higher
+ * epoch does not rule that out: it may go back to a replica that was older than this one. */
+static bool has_missing_message(const struct durable *durable, const struct named *named)
+{
+    struct named *hosted = named_find_key(durable, &named->key);
+    const struct inbox *inbox = &named->replica.inbox;
+    if (hosted == NULL || !session_id_equal(hosted->id, named->id) ||
+        named->replica.source == NULL || hosted->host.is_ending)
+        return false;
+    const struct marks *marks = &named_inbox(durable, hosted)->marks;
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry != NULL && entry->message != NULL && !entry->is_replay && entry->group == 0 &&
+            marks_lack(marks, entry->message->origin, entry->message->seq))
+            return true;
+    }
+    return false;
+}
+
+/* Versions count changes across nodes, so such a copy cannot descend from the orphan. */
+static bool began_from_older(const struct name_entry *copy, const struct named *named,
+                             const struct durable_record *record)
+{
+    return session_id_equal(copy->session, named->id) && copy->name.base_version != 0 &&
+           copy->name.base_epoch >= record->epoch && copy->name.base_version < named->version;
+}
+
+/* Returns whether a session from the file may have acknowledged messages that the running one
+ * lacks. After a single crash the file can be ahead too, but only by what had not committed. So no
+ * replica may have survived, or the adopter must be one that the host had given up. */
+static bool is_file_ahead(const struct durable *durable, const struct named *named,
+                          const struct durable_record *record, const struct name_holders *holders)
+{
+    const struct named *hosted = named_find_key(durable, &named->key);
+    struct name_entry live = holders->live;
+    if (hosted != NULL)
+        live = (struct name_entry){durable->env.context->instance, hosted->id, hosted->host.name};
+    if (named->replica.source != NULL || named->replica.inbox.count == 0 ||
+        !session_id_equal(live.session, named->id))
+        return false;
+    const struct name_entry *copy = began_from_older(&live, named, record) ? &live : &holders->lost;
+    return began_from_older(copy, named, record) &&
+           (copy->instance == record->absent_copy || !survivors_exist(durable, named, record));
+}
+
 static bool is_superseded_here(const struct durable *durable, const struct named *named,
                                const struct durable_record *record)
 {
@@ -504,10 +549,14 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     uint64_t waited_ms = (durable_now_ns(durable) - since_ns) / MS_NS;
     if (replica->source != NULL && replica->source->is_member)
         return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
+    if (is_file_ahead(durable, named, &record, &holders)) {
+        named_set_orphan(durable, named, true, 0);
+        return ORPHAN_IS_DUE;
+    }
     if ((replica->source == NULL && !replica->is_overflow && replica->listed_ns == 0 &&
          survivors_exist(durable, named, &record)) ||
         is_superseded_here(durable, named, &record))
-        return ORPHAN_IS_USELESS;
+        return has_missing_message(durable, named) ? ORPHAN_IS_DUE : ORPHAN_IS_USELESS;
     if (supersedes(&holders.live, named, &record)) {
         replica->successor = holders.live.instance;
         named_set_orphan(durable, named, true, holders.live.instance);

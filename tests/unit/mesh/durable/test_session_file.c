@@ -463,3 +463,24 @@ Test(session_file, counts_a_gap_when_the_window_of_a_restored_shard_ends)
     cluster_wait_ms(60000);
     cr_assert_eq(cluster_count(0, COUNTER_hint_gaps), 1);
 }
+
+Test(session_file, merges_into_a_session_that_has_continued_from_an_older_file)
+{
+    devices_start(2);
+    uint32_t publisher = emitters_open(0);
+    cluster_disconnect(devices_subscriber(0, 2));
+    devices_emit(publisher, 2, "1");
+    save(0);
+    for (int i = 0; i < 4; i++)
+        devices_emit(publisher, 2, "2");
+    save(1);
+    cluster_crash(1);
+    restart_alone(0);
+    save(0);
+    restart_alone(0); /* its epoch now suggests that it descends from the other file */
+    restore(1);
+    cluster_wait_ms(10000);
+    uint32_t device = devices_resume(0, DURABLE());
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1 2 2 2 2");
+}
