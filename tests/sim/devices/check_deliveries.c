@@ -9,6 +9,7 @@
 enum {
     WILL_MARGIN_MS = 100, /* a node may publish a will before its client notices the end */
     TTL_MARGIN_MS = 500,
+    HINT_MS = 9500,   /* a route without progress has hints after this, at the earliest */
     LOGIN_MS = 3500,  /* from a new session to its WELCOME: a barrier, and a silent replica */
     MERGE_MS = 30000, /* after a partition, nodes deliver the retained values that they pull */
 };
@@ -145,6 +146,11 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
     if (entry->sends > 1 && may_have_missed)
         return WAIVER_RETRIED;
     struct scope scope = scope_of_delivery(fleet, device, entry);
+    /* One cut link is a partition too. Its hints stay behind when their publisher changes nodes. */
+    if (entry->acked_ns >= entry->sent_ns + HINT_MS * MS_NS && !fleet->incidents.is_scripted &&
+        entry->nodes != NODE_BIT(fleet->devices[entry->device].node) &&
+        scope_impairment_waiver(fleet, scope) == WAIVER_IMPAIRED)
+        return WAIVER_PARTITION;
     return (receipt->level > 0 ? scope_division_waiver : scope_split_waiver)(fleet, scope);
 }
 
@@ -326,7 +332,8 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
         return is_cut_off ? WAIVER_PARTITION : WAIVER_NONE;
     struct scope scope = scope_of_nodes(fleet, nodes, since_ns);
     scope_add_session(&scope, fleet, device);
-    if (scope_is_damaged(fleet, scope) && has_no_copy(fleet, device, entry))
+    if (scope_is_damaged(fleet, scope) &&
+        (has_no_copy(fleet, device, entry) || receipt->has_collided))
         return WAIVER_BEYOND;
     if (incidents->partition_ns < since_ns)
         return WAIVER_NONE;

@@ -130,7 +130,9 @@ static void note_unknown_sessions(struct fleet *fleet, struct entry *entry, uint
         struct receipt *receipt = &entry->receipts[i];
         struct session_id id = fleet->holders->sessions[i];
         if ((fleet->incidents.unsynced & NODE_BIT(node)) != 0)
-            receipt->is_unlisted |= !inspect_knows_session(mesh, key_of(fleet, i), id);
+            receipt->is_unlisted |=
+                !inspect_knows_session(mesh, key_of(fleet, i), id) ||
+                (receipt->is_owed && !inspect_routes_to(mesh, path_of(fleet, entry), id));
         if (receipt->is_owed && fleet->incidents.partition_ns == UINT64_MAX)
             receipt->is_unrouted |= !inspect_routes_to(mesh, path_of(fleet, entry), id);
     }
@@ -187,8 +189,9 @@ static void sample_hosted(struct fleet *fleet, uint32_t node, struct device *dev
         *id = session->id;
     if (!session_id_equal(session->id, *id))
         return;
-    /* A destroyed subscription returns from a file, or when its client subscribes again. */
-    for (uint32_t i = 0; i < SLOTS; i++)
+    /* A destroyed subscription returns from a file, or when its client subscribes again. It stays
+     * lost if the client has resumed an older file's copy. */
+    for (uint32_t i = 0; i < SLOTS && (is_used || device->state != DEVICE_OPEN); i++)
         if (device->slots[i].destroyed_ns == UINT64_MAX &&
             has_slot(mesh_of(fleet, node), session, device->index, i))
             device->slots[i].destroyed_ns = fleet->world->now_ns;
@@ -243,12 +246,14 @@ static void sample_grants(struct fleet *fleet, uint32_t node)
     }
 }
 
-/* The first sample of a process shows the messages that its file has kept. */
+/* The first sample of a ready process shows the messages that it has adopted from its file. */
 static void sample_file(struct fleet *fleet, uint32_t node)
 {
     struct marking marking = {fleet, COPIES_SURVIVED};
     uint32_t life = fleet->world->nodes[node].life;
-    if (mesh_of(fleet, node) != NULL && fleet->holders->lives[node] != life)
+    if (mesh_of(fleet, node) == NULL || !fleet->world->nodes[node].is_ready)
+        return;
+    if (fleet->holders->lives[node] != life)
         inspect_messages(mesh_of(fleet, node), mark_message, &marking);
     fleet->holders->lives[node] = life;
 }
