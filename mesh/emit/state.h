@@ -114,6 +114,7 @@ struct recipient {
     struct list downgrades; /* see downgrades.h */
     uint32_t subscriptions_bytes;
     bool has_had_group;  /* at level 1 or 2 */
+    bool has_hung_up;    /* its connection is lost, but input from it is still queued */
     uint32_t subscribes; /* counts its SUBSCRIBEs */
     uint32_t kept_bytes; /* this much of its encoded subscriptions is as its replicas have it */
     struct inbox inbox;
@@ -122,7 +123,6 @@ struct recipient {
     bool holds_welcome;     /* its queue is blocked until its login has settled */
     bool skips_level_0;     /* .. and it has not subscribed since, so it counts as offline */
     bool is_being_replaced; /* a login awaits the rest of this connection's input */
-    bool has_hung_up;       /* its connection is lost, but input from it is still queued */
     bool is_refusing;       /* addressed messages are refused */
     bool has_refused;       /* one was, for either reason */
     bool has_stranded;      /* entries stayed because their group had no connected member */
