@@ -335,6 +335,10 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
     if (scope_is_damaged(fleet, scope) &&
         (has_no_copy(fleet, device, entry) || receipt->has_collided))
         return WAIVER_BEYOND;
+    /* A file can bring back a session that has expired with its inbox. */
+    if (scope_is_damaged(fleet, scope) && fleet->world->disk_topics != NULL &&
+        device->lapsed_ns >= since_ns)
+        return WAIVER_EXPIRED;
     if (incidents->partition_ns < since_ns)
         return WAIVER_NONE;
     bool is_forked = device->slots[receipt->slot].forked_ns >= receipt->confirmed_ns;

@@ -407,6 +407,8 @@ static void handle_accepted(struct fleet *fleet, struct device *device, bool is_
                is_resumed ? ", session present" : "");
     if (check_names_opened(fleet, device, is_resumed))
         device->forfeited_ns = now_ns;
+    if (is_resumed && now_ns > device->ended_ns + device->expiry_s * SECOND_NS)
+        device->lapsed_ns = now_ns;
     check_wills_opened(fleet, device, is_resumed);
     if (device->must_refresh)
         device->discarded_ns = now_ns;

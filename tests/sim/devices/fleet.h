@@ -134,6 +134,7 @@ struct device {
     bool is_discard_unsure;   /* a failure coincided with that */
     uint64_t left_ns[INCIDENTS_NODES_MAX]; /* when it last turned from that node to another */
     uint64_t orphaned_ns;                  /* a node that may have hosted it was lost */
+    uint64_t lapsed_ns;                    /* when it was last resumed after its expiry interval */
     uint64_t forfeited_ns;                 /* when one was lost under a waiver */
     struct slot slots[SLOTS];
     struct inflight inflight[FLEET_INFLIGHT_MAX];
