@@ -503,6 +503,16 @@ static bool began_from_older(const struct name_entry *copy, const struct named *
            copy->name.base_epoch >= record->epoch && copy->name.base_version < named->version;
 }
 
+/* Returns whether the orphan's host went on without replicas, or without a node that had a copy.
+ * Both branches then count epochs and versions on their own, so only the marks can compare them. */
+static bool may_have_diverged(const struct name_entry *copy, const struct named *named,
+                              const struct durable_record *record)
+{
+    bool is_successor =
+        copy->name.base_epoch == record->epoch && copy->name.base_version >= named->version;
+    return record->nodes.bytes == sizeof(uint64_t) || (record->absent_copy != 0 && !is_successor);
+}
+
 /* Returns whether a session from the file may have acknowledged messages that the running one
  * lacks. After a single crash the file can be ahead too, but only by what had not committed. So no
  * replica may have survived, or the adopter must be one that the host had given up. */
@@ -517,8 +527,9 @@ static bool is_file_ahead(const struct durable *durable, const struct named *nam
         !session_id_equal(live.session, named->id))
         return false;
     const struct name_entry *copy = began_from_older(&live, named, record) ? &live : &holders->lost;
-    return began_from_older(copy, named, record) &&
-           (copy->instance == record->absent_copy || !survivors_exist(durable, named, record));
+    if (survivors_exist(durable, named, record))
+        return began_from_older(copy, named, record) && copy->instance == record->absent_copy;
+    return began_from_older(copy, named, record) || may_have_diverged(&live, named, record);
 }
 
 static bool is_superseded_here(const struct durable *durable, const struct named *named,

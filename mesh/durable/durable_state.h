@@ -77,6 +77,7 @@ struct hosted_part {
     bool has_will_key; /* the directory has `will_key` */
     bool must_place;   /* it needs replicas before anything commits */
     bool is_unreplicated;
+    bool is_only_copy; /* messages may have committed that none of its holders has confirmed */
     bool is_member;    /* it is not durable, and has had a group at level 1 or 2 */
     uint8_t reprieves; /* of its expiry, in a row, for a member that has not responded */
     bool has_ousted;   /* `adopted_from` will be informed */

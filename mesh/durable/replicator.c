@@ -189,10 +189,20 @@ static void remove_holder(struct named *named, uint32_t at)
             (host->holder_count - at) * sizeof host->holders[0]);
 }
 
+/* Keeps the holders out of the record until one has confirmed. A restarted node discards a session
+ * from its file if a listed holder is running, so that holder must have every committed message. */
+static void note_only_copy(const struct durable *durable, struct named *named)
+{
+    if (named->host.is_unreplicated && named_inbox(durable, named)->count > 0 &&
+        durable->env.context->config->persists_topics)
+        named->host.is_only_copy = true;
+}
+
 static void lose_holder(struct durable *durable, struct named *named, uint32_t at)
 {
     remove_holder(named, at);
     named_update_gauge(durable, named);
+    note_only_copy(durable, named);
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
 }
 
@@ -271,6 +281,10 @@ void replicator_confirm(struct durable *durable, struct named *named)
     struct hosted_part *host = &named->host;
     prune_holders(durable, named);
     named_update_gauge(durable, named);
+    if (host->is_only_copy && !host->is_unreplicated) {
+        host->is_only_copy = false;
+        named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
+    }
     const struct replica_targets targets = targets_of(durable, named);
     uint32_t count = targets.count;
     if (host->holder_count <= count || host->transfer.instance != 0 || !is_placed(named, &targets))
@@ -298,6 +312,8 @@ static void place(struct durable *durable, struct named *named)
     prune_holders(durable, named);
     const struct replica_targets targets = targets_of(durable, named);
     list_remove(&durable->placing, &host->in_placing);
+    if (!host->must_place && host->holder_count == 0)
+        note_only_copy(durable, named);
     host->must_place = false;
     if (is_in_transfer(durable, named) || is_settled(named, &targets))
         return;

@@ -104,7 +104,7 @@ static struct span write_record(const struct durable *durable, const struct name
     record.subscriptions = written(writer, &before);
     before = *writer;
     writer_u64(writer, durable->env.context->instance);
-    for (uint32_t i = 0; i < named->host.holder_count; i++)
+    for (uint32_t i = 0; i < named->host.holder_count && !named->host.is_only_copy; i++)
         writer_u64(writer, named->host.holders[i].peer->instance);
     record.nodes = written(writer, &before);
     before = *writer;

@@ -246,14 +246,12 @@ static void sample_grants(struct fleet *fleet, uint32_t node)
     }
 }
 
-/* The first sample of a ready process shows the messages that it has adopted from its file. */
+/* The first sample of a process shows the messages that its file has kept. */
 static void sample_file(struct fleet *fleet, uint32_t node)
 {
     struct marking marking = {fleet, COPIES_SURVIVED};
     uint32_t life = fleet->world->nodes[node].life;
-    if (mesh_of(fleet, node) == NULL || !fleet->world->nodes[node].is_ready)
-        return;
-    if (fleet->holders->lives[node] != life)
+    if (mesh_of(fleet, node) != NULL && fleet->holders->lives[node] != life)
         inspect_messages(mesh_of(fleet, node), mark_message, &marking);
     fleet->holders->lives[node] = life;
 }

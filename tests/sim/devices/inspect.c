@@ -136,9 +136,7 @@ void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *
     const struct durable *durable = mesh->services->durable;
     struct named *named;
     for (uint32_t cursor = 0; (named = slots_next(&durable->named, &cursor)) != NULL;)
-        if (named->session != NULL || named->replica.source != NULL ||
-            name_index_is_queue(&named->key))
-            visit_inbox(durable, named, visit, state);
+        visit_inbox(durable, named, visit, state);
 }
 
 uint64_t inspect_sequencer(const struct mesh *mesh, struct span path)

@@ -45,8 +45,7 @@ bool inspect_knows_session(const struct mesh *mesh, struct span key, struct sess
 /* Returns whether the node would address a message at this path to the session, outside groups. */
 bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id);
 
-/* Visits the messages of all inboxes and hint queues, including replicas. What was read from the
- * file counts only once it is adopted. */
+/* Visits the messages of all inboxes and hint queues, including replicas. */
 void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *state);
 
 /* Returns the instance to which the node would send a write; 0: none. */

@@ -484,3 +484,41 @@ Test(session_file, merges_into_a_session_that_has_continued_from_an_older_file)
     cluster_wait_ms(100);
     EXPECT_VALUES(device, "1 2 2 2 2");
 }
+
+/* Node 0 acknowledges a message while it is cut off, and crashes. The session continues from its
+ * replica and changes nodes, so that its epoch and version exceed those in node 0's file. */
+static void return_with_the_only_copy(uint8_t copies)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = copies;
+    devices_start(3);
+    uint32_t publisher = emitters_open(0);
+    cluster_disconnect(devices_subscriber(0, 2));
+    devices_emit(publisher, 2, "1");
+    cluster_cut_off(0);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    save(0);
+    cluster_crash(0);
+    devices_await_adoption(1);
+    for (uint32_t i = 0; i < 8; i++)
+        cluster_disconnect(devices_resume(1 + i % 2, DURABLE()));
+    cluster_heal(0);
+    cluster_nodes[0].config.seeds = 1;
+    cluster_nodes[0].seed = 1;
+    restore(0);
+    cluster_wait_ms(20000);
+    uint32_t device = devices_resume(1, DURABLE());
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1 2");
+}
+
+Test(session_file, merges_what_was_acknowledged_while_the_next_replica_was_unconfirmed)
+{
+    return_with_the_only_copy(1);
+}
+
+Test(session_file, merges_what_was_acknowledged_without_any_replica)
+{
+    return_with_the_only_copy(2);
+}
