@@ -380,12 +380,28 @@ static bool has_probed_replicas(struct durable *durable, struct named *named)
     return host->expiry_ticket <= durable->emitter->committed;
 }
 
+/* Returns whether a member has just returned, and its directory has not arrived yet. */
+static bool awaits_returned_member(const struct durable *durable)
+{
+    const struct durable_peer *peer;
+    if (durable_now_ns(durable) - durable->env.lost_nodes->returned_ns >= RETURN_MS * MS_NS)
+        return false;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->is_member && peer->has_streams && peer->lost_ns != 0 &&
+            !peer_sync_is_current(durable, peer))
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether the client may be using another copy of the session, behind a partition. If this
  * one expired, the messages that it has accepted meanwhile would be lost without a sign. */
 static bool may_be_in_use(const struct durable *durable, struct named *named)
 {
+    /* Replicas do not know each other, so any member that was away may have adopted it too. */
     if (named->host.absent_copy == 0)
-        return false;
+        return named->host.adopted_from != 0 && awaits_returned_member(durable) &&
+               named->host.reprieves++ < REPRIEVES_MAX;
     if (lost_nodes_may_return(&durable->env, named->host.adopted_from))
         named_note_absent_copy(durable, named, named->host.adopted_from);
     const struct name_entry lost = name_index_find(durable, &named->key, named->id).lost;
