@@ -18,6 +18,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
 #include "mesh/emit/window.h"
+#include "mesh/service_base/lost_nodes.h"
 
 enum {
     TRANSFER_MS = 6000,  /* publishers' nodes keep refused messages for 10 s */
@@ -26,6 +27,8 @@ enum {
     BROKEN_MS = 15000,   /* the limit if the last RELEASE may have been lost with its stream */
     REFUSED_MS = 1000,   /* no push goes to a member that has refused one, until its next status */
     MERGE_MS = 1000,     /* for RELEASE, after the winner's name has disappeared */
+    /* A false death has been refuted by then, or has reached the other members. */
+    REFUTATION_MS = 5000,
 };
 
 void handover_replace(struct durable *durable, struct named *named)
@@ -320,10 +323,19 @@ void handover_settle(struct durable *durable, struct named *named, struct settle
     durable->has_work = true;
 }
 
+/* Returns whether every node that may be publishing has answered the barrier. One that was just
+ * declared dead here may still follow the old host's log, and not know of that verdict yet. */
+static bool has_reached_all(const struct durable *durable, uint64_t barrier)
+{
+    uint64_t now_ns = durable_now_ns(durable), recent_ns = REFUTATION_MS * MS_NS;
+    return barrier > durable->emitter->barrier.incomplete &&
+           !lost_nodes_any_may_return(&durable->env, now_ns > recent_ns ? now_ns - recent_ns : 0);
+}
+
 static void send_release(struct durable *durable, struct settlement settlement)
 {
     bool is_repeat = settlement.release.until_ns != 0;
-    bool is_whole = settlement.barrier > durable->emitter->barrier.incomplete;
+    bool is_whole = has_reached_all(durable, settlement.barrier);
     if (is_whole || !is_repeat)
         peer_stream_send(durable, settlement.release.instance,
                          &(struct durable_op){.type = DURABLE_RELEASE,

@@ -240,6 +240,21 @@ Test(handover, a_frozen_session_is_replicated_again_when_its_receiver_is_lost)
     EXPECT_VALUES(devices_resume(1, DURABLE()), "1");
 }
 
+Test(handover, the_old_host_stays_listed_while_a_death_may_be_refuted)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(2, 1));
+    cluster_cut_off(2);
+    devices_await_adoption(1);
+    uint32_t host = (uint32_t)cluster_count(1, COUNTER_sessions_adopted);
+    cluster_wait_ms(1500);
+    (void)devices_resume(1 - host, DURABLE());
+    cluster_wait_ms(500);
+    cr_assert_eq(cluster_count(host, COUNTER_sessions_offline), 1);
+    cluster_wait_ms(6000);
+    cr_assert_eq(cluster_count(host, COUNTER_sessions_offline), 0);
+}
+
 Test(handover, a_merged_copy_stays_listed_until_every_member_knows_the_winner)
 {
     cluster_nodes[1].config.copies_number = 2;
