@@ -61,6 +61,25 @@ def a_drain_at_the_start_of_a_partition_stores_them_too(mesh):
         expect(return_to(nodes[3], name), [b"after", b"healed"])
 
 
+def the_newer_files_merge_when_the_other_side_starts_first(mesh):
+    nodes = Nodes(mesh, 3, "topics.fsync=always", "topics.wait=2s", has_files=True)
+    names = park_devices(nodes[0], 20)
+    nodes.wait_replicated()
+    _partitions.cut(nodes[:2], nodes[2:])
+    connect(nodes[0]).publish("command", b"apart")
+    wait_until(lambda: count(mesh, nodes[2:], "sessions_adopted") > 0, "the other side adopts")
+    park_devices(nodes[2], 1)  # its acknowledgement shows that the adoptions are on disk
+    for node in nodes:
+        node.kill()
+    _partitions.heal()
+    nodes[2] = nodes.start(2)
+    mesh.wait_ready(nodes[2])
+    start_near_side(mesh, nodes)
+    mesh.wait_agreed(*nodes)
+    for name in names:
+        expect(return_to(nodes[1], name), [b"apart"])
+
+
 def sessions_that_no_file_has_are_logged_when_they_return(mesh):
     nodes = start_cluster(mesh)
     names = park_devices(nodes[2], 10)
@@ -79,4 +98,5 @@ def sessions_that_no_file_has_are_logged_when_they_return(mesh):
 _partitions.enter_own_network()
 run_tests([the_files_have_the_subscriptions_of_the_other_side,
            a_drain_at_the_start_of_a_partition_stores_them_too,
+           the_newer_files_merge_when_the_other_side_starts_first,
            sessions_that_no_file_has_are_logged_when_they_return])
