@@ -181,6 +181,11 @@ static bool is_late_write(const struct fleet *fleet, const struct entry *latest,
 {
     const struct entry *stored =
         value == 0 || value == UINT32_MAX ? NULL : fleet_entry(fleet, value);
+    /* A removal that finds no topic writes nothing, so it does not supersede an unacknowledged
+     * value that only the other side of a partition holds. */
+    if (latest->clears && latest->answered.instance == 0 && stored != NULL &&
+        stored->acked_ns == 0 && fleet->incidents.split_seen_ns >= latest->sent_ns)
+        return true;
     return has_raced(fleet, latest) && holders_is_rewritten(fleet, latest) &&
            (stored == NULL || stored->acked_ns == 0 || stored->sends > 1);
 }
