@@ -57,6 +57,7 @@ struct emit_barrier {
      * instance (u64), how much of its directory log the sender has (u64), and whether it is a
      * member with which the sender has caught up (u8). */
     struct span logs;
+    bool expects_retry; /* BARRIER_DONE: a message that the sender routed may be stored late */
 };
 
 /* The value of a registration of kind OWNERSHIP_KIND_SESSION_INTEREST, whose path is the group's

@@ -87,6 +87,8 @@ static bool advance_barrier(struct emitter *emitter)
         count(emitter->env.context, COUNTER_emit_barrier_timeouts);
     if (emitter->barrier.is_partial || !is_complete)
         emitter->barrier.incomplete = emitter->barrier.started;
+    if (emit_now_ns(emitter) < emitter->retained.retry_until_ns)
+        emitter->retained.barrier_at_retry = emitter->barrier.started;
     return true;
 }
 
@@ -95,6 +97,7 @@ static void send_answer(struct emitter *emitter, const struct emit_peer *peer)
     struct emit_barrier fields = {.head = directory_log_version(emitter->env.directory)};
     if (peer->rejoin.wants_logs && !lost_hosts_encode_logs(emitter, &fields.logs))
         return; /* the peer repeats its request */
+    fields.expects_retry = emit_now_ns(emitter) < emitter->retained.retry_until_ns;
     struct outgoing message = {.kind = KIND_BARRIER_DONE,
                                .correlation = peer->barrier.correlation,
                                .schema = &emit_barrier_schema,
@@ -202,6 +205,8 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     directory_log_head(emitter->env.directory, peer->instance, fields.head);
     if (message->kind == KIND_BARRIER_DONE) {
         lost_hosts_note_answer(emitter, peer, message->correlation, &fields);
+        if (fields.expects_retry)
+            emitter->retained.barrier_at_retry = emitter->barrier.started;
         return receive_answer(emitter, peer, message, fields.head);
     }
     if (message->correlation < peer->barrier.correlation)

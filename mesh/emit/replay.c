@@ -36,7 +36,7 @@ struct replay {
     uint64_t barrier;        /* none of them waits for an earlier one */
     struct hashmap passed;   /* from a path to recipient->subscribes at its last live value */
     bool wants_end;
-    uint64_t late_until_ns; /* its barrier was incomplete: see replay_late_value */
+    uint64_t late_until_ns; /* its barrier left writes open: see replay_late_value */
     /* What was queued at level 0 since all earlier ones had left, and queued_total after it. */
     uint32_t queued;
     uint64_t queued_bytes, queued_total;
@@ -142,7 +142,8 @@ void replay_start(struct emitter *emitter, struct recipient *recipient,
         replay->started_ns = emit_now_ns(emitter);
         list_append(&replay->due, &subscription->of_replay);
         /* Later barriers may have started or passed since its own. */
-        subscription->may_be_stale = emitter->barrier.incomplete >= replay->barrier;
+        subscription->may_be_stale = emitter->barrier.incomplete >= replay->barrier ||
+                                     emitter->retained.barrier_at_retry >= replay->barrier;
         if (subscription->may_be_stale)
             emitter->replays.late_until_ns = replay->late_until_ns =
                 emit_now_ns(emitter) + LATE_MS * MS_NS;

@@ -152,6 +152,10 @@ static void finish_entries(struct emitter *emitter, struct retained_path *path)
             path->written = NULL;
         list_remove(&path->entries, &entry->queued);
         list_remove(&emitter->retained.pending, &entry->of_write);
+        /* The publisher's retry will store the value, but receivers will drop its message as a
+         * duplicate. Subscriptions made in between must therefore watch for late values. */
+        if (is_transient(path->code) && entry->message->level == EMIT_EXACTLY_ONCE)
+            emitter->retained.retry_until_ns = emitter->retained.recent_until_ns;
         if (path->code != ERROR_OK)
             fail_entry(emitter, entry,
                        is_transient(path->code) ? ERROR_OUTCOME_UNKNOWN : path->code);

@@ -78,7 +78,7 @@ struct emit_subscription {
     uint8_t replay_state;   /* enum replay_state */
     uint8_t level;
     bool wants_replay; /* its option `replay` is not `never` */
-    bool may_be_stale; /* its barrier was incomplete, so its replay may have had old values */
+    bool may_be_stale; /* its barrier left writes open, so its replay may have had old values */
     bool skip_own;
     bool is_addressed; /* by session interest; otherwise by node interest */
     bool is_restored;  /* peers know it from its former host, whatever `unknown_until` is */
@@ -450,6 +450,8 @@ struct emitter {
         uint64_t returned_ns;        /* the latest of all peers */
         uint64_t recipients_at_loss; /* recipients_made when a member was last lost */
         uint64_t barrier_at_loss;    /* barrier.started at that time */
+        uint64_t retry_until_ns;     /* a retry may store an abandoned write until then */
+        uint64_t barrier_at_retry;   /* the latest barrier in which some node expected that */
     } retained;
 
     struct {

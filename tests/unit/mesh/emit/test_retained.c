@@ -391,3 +391,20 @@ Test(retained, a_node_whose_write_is_stuck_is_not_skipped_by_later_barriers)
     cluster_wait_ms(500);
     cr_assert_eq(cluster_letters(reader, KIND_DONE), 0);
 }
+
+Test(retained, a_subscription_between_a_failed_write_and_its_retry_gets_the_value)
+{
+    SUBSCRIBE(emitters_open(1), path, .delivery = 2); /* its node sees the first attempt */
+    cluster_nodes[0].config.emit_timeout_ms = 1000;
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "1", .delivery = 2, .key = 7, .retain = true);
+    cluster_wait_ms(12000);
+    EXPECT(publisher, "OUTCOME_UNKNOWN");
+    stop_holding(0, 2);
+    SUBSCRIBE(reader, path, .delivery = 0);
+    EXPECT(reader, "");
+    EMIT(publisher, path, "1", .delivery = 2, .key = 7, .retain = true);
+    cluster_wait_ms(100);
+    EXPECT(publisher, "ok");
+    EXPECT(reader, at_path("=1+replay+retained", NULL));
+}
