@@ -291,6 +291,18 @@ enum { LISTEN_MS = 3 * SEED_REDIAL_MS, ALONE_MS = 3000, STILL_ALONE_MS = 30000 }
 
 enum { SEARCH_MS = 60000 }; /* at most, for a first attempt at each address of a long list */
 
+enum { DEFERRED_MS = 2000 }; /* covers the pause between two handshakes */
+
+/* Returns whether a running node has responded, but not admitted this one yet. It waits for the
+ * verdict on a silent member with the same name, which may take longer than ALONE_MS. */
+static bool is_join_deferred(const struct membership *membership)
+{
+    const struct join *join = &membership->join;
+    uint64_t now_ns = membership->context->now_ns;
+    return join->deferred_ns != 0 && now_ns - join->deferred_ns < DEFERRED_MS * MS_NS &&
+           now_ns - join->started_ns < SEARCH_MS * MS_NS;
+}
+
 static void notice_alone(struct membership *membership, enum mesh_notice_code code)
 {
     const uint64_t values[4] = {membership->context->config->seeds};
@@ -341,7 +353,7 @@ void discovery_listen_due(struct deadline *due)
     struct membership *membership = due->owner;
     struct join *join = &membership->join;
     uint64_t alone_ns = join->started_ns + ALONE_MS * MS_NS;
-    if (join->has_joined || membership_is_leaving(membership))
+    if (join->has_joined || membership_is_leaving(membership) || is_join_deferred(membership))
         return;
     if ((join->is_called || join->peers.count > 0) && membership->context->now_ns < alone_ns) {
         membership_set_deadline(membership, &join->listen, discovery_listen_due, alone_ns);
@@ -365,7 +377,8 @@ static void alone_check(struct membership *membership)
     uint64_t now_ns = membership->context->now_ns;
     uint64_t untried_ns = membership->seeds.untried_ns;
     bool is_searching = untried_ns != 0 && now_ns - join->started_ns < SEARCH_MS * MS_NS;
-    if (now_ns - (is_searching ? untried_ns : join->started_ns) < ALONE_MS * MS_NS)
+    if (now_ns - (is_searching ? untried_ns : join->started_ns) < ALONE_MS * MS_NS ||
+        is_join_deferred(membership))
         return;
     seed_wait_establish(&membership->seed_wait);
     if (!join->has_joined)
@@ -664,6 +677,8 @@ enum error discovery_dial_challenged(struct membership *membership, uint32_t num
         links_set_name(link, record.name);
     }
     handshake->instance = sender;
+    handshake->has_same_name =
+        span_equal(record.name, span_text(membership->context->config->name));
     handshake->nonce = challenge->nonce;
     handshake->phase = HANDSHAKE_CONFIRMING;
     handshake->ends_ns = membership->context->now_ns + HANDSHAKE_MS * MS_NS;
@@ -720,6 +735,8 @@ void discovery_dial_due(struct deadline *due)
                 seeds_dial_in(membership, 0); /* a pause could hide the seed's restart */
             handshake_end(membership, handshake);
         } else if (handshake->phase != HANDSHAKE_DIALING && handshake->step_ns <= now_ns) {
+            if (handshake->phase == HANDSHAKE_CONFIRMING && !handshake->has_same_name)
+                membership->join.deferred_ns = now_ns;
             send_join(membership, handshake);
         }
     }

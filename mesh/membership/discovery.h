@@ -89,10 +89,11 @@ struct join {
     struct known_peers peers; /* of the previous run */
     uint64_t started_ns;
     uint64_t alone_logged_ns;
-    bool has_joined; /* or is alone: from then on the node serves */
-    bool is_called;  /* another node of the cluster has sent a frame */
-    bool has_merged; /* a node has answered */
-    bool is_reading; /* a part of the initial member table is being applied */
+    uint64_t deferred_ns; /* when it last repeated a JOIN to a node that has challenged it */
+    bool has_joined;      /* or is alone: from then on the node serves */
+    bool is_called;       /* another node of the cluster has sent a frame */
+    bool has_merged;      /* a node has answered */
+    bool is_reading;      /* a part of the initial member table is being applied */
 };
 
 void discovery_start(struct membership *membership);
@@ -142,6 +143,7 @@ struct handshake {
     uint64_t step_ns, ends_ns; /* when JOIN is resent; when the handshake times out */
     enum handshake_phase phase;
     bool has_sent_contacts; /* a refusal may concern those, even if the address is a seed by now */
+    bool has_same_name;     /* as this node. If both are starting, neither admits the other */
 };
 
 struct join_out {

@@ -272,3 +272,17 @@ Test(handover, a_merged_copy_stays_listed_until_every_member_knows_the_winner)
     cluster_wait_ms(5000);
     cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
 }
+
+Test(handover, a_replacement_does_not_serve_alone_while_its_name_is_still_taken)
+{
+    cluster_nodes[0].config.copies_number = 0;
+    cluster_nodes[0].config.gossip.period_ms = 2000; /* the verdict takes longer than 3 s */
+    devices_start(2);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cluster_cut_off(1);
+    cluster_nodes[2].config.name = cluster_nodes[1].config.name;
+    devices_restart(2, 0);
+    cr_assert_not(cluster_heard(2, NOTICE_ALONE));
+    devices_emit(emitters_open(2), 1, "1");
+    EXPECT_VALUES(devices_resume(0, DURABLE()), "1");
+}

@@ -317,7 +317,7 @@ Test(session_file, restores_a_session_whose_host_and_replica_were_lost_together)
     cluster_nodes[0].config.seeds = 1;
     cluster_nodes[0].seed = 3 - replica;
     restore(0);
-    cluster_wait_ms(5000);
+    cluster_wait_ms(15000);
     (void)devices_resume(0, DURABLE());
 }
 
