@@ -262,6 +262,17 @@ static uint64_t next_review_ns(const struct durable *durable, const struct named
            (delay_ms < DELAY_MS_MAX ? delay_ms : DELAY_MS_MAX) * MS_NS;
 }
 
+/* Returns whether the host of an adopted session is back, but its directory is not here yet. Other
+ * members may already address this copy, for subscriptions that only the host's has. */
+static bool awaits_former_host(struct durable *durable, struct named *named)
+{
+    const struct durable_peer *peer = durable_peer_of(durable, named->host.adopted_from);
+    if (peer == NULL || !peer->is_member || peer_sync_is_current(durable, peer))
+        return false;
+    durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
+    return true;
+}
+
 enum handover_verdict handover_review(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -292,7 +303,7 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         return lose(durable, named, winner);
     }
     thaw(durable, named);
-    if (host->arriving > 0 ||
+    if (host->arriving > 0 || awaits_former_host(durable, named) ||
         (holders.has_same_session && now_ns - host->contested_ns < TRANSFER_MS * MS_NS))
         recipient->is_refusing = true;
     else if (recipient->is_refusing || holders.has_same_session)
