@@ -374,6 +374,7 @@ void device_connect(struct fleet *fleet, struct device *device, uint32_t node, b
     device->visit++;
     device->is_fresh = is_fresh;
     device->is_durable = is_durable;
+    device->former_attempt_ns = device->attempt_ns;
     device->attempt_ns = world->now_ns;
     device->received = device->granted = 0;
     const struct entry *will = check_wills_attempt(fleet, device);
@@ -405,6 +406,11 @@ static void handle_accepted(struct fleet *fleet, struct device *device, bool is_
     uint64_t now_ns = fleet->world->now_ns;
     world_note(fleet->world, "d%u is accepted at n%u%s", device->index, device->node,
                is_resumed ? ", session present" : "");
+    /* Its session has expired, and an unanswered attempt has since opened the one that is present. */
+    if (is_resumed && device->belief == BELIEF_HELD &&
+        device->former_attempt_ns > device->ended_ns + device->expiry_s * SECOND_NS &&
+        holders_has_other_session(fleet, device))
+        is_resumed = false;
     if (check_names_opened(fleet, device, is_resumed))
         device->forfeited_ns = now_ns;
     if (is_resumed && now_ns > device->ended_ns + device->expiry_s * SECOND_NS)

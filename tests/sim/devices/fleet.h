@@ -117,7 +117,8 @@ struct device {
     bool is_asleep;    /* it stays away when the others return */
     enum ending ending;
     uint64_t attempt_ns, opened_ns, ended_ns, return_ns;
-    uint64_t stale_ns; /* it gave up an attempt, which a node may still execute */
+    uint64_t former_attempt_ns; /* the one before attempt_ns */
+    uint64_t stale_ns;          /* it gave up an attempt, which a node may still execute */
     uint64_t received, granted;
     uint64_t slow_ns; /* it withheld credit */
     uint64_t lazy_ns; /* it withheld acknowledgements */

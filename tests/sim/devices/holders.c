@@ -384,6 +384,16 @@ uint32_t holders_of_session(const struct fleet *fleet, const struct device *devi
     return incidents_nodes_since(fleet->holders->held_ns[device->index], since_ns);
 }
 
+bool holders_has_other_session(const struct fleet *fleet, const struct device *device)
+{
+    const struct mesh *mesh = mesh_of(fleet, device->node);
+    struct inspect_session session;
+    for (uint32_t cursor = 0; mesh != NULL && inspect_next_session(mesh, &cursor, &session);)
+        if (session.is_hosted && span_equal(session.key, key_of(fleet, device->index)))
+            return !session_id_equal(session.id, fleet->holders->sessions[device->index]);
+    return false;
+}
+
 uint32_t holders_vanished(const struct fleet *fleet, const struct device *device, uint64_t since_ns)
 {
     return incidents_nodes_since(fleet->holders->vanished_ns[device->index], since_ns);
