@@ -283,9 +283,20 @@ static bool has_departed(const struct durable *durable, uint64_t instance)
     return peer != NULL ? peer->is_gone : !lost_nodes_may_return(&durable->env, instance);
 }
 
+static bool is_silent_member(const struct durable *durable, const struct durable_peer *peer)
+{
+    return peer != NULL && peer->is_member &&
+           (peer->out.has_failed || !durable_is_reachable(durable, peer));
+}
+
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance)
 {
     const struct durable_peer *peer = durable_peer_of(durable, instance);
+    /* A silent member may be behind a partition that is not detected yet. If one that was merely
+     * late replaced it, the session would expire here while its copy can still be resumed. */
+    if (peer != NULL && peer->is_member && !is_silent_member(durable, peer) &&
+        is_silent_member(durable, durable_peer_of(durable, named->host.absent_copy)))
+        return;
     bool may_run =
         (peer != NULL && peer->is_member) || lost_nodes_may_return(&durable->env, instance);
     if (instance != 0 && !has_departed(durable, instance) &&

@@ -1,4 +1,6 @@
 /* test_hint_queues.c - messages for a session whose only node is cut off. */
+#include "mesh/core.h"
+#include "mesh/durable/named.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { FAR = 2 };
@@ -268,4 +270,24 @@ Test(hint_queues, cannot_replace_the_answer_of_a_returning_member)
     cluster_release();
     cluster_wait_ms(20000);
     devices_emit(emitters_open(1), 1, "3");
+}
+
+/* A barrier that skips a silent member can also skip one that is only late. */
+Test(hint_queues, a_late_member_does_not_hide_the_copy_of_a_silent_one)
+{
+    cluster_nodes[0].config.copies_number = 0;
+    devices_start(3);
+    uint32_t device = devices_open(0, (struct device){.expiry_s = 1}), slot = 0;
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    struct durable *durable = cluster_nodes[0].mesh->services->durable;
+    struct named *named = slots_next(&durable->named, &slot);
+    cluster_cut_off(FAR);
+    for (uint32_t node = FAR; node > 0; node--)
+        named_note_absent_copy(durable, named,
+                               cluster_nodes[node].mesh->services->durable->env.context->instance);
+    cluster_wait_ms(20000);
+    cluster_disconnect(device);
+    devices_emit(emitters_open(0), 1, "1");
+    cluster_wait_ms(20000);
+    expect_resumed("1");
 }
