@@ -132,9 +132,9 @@ static void note_unknown_sessions(struct fleet *fleet, struct entry *entry, uint
         if ((fleet->incidents.unsynced & NODE_BIT(node)) != 0)
             receipt->is_unlisted |=
                 !inspect_knows_session(mesh, key_of(fleet, i), id) ||
-                (receipt->is_owed && !inspect_routes_to(mesh, path_of(fleet, entry), id));
+                (receipt->is_owed && !inspect_routes_to(mesh, path_of(fleet, entry), id, false));
         if (receipt->is_owed && fleet->incidents.partition_ns == UINT64_MAX)
-            receipt->is_unrouted |= !inspect_routes_to(mesh, path_of(fleet, entry), id);
+            receipt->is_unrouted |= !inspect_routes_to(mesh, path_of(fleet, entry), id, true);
     }
 }
 

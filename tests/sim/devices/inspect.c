@@ -89,22 +89,26 @@ bool inspect_knows_session(const struct mesh *mesh, struct span key, struct sess
     return false;
 }
 
-static bool is_interest_of(const struct interest *interest, struct session_id id)
+static bool is_interest_of(const struct interest *interest, struct session_id id, uint32_t epoch)
 {
     return interest != NULL && interest->level > 0 && session_id_equal(interest->session, id) &&
-           interest->shard->visibility != SHARD_STAGED;
+           interest->shard->visibility != SHARD_STAGED &&
+           (interest->shard->visibility == SHARD_LIVE ||
+            directory_shard_session(interest->shard, id).claim >= epoch);
 }
 
 /* Matching writes only the links of its result, which the core does not keep between calls. */
-bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id)
+bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id,
+                       bool is_latest)
 {
+    uint32_t epoch = is_latest ? directory_locate(mesh->directory, id).epoch : 0;
     const struct selector_node *node = interest_index_match(&mesh->services->emitter->index, path);
     for (; node != NULL; node = node->trie.next) {
-        if (is_interest_of(node->sole, id))
+        if (is_interest_of(node->sole, id, epoch))
             return true;
         struct list_node *at = node->audience == NULL ? NULL : node->audience->interests.first;
         for (; at != NULL; at = at->next)
-            if (is_interest_of(interest_of(at), id))
+            if (is_interest_of(interest_of(at), id, epoch))
                 return true;
     }
     return false;

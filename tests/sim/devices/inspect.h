@@ -42,8 +42,10 @@ bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session
 /* Returns whether the node's directory lists that session, on a live or a lost node. */
 bool inspect_knows_session(const struct mesh *mesh, struct span key, struct session_id id);
 
-/* Returns whether the node would address a message at this path to the session, outside groups. */
-bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id);
+/* Returns whether the node would address a message at this path to the session, outside groups.
+ * is_latest ignores lost hosts of earlier epochs, which may list cancelled subscriptions. */
+bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id,
+                       bool is_latest);
 
 /* Visits the messages of all inboxes and hint queues, including replicas. */
 void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *state);
