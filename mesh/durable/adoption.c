@@ -560,7 +560,10 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     uint64_t waited_ms = (durable_now_ns(durable) - since_ns) / MS_NS;
     if (replica->source != NULL && replica->source->is_member)
         return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
-    if (is_file_ahead(durable, named, &record, &holders)) {
+    /* A frozen session cannot merge it, and may leave this node as soon as it thaws. */
+    replica->is_ahead = replica->is_ahead || has_missing_message(durable, named);
+    if (is_file_ahead(durable, named, &record, &holders) ||
+        (replica->is_ahead && supersedes(&holders.live, named, &record))) {
         named_set_orphan(durable, named, true, 0);
         return ORPHAN_IS_DUE;
     }

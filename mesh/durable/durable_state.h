@@ -125,6 +125,7 @@ struct replica_part {
     uint64_t listed_ns;          /* when unhosted.h last listed it; 0: it is not listed */
     uint8_t rank;
     bool is_overflow; /* it is an orphan that was due, but did not fit */
+    bool is_ahead;    /* it has a message that the session lacked while that was on this node */
     struct list_node in_orphans;
     struct named *next_orphan; /* with the same name */
     struct list_node in_returning;
