@@ -151,7 +151,9 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
         entry->nodes != NODE_BIT(fleet->devices[entry->device].node) &&
         scope_impairment_waiver(fleet, scope) == WAIVER_IMPAIRED)
         return WAIVER_PARTITION;
-    return (receipt->level > 0 ? scope_division_waiver : scope_split_waiver)(fleet, scope);
+    /* A cut-off replica can bring back the inbox of an ended session, behind newer messages. */
+    bool is_ordered = receipt->level > 0 && entry->sent_ns >= device->session_ns;
+    return (is_ordered ? scope_division_waiver : scope_split_waiver)(fleet, scope);
 }
 
 /* Checks a message against the newest one of a class that it must not follow. */
