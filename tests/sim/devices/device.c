@@ -406,7 +406,7 @@ static void handle_accepted(struct fleet *fleet, struct device *device, bool is_
     uint64_t now_ns = fleet->world->now_ns;
     world_note(fleet->world, "d%u is accepted at n%u%s", device->index, device->node,
                is_resumed ? ", session present" : "");
-    /* Its session has expired, and an unanswered attempt has since opened the one that is present. */
+    /* Its session has expired, and an unanswered attempt has opened the one that is present. */
     if (is_resumed && device->belief == BELIEF_HELD &&
         device->former_attempt_ns > device->ended_ns + device->expiry_s * SECOND_NS &&
         holders_has_other_session(fleet, device))
