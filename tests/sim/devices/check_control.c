@@ -271,10 +271,16 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct sighting
                                 const struct order *order)
 {
     struct scope scope = {.since_ns = order->sent_ns};
-    for (uint32_t i = 0; i < fleet->count; i++)
-        if (strcmp(fleet->devices[i].principal, session->principal) == 0)
-            scope_add_session(&scope, fleet, &fleet->devices[i]);
-    return scope_overlap_waiver(fleet, scope);
+    bool has_twin = false;
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        if (strcmp(fleet->devices[i].principal, session->principal) != 0)
+            continue;
+        scope_add_session(&scope, fleet, &fleet->devices[i]);
+        has_twin |= fleet->devices[i].is_twin;
+    }
+    /* One twin's fresh login ends the session, and the other resumes it across the partition. */
+    bool may_be_revived = has_twin && order->target != REGISTER_CLOSED;
+    return (may_be_revived ? scope_division_waiver : scope_overlap_waiver)(fleet, scope);
 }
 
 static void verify_session(struct fleet *fleet, const struct sighting *session)

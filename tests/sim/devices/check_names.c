@@ -34,7 +34,11 @@ static enum waiver expiry_waiver(const struct fleet *fleet, const struct device 
 {
     if (holders_vanished(fleet, device, fleet_before(device->attempt_ns, EXPIRY_MARGIN_MS)) != 0)
         return WAIVER_NODE_LOST;
-    return scope_trouble_waiver(fleet, scope_with_replicas(fleet, device, device->ended_ns));
+    /* The host cannot know whether a former replica has dropped its copy. */
+    struct scope scope = scope_of_nodes(
+        fleet, scope_with_replicas(fleet, device, device->session_ns).nodes, device->ended_ns);
+    scope_add_session(&scope, fleet, device);
+    return scope_trouble_waiver(fleet, scope);
 }
 
 static bool verify_held(struct fleet *fleet, const struct device *device, bool is_resumed)
