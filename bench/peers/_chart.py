@@ -5,7 +5,7 @@ from html import escape
 
 WIDTH, HEIGHT = 640, 360
 LEFT, RIGHT, TOP, BOTTOM = 56, 560, 76, 304
-COLORS = ("#0b6bcb", "#b45309")  # distinct with color blindness; the second line is also dashed
+COLORS = ("#0b6bcb", "#b45309", "#333333")  # distinct with color blindness
 
 
 def text(x: float, y: float, words: str, style: str = "") -> str:
@@ -43,7 +43,7 @@ def line_chart(title: str, subtitle: str, x_label: str,
                   text(LEFT - 8, level + 4, f"{line * step:g}", 'text-anchor="end"')]
     parts += [text(locate(x, 0)[0], BOTTOM + 20, str(x), 'text-anchor="middle"') for x in xs]
     for index, (name, points) in enumerate(series.items()):
-        color, dashes = COLORS[index], ' stroke-dasharray="7 4"' if index else ""
+        color, dashes = COLORS[index], ' stroke-dasharray="7 4"' if index == 1 else ""
         path = " ".join("{:.1f},{:.1f}".format(*locate(*point)) for point in points)
         parts.append(f'<polyline points="{path}" fill="none" stroke="{color}" '
                      f'stroke-width="2.5"{dashes}/>')
