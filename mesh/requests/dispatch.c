@@ -56,12 +56,25 @@ bool dispatch_has_space(const struct requests *requests, const struct session *s
                                   send_queue_admits(queue, QUEUE_FOR_HANDLERS, bytes, owed));
 }
 
+/* Raises a busy handler's limits until the requests' share equals the configured limits. The
+ * reserve for its own replies then comes on top, and does not reduce the number of callers. */
+static void add_reserve(const struct mesh_config *config, struct send_queue *queue)
+{
+    size_t bytes = (size_t)config->session_queue_bytes * 16 / QUEUE_FOR_HANDLERS;
+    send_queue_raise_limits(queue, config->session_queue_messages * 16 / QUEUE_FOR_HANDLERS, 0);
+    if (bytes > queue->bytes_max)
+        queue->bytes_max = bytes;
+}
+
 /* Returns false, and logs it, if the route leads to a local handler without space. */
 static bool admit_request(struct requests *requests, const struct cached_route *route, size_t bytes)
 {
     if (route->queue->others == 0 || route->end_type != INFLIGHT_AT_SESSION)
         return true;
     const struct session *session = CONTAINER_OF(route->queue, struct session, outbound);
+    if (dispatch_has_space(requests, session, bytes))
+        return true;
+    add_reserve(requests->env.context->config, route->queue);
     if (dispatch_has_space(requests, session, bytes))
         return true;
     sessions_log_congested(requests->env.sessions, session,

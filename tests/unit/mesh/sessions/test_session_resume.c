@@ -373,11 +373,10 @@ Test(session_resume, fills_the_queue_meanwhile_up_to_its_limit)
         if (cluster_find(callers[i % 2], KIND_RESPONSE, i) != NULL)
             overloaded += cluster_outcome(callers[i % 2], i) == ERROR_OVERLOADED;
     }
-    size_t share = QUEUE_MESSAGES * 13 / 16; /* the rest is for the replies to its own calls */
-    cr_assert_eq(overloaded, 40 - share, "%zu", overloaded);
+    cr_assert_eq(overloaded, 40 - QUEUE_MESSAGES, "%zu", overloaded);
     mine.received = 1; /* DONE */
     come_back(&mine, 0);
-    cr_assert_eq(cluster_letters(mine.connection, KIND_REQUEST), share);
+    cr_assert_eq(cluster_letters(mine.connection, KIND_REQUEST), QUEUE_MESSAGES);
 }
 
 Test(session_resume, is_what_a_silent_client_is_left_after_ninety_seconds)
