@@ -73,8 +73,9 @@ def headline_results(page: str) -> list[str]:
                 for percentile in ("p50", "p99"))
     requests = read_figure(page, SECTION, "weft", "Requests/s")
     memory = read_figure(page, SECTION, "weft", "Memory per client, KiB")
-    detection = read_figure(page, "Failure detection compared with Serf", "weft, 30 nodes",
-                            "Crash detected by all, median, s")
+    crash, freeze = (read_figure(page, "Failure detection compared with Serf", "weft", row)
+                     for row in ("Dead process detected by all, s",
+                                 "Silent node detected by all, s"))
     rate, ratio = (read_figure(page, "MQTT", column, "Pipelined", "1")
                    for column in ("Messages/s", "÷ FlashMQ"))
     relative = read_figure(page, SECTION, "÷ NATS", "Requests/s").split()[0]
@@ -84,7 +85,7 @@ def headline_results(page: str) -> list[str]:
             f"Nothing lost; the longest loop iteration takes {longest} of CPU time",
             f"{throughput} requests/s", f"p50 {p50} µs, p99 {p99} µs",
             f"{requests} requests/s, {relative} times NATS's; {memory} KiB per client",
-            f"{detection} s"]
+            f"{crash} s for a dead process, {freeze} s for a silent machine"]
 
 
 def read_panels(page: str) -> list[Panel]:
