@@ -58,6 +58,14 @@ static bool has_few_values(struct values values)
     return count <= EXPANDED_VALUES_MAX;
 }
 
+/* Returns whether the variable matches segments that no set of values lists. */
+static bool is_wildcard(const struct search *search, unsigned variable)
+{
+    const struct permission_variable *named =
+        permissions_variable(search->scope.change->permissions, search->scope.rule, variable);
+    return named->source == VARIABLE_UNRESERVED;
+}
+
 static bool has_changed(const struct permission_change *change, const struct permission_rule *rule,
                         unsigned variable, struct span value)
 {
@@ -109,7 +117,7 @@ static void visit_expanded(struct search *search)
     for (unsigned i = 0; i < search->scope.variable; i++) {
         struct values values = values_of(search, i);
         struct span value;
-        if (search->values[i].bytes > 0 || !has_few_values(values))
+        if (search->values[i].bytes > 0 || is_wildcard(search, i) || !has_few_values(values))
             continue;
         while (counts[i] < EXPANDED_VALUES_MAX && next_value(&values, &value))
             choices[i][counts[i]++] = value;
