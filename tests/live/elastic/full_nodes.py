@@ -10,7 +10,9 @@ def small_nodes_keep_all_sessions(mesh):
 
 
 def orphans_wait_for_a_new_node(mesh):
-    cluster = Cluster(mesh, 2, "sessions.max=300")
+    cluster = Cluster(mesh, 1, "sessions.max=300")
+    cluster.add("n1", "sessions.max=1000")  # two nearly full nodes would pass sessions around
+    cluster.agree()
     names = cluster.create(580)
     cluster.broadcast(b"kept")
     cluster.kill(cluster[1])
