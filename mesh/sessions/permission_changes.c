@@ -59,11 +59,11 @@ static bool has_few_values(struct values values)
 }
 
 /* Returns whether the variable matches segments that no set of values lists. */
-static bool is_wildcard(const struct search *search, unsigned variable)
+static bool is_unlisted(const struct search *search, unsigned variable)
 {
     const struct permission_variable *named =
         permissions_variable(search->scope.change->permissions, search->scope.rule, variable);
-    return named->source == VARIABLE_UNRESERVED;
+    return permissions_is_builtin(named);
 }
 
 static bool has_changed(const struct permission_change *change, const struct permission_rule *rule,
@@ -117,7 +117,7 @@ static void visit_expanded(struct search *search)
     for (unsigned i = 0; i < search->scope.variable; i++) {
         struct values values = values_of(search, i);
         struct span value;
-        if (search->values[i].bytes > 0 || is_wildcard(search, i) || !has_few_values(values))
+        if (search->values[i].bytes > 0 || is_unlisted(search, i) || !has_few_values(values))
             continue;
         while (counts[i] < EXPANDED_VALUES_MAX && next_value(&values, &value))
             choices[i][counts[i]++] = value;
