@@ -30,6 +30,8 @@ enum {
      * tell which of that it had received, so it must not end earlier. */
     MEMBER_MS = 1500,
     LOGIN_MS = 100, /* a session that was handed over waits at least this long for its login */
+    /* Marks expire (mark_expiry.h), so merging an older file would repeat most of its messages. */
+    RECENT_FILE_MS = 300000,
     REVIEW_MS = 100,
     REVIEWED_AT_ONCE = 1024,
     REVIEWED_PER_PAUSE_MS = 100, /* orphans that only wait take a tenth of the time at most */
@@ -463,6 +465,13 @@ static bool supersedes(const struct name_entry *host, const struct named *named,
                                                    : host->name.base_version >= named->version);
 }
 
+static void note_successor(const struct name_entry *host, struct named *named,
+                           const struct durable_record *record)
+{
+    if (supersedes(host, named, record) && host->name.base_epoch == record->epoch)
+        named->replica.is_continued = true;
+}
+
 void adoption_name_seen(struct durable *durable, const struct name_key *key,
                         const struct name_entry *entry)
 {
@@ -471,6 +480,7 @@ void adoption_name_seen(struct durable *durable, const struct name_key *key,
         const struct durable_record record = state_codec_record(durable, named);
         if (!supersedes(entry, named, &record))
             continue;
+        note_successor(entry, named, &record);
         named->replica.successor = entry->instance;
         named_set_orphan(durable, named, true, entry->instance);
     }
@@ -503,20 +513,24 @@ static bool began_from_older(const struct name_entry *copy, const struct named *
            copy->name.base_epoch >= record->epoch && copy->name.base_version < named->version;
 }
 
-/* Returns whether the orphan's host went on without replicas, or without a node that had a copy.
- * Both branches then count epochs and versions on their own, so only the marks can compare them. */
-static bool may_have_diverged(const struct name_entry *copy, const struct named *named,
+/* Returns whether the running session may descend from an older copy than this orphan. Such a copy
+ * exists if the orphan's host went on without replicas, or without a node that had one. Without
+ * fsync, the file of another node that failed with this one can be older too. Both branches then
+ * count epochs and versions on their own, so only the marks can compare them. */
+static bool may_have_diverged(const struct durable *durable, const struct named *named,
                               const struct durable_record *record)
 {
-    bool is_successor =
-        copy->name.base_epoch == record->epoch && copy->name.base_version >= named->version;
-    return record->nodes.bytes == sizeof(uint64_t) || (record->absent_copy != 0 && !is_successor);
+    bool may_have_older_file = named->replica.source == NULL &&
+                               !durable->env.context->config->syncs_always &&
+                               durable->file.age_ms < RECENT_FILE_MS;
+    return (named->replica.source == NULL && record->nodes.bytes == sizeof(uint64_t)) ||
+           (!named->replica.is_continued && (record->absent_copy != 0 || may_have_older_file));
 }
 
 /* Returns whether a session from the file may have acknowledged messages that the running one
  * lacks. After a single crash the file can be ahead too, but only by what had not committed. So no
  * replica may have survived, or the adopter must be one that the host had given up. */
-static bool is_file_ahead(const struct durable *durable, const struct named *named,
+static bool is_file_ahead(const struct durable *durable, struct named *named,
                           const struct durable_record *record, const struct name_holders *holders)
 {
     const struct named *hosted = named_find_key(durable, &named->key);
@@ -529,7 +543,20 @@ static bool is_file_ahead(const struct durable *durable, const struct named *nam
     const struct name_entry *copy = began_from_older(&live, named, record) ? &live : &holders->lost;
     if (survivors_exist(durable, named, record))
         return began_from_older(copy, named, record) && copy->instance == record->absent_copy;
-    return began_from_older(copy, named, record) || may_have_diverged(&live, named, record);
+    note_successor(&live, named, record);
+    return began_from_older(copy, named, record) || may_have_diverged(durable, named, record);
+}
+
+/* Does the same for a replica whose session runs on another node, where this one sees no marks. */
+static bool is_replica_ahead(const struct durable *durable, struct named *named,
+                             const struct durable_record *record, const struct name_entry *live)
+{
+    const struct replica_part *replica = &named->replica;
+    if (replica->source == NULL || !supersedes(live, named, record))
+        return false;
+    note_successor(live, named, record);
+    return replica->is_ahead || (replica->inbox.count > 0 && !named_is_stale(replica) &&
+                                 may_have_diverged(durable, named, record));
 }
 
 static bool is_superseded_here(const struct durable *durable, const struct named *named,
@@ -563,7 +590,7 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
     /* A frozen session cannot merge it, and may leave this node as soon as it thaws. */
     replica->is_ahead = replica->is_ahead || has_missing_message(durable, named);
     if (is_file_ahead(durable, named, &record, &holders) ||
-        (replica->is_ahead && supersedes(&holders.live, named, &record))) {
+        is_replica_ahead(durable, named, &record, &holders.live)) {
         named_set_orphan(durable, named, true, 0);
         return ORPHAN_IS_DUE;
     }

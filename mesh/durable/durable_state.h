@@ -69,6 +69,7 @@ struct holder {
 struct hosted_part {
     struct durable_name name; /* as in the directory */
     enum close_reason reason; /* with is_ending */
+    bool refuses_to_the_end;  /* it has expired, but its messages may belong to another copy */
     bool is_connected;
     bool is_stored;    /* it is replicated and persisted */
     bool is_ending;    /* it stays only for its will, and for messages of its groups */
@@ -124,8 +125,9 @@ struct replica_part {
     uint64_t successor;          /* the last such node, even if it is lost too */
     uint64_t listed_ns;          /* when unhosted.h last listed it; 0: it is not listed */
     uint8_t rank;
-    bool is_overflow; /* it is an orphan that was due, but did not fit */
-    bool is_ahead;    /* it has a message that the session lacked while that was on this node */
+    bool is_overflow;  /* it is an orphan that was due, but did not fit */
+    bool is_ahead;     /* it has a message that the session lacked while that was on this node */
+    bool is_continued; /* a node has adopted this very state, or a later one of the same epoch */
     struct list_node in_orphans;
     struct named *next_orphan; /* with the same name */
     struct list_node in_returning;
@@ -377,6 +379,7 @@ struct durable {
         struct op_writer writers[DURABLE_CHANNELS];
         struct op_reader readers[DURABLE_CHANNELS];
         struct list shards[DURABLE_CHANNELS]; /* see shard_file.h */
+        uint64_t age_ms;                      /* of the last block that was restored */
         bool is_restoring;
         bool is_emptied;     /* by a drain */
         bool is_continuing;  /* the last block of changes was full */

@@ -195,6 +195,7 @@ bool session_file_restore(struct durable *durable, struct span block)
     struct op_reader *reader = &durable->file.readers[head.channel];
     uint64_t delay_ms = context->wall_ms > head.wall_ms ? context->wall_ms - head.wall_ms : 0;
     bool is_tentative = false;
+    durable->file.age_ms = delay_ms;
     while (op_stream_read(reader, &head.ops, context->now_ns, delay_ms, &op)) {
         is_tentative = is_tentative || op.type == DURABLE_TENTATIVE;
         restore_op(durable, reader, &op, is_tentative);

@@ -485,6 +485,28 @@ Test(session_file, merges_into_a_session_that_has_continued_from_an_older_file)
     EXPECT_VALUES(device, "1 2 2 2 2");
 }
 
+Test(session_file, merges_into_a_session_whose_version_has_overtaken_the_newer_file)
+{
+    devices_start(2);
+    uint32_t publisher = emitters_open(0);
+    cluster_disconnect(devices_subscriber(0, 2));
+    devices_emit(publisher, 2, "1");
+    save(0);
+    devices_emit(publisher, 2, "2");
+    save(1);
+    cluster_crash(1);
+    restart_alone(0);
+    for (int i = 0; i < 4; i++)
+        cluster_disconnect(devices_resume(0, DURABLE()));
+    save(0);
+    restart_alone(0);
+    restore(1);
+    cluster_wait_ms(10000);
+    uint32_t device = devices_resume(0, DURABLE());
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1 2");
+}
+
 /* Node 0 acknowledges a message while it is cut off, and crashes. The session continues from its
  * replica and changes nodes, so that its epoch and version exceed those in node 0's file. */
 static void return_with_the_only_copy(uint8_t copies)
