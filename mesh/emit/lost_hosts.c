@@ -182,6 +182,13 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
 {
     const struct lost_host *host = find_host(emitter, interest->shard->writer);
     enum session_fate fate = get_fate(host, interest->session);
+    /* If its next host was lost too, the client may have replaced it since. The new session would
+     * then inherit this message, although it has subscriptions of its own. */
+    if (fate == FATE_CONTINUED && emitter->lost.hosts.count > 1) {
+        uint64_t last = directory_locate(emitter->env.directory, interest->session).instance;
+        if (get_fate(find_host(emitter, last), interest->session) > FATE_CONTINUED)
+            return false;
+    }
     /* An adopter's subscriptions may arrive later than its name. */
     if (emit_now_ns(emitter) - interest->shard->lost_ns < ORPHANED_NS)
         return fate <= FATE_CONTINUED;
