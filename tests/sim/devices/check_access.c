@@ -78,10 +78,14 @@ bool check_access_may_deny(const struct fleet *fleet, const struct device *devic
     if (grant_waiver(fleet, device, nodes & holders_lacking_grant(fleet, device, since_ns)) !=
         WAIVER_NONE)
         return true;
-    /* A node suspends grants while it is cut off, and only an inbox keeps messages meanwhile. */
+    /* A node suspends grants while it is cut off or lacks members, and only an inbox keeps messages
+     * meanwhile. */
+    bool may_lack_members =
+        fleet->world->min_members > 1 && fleet->incidents.disturbed_ns >= since_ns;
     bool has_inbox = device->is_durable && entry->receipts[device->index].level > 0;
     return !has_inbox && (nodes & holders_suspending_grants(fleet, since_ns)) != 0 &&
-           (fleet->incidents.partition_ns >= since_ns || fleet->incidents.beyond_ns >= since_ns);
+           (may_lack_members || fleet->incidents.partition_ns >= since_ns ||
+            fleet->incidents.beyond_ns >= since_ns);
 }
 
 void check_access_received(struct fleet *fleet, const struct device *device,
