@@ -333,7 +333,8 @@ static void advance_offline(struct durable *durable, struct named *named)
         recipient_reassign_stranded(durable->emitter, recipient);
         durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
     }
-    if (host->taker.instance == 0 || (host->is_will_out && !has_waited(durable, named, WILL_MS)))
+    bool awaits_will = host->is_will_out || will_awaits_members(durable, named);
+    if (host->taker.instance == 0 || (awaits_will && !has_waited(durable, named, WILL_MS)))
         return;
     if (host->taker.instance == durable->env.context->instance) {
         release_to_login(durable, named);
@@ -429,6 +430,10 @@ static void expire_session(struct durable *durable, struct named *named)
     bool is_at_risk = may_lose_messages(durable, named);
     bool is_probing = is_at_risk && !has_probed_replicas(durable, named);
     if (!is_probing && !(is_at_risk && may_be_in_use(durable, named))) {
+        /* A copy that no client has used may have a rival of which this node does not know yet.
+         * Publishers' nodes keep what it refuses until it is gone, and then find that one. */
+        if (is_at_risk && !host->name.is_served)
+            host->refuses_to_the_end = named_recipient(durable, named)->is_refusing = true;
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
         return;
     }

@@ -12,6 +12,10 @@ const char *will_validate(const struct session *session, enum error *code);
 /* Emits or drops the will if it is due, and otherwise sets the session's timer. */
 void will_update(struct durable *durable, struct named *named);
 
+/* Returns whether a takeover would discard a will that is due, and waits only for the members to
+ * confirm that this node is not cut off. */
+bool will_awaits_members(const struct durable *durable, const struct named *named);
+
 enum {
     WILL_POSTPONE_MS = 4000,         /* by one request */
     WILL_POSTPONE_TOTAL_MS = 120000, /* anybody can claim a name, and must not suppress its will */

@@ -220,7 +220,10 @@ static enum error handle_ack(struct emitter *emitter, struct session *session,
 enum error emitter_from_session(struct emitter *emitter, struct session *session,
                                 const struct message *message)
 {
-    emitter->heard_ns = emit_now_ns(emitter);
+    /* A message that was held back shows only that its client was reachable when it arrived. */
+    const struct context *context = emitter->env.context;
+    if (context->now_ns > emitter->heard_ns + context->late_ns)
+        emitter->heard_ns = context->now_ns - context->late_ns;
     if (message->kind == KIND_EMIT)
         return publish_from_session(emitter, session, message);
     if (message->kind == KIND_ACK)

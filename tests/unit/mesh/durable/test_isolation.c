@@ -57,6 +57,24 @@ Test(isolation, does_not_repeat_what_its_publisher_has_retried)
     EXPECT_VALUES(device, "1");
 }
 
+Test(isolation, does_not_end_when_a_held_message_is_processed)
+{
+    devices_start(2);
+    const struct device source = DURABLE(.name = "source");
+    uint32_t device = devices_subscriber(0, 2), publisher = devices_open(1, source);
+    fall_silent();
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    EMIT(publisher, "other", "waits behind it for 5 s", .delivery = 0);
+    cluster_wait_ms(12000);
+    cluster_disconnect(publisher);
+    publisher = devices_resume(0, source);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    end_silence();
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(device, "1");
+}
+
 Test(isolation, does_not_let_later_messages_overtake_that_retry)
 {
     devices_start(2);
@@ -119,6 +137,25 @@ Test(isolation, is_no_reason_to_skip_the_will_of_a_takeover_with_min_members)
     uint32_t witness = devices_witness(2);
     (void)devices_open(0, DURABLE(.has_will = true));
     (void)devices_resume(1, DURABLE());
+    EXPECT_VALUES(witness, "offline");
+}
+
+Test(isolation, a_takeover_waits_for_a_will_that_waits_for_min_members)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    devices_start(3);
+    uint32_t witness = devices_witness(0);
+    (void)devices_open(0, DURABLE(.has_will = true));
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_crash(2);
+    cluster_wait_ms(8000);
+    cluster_forget(witness);
+    uint32_t device = devices_hello(0, DURABLE());
+    cluster_wait_ms(3000);
+    end_silence();
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    cluster_wait_ms(100);
     EXPECT_VALUES(witness, "offline");
 }
 
