@@ -78,6 +78,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 20, will_limit_ms, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 24, has_password, BOOL, OPTIONAL, 0),
     FIELD(durable_record, 30, absent_copy, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_record, 31, is_substitute, BOOL, OPTIONAL, 0),
 };
 SCHEMA(durable_record);
 

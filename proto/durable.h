@@ -122,7 +122,8 @@ struct durable_record {
     uint64_t number; /* as in struct durable_name */
     bool is_fresh;
     bool is_connected;
-    bool has_password;               /* it ends when its user is deleted */
+    bool has_password;  /* it ends when its user is deleted */
+    bool is_substitute; /* it replaces an unreachable session, and has not sent WELCOME yet */
     uint32_t expiry_s, will_delay_s; /* as in HELLO */
     uint16_t window;
     struct span will, will_value;

@@ -222,6 +222,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
                                        .is_fresh = record.is_fresh};
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     host->is_stored = true;
+    host->is_substitute = record.is_substitute;
     /* The running cluster may have emitted the will, or seen the client return. */
     if (source == NULL && durable->sync.has_joined_established)
         session->terms->has_will = false;

@@ -402,6 +402,9 @@ void handover_settled(struct durable *durable, const struct settlement *settleme
     struct recipient *recipient = named_recipient(durable, named);
     if (recipient->holds_welcome && settlement->number == host->name.number) {
         recipient->holds_welcome = recipient->skips_level_0 = false;
+        if (host->is_substitute)
+            named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+        host->is_substitute = false;
         send_queue_unblock(&named->session->outbound);
         recipient_wake(durable->emitter, recipient);
         replay_wake(durable->emitter, recipient);

@@ -180,6 +180,9 @@ static void open_new(struct durable *durable, struct named_login *login,
         if (!named->host.name.is_fresh &&
             (holders->number != 0 || lost_nodes_any_may_return(&durable->env, 0)))
             marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
+        /* If the client misses this WELCOME, its next one must not report the session as present.
+         * It would rely on the old session's subscriptions, and never receive anything again. */
+        named->host.is_substitute = !named->host.name.is_fresh && holders->lost.name.is_durable;
         /* Only this name tells the old session, or its adopter, that it has been replaced. */
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
             named->host.outlast_ns = durable_now_ns(durable) + ADOPTION_MS * MS_NS;
@@ -228,7 +231,8 @@ static void resume(struct durable *durable, struct named_login *login, struct na
 {
     struct durable_name *name = &named->host.name;
     uint64_t highest = name_index_find(durable, &named->key, named->id).number;
-    if (!session_named_resume(durable->env.sessions, named->session, login->session)) {
+    if (!session_named_resume(durable->env.sessions, named->session, login->session,
+                              !named->host.is_substitute)) {
         refuse(durable, login, ERROR_LIMIT_REACHED,
                "memory.properties is full, or the login and a controller's changes together "
                "exceed 32 roles or 128 properties");

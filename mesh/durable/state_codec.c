@@ -74,6 +74,7 @@ static struct durable_record describe(const struct durable *durable, const struc
             terms->will_limit_ns == 0 ? 0 : at_least_one(left_ms(durable, terms->will_limit_ns)),
         .placement = durable->placement,
         .absent_copy = host->absent_copy,
+        .is_substitute = host->is_substitute,
         .overrides = named->session->overrides,
     };
 }

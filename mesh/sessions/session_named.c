@@ -88,7 +88,8 @@ static void take_login(struct sessions *sessions, struct session *session, struc
     memcpy(session->dropped, login->dropped, sizeof session->dropped);
 }
 
-bool session_named_resume(struct sessions *sessions, struct session *session, struct session *login)
+bool session_named_resume(struct sessions *sessions, struct session *session, struct session *login,
+                          bool is_present)
 {
     require(session->phase == SESSION_PHASE_OPEN && session->is_connection_lost);
     require(login->phase == SESSION_PHASE_OPENING && login->terms != NULL);
@@ -103,7 +104,7 @@ bool session_named_resume(struct sessions *sessions, struct session *session, st
     send_queue_unblock(&session->outbound);
     count(sessions->context, COUNTER_sessions_resumed);
     session_lifecycle_start(sessions, session);
-    session_lifecycle_send_welcome(sessions, session, true);
+    session_lifecycle_send_welcome(sessions, session, is_present);
     sessions_changed(sessions, session,
                      SESSION_CHANGED_STATE | SESSION_CHANGED_BACK | SESSION_CHANGED_PROPERTIES |
                          SESSION_CHANGED_ROLES);

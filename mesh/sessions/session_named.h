@@ -19,9 +19,10 @@ void session_named_park(struct sessions *sessions, struct session *session);
 
 /* Gives an offline session the connection, properties and terms of an OPENING one, frees that, and
  * queues WELCOME. A controller's changes prevail over the login. Returns false, and leaves the
- * session unchanged, at the limit of roles, properties or memory. */
-bool session_named_resume(struct sessions *sessions, struct session *session,
-                          struct session *login);
+ * session unchanged, at the limit of roles, properties or memory.
+ *   is_present  WELCOME reports the session as resumed rather than new */
+bool session_named_resume(struct sessions *sessions, struct session *session, struct session *login,
+                          bool is_present);
 
 /* Opens an offline session with a record's id, properties and overrides, and these terms. Returns
  * NULL if the id is in use, the properties are invalid, or the table or memory is full. The caller

@@ -105,6 +105,24 @@ Test(hint_queues, go_to_a_new_session_which_later_gets_the_old_inbox_wherever_it
     expect_resumed("2 3 4 1");
 }
 
+Test(hint_queues, go_to_a_new_session_that_stays_new_until_its_client_is_welcomed)
+{
+    lose_session();
+    devices_emit(publisher, 2, "2");
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    uint32_t device = devices_hello(0, DURABLE());
+    for (int ms = 0; ms < 10000 && cluster_count(0, COUNTER_sessions_unreplicated) == 0; ms++)
+        cluster_wait_ms(1);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_unreplicated), 1, "the session is open");
+    cr_assert_eq(cluster_letters(device, KIND_WELCOME), 0);
+    cluster_disconnect(device);
+    cluster_nodes[0].waits_to[1] = 0;
+    cluster_release();
+    heal();
+    cluster_disconnect(devices_open(1, DURABLE()));
+    expect_resumed("1 2");
+}
+
 Test(hint_queues, are_discarded_by_a_fresh_login)
 {
     lose_session();
