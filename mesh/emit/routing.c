@@ -218,6 +218,9 @@ static void address_member(struct emitter *emitter, struct window_entry *entry,
     };
     const struct interest *member = group == NULL ? NULL : groups_choose(emitter, group, &query);
     if (member != NULL) {
+        if (emitter->on_assigned != NULL)
+            emitter->on_assigned(emitter->observer, member->session, group->id,
+                                 emit_message_value(entry->message));
         session_routes_add(emitter, entry, member->session, group->id,
                            emit_lower_level(entry->level, member->level));
     } else if (entry->position != 0) {

@@ -362,8 +362,10 @@ struct emitter {
     void (*on_hint_removed)(void *owner, const struct target *target); /* may be NULL */
     void *owner;
 
-    /* See mesh_observe_refusals; may be NULL. */
+    /* See mesh_observe_messages; may be NULL. */
     void (*on_refused)(void *observer, struct span principal, struct span value);
+    void (*on_assigned)(void *observer, struct session_id member, uint64_t group,
+                        struct span value);
     void *observer;
 
     struct list waiting[RECIPIENT_WAITS]; /* recipients; the list RECIPIENT_IDLE is unused */
@@ -437,6 +439,7 @@ struct emitter {
         uint64_t started_ns;
         bool is_partial;                          /* the current one has skipped a member */
         uint64_t incomplete;                      /* the last one that did, or timed out */
+        uint64_t complete;                        /* the last one that did neither */
         struct list awaited, lagging, requesting; /* peers */
     } barrier;
 

@@ -30,6 +30,11 @@ void check_groups_sent(struct fleet *fleet, struct entry *entry, uint32_t node);
 void check_groups_received(struct fleet *fleet, const struct device *device, struct entry *entry,
                            const struct delivery *delivery);
 
+/* Record whose session a node has opened, and which session it has chosen for a message. */
+void check_groups_opened(struct fleet *fleet, const struct mesh_notice *notice);
+void check_groups_assigned(void *state, struct session_id member, uint64_t group,
+                           struct span value);
+
 /* Notes that a device's connection ends, and perhaps its session. */
 void check_groups_left(struct fleet *fleet, const struct device *device, bool ends_session);
 

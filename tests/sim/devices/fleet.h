@@ -179,11 +179,17 @@ struct will {
     uint64_t replugged_ns; /* when its unplugged node returns; 0: it was not unplugged */
 };
 
-struct group {
-    uint64_t churn_ns; /* a member's connection ended, or its permission changed */
-    uint64_t left_ns;  /* a member's session ended */
+/* What has happened to a device while it was in a group. */
+struct member_history {
+    uint64_t churn_ns; /* its connection ended */
+    uint64_t left_ns;  /* its session ended */
     uint64_t ghost_ns; /* the cluster may still have had such a session */
-    uint32_t unread;   /* devices whose session ended as a member, while its line stayed open */
+    bool is_unread;    /* its session ended while its line stayed open */
+};
+
+struct device_login {
+    struct session_id session;
+    uint32_t device;
 };
 
 struct fleet {
@@ -196,7 +202,9 @@ struct fleet {
     struct promises promises;
     struct device devices[DEVICES_MAX];
     uint32_t count, first_line;
-    struct group groups[GROUPS];
+    struct member_history members[GROUPS][DEVICES_MAX];
+    struct device_login *logins;
+    uint32_t logins_count;
     struct will *wills; /* [record - 1] */
     uint32_t wills_count, wills_capacity, wills_settled;
 

@@ -57,6 +57,8 @@ struct receipt {
     uint32_t session, visit; /* of the latest delivery */
     uint32_t skipped;        /* nodes that the subscription's barrier may have skipped */
     uint32_t unaware;        /* those that were on the other side of a partition when it was made */
+    uint32_t candidates;     /* of a group: the members that the publisher's nodes knew, as bits */
+    uint32_t assignees;      /* of a group: the members that a node has chosen for it */
     enum copies copies;
     uint64_t position;
     uint64_t confirmed_ns; /* of the subscription */

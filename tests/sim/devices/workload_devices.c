@@ -55,7 +55,10 @@ static void on_notice(void *state, struct world *world, uint32_t node,
     if (notice->code == NOTICE_REPLICA_SILENT)
         incidents_note_silence(&fleet->incidents, world, notice->texts[0]);
     if (world->nodes[node].core != NULL) /* it logs before it has a client or a member */
-        mesh_observe_refusals(core_mesh(world->nodes[node].core), on_refused, state);
+        mesh_observe_messages(core_mesh(world->nodes[node].core), on_refused, check_groups_assigned,
+                              state);
+    if (notice->code == NOTICE_SESSION_OPENED)
+        check_groups_opened(fleet, notice);
     if (notice->code == NOTICE_MEMBER || notice->code == NOTICE_READY) {
         fleet_update(fleet);
         holders_sample(fleet);
@@ -110,6 +113,7 @@ static void destroy(void *state)
     holders_clear(fleet);
     ledger_clear(&fleet->ledger);
     free(fleet->wills);
+    free(fleet->logins);
     free(fleet);
 }
 
