@@ -15,6 +15,7 @@
 #include "mesh/emit/replay.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/large_messages.h"
+#include "proto/hash.h"
 
 struct shared_message *arrival_share(struct arrival *arrival)
 {
@@ -70,13 +71,39 @@ static bool has_other_attempt(const struct arrival *arrival, const struct marks 
                              : marks_have_retry(marks, origin, seq);
 }
 
+/* A retained retry that fills a gap is older than messages that came here before it, so it leaves
+ * its subscribers with an outdated value. The publisher retries those too, and their duplicates are
+ * then replayed. Such a path is recorded as a retry, under an origin that no node has. */
+static struct mark_retry outdated_path_of(const struct arrival *arrival)
+{
+    return (struct mark_retry){.origin = arrival->fields->origin + arrival->origin,
+                               .seq = hash_fnv1a(HASH_FNV1A_SEED, arrival->fields->path)};
+}
+
+static bool is_path_outdated(const struct arrival *arrival, const struct marks *marks)
+{
+    const struct mark_retry path = outdated_path_of(arrival);
+    return marks_have_retry(marks, path.origin, path.seq);
+}
+
+static void note_retry(const struct arrival *arrival, struct marks *marks)
+{
+    struct memory *memory = &arrival->emitter->env.context->memory;
+    const struct emit_delivery *fields = arrival->fields;
+    const struct mark *mark = marks_find(marks, fields->origin);
+    if (fields->is_retained && mark != NULL && mark->seq > fields->seq) {
+        const struct mark_retry path = outdated_path_of(arrival);
+        marks_add_retry(marks, memory, path.origin, path.seq);
+    }
+    marks_add_retry(marks, memory, fields->origin, fields->seq);
+}
+
 static bool is_first_attempt(const struct arrival *arrival, struct marks *marks)
 {
     if (has_other_attempt(arrival, marks))
         return false;
     if (is_retry(arrival))
-        marks_add_retry(marks, &arrival->emitter->env.context->memory, arrival->fields->origin,
-                        arrival->fields->seq);
+        note_retry(arrival, marks);
     return true;
 }
 
@@ -268,49 +295,52 @@ static void note_link_breaks(struct emitter *emitter, struct recipient *recipien
     recipient->link_breaks = emitter->link_breaks;
 }
 
-/* Returns a matching subscription that wants a replay, unless one is older than the last loss. */
-static const struct emit_subscription *find_newer(const struct arrival *arrival,
-                                                  const struct recipient *recipient)
+/* Replays a duplicate to the matching subscription with the highest level that wants replays.
+ * With must_be_newer, it does so only above level 0, and if none is older than the last loss. */
+static void replay_duplicate(struct arrival *arrival, const struct recipient *recipient,
+                             bool must_be_newer)
 {
-    const struct emitter *emitter = arrival->emitter;
-    const struct emit_subscription *newer = NULL;
+    struct emitter *emitter = arrival->emitter;
+    const struct emit_subscription *best = NULL;
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
         const struct emit_subscription *own =
             node->local == NULL ? NULL : emit_subscription_of(emitter, recipient, node->local->id);
-        if (own != NULL && own->unknown_until <= emitter->retained.barrier_at_loss)
-            return NULL;
-        if (own != NULL && own->wants_replay && own->level > 0)
-            newer = own;
+        if (own == NULL)
+            continue;
+        if (must_be_newer && own->unknown_until <= emitter->retained.barrier_at_loss)
+            return;
+        if (own->wants_replay && (best == NULL || own->level > best->level))
+            best = own;
     }
-    return newer;
+    if (best != NULL && (best->level > 0 || !must_be_newer))
+        replay_message(emitter, best, hold_message(arrival));
+}
+
+/* Returns whether a duplicate is a retained message whose value some subscribers may lack, because
+ * its origin was lost or its path is outdated. It returns true once per message. */
+static bool admit_duplicate(const struct arrival *arrival, struct marks *marks)
+{
+    struct emitter *emitter = arrival->emitter;
+    const struct emit_delivery *fields = arrival->fields;
+    if (!fields->is_retained || marks_have_retry(marks, fields->origin, fields->seq) ||
+        (emit_peer_of(emitter, fields->origin) != NULL && !is_path_outdated(arrival, marks)) ||
+        is_expired(arrival))
+        return false;
+    marks_add_retry(marks, &emitter->env.context->memory, fields->origin, fields->seq);
+    return true;
 }
 
 /* Does for a durable session what deliver_to_newer does for others. Its mark has passed the first
  * attempt, but a subscription made since then may have had neither that nor the value. */
 static void replay_to_newer(struct arrival *arrival, struct recipient *recipient)
 {
-    struct emitter *emitter = arrival->emitter;
-    const struct emit_delivery *fields = arrival->fields;
     struct marks *marks = &recipient->inbox.marks;
-    if (!fields->is_retained || !is_retry(arrival) || arrival->value.bytes == 0 ||
-        emit_peer_of(emitter, fields->origin) != NULL ||
-        marks_have_retry(marks, fields->origin, fields->seq))
+    if (!is_retry(arrival) || !admit_duplicate(arrival, marks))
         return;
-    const struct emit_subscription *newer = find_newer(arrival, recipient);
-    if (newer == NULL || !recipient_may_read(emitter, recipient, fields->path, false))
-        return;
-    const struct inbox_entry entry = {.message = hold_message(arrival),
-                                      .tag = newer->tag,
-                                      .level = emit_lower_level(arrival->level, newer->level),
-                                      .is_replay = true};
-    marks_add_retry(marks, &emitter->env.context->memory, fields->origin, fields->seq);
-    if (!inbox_limits_admit(emitter, recipient, entry.message)) {
-        emit_note_refusal(emitter, recipient->session, entry.message);
-        return;
-    }
-    replay_supersede(emitter, recipient, fields->path, false);
-    recipient_append(emitter, recipient, &entry);
+    bool is_outdated = is_path_outdated(arrival, marks);
+    if (is_outdated || arrival->value.bytes > 0)
+        replay_duplicate(arrival, recipient, !is_outdated);
 }
 
 /* The sender repeats a target at the session's next host if it lacks the acknowledgement. It must
@@ -466,13 +496,12 @@ static void collect_all(const struct emitter *emitter, const struct list *subscr
 static uint32_t deliver_to_newer(struct arrival *arrival)
 {
     struct emitter *emitter = arrival->emitter;
-    const struct emit_delivery *fields = arrival->fields;
     struct recipient *matches = NULL;
     uint32_t dropped = 0;
-    if (!fields->is_retained || emit_peer_of(emitter, fields->origin) != NULL ||
-        marks_have_retry(&emitter->marks, fields->origin, fields->seq) || is_expired(arrival))
+    if (!admit_duplicate(arrival, &emitter->marks))
         return 0;
-    marks_add_retry(&emitter->marks, &emitter->env.context->memory, fields->origin, fields->seq);
+    bool is_origin_lost = emit_peer_of(emitter, arrival->fields->origin) == NULL;
+    bool is_outdated = is_path_outdated(arrival, &emitter->marks);
     emitter->stamp++;
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
@@ -483,8 +512,10 @@ static uint32_t deliver_to_newer(struct arrival *arrival)
     }
     for (; matches != NULL; matches = matches->next) {
         broadcasts_catch_up(emitter, matches);
-        if (matches->number > emitter->retained.recipients_at_loss)
+        if (is_origin_lost && matches->number > emitter->retained.recipients_at_loss)
             dropped += deliver(arrival, matches, matches->level, NULL) == ERROR_LIMIT_REACHED;
+        else if (is_outdated)
+            replay_duplicate(arrival, matches, false);
     }
     return dropped;
 }

@@ -87,6 +87,8 @@ static bool advance_barrier(struct emitter *emitter)
         count(emitter->env.context, COUNTER_emit_barrier_timeouts);
     if (emitter->barrier.is_partial || !is_complete)
         emitter->barrier.incomplete = emitter->barrier.started;
+    else
+        emitter->barrier.complete = emitter->barrier.started;
     if (emit_now_ns(emitter) < emitter->retained.retry_until_ns)
         emitter->retained.barrier_at_retry = emitter->barrier.started;
     return true;

@@ -8,7 +8,7 @@ enum {
 
 bool holdback_push(struct emitter *emitter, struct recipient *recipient,
                    struct emit_message *message, bool is_shared,
-                   const struct emit_subscription *member)
+                   const struct emit_subscription *tagged)
 {
     const struct send_queue *queue = &recipient->session->outbound;
     uint32_t messages = recipient->held.messages.count, share = message->is_retained ? 1 : 2;
@@ -20,9 +20,10 @@ bool holdback_push(struct emitter *emitter, struct recipient *recipient,
     struct held_message *held = emit_message_pool_take(&emitter->store.pool, sizeof *held);
     *held = (struct held_message){.message = emit_message_hold(message),
                                   .position = recipient->inbox.next,
-                                  .tag = member == NULL ? 0 : member->tag,
+                                  .tag = tagged == NULL ? 0 : tagged->tag,
                                   .cost = RECORD_BYTES + (is_shared ? 0 : message->bytes),
-                                  .is_group = member != NULL};
+                                  .is_group = tagged != NULL && tagged->group_bytes > 0,
+                                  .is_replay = tagged != NULL && tagged->group_bytes == 0};
     list_append(&recipient->held.messages, &held->link);
     recipient->held.bytes += message->bytes;
     emitter->held_bytes += held->cost;

@@ -11,9 +11,9 @@ struct held_message {
     struct list_node link;
     struct emit_message *message;
     uint64_t position; /* it is due once the inbox's cursor has reached this */
-    uint64_t tag;      /* of the subscription, in a group */
+    uint64_t tag;      /* of the subscription, in a group or a replay */
     uint32_t cost;     /* its part of emitter->held_bytes */
-    bool is_group;
+    bool is_group, is_replay;
 };
 
 /* Returns whether a new level 0 message must wait. Replayed values are superseded instead. */
@@ -31,10 +31,11 @@ static inline struct held_message *holdback_first(const struct recipient *recipi
 
 /* Appends a message. Returns false at the limits that the session's queue has for it, or if the
  * held messages of all sessions use an eighth of memory.inboxes.
- *   is_shared  the message was allocated for another receiver   member  NULL outside groups */
+ *   is_shared  the message was allocated for another receiver
+ *   tagged     the subscription in a group, or the one to which it is replayed; otherwise NULL */
 bool holdback_push(struct emitter *emitter, struct recipient *recipient,
                    struct emit_message *message, bool is_shared,
-                   const struct emit_subscription *member);
+                   const struct emit_subscription *tagged);
 
 void holdback_remove(struct emitter *emitter, struct recipient *recipient,
                      struct held_message *held);

@@ -51,6 +51,7 @@ struct inbox_entry *inbox_put(struct inbox_store *store, struct inbox *inbox, ui
         grow_ring(store->pool.memory, inbox, position - inbox->first + 1);
     struct inbox_entry *stored = &inbox->ring[position & (inbox->capacity - 1)];
     *stored = *entry;
+    stored->is_skipped = false;
     inbox->next = position + 1;
     inbox->count++;
     inbox->stubs += entry->message == NULL;
@@ -91,6 +92,7 @@ void inbox_settle(struct inbox_store *store, struct inbox *inbox, uint64_t posit
     inbox_release_message(store, inbox, entry);
     inbox->stubs--;
     inbox->in_flight -= position < inbox->cursor;
+    inbox->skipped -= entry->is_skipped;
     inbox->replays_waiting -= entry->is_replay && position >= inbox->cursor;
     inbox->stubs_due -= entry->is_stub_due;
     *entry = (struct inbox_entry){0};
@@ -117,9 +119,11 @@ void inbox_make_stub(struct inbox_store *store, struct inbox *inbox, uint64_t po
 
 void inbox_advance(struct inbox *inbox)
 {
-    const struct inbox_entry *entry = inbox_at(inbox, inbox->cursor++);
+    struct inbox_entry *entry = inbox_at(inbox, inbox->cursor++);
     if (entry == NULL)
         return;
+    entry->is_skipped = entry->is_reassigned;
+    inbox->skipped += entry->is_skipped;
     inbox->in_flight++;
     inbox->replays_waiting -= entry->is_replay;
 }
@@ -130,10 +134,10 @@ void inbox_rewind(struct inbox *inbox)
         struct inbox_entry *entry = inbox_at(inbox, --inbox->cursor);
         if (entry == NULL)
             continue;
-        entry->is_stub_due = false;
+        entry->is_stub_due = entry->is_skipped = false;
         inbox->replays_waiting += entry->is_replay;
     }
-    inbox->in_flight = inbox->stubs_due = 0;
+    inbox->in_flight = inbox->skipped = inbox->stubs_due = 0;
 }
 
 void inbox_check(const struct inbox *inbox)
@@ -148,6 +152,7 @@ void inbox_check(const struct inbox *inbox)
         sum.count++;
         sum.stubs += entry->message == NULL;
         sum.in_flight += at < inbox->cursor;
+        sum.skipped += entry->is_skipped;
         sum.stubs_due += entry->is_stub_due;
         sum.replays_waiting += entry->is_replay && at >= inbox->cursor;
         sum.bytes += entry->message == NULL ? 0 : entry->message->bytes;
@@ -155,4 +160,5 @@ void inbox_check(const struct inbox *inbox)
     require(sum.count == inbox->count && sum.in_flight == inbox->in_flight);
     require(sum.stubs_due == inbox->stubs_due && sum.replays_waiting == inbox->replays_waiting);
     require(sum.bytes == inbox->bytes && sum.stubs == inbox->stubs);
+    require(sum.skipped == inbox->skipped);
 }

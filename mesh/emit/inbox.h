@@ -28,6 +28,7 @@ struct inbox_entry {
     bool was_sent;      /* the client may have it, so it no longer expires */
     bool is_stub_due;   /* it became a stub after it was sent, and the client lacks the stub */
     bool is_reassigned; /* it is on its way to another member of its group */
+    bool is_skipped;    /* it was so when the cursor passed it, so the client has not received it */
 };
 
 struct inbox {
@@ -39,6 +40,7 @@ struct inbox {
     uint64_t expires_ns;          /* no unsent message expires earlier; 0: none expires */
     uint32_t count;               /* entries that are not settled */
     uint32_t in_flight;           /* of these, before the cursor */
+    uint32_t skipped;             /* of those, with is_skipped; they use no space in the window */
     uint32_t stubs;               /* entries without a message */
     uint32_t stubs_due;           /* entries with is_stub_due */
     uint32_t replays_waiting;     /* entries with is_replay from the cursor on */

@@ -5,7 +5,9 @@
  * (R2) read_topic is checked whenever a message leaves the inbox, which it does only if the client
  *      can receive it.
  * (R3) A durable session is sent only entries that are within its window at the replicas too, which
- *      learn of acknowledgements late. They can thus tell what its client may have. */
+ *      learn of acknowledgements late. They can thus tell what its client may have. Replicas do not
+ *      know which entries were reassigned, so while those extend the window, they are sent its
+ *      end. */
 #include "mesh/emit/recipient.h"
 
 #include "mesh/emit/downgrades.h"
@@ -325,6 +327,7 @@ static bool send_held(struct emitter *emitter, struct recipient *recipient, bool
         const struct emit_message *message = held->message;
         const struct emit_delivery own = {.age_ms = emit_message_age_ms(message, now_ns),
                                           .is_group = held->is_group,
+                                          .is_replay = held->is_replay,
                                           .tag = held->tag};
         if (send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0 ||
             !emit_admit_copy(emitter, message))
@@ -390,8 +393,8 @@ static bool discard_entry(struct emitter *emitter, struct recipient *recipient,
 /* Makes the entries that have entered the window wait for the acknowledgements before them (R3). */
 static void admit_entries(struct emitter *emitter, struct recipient *recipient)
 {
-    const struct inbox *inbox = &recipient->inbox;
-    uint32_t left = recipient_window(recipient) - inbox->in_flight;
+    struct inbox *inbox = &recipient->inbox;
+    uint32_t left = recipient_window(recipient) + inbox->skipped - inbox->in_flight;
     emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
     for (recipient->admitted = inbox->cursor; left > 0 && recipient->admitted < inbox->next;) {
         struct inbox_entry *entry = inbox_at(inbox, recipient->admitted++);
@@ -400,6 +403,8 @@ static void admit_entries(struct emitter *emitter, struct recipient *recipient)
         entry->ticket = recipient->ticket;
         left--;
     }
+    if (inbox->skipped > 0 && inbox->sent < recipient->admitted)
+        inbox->sent = recipient->admitted - 1;
 }
 
 static bool is_stalled(const struct emitter *emitter, const struct recipient *recipient)
@@ -442,7 +447,7 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
 {
     struct inbox *inbox = &recipient->inbox;
     uint32_t window = recipient_window(recipient);
-    while (inbox->cursor < inbox->next && inbox->in_flight < window) {
+    while (inbox->cursor < inbox->next && inbox->in_flight - inbox->skipped < window) {
         if (inbox->cursor - inbox->first >= EMIT_POSITIONS_SPAN) {
             enum recipient_wait wait = release_oldest(emitter, recipient);
             if (wait == RECIPIENT_IDLE)

@@ -6,6 +6,7 @@
 
 #include "mesh/emit/broadcasts.h"
 #include "mesh/emit/following.h"
+#include "mesh/emit/holdback.h"
 #include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/sessions/large_messages.h"
@@ -391,6 +392,47 @@ void replay_late_value(struct emitter *emitter, struct emit_subscription *subscr
     replay_expect(emitter, subscription); /* there is no space now, so all is replayed again */
     replay_start(emitter, recipient, subscription, false);
     subscription->may_be_stale = true;
+}
+
+/* Sends or holds back a replayed message of level 0. Returns false if there is no space. */
+static bool send_behind_inbox(struct emitter *emitter, const struct emit_subscription *subscription,
+                              struct emit_message *message)
+{
+    struct recipient *recipient = subscription->recipient;
+    if (!holdback_is_needed(recipient) &&
+        send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) > 0) {
+        const struct emit_delivery own = {.is_replay = true, .tag = subscription->tag};
+        recipient_send(emitter, recipient, emit_message_fields(message), &own,
+                       emit_message_value(message));
+        return true;
+    }
+    following_stop(emitter, recipient); /* a batch would overtake it */
+    recipient_wake(emitter, recipient);
+    return holdback_push(emitter, recipient, message, true, subscription);
+}
+
+void replay_message(struct emitter *emitter, const struct emit_subscription *subscription,
+                    struct emit_message *message)
+{
+    struct recipient *recipient = subscription->recipient;
+    const struct span path = emit_message_path(message);
+    const struct inbox_entry entry = {.message = message,
+                                      .tag = subscription->tag,
+                                      .level =
+                                          emit_lower_level(message->level, subscription->level),
+                                      .is_replay = true};
+    if (!recipient_may_read(emitter, recipient, path, false) ||
+        (entry.level == 0 && !recipient_is_listening(recipient)))
+        return;
+    if (entry.level > 0 && !inbox_limits_admit(emitter, recipient, message)) {
+        emit_note_refusal(emitter, recipient->session, message);
+        return;
+    }
+    replay_supersede(emitter, recipient, path, entry.level == 0);
+    if (entry.level > 0)
+        recipient_append(emitter, recipient, &entry);
+    else if (!send_behind_inbox(emitter, subscription, message))
+        recipient_note_loss(emitter, recipient, path);
 }
 
 static void end_replay(struct emitter *emitter, struct recipient *recipient)

@@ -36,6 +36,10 @@ struct retained_value;
 void replay_late_value(struct emitter *emitter, struct emit_subscription *subscription,
                        const struct retained_value *value);
 
+/* Queues a retained message as a replayed value of the subscription, behind the live messages. */
+void replay_message(struct emitter *emitter, const struct emit_subscription *subscription,
+                    struct emit_message *message);
+
 /* Continues the replays of a session that can receive again. */
 void replay_wake(struct emitter *emitter, struct recipient *recipient);
 

@@ -62,8 +62,17 @@ void replies_add(struct emitter *emitter, struct recipient *recipient, struct re
         pass_reply(emitter, &reply);
 }
 
+static bool awaits_values(const struct emitter *emitter, const struct reply *reply)
+{
+    uint64_t timeout_ns = emitter->env.context->config->emit_timeout_ms * MS_NS;
+    return reply->needs_values && emitter->barrier.complete < reply->barrier &&
+           emit_now_ns(emitter) + timeout_ns / 3 * 2 < reply->deadline_ns;
+}
+
 static bool is_confirmed(const struct emitter *emitter, const struct reply *reply)
 {
+    if (awaits_values(emitter, reply))
+        return false;
     return !reply->needs_members || (barrier_is_confirmed(emitter, reply->barrier) &&
                                      topics_has_min_members(emitter->env.topics));
 }

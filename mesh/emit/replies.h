@@ -4,6 +4,10 @@
  * A barrier skips silent members, which would acknowledge messages without routing them to the new
  * subscription. At levels 1 and 2, the reply therefore also waits until every member has answered
  * or is declared dead, and fails after emit.timeout.
+ *
+ * A barrier also gives up on retained writes, whose messages the session may have received already.
+ * A replay at levels 1 and 2 therefore waits for a complete barrier, for up to a third of
+ * emit.timeout. After that it starts anyway, and the missing values follow when they are stored.
  * Memory: chains in MEMORY_INBOXES. A session's replies must fit into its queue, which bounds
  * them. */
 #ifndef WEFT_MESH_EMIT_REPLIES_H
@@ -18,6 +22,7 @@ struct reply {
     bool wants_end;
     bool is_silent;     /* no DONE is sent */
     bool needs_members; /* the subscription has level 1 or 2 */
+    bool needs_values;  /* it has that level and a replay, even if it is silent */
     bool is_new;        /* it has replaced none */
 
     /* Set by replies_add: */

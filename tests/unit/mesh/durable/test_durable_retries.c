@@ -56,6 +56,41 @@ Test(retries, bring_a_retained_value_to_sessions_that_opened_after_the_first_att
     EXPECT_VALUES(late, "retried");
 }
 
+/* The reader lacks the first attempt of the older message only, so only that retry is new to it. */
+static void retry_old_and_new(uint32_t reader, uint8_t level)
+{
+    uint32_t device = devices_open(0, DURABLE());
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(device, path, "old", .delivery = 2, .key = 1, .retain = true);
+    cluster_wait_ms(2500);
+    emitters_request(reader, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text(path), .delivery = level});
+    cluster_wait_ms(100);
+    EMIT(device, path, "new", .delivery = 2, .key = 2, .retain = true);
+    devices_await(reader, KIND_DELIVER);
+    cluster_crash(0);
+    device = devices_resume(2, DURABLE());
+    EMIT(device, path, "old", .delivery = 2, .key = 1, .retain = true);
+    EMIT(device, path, "new", .delivery = 2, .key = 2, .retain = true);
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(reader, "new old new");
+}
+
+Test(retries, of_an_older_retained_message_are_followed_by_the_newer_value)
+{
+    retry_old_and_new(emitters_open(1), 1);
+}
+
+Test(retries, that_also_holds_at_level_0)
+{
+    retry_old_and_new(emitters_open(1), 0);
+}
+
+Test(retries, and_for_a_durable_subscriber)
+{
+    retry_old_and_new(devices_open(1, DURABLE(.name = "reader")), 1);
+}
+
 static void pause_with_stopped_clock(uint32_t pause_ms, bool hangs_up)
 {
     static const char *const paths[] = {"v/a", "v/b", "v/c", "v/d", "v/e", "v/f"};

@@ -166,3 +166,17 @@ Test(groups, nothing_is_sent_to_a_closed_connection_whose_input_is_held)
     EXPECT(second, "other=held/1@1");
     EXPECT(third, "jobs/a=1/2@1+group");
 }
+
+Test(groups, messages_on_their_way_to_a_silent_member_leave_the_window_free)
+{
+    cluster_nodes[1].config.inbox_messages = 100;
+    for (char value[] = "1"; value[0] <= '6'; value[0]++)
+        EMIT(publisher, "jobs/a", value, .delivery = 1);
+    EXPECT(first, "jobs/a=1/1@1+group jobs/a=2/1@2+group");
+    JOIN(second);
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    cluster_wait_ms(1000);
+    cr_assert_eq(cluster_count(1, COUNTER_emit_reassigned), 2);
+    emitters_ack(first, (struct emit_ack){.position = 1, .more = 1});
+    EXPECT(first, "jobs/a=5/1@5+group jobs/a=6/1@6+group");
+}

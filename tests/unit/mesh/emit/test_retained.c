@@ -408,3 +408,20 @@ Test(retained, a_subscription_between_a_failed_write_and_its_retry_gets_the_valu
     EXPECT(publisher, "ok");
     EXPECT(reader, at_path("=1+replay+retained", NULL));
 }
+
+Test(retained, a_replay_at_level_1_waits_for_a_slow_write_of_its_own_node)
+{
+    uint32_t local = emitters_open(0);
+    EMIT(publisher, path, "old", .retain = true);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "new", .retain = true);
+    cluster_nodes[0].waits_to[2] = 0; /* only the write stays behind */
+    emitters_request(local, KIND_SUBSCRIBE,
+                     (struct subscription){.selector = span_text(path), .delivery = 1});
+    cluster_wait_ms(2500);
+    EXPECT(local, "");
+    stop_holding(0, 2);
+    cluster_wait_ms(500);
+    cr_assert_str_eq(emitters_received(local) + strlen("done "),
+                     at_path("=new+replay+retained", NULL));
+}
