@@ -370,9 +370,15 @@ static uint64_t must_exceed(const struct membership *membership, const struct me
         return 0;
     const struct member_entry entry = members_entry(&membership->members, slot);
     bool is_same = members_descriptor(&membership->members, slot)->instance == record->instance;
-    bool is_enough =
-        record->incarnation > entry.incarnation || (is_same && entry.state == MEMBER_ALIVE);
-    return is_enough ? 0 : entry.incarnation;
+    /* The joiner's death may be recorded beside its predecessor's tombstone. That record is not
+     * gossiped, so only this challenge lets the joiner refute it. */
+    const struct peer *peer = members_peer_if_any(&membership->members, slot);
+    uint64_t known = entry.incarnation;
+    if (peer != NULL && peer->dead_successor.instance == record->instance &&
+        peer->dead_successor.incarnation > known)
+        known = peer->dead_successor.incarnation;
+    bool is_enough = record->incarnation > known || (is_same && entry.state == MEMBER_ALIVE);
+    return is_enough ? 0 : known;
 }
 
 /* Returns whether the name's holder has answered a probe begun after since_ns. If not, probes

@@ -116,6 +116,24 @@ Test(identity, the_death_of_a_later_instance_ends_the_suspicion_of_an_earlier_on
     world_destroy(&world);
 }
 
+Test(identity, a_later_instance_refutes_its_death_at_a_node_that_has_never_met_it)
+{
+    struct world *world = mesh_of(3, 6);
+    world_kill(world, 2);
+    cr_assert(world_run_until(world, world_agrees, 5000));
+    world_split(world, 2);
+    world_start(world, 2);
+    local_member_raise_incarnation(world->nodes[2].membership, 2 * EPOCH_ONE, true);
+    world_run_ms(world, 5000);
+    struct member_record dead = world_record(world, 2, MEMBER_DEAD);
+    world_tell(world, 0, 1, &dead);
+    world_tell(world, 1, 0, &dead);
+    world_heal(world);
+    cr_assert(world_run_until(world, world_agrees, 10000));
+    cr_assert_gt(incarnation(world, 2), dead.incarnation);
+    world_destroy(&world);
+}
+
 Test(identity, the_death_of_a_later_instance_leaves_the_incarnation_of_a_tombstone_alone)
 {
     struct world *world = mesh_of(3, 6);
