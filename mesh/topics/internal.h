@@ -370,6 +370,9 @@ struct topics {
     struct missing_selector *missing; /* selectors without a topic, the newest first */
     bool has_joined, is_retired;
     struct topic_observer observer;
+    /* Lets the simulator record which nodes have received a write. NULL in the daemon. */
+    void (*on_merge)(void *state, const struct topic_entry *entry);
+    void *on_merge_state;
     struct {
         struct skipped_value at[SKIPPED_VALUES_MAX]; /* a ring */
         uint32_t next, count;

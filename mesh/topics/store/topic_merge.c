@@ -358,6 +358,8 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
     uint8_t *rest;
     if (entry->type == TOPIC_ENTRY_SERVING)
         return ERROR_OK;
+    if (topics->on_merge != NULL)
+        topics->on_merge(topics->on_merge_state, entry);
     if (entry->term > topics->term)
         topics->term = entry->term;
     bool is_piece = entry->type == TOPIC_ENTRY_PIECE;

@@ -3,7 +3,7 @@
 /* A command writes one register of a session: a property, a role, the conflation switch, or whether
  * it is closed. The final value must come from the last write that was reported as done, or from
  * one that may have followed it. There are many registers, so that a later write seldom hides a
- * lost one. The checker knows sessions only from listings. */
+ * lost one. The checker knows values only from listings, and inspects the nodes for its waivers. */
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,6 +13,7 @@
 #include "mesh/base/require.h"
 #include "proto/command.h"
 #include "tests/sim/devices/checks.h"
+#include "tests/sim/devices/inspect.h"
 
 enum {
     REGISTER_ROLES = 48, /* properties come before */
@@ -28,6 +29,7 @@ struct order {
     struct session_id session; /* none: by filter */
     const char *principal;     /* by filter; NULL: all named sessions */
     uint32_t target, value;    /* the register, or LISTING */
+    uint32_t node;
     uint64_t sent_ns;
     uint64_t over_ns; /* it takes no effect after this time */
     bool is_done;     /* it was reported as applied to every session that it addresses */
@@ -37,8 +39,11 @@ struct sighting {
     struct session_id id;
     char principal[8];
     uint64_t first_ns;
-    uint32_t listing; /* the last one that had it */
+    uint64_t replaced_ns; /* when a fresh login last ended a copy of it */
+    uint32_t listing;     /* the last one that had it */
     uint32_t values[REGISTERS];
+    /* when the latest change lost its last copy with a process, or found no copy to apply to */
+    uint64_t destroyed_ns[REGISTERS];
 };
 
 struct control {
@@ -48,12 +53,67 @@ struct control {
     uint32_t final_listing;
 };
 
+/* Raises each register's stamp to that of the latest change in the node's copies of the session. */
+static void read_stamps(const struct mesh *mesh, struct session_id id, uint64_t stamps[REGISTERS])
+{
+    struct inspect_session session;
+    struct reader reader;
+    stamps[REGISTER_CLOSED] |= inspect_has_tombstone(mesh, id);
+    for (uint32_t cursor = 0; inspect_next_session(mesh, &cursor, &session);) {
+        if (!session_id_equal(session.id, id))
+            continue;
+        for (reader_init(&reader, inspect_overrides(mesh, &session));
+             reader.left > 0 && !reader.is_bad;) {
+            uint64_t stamp = reader_u64(&reader);
+            (void)reader_span(&reader, 3); /* the key alone identifies the register */
+            struct span key = reader_span(&reader, reader_u8(&reader));
+            uint32_t target = key.bytes == 0 ? REGISTER_UNCONFLATED : 0;
+            for (size_t i = 1; i < key.bytes; i++)
+                target = 10 * target + (uint32_t)(key.data[i] - '0');
+            if (target < REGISTERS && stamp > stamps[target])
+                stamps[target] = stamp;
+        }
+    }
+}
+
+static void on_ending(void *state, struct world *world, uint32_t ending)
+{
+    const struct control *control = state;
+    for (uint32_t i = 0; i < control->sessions_count; i++) {
+        struct sighting *session = &control->sessions[i];
+        uint64_t own[REGISTERS] = {0}, others[REGISTERS] = {0};
+        for (uint32_t node = 0; node < world->nodes_count; node++)
+            if (world->nodes[node].core != NULL)
+                read_stamps(core_mesh(world->nodes[node].core), session->id,
+                            node == ending ? own : others);
+        for (uint32_t target = 0; target < REGISTERS; target++)
+            if (own[target] > others[target])
+                session->destroyed_ns[target] = world->now_ns;
+    }
+}
+
+static void on_notice(void *state, struct world *world, uint32_t node,
+                      const struct mesh_notice *notice)
+{
+    const struct control *control = state;
+    (void)node;
+    if (notice->code != NOTICE_SESSION_CLOSED ||
+        !span_equal(notice->texts[0], span_text("replaced")))
+        return;
+    for (uint32_t i = 0; i < control->sessions_count; i++)
+        if (control->sessions[i].id.serial == notice->values[1])
+            control->sessions[i].replaced_ns = world->now_ns;
+}
+
 void check_control_init(struct fleet *fleet)
 {
     if (!fleet->world->has_controllers)
         return;
     fleet->control = calloc(1, sizeof *fleet->control);
     require(fleet->control != NULL);
+    world_watch(fleet->world, (struct world_watcher){.state = fleet->control,
+                                                     .on_notice = on_notice,
+                                                     .on_ending = on_ending});
 }
 
 void check_control_clear(struct fleet *fleet)
@@ -129,6 +189,7 @@ static void send_order(struct fleet *fleet, struct order order)
     command.keys = span_text("$Principal,$Roles,*U");
     order.sent_ns = fleet->world->now_ns;
     order.over_ns = UINT64_MAX;
+    order.node = observer;
     control->orders = grow(control->orders, control->orders_count, sizeof order);
     control->orders[control->orders_count++] = order;
     world_note(fleet->world, "c%u at n%u sets r%u of %016" PRIx64 " (%s) to %u, expecting %u",
@@ -232,6 +293,40 @@ static void read_row(struct fleet *fleet, struct session_row *row, uint32_t list
         read_property(session, &property);
 }
 
+static bool addresses(const struct order *order, const struct sighting *session)
+{
+    if (!session_id_is_none(order->session))
+        return session_id_equal(order->session, session->id);
+    return order->principal == NULL || strcmp(order->principal, session->principal) == 0;
+}
+
+/* Returns whether a process that this node knows, and that has not left, has a copy. */
+static bool is_within_reach(const struct world *world, uint32_t by, struct session_id id)
+{
+    struct inspect_session session;
+    for (uint32_t of = 0; of < world->nodes_count; of++) {
+        const struct world_node *n = &world->nodes[of];
+        const struct view *view = views_at(world->views, by, of);
+        if (n->core == NULL ||
+            (by != of && (view->instance != n->instance || view->state == VIEW_LEFT)))
+            continue;
+        for (uint32_t cursor = 0; inspect_next_session(core_mesh(n->core), &cursor, &session);)
+            if (session_id_equal(session.id, id))
+                return true;
+    }
+    return false;
+}
+
+/* A filter cannot match a session that exists only in unread files or on unknown nodes. */
+static void note_unreached(struct fleet *fleet, const struct order *order)
+{
+    for (uint32_t i = 0; i < fleet->control->sessions_count; i++) {
+        struct sighting *session = &fleet->control->sessions[i];
+        if (addresses(order, session) && !is_within_reach(fleet->world, order->node, session->id))
+            session->destroyed_ns[order->target] = fleet->world->now_ns;
+    }
+}
+
 void check_control_heard(struct fleet *fleet, const struct message *message)
 {
     struct control *control = fleet->control;
@@ -252,6 +347,9 @@ void check_control_heard(struct fleet *fleet, const struct message *message)
                order->is_done ? "done" : "not done", (int)result.node.bytes,
                result.node.bytes == 0 ? "" : (const char *)result.node.data,
                error_name(result.code), result.applied);
+    if (order->is_done && order->target != LISTING && session_id_is_none(order->session) &&
+        fleet->incidents.disturbed_ns >= order->sent_ns)
+        note_unreached(fleet, order);
     fleet->unanswered -= number == control->final_listing && order->is_done;
     while (order->target == LISTING && schema_group_next(&node_answer_schema, &body, &part, &error))
         while (schema_group_next(&session_row_schema, &part.rows, &row, &error))
@@ -260,27 +358,19 @@ void check_control_heard(struct fleet *fleet, const struct message *message)
 
 /* ---- verdicts --------------------------------------------------------------------------------*/
 
-static bool addresses(const struct order *order, const struct sighting *session)
-{
-    if (!session_id_is_none(order->session))
-        return session_id_equal(order->session, session->id);
-    return order->principal == NULL || strcmp(order->principal, session->principal) == 0;
-}
-
 static enum waiver order_waiver(const struct fleet *fleet, const struct sighting *session,
                                 const struct order *order)
 {
     struct scope scope = {.since_ns = order->sent_ns};
-    bool has_twin = false;
-    for (uint32_t i = 0; i < fleet->count; i++) {
-        if (strcmp(fleet->devices[i].principal, session->principal) != 0)
-            continue;
-        scope_add_session(&scope, fleet, &fleet->devices[i]);
-        has_twin |= fleet->devices[i].is_twin;
-    }
+    for (uint32_t i = 0; i < fleet->count; i++)
+        if (strcmp(fleet->devices[i].principal, session->principal) == 0)
+            scope_add_session(&scope, fleet, &fleet->devices[i]);
     /* One twin's fresh login ends the session, and the other resumes it across the partition. */
-    bool may_be_revived = has_twin && order->target != REGISTER_CLOSED;
-    return (may_be_revived ? scope_division_waiver : scope_overlap_waiver)(fleet, scope);
+    if (session->replaced_ns >= order->sent_ns && order->target != REGISTER_CLOSED)
+        return scope_division_waiver(fleet, scope);
+    return session->destroyed_ns[order->target] >= order->sent_ns
+               ? scope_overlap_waiver(fleet, scope)
+               : WAIVER_NONE;
 }
 
 static void verify_session(struct fleet *fleet, const struct sighting *session)

@@ -4,29 +4,32 @@
 
 #include "proto/command.h"
 #include "tests/sim/devices/check_control.h"
+#include "tests/sim/devices/session_copies.h"
 #include "tests/sim/movers.h"
 
 enum {
     SILENCE_MS = 5300, /* a client notices a silent host this late */
     EXPIRY_MARGIN_MS = FLEET_HALF_OPEN_MS + 1500,
-    CLOSE_MS = 3000, /* nothing waits for the end of a session to be replicated */
+    CLOSE_MS = 3000,     /* nothing waits for the end of a session to be replicated */
+    ADOPTION_MS = 10000, /* a login waits this long after the loss of its session's node */
     ROWS_MAX = 1000,
 };
 
+/* A login may get a new session only if it could reach no copy of the old one. */
 static enum waiver absence_waiver(const struct fleet *fleet, const struct device *device)
 {
-    const struct incidents *incidents = &fleet->incidents;
-    enum waiver waiver =
-        scope_overlap_waiver(fleet, scope_of_session(fleet, device, device->opened_ns));
-    if (waiver != WAIVER_NONE)
-        return waiver;
-    if (incidents_any_without_copy(incidents, fleet->world, NODE_BIT(device->node),
-                                   device->attempt_ns) ||
-        fleet_is_unsettled(fleet, device))
+    uint32_t copies = session_copies_nodes(fleet, device, device->attempt_ns);
+    uint32_t unreachable = session_copies_unreachable(fleet, device->node, device->attempt_ns);
+    uint32_t starting = 0; /* they have not continued the sessions in their files yet */
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
+        if (session_copies_was_unready(fleet, node, device->attempt_ns))
+            starting |= NODE_BIT(node);
+    if ((copies & (~(unreachable | starting) | NODE_BIT(device->node))) != 0)
+        return WAIVER_NONE;
+    if ((copies & unreachable) != 0)
         return WAIVER_PARTITION;
-    if (((device->session_skipped | incidents->unsynced) & NODE_BIT(device->node)) != 0)
-        return WAIVER_BARRIER;
-    return device->stale_ns >= device->opened_ns ? WAIVER_RETRIED : WAIVER_NONE;
+    bool is_lost = copies != 0 || session_copies_are_destroyed(fleet, device, device->opened_ns);
+    return is_lost && fleet->incidents.beyond_ns >= device->opened_ns ? WAIVER_BEYOND : WAIVER_NONE;
 }
 
 /* A session does not expire while a silent node has a copy, which its client might be using. */
@@ -105,6 +108,30 @@ static bool may_lack_members(const struct fleet *fleet)
     return fleet->world->min_members > 1 && left < fleet->world->min_members;
 }
 
+/* A login depends on its own node, and on those that have a session of its name. */
+static enum waiver login_waiver(const struct fleet *fleet, const struct device *device)
+{
+    uint32_t nodes = holders_of_session(fleet, device, device->attempt_ns) | NODE_BIT(device->node);
+    return (session_copies_unreachable(fleet, device->node, device->attempt_ns) & nodes) != 0 ||
+                   session_copies_was_unready(fleet, device->node, device->attempt_ns)
+               ? WAIVER_IMPAIRED
+               : WAIVER_NONE;
+}
+
+static bool may_refuse(const struct fleet *fleet, const struct device *device)
+{
+    uint64_t since_ns = fleet_before(device->attempt_ns, ADOPTION_MS);
+    return login_waiver(fleet, device) != WAIVER_NONE ||
+           incidents_any_lost(&fleet->incidents, holders_of_session(fleet, device, since_ns),
+                              since_ns);
+}
+
+void check_names_unanswered(struct fleet *fleet, const struct device *device)
+{
+    fleet_verify(fleet, PROMISE_SERVICE, false, login_waiver(fleet, device),
+                 "the login of d%u at n%u has no answer", device->index, device->node);
+}
+
 void check_names_failed(struct fleet *fleet, const struct device *device, const char *what,
                         unsigned code)
 {
@@ -112,12 +139,13 @@ void check_names_failed(struct fleet *fleet, const struct device *device, const 
     uint64_t since_ns = incidents->period_ns;
     /* The loss of another node must not disturb an open connection. */
     bool has_cause =
-        fleet_has_node_failed(fleet, device->node, device->life) || incidents->impaired != 0 ||
-        scope_split_waiver(fleet, scope_of_session(fleet, device, since_ns)) != WAIVER_NONE ||
-        device->stale_ns >= since_ns || device->slow_ns >= device->attempt_ns ||
-        may_lack_members(fleet) ||
-        (device->state != DEVICE_OPEN &&
-         (incidents->disturbed_ns >= since_ns || incidents->joining_ns >= device->attempt_ns));
+        fleet_has_node_failed(fleet, device->node, device->life) || device->stale_ns >= since_ns ||
+        device->slow_ns >= device->attempt_ns || may_lack_members(fleet) ||
+        (device->state == DEVICE_OPEN
+             ? incidents->impaired != 0 ||
+                   scope_split_waiver(fleet, scope_of_session(fleet, device, since_ns)) !=
+                       WAIVER_NONE
+             : may_refuse(fleet, device));
     fleet_verify(fleet, PROMISE_SERVICE, has_cause, WAIVER_NONE,
                  "d%u gets %s with code %u from n%u, which nothing explains", device->index, what,
                  code, device->node);

@@ -76,7 +76,8 @@ bool check_access_may_deny(const struct fleet *fleet, const struct device *devic
 /* Returns whether a session that should exist is gone. */
 bool check_names_opened(struct fleet *fleet, const struct device *device, bool is_resumed);
 
-/* Checks that a refusal, an error or a disconnect has a cause. */
+/* Check that an unanswered login, a refusal, an error or a disconnect has a cause. */
+void check_names_unanswered(struct fleet *fleet, const struct device *device);
 void check_names_failed(struct fleet *fleet, const struct device *device, const char *what,
                         unsigned code);
 void check_names_watch(struct fleet *fleet, struct device *device);

@@ -431,7 +431,6 @@ static void handle_accepted(struct fleet *fleet, struct device *device, bool is_
         device->session++;
         device->session_ns = device->attempt_ns;
         device->changed_ns = now_ns;
-        device->session_skipped = incidents_skipped_by(&fleet->incidents, device->node);
     }
     for (uint32_t i = 0; i < DEVICES_MAX; i++)
         device->newest[i] = (struct newest){.queued = device->newest[i].queued};

@@ -127,12 +127,11 @@ struct device {
 
     /* the session */
     enum session_belief belief;
-    uint32_t session;         /* counts them */
-    uint32_t session_skipped; /* nodes that the barrier of its first login may have skipped */
-    uint64_t session_ns;      /* when it began */
-    uint64_t changed_ns;      /* when it began, or its subscriptions changed */
-    uint64_t discarded_ns;    /* when the last durable one was discarded */
-    bool is_discard_unsure;   /* a failure coincided with that */
+    uint32_t session;                      /* counts them */
+    uint64_t session_ns;                   /* when it began */
+    uint64_t changed_ns;                   /* when it began, or its subscriptions changed */
+    uint64_t discarded_ns;                 /* when the last durable one was discarded */
+    bool is_discard_unsure;                /* a failure coincided with that */
     uint64_t left_ns[INCIDENTS_NODES_MAX]; /* when it last turned from that node to another */
     uint64_t orphaned_ns;                  /* a node that may have hosted it was lost */
     uint64_t lapsed_ns;                    /* when it was last resumed after its expiry interval */
@@ -199,6 +198,7 @@ struct fleet {
     struct ledger ledger;
     struct control *control; /* see check_control.h */
     struct holders *holders; /* see holders.h */
+    struct session_copies *session_copies;
     struct promises promises;
     struct device devices[DEVICES_MAX];
     uint32_t count, first_line;

@@ -269,12 +269,7 @@ static void come_back(struct fleet *fleet, struct device *device)
 
 static void give_up(struct fleet *fleet, struct device *device)
 {
-    fleet_verify(
-        fleet, PROMISE_SERVICE, false,
-        fleet->incidents.impaired != 0
-            ? WAIVER_IMPAIRED
-            : scope_split_waiver(fleet, scope_of_session(fleet, device, device->attempt_ns)),
-        "the login of d%u at n%u has no answer", device->index, device->node);
+    check_names_unanswered(fleet, device);
     device->stale_ns = UINT64_MAX;
     device_leave(fleet, device, ENDING_BROKEN);
 }

@@ -4,6 +4,7 @@
 
 #include "mesh/base/require.h"
 #include "tests/sim/devices/inspect.h"
+#include "tests/sim/devices/session_copies.h"
 
 enum {
     NODES_MAX = INCIDENTS_NODES_MAX,
@@ -36,6 +37,7 @@ void holders_init(struct fleet *fleet)
 {
     struct holders *holders = fleet->holders = calloc(1, sizeof *holders);
     require(holders != NULL);
+    session_copies_init(fleet);
     for (uint32_t i = 0; i < fleet->count; i++) {
         inspect_name_key(fleet->devices[i].principal, fleet->devices[i].name, holders->keys[i]);
         for (uint32_t path = 0; path < PATHS; path++)
@@ -46,6 +48,7 @@ void holders_init(struct fleet *fleet)
 
 void holders_clear(struct fleet *fleet)
 {
+    session_copies_clear(fleet);
     free(fleet->holders->ended);
     free(fleet->holders);
 }
@@ -259,6 +262,7 @@ static void sample_file(struct fleet *fleet, uint32_t node)
 void holders_sample(struct fleet *fleet)
 {
     fleet->holders->sampled_ns = fleet->world->now_ns;
+    session_copies_sample(fleet);
     for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
         sample_file(fleet, node);
         sample_sessions(fleet, node);

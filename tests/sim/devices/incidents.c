@@ -209,18 +209,6 @@ bool incidents_any_apart(const struct incidents *incidents, uint32_t nodes, uint
     return (incidents_nodes_since(incidents->apart_ns[other], since_ns) & nodes) != 0;
 }
 
-bool incidents_any_without_copy(const struct incidents *incidents, const struct world *world,
-                                uint32_t nodes, uint64_t since_ns)
-{
-    for (uint32_t node = 0; node < world->nodes_count && incidents->partition_ns >= since_ns;
-         node++) {
-        int others = __builtin_popcount(incidents_nodes_since(incidents->apart_ns[node], since_ns));
-        if ((nodes & NODE_BIT(node)) != 0 && (uint32_t)others > world->copies)
-            return true;
-    }
-    return false;
-}
-
 uint32_t incidents_skipped_by(const struct incidents *incidents, uint32_t node)
 {
     return (incidents->impaired & NODE_BIT(node)) != 0 ? UINT32_MAX : incidents->impaired;

@@ -77,11 +77,6 @@ bool incidents_any_lost(const struct incidents *incidents, uint32_t nodes, uint6
 bool incidents_any_apart(const struct incidents *incidents, uint32_t nodes, uint32_t other,
                          uint64_t since_ns);
 
-/* Returns whether one of these nodes has since been apart from enough others to hold a session and
- * all its replicas. */
-bool incidents_any_without_copy(const struct incidents *incidents, const struct world *world,
-                                uint32_t nodes, uint64_t since_ns);
-
 /* Returns the nodes that a barrier at this node may skip now. */
 uint32_t incidents_skipped_by(const struct incidents *incidents, uint32_t node);
 

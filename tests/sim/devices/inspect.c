@@ -8,6 +8,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/interest_index.h"
+#include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/index/sequencer_map.h"
 #include "mesh/topics/store/grant_store.h"
@@ -56,6 +57,18 @@ struct span inspect_will(const struct mesh *mesh, const struct inspect_session *
         return state_codec_record(mesh->services->durable, session->named).will_value;
     const struct session_terms *terms = session->named->session->terms;
     return terms->has_will ? terms->will_value : span_text("");
+}
+
+struct span inspect_overrides(const struct mesh *mesh, const struct inspect_session *session)
+{
+    if (!session->is_hosted)
+        return state_codec_record(mesh->services->durable, session->named).overrides;
+    return session->named->session->overrides;
+}
+
+bool inspect_has_tombstone(const struct mesh *mesh, struct session_id id)
+{
+    return tombstones_has(&mesh->services->env, id);
 }
 
 bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session *session,
@@ -153,6 +166,12 @@ struct topic_version inspect_version(const struct mesh *mesh, struct span path)
     static const struct topic_version none;
     const struct topic *topic = topic_tree_find(&mesh->topics->tree, TOPIC_ENTRY_SET, path);
     return topic != NULL ? topic->version : none;
+}
+
+void inspect_merges(const struct mesh *mesh, inspect_merge_fn *on_merge, void *state)
+{
+    mesh->topics->on_merge = on_merge;
+    mesh->topics->on_merge_state = state;
 }
 
 uint64_t inspect_grant(const struct mesh *mesh, const char *principal)

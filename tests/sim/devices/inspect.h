@@ -6,7 +6,7 @@
 
 #include "mesh/mesh.h"
 #include "proto/durable.h"
-#include "proto/topic.h"
+#include "proto/topic_entry.h"
 
 /* A named session that the node hosts, or a replica of one. */
 struct inspect_session {
@@ -36,6 +36,10 @@ bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
 /* Returns the payload of the session's will; empty: it has none. */
 struct span inspect_will(const struct mesh *mesh, const struct inspect_session *session);
 
+/* Returns what controllers have changed, in the format of `overrides` in proto/durable.h. */
+struct span inspect_overrides(const struct mesh *mesh, const struct inspect_session *session);
+bool inspect_has_tombstone(const struct mesh *mesh, struct session_id id);
+
 bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session *session,
                            struct span group, struct span selector);
 
@@ -55,6 +59,10 @@ uint64_t inspect_sequencer(const struct mesh *mesh, struct span path);
 
 /* Returns the version of a value or its tombstone; zeroed: the node has neither. */
 struct topic_version inspect_version(const struct mesh *mesh, struct span path);
+
+/* Reports each topic entry that the node writes, receives or restores, before it is merged. */
+typedef void inspect_merge_fn(void *state, const struct topic_entry *entry);
+void inspect_merges(const struct mesh *mesh, inspect_merge_fn *on_merge, void *state);
 
 /* Returns the revision of a principal's grant record; 0: the node has none. */
 uint64_t inspect_grant(const struct mesh *mesh, const char *principal);

@@ -132,7 +132,6 @@ void settle_period(struct fleet *fleet, bool wakes_all)
     }
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct device *device = &fleet->devices[i];
-        device->session_skipped = 0;
         /* Until its client returns, an adopted session may be on any node. */
         if (device->orphaned_ns == UINT64_MAX && device->state == DEVICE_OPEN)
             device->orphaned_ns = world->now_ns - 1;

@@ -1,0 +1,159 @@
+#include "tests/sim/devices/session_copies.h"
+
+#include <stdlib.h>
+
+#include "mesh/base/require.h"
+#include "tests/sim/devices/inspect.h"
+
+enum {
+    NODES_MAX = INCIDENTS_NODES_MAX,
+    RECONNECT_MS = 3000, /* a link needs up to two more SYNs after its fault has ended */
+};
+
+struct last_session {
+    uint8_t key[DURABLE_KEY_BYTES];
+    struct session_id id;
+    uint64_t held_ns[NODES_MAX]; /* UINT64_MAX: the last sample showed a copy there */
+    uint64_t destroyed_ns;
+    uint32_t traced; /* the nodes that the trace has last shown */
+};
+
+struct session_copies {
+    struct last_session sessions[DEVICES_MAX];
+    uint64_t unreachable_ns[NODES_MAX][NODES_MAX];
+    uint64_t unready_ns[NODES_MAX];
+    uint32_t ended_lives[NODES_MAX]; /* of processes that are ending, or linger after leaving */
+};
+
+static bool is_stalled(const struct world *world, uint32_t node)
+{
+    return world_is_paused(world, node) || clients_is_unplugged(world, node) ||
+           world->nodes[node].slow_until_ns >= world->now_ns;
+}
+
+static bool is_obstructed(const struct world *world, uint32_t from, uint32_t to)
+{
+    const struct view *view = views_at(world->views, from, to);
+    if (from == to)
+        return is_stalled(world, from);
+    /* A node that is still joining does not know all members yet, and is unknown to them. */
+    bool is_excluded = view->instance == world->nodes[to].instance
+                           ? view->state == VIEW_DEAD
+                           : world->nodes[from].is_ready && world->nodes[to].is_ready;
+    return is_excluded || is_stalled(world, from) || world_is_cut(world, from, to) ||
+           world_is_held(world, from, to) || world->nodes[from].uplink_bytes_per_s != 0 ||
+           world->network.stall_permille != 0 ||
+           world->network.jitter_ns > network_calm().jitter_ns;
+}
+
+static void sample_links(struct fleet *fleet, uint32_t from)
+{
+    const struct world *world = fleet->world;
+    struct session_copies *copies = fleet->session_copies;
+    if (!world->nodes[from].is_ready || mesh_lacks_members(core_mesh(world->nodes[from].core)))
+        copies->unready_ns[from] = UINT64_MAX;
+    else if (copies->unready_ns[from] == UINT64_MAX)
+        copies->unready_ns[from] = world->now_ns;
+    for (uint32_t to = 0; to < world->nodes_count; to++)
+        if (world_is_running(world, to) && is_obstructed(world, from, to))
+            copies->unreachable_ns[from][to] = copies->unreachable_ns[to][from] =
+                world->now_ns + RECONNECT_MS * MS_NS;
+}
+
+static void sample_sessions(struct fleet *fleet, uint32_t node)
+{
+    const struct world_node *n = &fleet->world->nodes[node];
+    struct inspect_session session;
+    for (uint32_t cursor = 0; inspect_next_session(core_mesh(n->core), &cursor, &session);) {
+        for (uint32_t i = 0; i < fleet->count; i++) {
+            const struct device *device = &fleet->devices[i];
+            struct last_session *last = &fleet->session_copies->sessions[i];
+            if (session.is_hosted && device->state == DEVICE_OPEN && device->node == node &&
+                device->life == n->life &&
+                span_equal(session.key, span_of(last->key, sizeof last->key)))
+                last->id = session.id;
+            if (session_id_equal(session.id, last->id))
+                last->held_ns[node] = UINT64_MAX;
+        }
+    }
+}
+
+static void drop_copies(struct fleet *fleet, uint32_t node)
+{
+    fleet->session_copies->unready_ns[node] = UINT64_MAX;
+    fleet->session_copies->ended_lives[node] = fleet->world->nodes[node].life;
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        struct last_session *last = &fleet->session_copies->sessions[i];
+        if (incidents_nodes_since(last->held_ns, UINT64_MAX) == NODE_BIT(node))
+            last->destroyed_ns = fleet->world->now_ns;
+        last->held_ns[node] = 0;
+    }
+}
+
+void session_copies_sample(struct fleet *fleet)
+{
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
+        for (uint32_t i = 0; i < fleet->count; i++)
+            if (fleet->session_copies->sessions[i].held_ns[node] == UINT64_MAX)
+                fleet->session_copies->sessions[i].held_ns[node] = fleet->world->now_ns;
+        if (fleet->world->nodes[node].core == NULL ||
+            fleet->world->nodes[node].life == fleet->session_copies->ended_lives[node])
+            continue;
+        sample_sessions(fleet, node);
+        sample_links(fleet, node);
+        if (mesh_stage(core_mesh(fleet->world->nodes[node].core)) >= MESH_STOPPING)
+            drop_copies(fleet, node);
+    }
+    for (uint32_t i = 0; i < fleet->count && fleet->world->trace != NULL; i++) {
+        struct last_session *last = &fleet->session_copies->sessions[i];
+        uint32_t nodes = incidents_nodes_since(last->held_ns, UINT64_MAX);
+        if (nodes != last->traced)
+            world_note(fleet->world, "d%u has copies on the nodes %#x", i, nodes);
+        last->traced = nodes;
+    }
+}
+
+static void on_ending(void *state, struct world *world, uint32_t node)
+{
+    (void)world;
+    session_copies_sample(state);
+    drop_copies(state, node);
+}
+
+void session_copies_init(struct fleet *fleet)
+{
+    struct session_copies *copies = fleet->session_copies = calloc(1, sizeof *copies);
+    require(copies != NULL);
+    for (uint32_t i = 0; i < fleet->count; i++)
+        inspect_name_key(fleet->devices[i].principal, fleet->devices[i].name,
+                         copies->sessions[i].key);
+    world_watch(fleet->world, (struct world_watcher){.state = fleet, .on_ending = on_ending});
+}
+
+void session_copies_clear(struct fleet *fleet)
+{
+    free(fleet->session_copies);
+}
+
+uint32_t session_copies_nodes(const struct fleet *fleet, const struct device *device,
+                              uint64_t since_ns)
+{
+    return incidents_nodes_since(fleet->session_copies->sessions[device->index].held_ns, since_ns);
+}
+
+bool session_copies_are_destroyed(const struct fleet *fleet, const struct device *device,
+                                  uint64_t since_ns)
+{
+    return fleet->session_copies->sessions[device->index].destroyed_ns >= since_ns;
+}
+
+uint32_t session_copies_unreachable(const struct fleet *fleet, uint32_t node, uint64_t since_ns)
+{
+    return incidents_nodes_since(fleet->session_copies->unreachable_ns[node], since_ns);
+}
+
+bool session_copies_was_unready(const struct fleet *fleet, uint32_t node, uint64_t since_ns)
+{
+    return !fleet->world->nodes[node].is_ready ||
+           fleet->session_copies->unready_ns[node] >= since_ns;
+}
