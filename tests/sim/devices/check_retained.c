@@ -212,6 +212,20 @@ static bool has_later(const struct device *device, const struct entry *value)
            newest->cleared[value->path] > value->number;
 }
 
+/* Returns the nodes of a clear that a device has received. It was the path's last one, or an
+ * earlier one of this period that was never answered. */
+static uint32_t nodes_of_clear(const struct fleet *fleet, const struct entry *last)
+{
+    uint32_t nodes = last->nodes;
+    for (uint32_t number = 1; number < last->number; number++) {
+        const struct entry *entry = fleet_entry(fleet, number);
+        if (entry->clears && entry->device == last->device && entry->path == last->path &&
+            entry->acked_ns == 0 && entry->sent_ns >= fleet->incidents.period_ns)
+            nodes |= entry->nodes;
+    }
+    return nodes;
+}
+
 /* A live message supersedes the replay of its path, even an older one that a cut link has held up.
  * Returns the nodes that may have published such a message. */
 static uint32_t find_superseding(const struct fleet *fleet, const struct device *device,
@@ -222,7 +236,7 @@ static uint32_t find_superseding(const struct fleet *fleet, const struct device 
     if (newest->live_ns[value->path] < slot->asked_ns)
         return 0;
     return (retained == 0 ? 0 : fleet_entry(fleet, retained)->nodes) |
-           (cleared == 0 ? 0 : fleet_entry(fleet, cleared)->nodes);
+           (cleared == 0 ? 0 : nodes_of_clear(fleet, fleet_entry(fleet, cleared)));
 }
 
 static enum waiver replay_waiver(const struct fleet *fleet, const struct device *device,
