@@ -202,8 +202,10 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
         lost_hosts_await_rejoin(emitter, emit_now_ns(emitter));
     if (fields.was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
-    if (fields.was_dead || fields.was_absent)
+    if (fields.was_dead || fields.was_absent) {
+        topics_death_reported(emitter->env.topics, peer->instance);
         return ERROR_OK;
+    }
     directory_log_head(emitter->env.directory, peer->instance, fields.head);
     if (message->kind == KIND_BARRIER_DONE) {
         lost_hosts_note_answer(emitter, peer, message->correlation, &fields);

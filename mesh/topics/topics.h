@@ -54,6 +54,8 @@ void topics_member_lost(struct topics *topics, uint64_t instance, bool is_perman
 bool topics_retire(struct topics *topics);
 /* Another member declared this node dead, and may have taken over its topics. */
 void topics_declared_dead(struct topics *topics);
+/* The same, if that member reports it on its new link and this node has not noticed it yet. */
+void topics_death_reported(struct topics *topics, uint64_t peer);
 
 /* Returns whether clients may be admitted: this node has what the other members had on disk. */
 bool topics_open(struct topics *topics);

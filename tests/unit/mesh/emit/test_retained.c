@@ -425,3 +425,30 @@ Test(retained, a_replay_at_level_1_waits_for_a_slow_write_of_its_own_node)
     cr_assert_str_eq(emitters_received(local) + strlen("done "),
                      at_path("=new+replay+retained", NULL));
 }
+
+Test(retained, a_sequencer_that_has_only_heard_a_suspicion_catches_up_after_its_death)
+{
+    EMIT(publisher, path, "before", .retain = true, .delivery = 1);
+    cluster_wait_ms(100);
+    for (uint32_t node = 0; node < 2; node++)
+        cluster_hold(2, node, CHANNEL_GOSSIP); /* its refutation comes too late */
+    while (cluster_count(0, COUNTER_deaths) == 0 || cluster_count(1, COUNTER_deaths) == 0)
+        cluster_wait_ms(10);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    EMIT(publisher, path, "apart", .retain = true, .delivery = 1);
+    cluster_wait_ms(50);
+    for (uint32_t node = 0; node < 2; node++) {
+        cluster_nodes[2].waits_to[node] = 0;
+        cluster_hold(2, node, CHANNEL_FORWARD); /* it cannot pull what it has missed */
+    }
+    cluster_nodes[0].waits_to[2] = cluster_nodes[1].waits_to[2] = 0;
+    cluster_wait_ms(1500);
+    EMIT(publisher, path, "after", .retain = true, .delivery = 1);
+    cluster_wait_ms(50);
+    cluster_nodes[2].waits_to[1] = 0;
+    stop_holding(2, 0);
+    cluster_wait_ms(8000);
+    EXPECT(publisher, "ok ok ok");
+    cr_assert_str_eq(stored(), "after");
+}
