@@ -450,8 +450,9 @@ static void pass_on_survived(struct durable *durable)
     struct durable_peer *peer;
     durable->survived.is_due = false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (is_usable(peer) && buckets_of(durable, peer) != 0)
-            survivors_write(durable, peer_stream_writer(durable, peer, false));
+        uint64_t buckets = is_usable(peer) ? buckets_of(durable, peer) : 0;
+        if (buckets != 0)
+            survivors_write(durable, peer_stream_writer(durable, peer, false), buckets);
     }
 }
 

@@ -37,14 +37,14 @@ void survivors_add(struct durable *durable, struct survived_host host)
     *oldest = host;
 }
 
-void survivors_write(const struct durable *durable, struct op_writer *writer)
+void survivors_write(const struct durable *durable, struct op_writer *writer, uint64_t buckets)
 {
     uint32_t first = durable->survived.count - count_hosts(durable);
     for (uint32_t i = first; i < durable->survived.count; i++) {
         const struct survived_host *host = &durable->survived.hosts[i % SURVIVED_MAX];
         op_stream_write(writer, &(struct durable_op){.type = DURABLE_SURVIVED,
                                                      .handle = host->instance,
-                                                     .number = host->buckets,
+                                                     .number = host->buckets & buckets,
                                                      .version = host->placement});
     }
 }

@@ -13,8 +13,9 @@
 /* Records that buckets of a lost host have been continued. */
 void survivors_add(struct durable *durable, struct survived_host host);
 
-/* Writes DURABLE_SURVIVED for each such host. */
-void survivors_write(const struct durable *durable, struct op_writer *writer);
+/* Writes DURABLE_SURVIVED for each such host, limited to the buckets whose replicas precede it in
+ * this stream. Those of other buckets may still be lost on their way to other members. */
+void survivors_write(const struct durable *durable, struct op_writer *writer, uint64_t buckets);
 
 /* Adds a lost member whose buckets this node has replicated, and registers all such hosts. */
 void survivors_register(struct durable *durable, const struct durable_peer *lost);
