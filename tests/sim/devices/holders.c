@@ -8,7 +8,8 @@
 
 enum {
     NODES_MAX = INCIDENTS_NODES_MAX,
-    SAMPLE_MS = 250, /* logins, membership changes and losses cause further samples */
+    UNSAVED_MS = 2000, /* what a crash may cost a file without fsync */
+    SAMPLE_MS = 250,   /* logins, membership changes and losses cause further samples */
 };
 
 struct process {
@@ -107,6 +108,7 @@ static bool has_slot(const struct mesh *mesh, const struct inspect_session *sess
 struct marking {
     struct fleet *fleet;
     enum copies copies;
+    uint64_t unsaved_ns; /* messages that were acknowledged since then are skipped; 0: none */
 };
 
 static void mark_message(void *state, const struct inspect_message *message)
@@ -114,7 +116,7 @@ static void mark_message(void *state, const struct inspect_message *message)
     const struct marking *marking = state;
     struct entry *entry = ledger_find(&marking->fleet->ledger, message->payload);
     char text[LEDGER_TEXT_BYTES];
-    if (entry == NULL)
+    if (entry == NULL || (marking->unsaved_ns != 0 && entry->acked_ns >= marking->unsaved_ns))
         return;
     for (uint32_t i = 0; i < marking->fleet->count && message->group == 0; i++)
         if (span_equal(message->key, key_of(marking->fleet, i)))
@@ -249,10 +251,13 @@ static void sample_grants(struct fleet *fleet, uint32_t node)
     }
 }
 
-/* The first sample of a process shows the messages that its file has kept. */
+/* The first sample of a process shows the messages that its file has kept. If it had given up a
+ * replica, the file may not show that yet, and its latest messages then look uncommitted. */
 static void sample_file(struct fleet *fleet, uint32_t node)
 {
-    struct marking marking = {fleet, COPIES_SURVIVED};
+    struct marking marking = {.fleet = fleet, .copies = COPIES_SURVIVED};
+    if (fleet->incidents.has_silent_replica && !fleet_syncs_files(fleet))
+        marking.unsaved_ns = fleet_before(fleet->incidents.lost_ns[node], UNSAVED_MS);
     uint32_t life = fleet->world->nodes[node].life;
     if (mesh_of(fleet, node) != NULL && fleet->holders->lives[node] != life)
         inspect_messages(mesh_of(fleet, node), mark_message, &marking);
@@ -313,7 +318,7 @@ void holders_note_answer(struct fleet *fleet, struct entry *entry)
 /* Marks the ending node's messages as destroyed, and then those of all others as surviving. */
 static void note_lost_messages(struct fleet *fleet, uint32_t ending)
 {
-    struct marking marking = {fleet, COPIES_DESTROYED};
+    struct marking marking = {.fleet = fleet, .copies = COPIES_DESTROYED};
     inspect_messages(mesh_of(fleet, ending), mark_message, &marking);
     marking.copies = COPIES_SURVIVED;
     for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
