@@ -153,7 +153,8 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
         return WAIVER_PARTITION;
     /* A cut-off replica can bring back the inbox of an ended session, behind newer messages. */
     bool is_ordered = receipt->level > 0 && entry->sent_ns >= device->session_ns;
-    return (is_ordered ? scope_division_waiver : scope_split_waiver)(fleet, scope);
+    return is_ordered ? scope_division_waiver(fleet, scope)
+                      : scope_split_waiver(fleet, scope_of_unwanted(fleet, device, entry));
 }
 
 /* Checks a message against the newest one of a class that it must not follow. */
