@@ -69,7 +69,7 @@ struct holder {
 struct hosted_part {
     struct durable_name name; /* as in the directory */
     enum close_reason reason; /* with is_ending */
-    bool refuses_to_the_end;  /* it has expired, but its messages may belong to another copy */
+    bool may_have_rival;      /* it has expired, but its messages may belong to another copy */
     bool is_substitute;       /* as in struct durable_record */
     bool is_connected;
     bool is_stored;    /* it is replicated and persisted */

@@ -303,7 +303,7 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         return lose(durable, named, winner);
     }
     thaw(durable, named);
-    if (host->arriving > 0 || host->refuses_to_the_end || awaits_former_host(durable, named) ||
+    if (host->arriving > 0 || host->may_have_rival || awaits_former_host(durable, named) ||
         (holders.has_same_session && now_ns - host->contested_ns < TRANSFER_MS * MS_NS))
         recipient->is_refusing = true;
     else if (recipient->is_refusing || holders.has_same_session)

@@ -432,10 +432,10 @@ static void expire_session(struct durable *durable, struct named *named)
     bool is_at_risk = may_lose_messages(durable, named);
     bool is_probing = is_at_risk && !has_probed_replicas(durable, named);
     if (!is_probing && !(is_at_risk && may_be_in_use(durable, named))) {
-        /* A copy that no client has used may have a rival of which this node does not know yet.
+        /* A copy from a file may have a rival of which this node does not know yet.
          * Publishers' nodes keep what it refuses until it is gone, and then find that one. */
-        if (is_at_risk && !host->name.is_served)
-            host->refuses_to_the_end = named_recipient(durable, named)->is_refusing = true;
+        if (is_at_risk && !host->name.is_served && host->adopted_from == 0 && !host->is_will_out)
+            host->may_have_rival = named_recipient(durable, named)->is_refusing = true;
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
         return;
     }

@@ -87,6 +87,9 @@ static void emit_will(struct durable *durable, struct named *named)
                publish_internal(durable->emitter, named->session, &emit,
                                 named->session->terms->will_value, named->handle) == ERROR_OK) {
         named->host.is_will_out = true;
+        if (named->host.may_have_rival) /* sessions that refuse each other's wills would not end */
+            named_wake(durable, named);
+        named->host.may_have_rival = false;
         count(context, COUNTER_wills_emitted);
         will_oust_former_host(durable, named);
     } else {

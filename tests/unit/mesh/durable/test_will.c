@@ -85,6 +85,24 @@ Test(wills, are_emitted_once_after_the_grace_period_if_node_and_client_are_lost)
     EXPECT_VALUES(witness, "offline");
 }
 
+Test(wills, of_an_adopted_session_that_has_expired_delay_no_publisher)
+{
+    devices_start(3);
+    uint32_t witness = devices_witness(0), publisher = emitters_open(0);
+    SUBSCRIBE(devices_open(1, (struct device){.expiry_s = 1, .has_will = true}), "jobs/+",
+              .delivery = 1);
+    devices_restart(1, 0);
+    devices_await_adoption(1);
+    for (int i = 0; i < 10; i++) {
+        cluster_wait_ms(500);
+        EMIT(publisher, "jobs/a", "1", .delivery = 1);
+        cluster_wait_ms(50);
+        cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), 1);
+        cluster_forget(publisher);
+    }
+    EXPECT_VALUES(witness, "offline");
+}
+
 Test(wills, are_discarded_if_the_client_returns_within_the_grace_period)
 {
     devices_start(3);
