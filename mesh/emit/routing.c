@@ -285,7 +285,8 @@ static void collect_node(struct emitter *emitter, struct window_entry *entry,
         for (struct list_node *at = audience->interests.first; at != NULL; at = at->next)
             collect_interest(emitter, entry, interest_of(at));
     }
-    if (entry->skips_groups)
+    /* The node of the earlier attempt may have been lost while this retry was waiting. */
+    if (entry->skips_groups && emit_peer_of(emitter, entry->message->origin) != NULL)
         return;
     for (struct list_node *at = audience->groups.first; at != NULL; at = at->next)
         address_member(emitter, entry, interest_group_of(at));

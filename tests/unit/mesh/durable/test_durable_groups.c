@@ -28,3 +28,26 @@ Test(durable_groups, a_replica_knows_what_was_sent_past_a_reassigned_message)
     cluster_wait_ms(100);
     EXPECT(device, "jobs/a=2/1@2+again+group own=3/2@3+again");
 }
+
+Test(durable_groups, a_retry_serves_them_if_the_first_node_is_lost_while_it_waits)
+{
+    devices_start(3);
+    uint32_t member = emitters_open(2), device = devices_open(0, DURABLE());
+    JOIN(member);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 1);
+    cluster_wait_ms(2500);
+    cluster_disconnect(device);
+    device = devices_resume(1, DURABLE());
+    cr_assert_eq(cluster_count(0, COUNTER_emit_left_behind), 1);
+    cluster_hold(1, 0, CHANNEL_FORWARD); /* the retry waits for its replica */
+    cluster_hold(1, 2, CHANNEL_FORWARD);
+    EMIT(device, "jobs/a", "1", .delivery = 2, .key = 1);
+    cluster_crash(0);
+    while (cluster_count(1, COUNTER_deaths) == 0)
+        cluster_wait_ms(10);
+    cluster_nodes[1].waits_to[2] = 0;
+    cluster_release();
+    devices_await(device, KIND_EMITTED);
+    EXPECT_VALUES(member, "1");
+}
