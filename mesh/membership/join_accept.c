@@ -480,7 +480,9 @@ static void handle_join(struct membership *membership, const struct join_origin 
     bool is_ours =
         nonce_is_ours(membership, join->nonce, record->instance, origin->connection, &since_ns);
     discovery_called(membership);
-    if (record->instance == membership->context->instance || !is_ours) {
+    /* A newcomer challenges a low incarnation too. It would otherwise ignore the sender in the very
+     * table that it needs to join. */
+    if (record->instance == membership->context->instance || !is_ours || exceed != 0) {
         challenge_send(membership, origin, exceed, 0);
         return;
     }
@@ -493,9 +495,7 @@ static void handle_join(struct membership *membership, const struct join_origin 
     if (holder != MEMBER_NONE && (!holder_is_alive(membership, holder, since_ns) ||
                                   !name_is_won(membership, origin, join, record, holder)))
         return;
-    if (holder == MEMBER_NONE && exceed != 0) {
-        challenge_send(membership, origin, exceed, 0);
-    } else if (dial_joiner(membership, origin, join, record) != ERROR_OK) {
+    if (dial_joiner(membership, origin, join, record) != ERROR_OK) {
         join_accept_refuse(membership, origin, ERROR_LIMIT_REACHED,
                            span_text("too many concurrent joins or links; try again"));
     }

@@ -134,6 +134,31 @@ Test(identity, a_later_instance_refutes_its_death_at_a_node_that_has_never_met_i
     world_destroy(&world);
 }
 
+Test(identity, a_starting_node_joins_the_successor_of_a_member_that_it_has_outlived)
+{
+    struct world *world = world_new(4, 6);
+    world_seed(world, 0, (const uint32_t[]){3}, 1); /* which never starts */
+    world->nodes[2].config.seeds = 0;
+    world_start(world, 2);
+    world_start(world, 0);
+    world_start(world, 1);
+    world_run_ms(world, 100);
+    world_kill(world, 1);
+    world_run_ms(world, 1000);
+    cr_assert_eq(world_state(world, 0, 1), MEMBER_DEAD);
+    world_seed(world, 1, (const uint32_t[]){2}, 1);
+    world_split(world, 1);
+    world_start(world, 1);
+    world_run_ms(world, 100);
+    world_seed(world, 0, (const uint32_t[]){1}, 1);
+    world_heal(world);
+    world_cut(world, 0, 2); /* so that no gossip carries the tombstone to the successor */
+    world_cut(world, 2, 0);
+    world_run_ms(world, 3000);
+    cr_assert_eq(world_state(world, 0, 1), MEMBER_ALIVE);
+    world_destroy(&world);
+}
+
 Test(identity, the_death_of_a_later_instance_leaves_the_incarnation_of_a_tombstone_alone)
 {
     struct world *world = mesh_of(3, 6);
