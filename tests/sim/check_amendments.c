@@ -36,11 +36,9 @@ static void say(struct check_amendments *check, struct world *world, uint32_t cl
                     (struct span){0});
 }
 
-void check_amendments_begin_round(struct check_amendments *check, const struct world *world,
-                                  bool is_storm)
+void check_amendments_begin_round(struct check_amendments *check, bool is_storm)
 {
     check->round++;
-    check->began_ns = world->now_ns;
     check->full_messages = 0;
     check->first = check->count;
     check->is_storm = is_storm;
@@ -139,7 +137,8 @@ static void answered(struct check_amendments *check, const struct message *messa
     struct amendment_write *write = &check->writes[number - 1];
     struct amendment_write *target = &check->writes[write->message - 1];
     write->version = (struct topic_version){result.term, result.instance, result.n};
-    target->is_erased = target->is_erased || write->kind == AMENDMENT_ERASE;
+    if (write->kind == AMENDMENT_ERASE)
+        target->erasure = number;
     if (write->kind == AMENDMENT_REPLACE &&
         (target->replacement == 0 ||
          topic_version_compare(&write->version, &check->writes[target->replacement - 1].version) >
@@ -190,10 +189,15 @@ static void note_erasure(struct check_amendments *check, uint32_t node,
     }
 }
 
-/* A message also depends on its retention rule, which is a write from before the round. */
-static enum waiver waiver_of(const struct check_amendments *check, const struct world *world)
+static enum waiver waiver_of(const struct check_amendments *check, const struct world *world,
+                             uint32_t number)
 {
-    return check->is_storm ? durability_waiver(world, check->began_ns) : WAIVER_NONE;
+    const struct amendment_write *write = &check->writes[number - 1];
+    char text[PATH_BYTES];
+    if (!check->is_storm)
+        return WAIVER_NONE;
+    return durability_waiver(world, DURABILITY_HISTORY, format_path(check, write->path, text),
+                             &write->version);
 }
 
 static bool is_erased_anywhere(const struct check_amendments *check, const struct world *world,
@@ -204,7 +208,7 @@ static bool is_erased_anywhere(const struct check_amendments *check, const struc
             has_delivered_erasure(check, message, node))
             return true;
     }
-    return message->is_erased && waiver_of(check, world) == WAIVER_NONE;
+    return message->erasure != 0 && waiver_of(check, world, message->erasure) == WAIVER_NONE;
 }
 
 /* A replacement without an answer may have any version. */
@@ -224,7 +228,8 @@ static void see_final(struct check_amendments *check, struct world *world, uint3
     const char *name = world->nodes[node].name;
     if (is_erased_anywhere(check, world, message))
         world_fail(world, "amendments", "%s has the erased message %u", name, published);
-    else if (is_outdated(check, message, number) && waiver_of(check, world) == WAIVER_NONE)
+    else if (is_outdated(check, message, number) &&
+             waiver_of(check, world, message->replacement) == WAIVER_NONE)
         world_fail(world, "amendments", "%s shows message %u as %u, not as %u", name, published,
                    number, message->replacement);
     else if (message->shown_at == check->sweeps && message->shown != number)
@@ -239,14 +244,15 @@ static void see_final(struct check_amendments *check, struct world *world, uint3
 static void find_lost(const struct check_amendments *check, struct world *world, uint32_t node,
                       uint32_t path)
 {
-    enum waiver waiver = waiver_of(check, world);
     for (uint32_t i = check->first; i < check->count; i++) {
         struct amendment_write *write = &check->writes[i];
         if (write->kind != AMENDMENT_PUBLISH || write->path != path || write->version.term == 0)
             continue;
         bool is_shown = write->seen == check->fetches;
-        bool is_kept = is_shown ? !write->is_erased && !is_outdated(check, write, write->shown)
+        bool is_kept = is_shown ? write->erasure == 0 && !is_outdated(check, write, write->shown)
                                 : write->may_be_erased;
+        uint32_t amendment = write->erasure != 0 ? write->erasure : write->replacement;
+        enum waiver waiver = waiver_of(check, world, is_shown && !is_kept ? amendment : i + 1);
         if (!write->is_counted)
             durability_count(world, waiver, is_kept);
         write->is_counted = true;

@@ -21,11 +21,12 @@ struct amendment_write {
     struct topic_version version; /* zero: not acknowledged */
     bool is_counted;
     /* of a published message: */
-    bool may_be_erased, is_erased; /* an erasure was sent; one was acknowledged */
-    uint32_t replacement;          /* the acknowledged one with the highest version; 0: none */
-    uint32_t shown, shown_at;      /* its content in the last sweep of fetches, and that sweep */
-    uint32_t seen;                 /* the last fetch that returned it */
-    uint32_t *erased_in; /* by node: 1 + the life that delivered its erasure; NULL: none did */
+    bool may_be_erased;       /* an erasure was sent */
+    uint32_t erasure;         /* the last acknowledged one; 0: none */
+    uint32_t replacement;     /* the acknowledged one with the highest version; 0: none */
+    uint32_t shown, shown_at; /* its content in the last sweep of fetches, and that sweep */
+    uint32_t seen;            /* the last fetch that returned it */
+    uint32_t *erased_in;      /* by node: 1 + the life that delivered its erasure; NULL: none did */
 };
 
 struct check_amendments {
@@ -35,7 +36,6 @@ struct check_amendments {
     uint32_t count, capacity;
     uint32_t round, first; /* the round, and how many writes preceded it */
     bool is_storm;         /* acknowledged writes may be lost, with a waiver */
-    uint64_t began_ns;     /* of the round, when all nodes had the rule */
     bool has_rule;
     uint32_t full_messages; /* published to this round's full path */
     uint32_t sweeps, fetches, open_fetches;
@@ -45,8 +45,7 @@ void check_amendments_init(struct check_amendments *check, const struct faults *
                            struct sim_clients *clients);
 void check_amendments_clear(struct check_amendments *check);
 
-void check_amendments_begin_round(struct check_amendments *check, const struct world *world,
-                                  bool is_storm);
+void check_amendments_begin_round(struct check_amendments *check, bool is_storm);
 
 /* Makes a client set the rule that retains all messages. `has_rule` is set by the reply. */
 void check_amendments_keep(struct check_amendments *check, struct world *world, uint32_t client);

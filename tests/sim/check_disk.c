@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "tests/sim/disk_topics.h"
-#include "tests/sim/durability.h"
 #include "tests/sim/world.h"
 
 static const uint64_t MS = 1000000;
@@ -282,13 +281,11 @@ static void lose_all_at_once(struct probe *probe, struct world *world)
     change(probe, world, 200 + draw(world, 1500));
     uint32_t running = 0;
     bool has_namesake = world->spare != UINT32_MAX && world->nodes[world->spare].core != NULL;
-    durability_note_power_cut(world, true);
     for (uint32_t node = 0; node < world->nodes_count; node++) {
         running += world->nodes[node].core != NULL;
         if (world->nodes[node].core != NULL)
             disk_topics_cut(world, node);
     }
-    durability_note_power_cut(world, false);
     if (running > 1 && !has_namesake && draw(world, 4) > 0)
         disk_topics_wipe(world, draw(world, members));
     world->expect = members;

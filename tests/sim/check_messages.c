@@ -3,7 +3,7 @@
 /* A message that a reader did not hear is excused by a MISSED that came after it was asked for, and
  * reaches up to its version. In the end, the counts must cover all that the reader lacks. Every
  * second reader subscribes with `late`.
- * A confirmed message may be lost with its sequencer, as other changes of topics. */
+ * A confirmed message may be lost only under a waiver of durability.h. */
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -472,6 +472,7 @@ static void heard_missed(struct check_messages *check, struct world *world, uint
                                   : place->missed_total + missed.count;
     } else if (client % 2 == 0 && place->is_known && place->told_ns > check->removed_ns[path] &&
                topic_version_compare(&version, &check->removed[path]) > 0 &&
+               !durability_is_removal(world, missed.path, &version) &&
                missed.number > place->number) {
         fail_unless_forged(check->faults, world, "messages",
                            "client %u is moved from message %" PRIu64 " of %s to %" PRIu64
@@ -612,7 +613,8 @@ static enum waiver waiver_of(const struct world *world, const struct published *
 {
     return message->is_everywhere || is_there(world, message->version.instance)
                ? WAIVER_NONE
-               : durability_waiver(world, message->asked_ns);
+               : durability_waiver(world, DURABILITY_MESSAGE, span_text(paths[message->path]),
+                                   &message->version);
 }
 
 static bool is_due(const struct check_messages *check, const struct published *message)
@@ -653,9 +655,9 @@ const char *check_messages_lacks(const void *state, const struct world *world)
         for (uint32_t i = 0; i < check->count; i++) {
             const struct published *message = &check->messages[i];
             const struct reader_place *place = &reader->places[message->path];
-            if (!is_due(check, message) || waiver_of(world, message) != WAIVER_NONE ||
-                !is_wanted(place, message) ||
-                (message->heard >> (client - check->clients->observers) & 1) != 0)
+            if (!is_due(check, message) || !is_wanted(place, message) ||
+                (message->heard >> (client - check->clients->observers) & 1) != 0 ||
+                waiver_of(world, message) != WAIVER_NONE)
                 continue;
             if (is_excused(place, message) && ++lacked[message->path] <= place->missed_total)
                 continue;

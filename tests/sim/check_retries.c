@@ -46,11 +46,9 @@ static struct span format_path(const struct check_retries *check, uint32_t path,
     return span_text(text);
 }
 
-void check_retries_begin_round(struct check_retries *check, const struct world *world,
-                               enum retries_round kind)
+void check_retries_begin_round(struct check_retries *check, enum retries_round kind)
 {
     check->round++;
-    check->began_ns = world->now_ns;
     check->first = check->count;
     check->kind = kind;
 }
@@ -245,7 +243,6 @@ static void see_write(struct check_retries *check, struct world *world, uint32_t
     last[write->producer] = number;
 }
 
-/* A message also depends on its retention rule, which is a write from before the round. */
 static enum waiver waiver_of(const struct check_retries *check, const struct world *world,
                              const struct retried_write *write)
 {
@@ -253,7 +250,9 @@ static enum waiver waiver_of(const struct check_retries *check, const struct wor
     if (check->kind == RETRIES_LOSS || (check->kind != RETRIES_STORM && world->min_members > 1) ||
         (check->kind == RETRIES_RETURNS && is_message))
         return WAIVER_NONE;
-    return durability_waiver(world, is_message ? check->began_ns : write->first_ns);
+    char text[PATH_BYTES];
+    return durability_waiver(world, is_message ? DURABILITY_HISTORY : DURABILITY_VALUE,
+                             format_path(check, write->path, text), &write->version);
 }
 
 /* Checks that the node has each acknowledged write. A value must be some producer's last one. */

@@ -48,7 +48,6 @@ struct check_retries {
     enum retries_round kind;
     uint32_t fetches, open_fetches;
     bool has_rule;
-    uint64_t began_ns; /* of the round, when all nodes had the rule */
 };
 
 void check_retries_init(struct check_retries *check, const struct faults *faults,
@@ -56,8 +55,7 @@ void check_retries_init(struct check_retries *check, const struct faults *faults
 void check_retries_clear(struct check_retries *check);
 
 /* Gives up the unanswered writes, and moves on to new paths. */
-void check_retries_begin_round(struct check_retries *check, const struct world *world,
-                               enum retries_round kind);
+void check_retries_begin_round(struct check_retries *check, enum retries_round kind);
 
 /* Makes a client set the rule that retains all messages. `has_rule` is set by the reply. */
 void check_retries_keep(struct check_retries *check, struct world *world, uint32_t client);

@@ -577,6 +577,13 @@ static bool is_undone(const struct check_sets *check, const struct set_view *vie
     return changed_ns < set->asked_ns || (!set->is_remove && is_missing(check, view, set));
 }
 
+static enum waiver waiver_of(const struct world *world, const struct set *set)
+{
+    struct span path = span_text(paths[set->path]);
+    return set->is_remove ? durability_removal_waiver(world, path, set->asked_ns, set->told_ns)
+                          : durability_waiver(world, DURABILITY_VALUE, path, &set->version);
+}
+
 static bool has_forbidden_loss(const struct check_sets *check, struct world *world,
                                const struct set_view *view, uint32_t path)
 {
@@ -588,7 +595,7 @@ static bool has_forbidden_loss(const struct check_sets *check, struct world *wor
         world_note(
             world, "change %u of client %u is undone: asked at %.3f, version %" PRIu64 ".%" PRIu64,
             i + 1, set->client, (double)set->asked_ns / 1e9, set->version.term, set->version.n);
-        if (durability_waiver(world, set->asked_ns) == WAIVER_NONE)
+        if (waiver_of(world, set) == WAIVER_NONE)
             return true;
     }
     return false;
@@ -635,7 +642,7 @@ static void count_obligations(struct check_sets *check, const struct world *worl
             continue;
         set->is_excused = is_undone(check, view, set, changed_ns);
         if (set->is_excused || !set->is_counted)
-            durability_count(world, durability_waiver(world, set->asked_ns), !set->is_excused);
+            durability_count(world, waiver_of(world, set), !set->is_excused);
         set->is_counted = true;
     }
 }

@@ -355,8 +355,12 @@ static uint32_t find_lost(const struct check_texts *check, const struct world *w
         if (!is_acknowledged(change) || change->sent_ns <= replaced_ns[change->path])
             continue;
         bool is_kept = occurrences(&reader->texts[change->path], i + 1) > 0;
-        enum waiver waiver =
-            check->strict != 0 ? WAIVER_NONE : durability_waiver(world, change->sent_ns);
+        if (is_kept && !counts)
+            continue;
+        enum waiver waiver = check->strict != 0 ? WAIVER_NONE
+                                                : durability_waiver(world, DURABILITY_VALUE,
+                                                                    span_text(paths[change->path]),
+                                                                    &change->version);
         if (counts)
             durability_count(world, waiver, is_kept);
         if (!is_kept && waiver == WAIVER_NONE)

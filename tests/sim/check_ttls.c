@@ -106,17 +106,14 @@ static void fetched(struct check_ttls *check, struct world *world, uint32_t clie
     }
 }
 
-/* With a majority, a partition is no excuse, because a minority acknowledges no refresh. */
 static enum waiver waiver_of(const struct check_ttls *check, const struct world *world,
-                             uint64_t sent_ns)
+                             const struct ttl_write *write)
 {
+    char text[PATH_BYTES];
     if (!check->may_be_early)
         return WAIVER_NONE;
-    if (check->is_storm &&
-        (faults_is_on(check->faults, FAULT_CLOCK) ||
-         (world->disk_topics != NULL && faults_is_on(check->faults, FAULT_WALL))))
-        return WAIVER_CLOCK;
-    return durability_waiver(world, sent_ns);
+    return durability_waiver(world, check->is_storm ? DURABILITY_TTL : DURABILITY_VALUE,
+                             format_path(check, write->path, text), &write->version);
 }
 
 /* All writes to a path have the same TTL, so the one that expired is no older than this value. */
@@ -130,7 +127,7 @@ static void removed(struct check_ttls *check, struct world *world, uint32_t clie
         return;
     uint64_t sent_ns = check->writes[number - 1].sent_ns;
     bool is_early = world->now_ns < sent_ns + (CHECK_TTLS_MS - DRIFT_MS) * MS;
-    enum waiver waiver = waiver_of(check, world, sent_ns);
+    enum waiver waiver = waiver_of(check, world, &check->writes[number - 1]);
     durability_count(world, waiver, !is_early);
     if (is_early && waiver == WAIVER_NONE)
         world_fail(world, "ttls", "%s removes value %u before its TTL has run out",
@@ -154,8 +151,12 @@ static void on_heard(void *state, struct world *world, uint32_t client,
             check->writes[number - 1].executed_ns = world->now_ns;
     } else if (message->kind == KIND_UPDATE) {
         if (schema_decode(&topic_update_schema, message->fields, &update) == ERROR_OK &&
-            update.number == 0 && (path = find_path(check, update.path)) < CHECK_TTLS_PATHS)
-            check->seen[client][path] = number_in(check, message->body);
+            update.number == 0 && (path = find_path(check, update.path)) < CHECK_TTLS_PATHS) {
+            number = check->seen[client][path] = number_in(check, message->body);
+            if (number != 0)
+                check->writes[number - 1].version =
+                    (struct topic_version){update.term, update.instance, update.n};
+        }
     } else if (message->kind == KIND_UNSUBSCRIBED) {
         if (schema_decode(&unsubscribed_schema, message->fields, &ended) == ERROR_OK &&
             (path = find_path(check, ended.path)) < CHECK_TTLS_PATHS)

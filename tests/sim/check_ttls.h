@@ -5,6 +5,7 @@
 #ifndef WEFT_TESTS_SIM_CHECK_TTLS_H
 #define WEFT_TESTS_SIM_CHECK_TTLS_H
 
+#include "proto/topic.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/sim_clients.h"
 
@@ -17,7 +18,8 @@ enum {
 struct ttl_write {
     uint32_t path;
     uint64_t sent_ns;
-    uint64_t executed_ns; /* at the latest */
+    uint64_t executed_ns;         /* at the latest */
+    struct topic_version version; /* as delivered */
 };
 
 struct check_ttls {

@@ -205,6 +205,8 @@ static void advance_round(struct world *world, const struct event_queue_event *e
     if (event->number != 0)
         return;
     disk_topics_flush(world, event->node);
+    if (!disk->is_full)
+        durability_note_flush(world, event->node);
     if (!disk->is_full && (random_below(random, REWRITE_ONE_IN) == 0 || disk->is_outdated))
         rewrite(disks, disk, mesh);
     if (disk->count > 0)

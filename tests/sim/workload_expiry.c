@@ -107,10 +107,10 @@ static void verify(struct expiry_work *work, struct world *world)
     }
 }
 
-static void begin_round(struct expiry_work *work, const struct world *world, bool is_storm)
+static void begin_round(struct expiry_work *work, bool is_storm)
 {
     check_ttls_begin_round(&work->ttls, is_storm);
-    check_amendments_begin_round(&work->amendments, world, is_storm);
+    check_amendments_begin_round(&work->amendments, is_storm);
 }
 
 static void set_split(struct world *world, uint32_t node, bool is_split)
@@ -164,7 +164,7 @@ static void probe(void *state, struct world *world)
         verify(work, world);
     }
     uint32_t node = movers_draw_node(world, UINT32_MAX), client = movers_draw_node(world, node);
-    begin_round(work, world, true);
+    begin_round(work, true);
     if (world_has_failed(world) || client == UINT32_MAX ||
         !sim_clients_is_present(work->movers.clients, world, client))
         return;
@@ -172,14 +172,14 @@ static void probe(void *state, struct world *world)
     world_run_ms(world, SETTLE_MS);
     if (!work->amendments.has_rule && !world_has_failed(world))
         world_fail(world, "expiry", "in quiet, KEEP has no answer");
-    begin_round(work, world, false);
+    begin_round(work, false);
     for (uint32_t path = 0; path < CHECK_TTLS_PATHS; path++)
         check_ttls_write(&work->ttls, world, client, path);
     be_busy(work, world, movers_draw(world, BEFORE_MS_MOST));
     lose_node(work, world, node);
     world_run_ms(world, WRITE_MS);
     verify(work, world);
-    begin_round(work, world, true);
+    begin_round(work, true);
     be_busy(work, world, 10 * STEP_MS); /* messages that all sides of the next storm have */
 }
 

@@ -158,7 +158,7 @@ static void lose_node(struct retries_work *work, struct world *world)
         others += other != node && world_is_running(world, other);
     if (movers_draw_node(world, node) == UINT32_MAX || others < world->min_members)
         return;
-    check_retries_begin_round(&work->check, world,
+    check_retries_begin_round(&work->check,
                               failure == FAILURE_FREEZE ? RETRIES_RETURNS : RETRIES_LOSS);
     be_busy(work, world, BUSY_STEPS * STEP_MS);
     faults_disturb(world, true);
@@ -207,7 +207,7 @@ static void partition(struct retries_work *work, struct world *world, uint32_t m
 
 static void partition_repeatedly(struct retries_work *work, struct world *world)
 {
-    check_retries_begin_round(&work->check, world, RETRIES_MAJORITY);
+    check_retries_begin_round(&work->check, RETRIES_MAJORITY);
     be_busy(work, world, BUSY_STEPS * STEP_MS);
     faults_disturb(world, true);
     for (int i = 0; i < PARTITIONS && !world_has_failed(world); i++) {
@@ -240,7 +240,7 @@ static void probe(void *state, struct world *world)
         partition_repeatedly(work, world);
     for (int i = 0; i < ROUNDS && !world_has_failed(world); i++)
         lose_node(work, world);
-    check_retries_begin_round(&work->check, world, RETRIES_STORM);
+    check_retries_begin_round(&work->check, RETRIES_STORM);
 }
 
 const struct concern workload_retries = {

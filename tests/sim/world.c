@@ -311,6 +311,7 @@ static void be_born(struct world *world, uint32_t node)
     n->has_vanished = n->is_ready = n->has_stopped = n->was_told_to_stop = false;
     world_note(world, "%s starts at %s, instance %016" PRIx64, n->name, n->gossip_address,
                n->instance);
+    durability_note_start(world, node);
     if (world->disk_topics != NULL) {
         struct mesh_input clocks = {.type = MESH_TICK};
         loop_read_clocks(world, node, &clocks);
