@@ -300,7 +300,7 @@ static bool addresses(const struct order *order, const struct sighting *session)
     return order->principal == NULL || strcmp(order->principal, session->principal) == 0;
 }
 
-/* Returns whether a process that this node knows, and that has not left, has a copy. */
+/* Returns whether a member has a copy, or a node that was declared dead after it had listed one. */
 static bool is_within_reach(const struct world *world, uint32_t by, struct session_id id)
 {
     struct inspect_session session;
@@ -311,13 +311,16 @@ static bool is_within_reach(const struct world *world, uint32_t by, struct sessi
             (by != of && (view->instance != n->instance || view->state == VIEW_LEFT)))
             continue;
         for (uint32_t cursor = 0; inspect_next_session(core_mesh(n->core), &cursor, &session);)
-            if (session_id_equal(session.id, id))
+            if (session_id_equal(session.id, id) &&
+                (by == of || view->state != VIEW_DEAD ||
+                 (world_is_running(world, by) &&
+                  inspect_knows_session(core_mesh(world->nodes[by].core), session.key, id))))
                 return true;
     }
     return false;
 }
 
-/* A filter cannot match a session that exists only in unread files or on unknown nodes. */
+/* A filter cannot match a session that exists only in files, or has opened on another side. */
 static void note_unreached(struct fleet *fleet, const struct order *order)
 {
     for (uint32_t i = 0; i < fleet->control->sessions_count; i++) {

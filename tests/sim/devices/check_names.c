@@ -28,7 +28,7 @@ static enum waiver absence_waiver(const struct fleet *fleet, const struct device
         return WAIVER_NONE;
     if ((copies & unreachable) != 0)
         return WAIVER_PARTITION;
-    bool is_lost = copies != 0 || session_copies_are_destroyed(fleet, device, device->opened_ns);
+    bool is_lost = copies != 0 || session_copies_are_destroyed(fleet, device);
     return is_lost && fleet->incidents.beyond_ns >= device->opened_ns ? WAIVER_BEYOND : WAIVER_NONE;
 }
 
@@ -40,6 +40,7 @@ static enum waiver expiry_waiver(const struct fleet *fleet, const struct device 
     /* The host cannot know whether a former replica has dropped its copy. */
     struct scope scope = scope_of_nodes(
         fleet, scope_with_replicas(fleet, device, device->session_ns).nodes, device->ended_ns);
+    scope_add_nodes(&scope, fleet, session_copies_assigned(fleet, device, device->ended_ns));
     scope_add_session(&scope, fleet, device);
     return scope_trouble_waiver(fleet, scope);
 }
@@ -108,6 +109,22 @@ static bool may_lack_members(const struct fleet *fleet)
     return fleet->world->min_members > 1 && left < fleet->world->min_members;
 }
 
+/* Returns whether all of a node's members have ended without its knowledge. It takes longer to
+ * detect that alone than a write waits for its sequencer. */
+static bool has_only_lost_members(const struct world *world, uint32_t node)
+{
+    uint32_t lost = 0;
+    for (uint32_t of = 0; of < world->nodes_count; of++) {
+        const struct view *view = views_at(world->views, node, of);
+        if (of == node || (view->state != VIEW_ALIVE && view->state != VIEW_SUSPECT))
+            continue;
+        if (world_is_running(world, of) && view->instance == world->nodes[of].instance)
+            return false;
+        lost++;
+    }
+    return lost > 1;
+}
+
 /* A login depends on its own node, and on those that have a session of its name. */
 static enum waiver login_waiver(const struct fleet *fleet, const struct device *device)
 {
@@ -118,10 +135,12 @@ static enum waiver login_waiver(const struct fleet *fleet, const struct device *
                : WAIVER_NONE;
 }
 
+/* The previous session's will and messages may hold a login up until any member has them. */
 static bool may_refuse(const struct fleet *fleet, const struct device *device)
 {
     uint64_t since_ns = fleet_before(device->attempt_ns, ADOPTION_MS);
     return login_waiver(fleet, device) != WAIVER_NONE ||
+           session_copies_unreachable(fleet, device->node, device->attempt_ns) != 0 ||
            incidents_any_lost(&fleet->incidents, holders_of_session(fleet, device, since_ns),
                               since_ns);
 }
@@ -141,6 +160,7 @@ void check_names_failed(struct fleet *fleet, const struct device *device, const 
     bool has_cause =
         fleet_has_node_failed(fleet, device->node, device->life) || device->stale_ns >= since_ns ||
         device->slow_ns >= device->attempt_ns || may_lack_members(fleet) ||
+        has_only_lost_members(fleet->world, device->node) ||
         (device->state == DEVICE_OPEN
              ? incidents->impaired != 0 ||
                    scope_split_waiver(fleet, scope_of_session(fleet, device, since_ns)) !=

@@ -66,6 +66,11 @@ struct span inspect_overrides(const struct mesh *mesh, const struct inspect_sess
     return session->named->session->overrides;
 }
 
+uint64_t inspect_absent_copy(const struct inspect_session *session)
+{
+    return session->is_hosted ? session->named->host.absent_copy : 0;
+}
+
 bool inspect_has_tombstone(const struct mesh *mesh, struct session_id id)
 {
     return tombstones_has(&mesh->services->env, id);

@@ -38,6 +38,10 @@ struct span inspect_will(const struct mesh *mesh, const struct inspect_session *
 
 /* Returns what controllers have changed, in the format of `overrides` in proto/durable.h. */
 struct span inspect_overrides(const struct mesh *mesh, const struct inspect_session *session);
+
+/* Returns the lost or silent instance to which the session's host had assigned a copy; 0: none. */
+uint64_t inspect_absent_copy(const struct inspect_session *session);
+
 bool inspect_has_tombstone(const struct mesh *mesh, struct session_id id);
 
 bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session *session,

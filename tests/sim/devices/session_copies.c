@@ -1,6 +1,7 @@
 #include "tests/sim/devices/session_copies.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "mesh/base/require.h"
 #include "tests/sim/devices/inspect.h"
@@ -8,13 +9,16 @@
 enum {
     NODES_MAX = INCIDENTS_NODES_MAX,
     RECONNECT_MS = 3000, /* a link needs up to two more SYNs after its fault has ended */
+    RELEASE_MS = 500, /* a lost node's last frames may still release the copy that it took over */
 };
 
 struct last_session {
     uint8_t key[DURABLE_KEY_BYTES];
     struct session_id id;
-    uint64_t held_ns[NODES_MAX]; /* UINT64_MAX: the last sample showed a copy there */
-    uint64_t destroyed_ns;
+    uint64_t held_ns[NODES_MAX];     /* UINT64_MAX: the last sample showed a copy there */
+    uint64_t assigned_ns[NODES_MAX]; /* its host assumed a copy on that absent node */
+    uint64_t lost_ns;                /* when a copy last ended with its process */
+    bool is_destroyed;
     uint32_t traced; /* the nodes that the trace has last shown */
 };
 
@@ -60,20 +64,40 @@ static void sample_links(struct fleet *fleet, uint32_t from)
                 world->now_ns + RECONNECT_MS * MS_NS;
 }
 
+static void identify_session(struct fleet *fleet, const struct device *device)
+{
+    const struct world_node *n = &fleet->world->nodes[device->node];
+    struct last_session *last = &fleet->session_copies->sessions[device->index];
+    struct inspect_session session;
+    if (n->life != device->life || n->was_told_to_stop)
+        last->lost_ns = fleet->world->now_ns;
+    if (n->core == NULL || n->life != device->life)
+        return;
+    for (uint32_t cursor = 0; inspect_next_session(core_mesh(n->core), &cursor, &session);) {
+        if (!session.is_hosted || !span_equal(session.key, span_of(last->key, sizeof last->key)))
+            continue;
+        if (!session_id_equal(last->id, session.id))
+            memset(last->held_ns, 0, sizeof last->held_ns);
+        last->id = session.id;
+        last->is_destroyed = false;
+    }
+}
+
 static void sample_sessions(struct fleet *fleet, uint32_t node)
 {
-    const struct world_node *n = &fleet->world->nodes[node];
+    const struct world *world = fleet->world;
+    const struct mesh *mesh = core_mesh(world->nodes[node].core);
     struct inspect_session session;
-    for (uint32_t cursor = 0; inspect_next_session(core_mesh(n->core), &cursor, &session);) {
+    for (uint32_t cursor = 0; inspect_next_session(mesh, &cursor, &session);) {
+        uint64_t absent = inspect_absent_copy(&session);
         for (uint32_t i = 0; i < fleet->count; i++) {
-            const struct device *device = &fleet->devices[i];
             struct last_session *last = &fleet->session_copies->sessions[i];
-            if (session.is_hosted && device->state == DEVICE_OPEN && device->node == node &&
-                device->life == n->life &&
-                span_equal(session.key, span_of(last->key, sizeof last->key)))
-                last->id = session.id;
-            if (session_id_equal(session.id, last->id))
-                last->held_ns[node] = UINT64_MAX;
+            if (!session_id_equal(session.id, last->id))
+                continue;
+            last->held_ns[node] = UINT64_MAX;
+            for (uint32_t other = 0; other < world->nodes_count && absent != 0; other++)
+                if (world->nodes[other].instance == absent)
+                    last->assigned_ns[other] = world->now_ns;
         }
     }
 }
@@ -84,33 +108,44 @@ static void drop_copies(struct fleet *fleet, uint32_t node)
     fleet->session_copies->ended_lives[node] = fleet->world->nodes[node].life;
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct last_session *last = &fleet->session_copies->sessions[i];
-        if (incidents_nodes_since(last->held_ns, UINT64_MAX) == NODE_BIT(node))
-            last->destroyed_ns = fleet->world->now_ns;
+        if (last->held_ns[node] >= fleet->world->now_ns)
+            last->lost_ns = fleet->world->now_ns;
         last->held_ns[node] = 0;
+    }
+}
+
+static void note_destroyed(struct fleet *fleet)
+{
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        struct last_session *last = &fleet->session_copies->sessions[i];
+        uint32_t nodes = incidents_nodes_since(last->held_ns, UINT64_MAX);
+        last->is_destroyed |=
+            nodes == 0 && last->lost_ns >= fleet_before(fleet->world->now_ns, RELEASE_MS);
+        if (nodes != last->traced)
+            world_note(fleet->world, "d%u has copies on the nodes %#x", i, nodes);
+        last->traced = nodes;
     }
 }
 
 void session_copies_sample(struct fleet *fleet)
 {
+    struct session_copies *copies = fleet->session_copies;
+    for (uint32_t i = 0; i < fleet->count; i++)
+        if (fleet->devices[i].state == DEVICE_OPEN)
+            identify_session(fleet, &fleet->devices[i]);
     for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
+        const struct world_node *n = &fleet->world->nodes[node];
         for (uint32_t i = 0; i < fleet->count; i++)
-            if (fleet->session_copies->sessions[i].held_ns[node] == UINT64_MAX)
-                fleet->session_copies->sessions[i].held_ns[node] = fleet->world->now_ns;
-        if (fleet->world->nodes[node].core == NULL ||
-            fleet->world->nodes[node].life == fleet->session_copies->ended_lives[node])
+            if (copies->sessions[i].held_ns[node] == UINT64_MAX)
+                copies->sessions[i].held_ns[node] = fleet->world->now_ns;
+        if (n->core == NULL || n->life == copies->ended_lives[node])
             continue;
         sample_sessions(fleet, node);
         sample_links(fleet, node);
-        if (mesh_stage(core_mesh(fleet->world->nodes[node].core)) >= MESH_STOPPING)
+        if (mesh_stage(core_mesh(n->core)) >= MESH_STOPPING)
             drop_copies(fleet, node);
     }
-    for (uint32_t i = 0; i < fleet->count && fleet->world->trace != NULL; i++) {
-        struct last_session *last = &fleet->session_copies->sessions[i];
-        uint32_t nodes = incidents_nodes_since(last->held_ns, UINT64_MAX);
-        if (nodes != last->traced)
-            world_note(fleet->world, "d%u has copies on the nodes %#x", i, nodes);
-        last->traced = nodes;
-    }
+    note_destroyed(fleet);
 }
 
 static void on_ending(void *state, struct world *world, uint32_t node)
@@ -118,6 +153,7 @@ static void on_ending(void *state, struct world *world, uint32_t node)
     (void)world;
     session_copies_sample(state);
     drop_copies(state, node);
+    note_destroyed(state);
 }
 
 void session_copies_init(struct fleet *fleet)
@@ -141,10 +177,16 @@ uint32_t session_copies_nodes(const struct fleet *fleet, const struct device *de
     return incidents_nodes_since(fleet->session_copies->sessions[device->index].held_ns, since_ns);
 }
 
-bool session_copies_are_destroyed(const struct fleet *fleet, const struct device *device,
-                                  uint64_t since_ns)
+uint32_t session_copies_assigned(const struct fleet *fleet, const struct device *device,
+                                 uint64_t since_ns)
 {
-    return fleet->session_copies->sessions[device->index].destroyed_ns >= since_ns;
+    return incidents_nodes_since(fleet->session_copies->sessions[device->index].assigned_ns,
+                                 since_ns);
+}
+
+bool session_copies_are_destroyed(const struct fleet *fleet, const struct device *device)
+{
+    return fleet->session_copies->sessions[device->index].is_destroyed;
 }
 
 uint32_t session_copies_unreachable(const struct fleet *fleet, uint32_t node, uint64_t since_ns)
