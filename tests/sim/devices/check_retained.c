@@ -150,13 +150,23 @@ static bool has_lost_majority(const struct fleet *fleet, uint64_t since_ns)
            !fleet_syncs_files(fleet);
 }
 
+/* Returns whether nodes that had all started without their data during a partition have formed a
+ * majority, and have written the value below a version that only the other side had. */
+static bool is_of_new_majority(const struct fleet *fleet, const struct entry *latest)
+{
+    uint32_t started = fleet->incidents.unsynced;
+    return (uint32_t)__builtin_popcount(started) >= fleet->world->min_members &&
+           (latest->nodes & started) != 0 && !fleet_syncs_files(fleet) &&
+           topic_version_compare(&latest->previous, &latest->answered) > 0;
+}
+
 /* A value is lost with its last copy, or to that of a rival sequencer which it never reached. */
 static enum waiver failure_waiver(const struct fleet *fleet, const struct entry *latest)
 {
     const struct incidents *incidents = &fleet->incidents;
     bool is_acked = latest->level > 0 && latest->will == 0;
     if (is_acked && has_majority_writes(fleet->world) && !has_lost_majority(fleet, latest->sent_ns))
-        return WAIVER_NONE;
+        return is_of_new_majority(fleet, latest) ? WAIVER_BEYOND : WAIVER_NONE;
     /* A node that the others restart without counts as partitioned, and its file as a rival. */
     if (incidents->beyond_ns >= latest->sent_ns &&
         (holders_is_restored(fleet, latest) ||
