@@ -60,7 +60,7 @@ static void read_stamps(const struct mesh *mesh, struct session_id id, uint64_t 
     struct reader reader;
     stamps[REGISTER_CLOSED] |= inspect_has_tombstone(mesh, id);
     for (uint32_t cursor = 0; inspect_next_session(mesh, &cursor, &session);) {
-        if (!session_id_equal(session.id, id))
+        if (!session_id_equal(session.id, id) || session.is_released)
             continue;
         for (reader_init(&reader, inspect_overrides(mesh, &session));
              reader.left > 0 && !reader.is_bad;) {

@@ -46,6 +46,7 @@ bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
                                             .key = name_key_span(&named->key),
                                             .is_hosted = named->session != NULL,
                                             .named = named};
+        session->is_released = session->is_hosted && named->host.transfer.is_released;
         return true;
     }
     return false;

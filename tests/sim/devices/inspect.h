@@ -13,6 +13,7 @@ struct inspect_session {
     struct session_id id;
     struct span key; /* see inspect_name_key */
     bool is_hosted;
+    bool is_released; /* it has moved on, and remains only so that publishers wait for it */
     struct named *named;
 };
 
