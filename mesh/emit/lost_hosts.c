@@ -152,10 +152,26 @@ static void note_continued(struct emitter *emitter, struct session_id session, u
         (void)hashmap_put(&maps[0].ticks, key_of(session), tick_of(emit_now_ns(emitter)));
 }
 
+/* Returns whether a host that was lost after this one still had the session. Its copy may have
+ * continued the session in a lower epoch, so that the directory does not locate it there. */
+static bool is_lost_again(const struct emitter *emitter, const struct lost_host *host,
+                          struct session_id session)
+{
+    while ((host = host_at(host->link.next)) != NULL) {
+        if (!host->is_settled && get_fate(host, session) == FATE_UNREACHABLE &&
+            session_names_find(emitter->env.directory, session, host->instance).name.is_durable)
+            return true;
+    }
+    return false;
+}
+
 enum session_fate lost_hosts_fate(const struct emitter *emitter, struct session_id session,
                                   const struct session_location *at)
 {
-    enum session_fate fate = get_fate(find_host(emitter, at->instance), session);
+    const struct lost_host *host = find_host(emitter, at->instance);
+    enum session_fate fate = get_fate(host, session);
+    if (host != NULL && fate == FATE_CONTINUED && is_lost_again(emitter, host, session))
+        fate = FATE_UNREACHABLE;
     for (int i = 0; i < 2 && fate == FATE_UNREACHABLE; i++) {
         const struct continued_sessions *continued = &emitter->lost.continued[i];
         uint32_t tick = hashmap_get(&continued->ticks, key_of(session));
