@@ -32,6 +32,7 @@ enum {
     REPRIEVE_MS = 2000, /* between attempts to expire a session that may be in use elsewhere */
     REPRIEVES_MAX = 8,  /* a member that is not declared dead by then is reachable through others */
     RETURN_MS = 12000,  /* a node that has returned has adopted its orphans by then */
+    TOGETHER_MS = 8000, /* the nodes behind one cut are given up within it */
     REPORTED_BYTES_MAX = 32 * 1024 * 1024, /* for all absent nodes, which may never return */
 };
 
@@ -107,6 +108,9 @@ static void end_connection(struct durable *durable, struct named *named)
         host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
     if (named_recipient(durable, named)->holds_welcome) /* GOODBYE must not come first */
         send_queue_unblock(&session->outbound);
+    /* After any other reason, the client may have stopped reading before that WELCOME. */
+    if (session->reason == CLOSE_REASON_NODE_STOPPING)
+        host->is_substitute = false;
     named_recipient(durable, named)->holds_welcome = false;
     name_index_update_will(durable, named);
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
@@ -395,6 +399,21 @@ static bool awaits_returned_member(const struct durable *durable)
     return false;
 }
 
+/* A session records only one absent copy, but its host may have given up several replicas in turn.
+ * When the recorded node is back, one that failed along with it takes its place. */
+static void note_other_absent_copies(const struct durable *durable, struct named *named)
+{
+    const uint64_t together_ns = TOGETHER_MS * MS_NS;
+    const struct durable_peer *peer, *recorded = durable_peer_of(durable, named->host.absent_copy);
+    if (recorded == NULL || recorded->out.pause_ns == 0)
+        return;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->out.has_failed && peer->out.pause_ns + together_ns > recorded->out.pause_ns &&
+            recorded->out.pause_ns + together_ns > peer->out.pause_ns)
+            named_note_absent_copy(durable, named, peer->instance);
+    }
+}
+
 /* Returns whether the client may be using another copy of the session, behind a partition. If this
  * one expired, the messages that it has accepted meanwhile would be lost without a sign. */
 static bool may_be_in_use(const struct durable *durable, struct named *named)
@@ -410,6 +429,7 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
         named_note_absent_copy(durable, named, named->host.adopted_from);
     if (handover_continues(&holders.lost, named)) /* that copy has moved on behind the partition */
         named_note_absent_copy(durable, named, holders.lost.instance);
+    note_other_absent_copies(durable, named);
     const struct durable_peer *peer = durable_peer_of(durable, named->host.absent_copy);
     if (peer == NULL || !peer->is_member) {
         named->host.reprieves = 0;

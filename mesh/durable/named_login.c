@@ -163,6 +163,8 @@ static void open_new(struct durable *durable, struct named_login *login,
         refuse(durable, login, ERROR_LIMIT_REACHED, errmsg);
         return;
     }
+    bool has_unreachable = holders->lost.name.is_durable &&
+                           !session_routes_has_ended(durable->emitter, holders->lost.session);
     struct directory *directory = durable->env.directory;
     struct recipient *recipient = recipient_get(durable->emitter, session);
     struct named *named =
@@ -182,7 +184,7 @@ static void open_new(struct durable *durable, struct named_login *login,
             marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
         /* If the client misses this WELCOME, its next one must not report the session as present.
          * It would rely on the old session's subscriptions, and never receive anything again. */
-        named->host.is_substitute = !named->host.name.is_fresh && holders->lost.name.is_durable;
+        named->host.is_substitute = !named->host.name.is_fresh && has_unreachable;
         /* Only this name tells the old session, or its adopter, that it has been replaced. */
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
             named->host.outlast_ns = durable_now_ns(durable) + ADOPTION_MS * MS_NS;
