@@ -39,6 +39,7 @@ struct sighting {
     struct session_id id;
     char principal[8];
     uint64_t first_ns;
+    uint64_t ended_ns;    /* when a copy of it last ended, other than by moving */
     uint64_t replaced_ns; /* when a fresh login last ended a copy of it */
     uint32_t listing;     /* the last one that had it */
     uint32_t values[REGISTERS];
@@ -97,12 +98,15 @@ static void on_notice(void *state, struct world *world, uint32_t node,
 {
     const struct control *control = state;
     (void)node;
-    if (notice->code != NOTICE_SESSION_CLOSED ||
-        !span_equal(notice->texts[0], span_text("replaced")))
+    if (notice->code != NOTICE_SESSION_CLOSED || span_equal(notice->texts[0], span_text("moved")))
         return;
-    for (uint32_t i = 0; i < control->sessions_count; i++)
-        if (control->sessions[i].id.serial == notice->values[1])
+    for (uint32_t i = 0; i < control->sessions_count; i++) {
+        if (control->sessions[i].id.serial != notice->values[1])
+            continue;
+        control->sessions[i].ended_ns = world->now_ns;
+        if (span_equal(notice->texts[0], span_text("replaced")))
             control->sessions[i].replaced_ns = world->now_ns;
+    }
 }
 
 void check_control_init(struct fleet *fleet)
@@ -371,7 +375,10 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct sighting
     /* One twin's fresh login ends the session, and the other resumes it across the partition. */
     if (session->replaced_ns >= order->sent_ns && order->target != REGISTER_CLOSED)
         return scope_division_waiver(fleet, scope);
-    return session->destroyed_ns[order->target] >= order->sent_ns
+    /* The session has ended with the change, and an older file has brought it back. */
+    bool is_restored = fleet->world->disk_topics != NULL && session->ended_ns >= order->sent_ns &&
+                       order->target != REGISTER_CLOSED;
+    return is_restored || session->destroyed_ns[order->target] >= order->sent_ns
                ? scope_overlap_waiver(fleet, scope)
                : WAIVER_NONE;
 }

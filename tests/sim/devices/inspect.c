@@ -72,6 +72,13 @@ uint64_t inspect_absent_copy(const struct inspect_session *session)
     return session->is_hosted ? session->named->host.absent_copy : 0;
 }
 
+bool inspect_is_substitute(const struct mesh *mesh, const struct inspect_session *session)
+{
+    if (!session->is_hosted)
+        return state_codec_record(mesh->services->durable, session->named).is_substitute;
+    return session->named->host.is_substitute;
+}
+
 bool inspect_has_tombstone(const struct mesh *mesh, struct session_id id)
 {
     return tombstones_has(&mesh->services->env, id);

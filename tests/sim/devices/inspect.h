@@ -43,6 +43,9 @@ struct span inspect_overrides(const struct mesh *mesh, const struct inspect_sess
 /* Returns the lost or silent instance to which the session's host had assigned a copy; 0: none. */
 uint64_t inspect_absent_copy(const struct inspect_session *session);
 
+/* Returns whether this copy predates the session's first WELCOME, and reports it as not present. */
+bool inspect_is_substitute(const struct mesh *mesh, const struct inspect_session *session);
+
 bool inspect_has_tombstone(const struct mesh *mesh, struct session_id id);
 
 bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session *session,

@@ -92,7 +92,8 @@ static void sample_sessions(struct fleet *fleet, uint32_t node)
         uint64_t absent = inspect_absent_copy(&session);
         for (uint32_t i = 0; i < fleet->count; i++) {
             struct last_session *last = &fleet->session_copies->sessions[i];
-            if (!session_id_equal(session.id, last->id) || session.is_released)
+            if (!session_id_equal(session.id, last->id) || session.is_released ||
+                inspect_is_substitute(mesh, &session))
                 continue;
             last->held_ns[node] = UINT64_MAX;
             for (uint32_t other = 0; other < world->nodes_count && absent != 0; other++)
