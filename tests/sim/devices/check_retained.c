@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "proto/topic.h"
+#include "tests/sim/devices/session_copies.h"
 
 enum {
     ROWS_MAX = DEVICES_MAX * PATHS,
@@ -166,7 +167,7 @@ static enum waiver failure_waiver(const struct fleet *fleet, const struct entry 
     const struct incidents *incidents = &fleet->incidents;
     bool is_acked = latest->level > 0 && latest->will == 0;
     if (is_acked && has_majority_writes(fleet->world) && !has_lost_majority(fleet, latest->sent_ns))
-        return is_of_new_majority(fleet, latest) ? WAIVER_BEYOND : WAIVER_NONE;
+        return is_of_new_majority(fleet, latest) ? WAIVER_STARTED_APART : WAIVER_NONE;
     /* A node that the others restart without counts as partitioned, and its file as a rival. */
     if (incidents->beyond_ns >= latest->sent_ns &&
         (holders_is_restored(fleet, latest) ||
@@ -212,7 +213,12 @@ static enum waiver storage_waiver(const struct fleet *fleet, const struct entry 
         return WAIVER_CONCURRENT;
     if (latest->level > 0)
         return WAIVER_NONE;
-    return scope_trouble_waiver(fleet, scope_of_nodes(fleet, latest->nodes, latest->sent_ns));
+    waiver = scope_trouble_waiver(fleet, scope_of_nodes(fleet, latest->nodes, latest->sent_ns));
+    /* Its node may have read it only after becoming a minority, which refuses it. */
+    if (waiver == WAIVER_NONE && latest->will == 0 &&
+        session_copies_was_unready(fleet, fleet->devices[latest->device].node, latest->sent_ns))
+        return WAIVER_NODE_LOST;
+    return waiver;
 }
 
 static bool has_later(const struct device *device, const struct entry *value)
