@@ -254,7 +254,8 @@ static void receive_live(struct fleet *fleet, struct device *device, struct entr
     if (may_be_merged(fleet, device, entry, delivery)) {
         fleet_verify(fleet, PROMISE_ONCE, !is_repeat, WAIVER_PARTITION,
                      "d%u receives the retained m%u again", device->index, entry->number);
-        if (entry->will != 0 && !receipt->is_merged) /* only its first copy has an order */
+        /* Only its first copy has an order. */
+        if (entry->will != 0 && !receipt->is_merged && !receipt->is_replayed)
             check_wills_received(fleet, device, entry, false);
         receipt->is_merged = true;
         return;
