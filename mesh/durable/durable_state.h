@@ -106,6 +106,7 @@ struct hosted_part {
         uint64_t sent_ns, version, stream;
         enum durable_transfer kind;
         bool is_released; /* it stays only for members that don't know the new host yet */
+        bool was_adopted; /* the directory has shown that the receiver continues this state */
     } transfer;
     struct state_cursor replicated; /* what its holders have been sent */
     uint32_t holder_count;

@@ -81,6 +81,7 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
     session_backup_preserve(durable, named);
     window_leave_behind(durable->emitter, named_recipient(durable, named));
     window_withdraw(durable->emitter, named->id);
+    host->transfer.was_adopted = host->transfer.was_adopted && host->transfer.instance == instance;
     host->transfer.instance = instance;
     host->transfer.kind = kind;
     host->transfer.sent_ns = durable_now_ns(durable);
@@ -206,6 +207,32 @@ bool handover_continues(const struct name_entry *other, const struct named *name
                                               : other->name.base_epoch >= own->base_epoch);
 }
 
+/* A host that has passed a session on gives up its name first, but still lists it (H2). */
+static bool is_listed_by(const struct durable *durable, const struct named *named,
+                         uint64_t instance)
+{
+    const struct directory_shard *shard = directory_find_shard(durable->env.directory, instance);
+    return shard != NULL && directory_shard_session(shard, named->id).state != 0;
+}
+
+/* Returns whether the receiver of a handover has continued and ended the session, while a cut link
+ * held its RELEASE back. Thawing this copy would bring the session back in an outdated state. */
+static bool has_ended_at_receiver(const struct durable *durable, struct named *named,
+                                  const struct name_holders *holders)
+{
+    struct hosted_part *host = &named->host;
+    const struct name_entry *live = &holders->live;
+    const struct durable_peer *peer = durable_peer_of(durable, host->transfer.instance);
+    if (peer == NULL || !peer->is_member)
+        return false;
+    if (live->instance == peer->instance && session_id_equal(live->session, named->id) &&
+        host->transfer.kind == DURABLE_HANDOVER && live->name.base_epoch == named->session->epoch &&
+        live->name.base_version >= host->transfer.version)
+        host->transfer.was_adopted = true;
+    return host->transfer.was_adopted && live->instance == 0 && !holders->has_pending &&
+           holders->number <= host->name.number && !is_listed_by(durable, named, peer->instance);
+}
+
 /* Returns whether the node from which the session was adopted is back, and has ended it. */
 static bool has_ended_there(struct durable *durable, struct named *named,
                             const struct name_holders *holders)
@@ -215,7 +242,7 @@ static bool has_ended_there(struct durable *durable, struct named *named,
         holders->number > named->host.name.number || handover_continues(&holders->lost, named))
         return false;
     if (peer_sync_is_current(durable, peer) && directory_is_synced(durable->env.directory) &&
-        durable->emitter->lost.rejoin_ns == 0)
+        durable->emitter->lost.rejoin_ns == 0 && !is_listed_by(durable, named, peer->instance))
         return true;
     durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
     return false;
@@ -284,6 +311,10 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
     uint64_t now_ns = durable_now_ns(durable);
     if (host->transfer.is_released) {
         review_released(durable, named);
+        return HANDOVER_WAITS;
+    }
+    if (host->transfer.instance != 0 && has_ended_at_receiver(durable, named, &holders)) {
+        handover_close(durable, named, CLOSE_REASON_MOVED);
         return HANDOVER_WAITS;
     }
     durable->contested -= host->contested_ns != 0;

@@ -286,3 +286,20 @@ Test(handover, a_replacement_does_not_serve_alone_while_its_name_is_still_taken)
     devices_emit(emitters_open(2), 1, "1");
     EXPECT_VALUES(devices_resume(0, DURABLE()), "1");
 }
+
+Test(handover, does_not_thaw_a_session_that_has_ended_at_its_receiver)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    uint32_t device = devices_hello(1, DURABLE());
+    cluster_wait_ms(10);
+    cluster_nodes[0].waits_to[1] = 0;
+    cluster_hold(1, 0, CHANNEL_FORWARD); /* so RELEASE does not arrive */
+    cluster_release();
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    cluster_wait_ms(5000); /* until node 2 has relayed the name */
+    devices_goodbye(device, (struct client_goodbye){0});
+    cluster_wait_ms(10000);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+}
