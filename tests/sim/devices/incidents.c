@@ -128,6 +128,17 @@ bool incidents_are_repaired(struct world *world)
     return ready >= 2;
 }
 
+/* Majority writes survive a further loss only once the survivors have installed their view. */
+static bool are_views_installed(const struct world *world)
+{
+    bool has_views = world->min_members > 1 && world->older == NULL;
+    for (uint32_t node = 0; has_views && node < world->nodes_count; node++)
+        if (world->nodes[node].core != NULL &&
+            core_counter(world->nodes[node].core, COUNTER_view_quorum) == 0)
+            return false;
+    return true;
+}
+
 void incidents_update(struct incidents *incidents, struct world *world)
 {
     note_strikes(incidents, world);
@@ -135,9 +146,10 @@ void incidents_update(struct incidents *incidents, struct world *world)
         note_loss(incidents, world, node);
     if (!world_agrees(world) || world->spare != UINT32_MAX)
         note_partitions(incidents, world);
-    if (incidents->is_exposed && incidents_are_repaired(world)) {
+    if (incidents->unrepaired != 0 && incidents_are_repaired(world)) {
         incidents->is_exposed = false;
-        incidents->unrepaired = 0;
+        if (are_views_installed(world))
+            incidents->unrepaired = 0;
     }
     bool is_weakened = incidents->has_silent_replica || incidents->unsynced != 0;
     if (!incidents->is_scripted &&
