@@ -146,7 +146,7 @@ void incidents_update(struct incidents *incidents, struct world *world)
         note_loss(incidents, world, node);
     if (!world_agrees(world) || world->spare != UINT32_MAX)
         note_partitions(incidents, world);
-    if (incidents->unrepaired != 0 && incidents_are_repaired(world)) {
+    if ((incidents->is_exposed || incidents->unrepaired != 0) && incidents_are_repaired(world)) {
         incidents->is_exposed = false;
         if (are_views_installed(world))
             incidents->unrepaired = 0;
