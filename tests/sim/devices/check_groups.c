@@ -212,6 +212,8 @@ static enum waiver member_waiver(const struct fleet *fleet, uint32_t slot,
 static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const struct entry *entry)
 {
     const struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
+    if (receipt->is_stranded)
+        return WAIVER_NODE_LOST;
     enum waiver waiver = receipt->is_dropped ? WAIVER_INBOX_FULL : WAIVER_NONE;
     for (uint32_t i = 0; i < fleet->count && waiver == WAIVER_NONE; i++)
         if ((receipt->assignees & DEVICE_BIT(i)) != 0)

@@ -315,6 +315,18 @@ void holders_note_answer(struct fleet *fleet, struct entry *entry)
 
 /* ---- losses ----------------------------------------------------------------------------------*/
 
+static void mark_left_behind(void *state, const struct inspect_message *message)
+{
+    const struct fleet *fleet = state;
+    struct entry *entry = ledger_find(&fleet->ledger, message->payload);
+    char text[LEDGER_TEXT_BYTES];
+    for (uint32_t slot = SLOT_GROUP; slot < SLOTS && entry != NULL; slot++) {
+        uint64_t id = inspect_group(span_text(ledger_group(slot)), ledger_selector(0, slot, text));
+        if (message->group == 0 || message->group == id)
+            entry->groups[slot - SLOT_GROUP].is_stranded = true;
+    }
+}
+
 /* Marks the ending node's messages as destroyed, and then those of all others as surviving. */
 static void note_lost_messages(struct fleet *fleet, uint32_t ending)
 {
@@ -373,6 +385,7 @@ void holders_on_ending(void *state, struct world *world, uint32_t node)
     holders->ended = ended;
     holders_sample(fleet);
     note_lost_messages(fleet, node);
+    inspect_left_behind(mesh_of(fleet, node), mark_left_behind, fleet);
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct device *device = &fleet->devices[i];
         for (uint32_t slot = 0; slot < SLOTS; slot++)

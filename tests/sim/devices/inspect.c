@@ -169,6 +169,19 @@ void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *
         visit_inbox(durable, named, visit, state);
 }
 
+void inspect_left_behind(const struct mesh *mesh, inspect_message_fn *visit, void *state)
+{
+    struct list_node *at = mesh->services->emitter->window.entries.first;
+    for (; at != NULL; at = at->next) {
+        const struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_window);
+        if (!entry->is_left_behind)
+            continue;
+        const struct inspect_message message = {.payload = emit_message_value(entry->message),
+                                                .group = entry->group};
+        visit(state, &message);
+    }
+}
+
 uint64_t inspect_sequencer(const struct mesh *mesh, struct span path)
 {
     return sequencer_map_find(mesh->topics, topic_path_hash(path));

@@ -62,6 +62,10 @@ bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session
 /* Visits the messages of all inboxes and hint queues, including replicas. */
 void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *state);
 
+/* Visits the messages that the node still routes for sessions that have left it. They have no key,
+ * and a group only if they are being reassigned. */
+void inspect_left_behind(const struct mesh *mesh, inspect_message_fn *visit, void *state);
+
 /* Returns the instance to which the node would send a write; 0: none. */
 uint64_t inspect_sequencer(const struct mesh *mesh, struct span path);
 

@@ -47,6 +47,7 @@ struct receipt {
     bool was_owed;    /* the same, never reset */
     bool is_unlisted; /* the publisher's node had started cut off, and did not know the session */
     bool is_unrouted; /* after a partition began, it knew no matching subscription of the session */
+    bool is_stranded; /* of a group: a node has counted it as left behind, and has ended with it */
     bool is_dropped;  /* a node has counted it as dropped at a full inbox */
     bool has_collided; /* it came at a position whose release the device still awaited */
     bool is_replayed;  /* it has received the message as a stored value */
