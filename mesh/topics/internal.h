@@ -94,6 +94,8 @@ struct log_writer {
     struct operations_queue waiting; /* operations that wait for its log */
     /* Without views, a successor may have continued its paths without this range of its log. */
     uint64_t doubted_after, doubted_until;
+    /* When it last brought a new value of another sequencer, since the last collection. */
+    uint64_t relayed_ns;
     struct view_peer view;
     struct view_promise promise;
     struct snapshot_positions snapshot;

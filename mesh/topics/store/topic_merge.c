@@ -382,6 +382,9 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
     }
     if (is_piece)
         return merge_piece(topics, log_writer, entry, topic);
+    if (entry->instance != log_writer->instance && entry->type == TOPIC_ENTRY_SET &&
+        log_writer->is_live)
+        log_writer->relayed_ns = topics->context->now_ns;
     if (topic_tree_has_value(topic) && topic->append != NULL)
         topic_append_flush(topics, topic);
     enum history_verdict verdict =

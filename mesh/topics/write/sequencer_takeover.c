@@ -326,6 +326,17 @@ static void update_doubted_range(struct log_writer *log_writer)
     }
 }
 
+/* An adopted value arrives without receipts, which stay in its dead sequencer's log. If the adopter
+ * has not answered a failover's collection, this node may lack that log, and would apply a retried
+ * append to a value that already contains it. */
+static void note_missing_receipts(struct topics *topics, struct log_writer *adopter)
+{
+    if (adopter->relayed_ns != 0 && adopter->collect != COLLECT_ANSWERED &&
+        topics->sequencers.state != SEQUENCING_JOINING && !topics->views.is_enabled)
+        receipts_note_gap(topics, (topics->context->now_ns - adopter->relayed_ns) / MS_NS);
+    adopter->relayed_ns = 0;
+}
+
 static struct log_view era_announcement(const struct topics *topics)
 {
     return (struct log_view){.op = LOG_VIEW_BEGUN, .view = eras_of_term(topics->term + 1)};
@@ -354,6 +365,7 @@ static void collect_end(struct topics *topics)
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         log_writer->wanted = 0;
         update_doubted_range(log_writer);
+        note_missing_receipts(topics, log_writer);
         if (!log_writer->is_live)
             replica_unfollow(&log_writer->replica, &topics->log);
     }
