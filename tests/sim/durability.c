@@ -10,6 +10,9 @@
 /* After a partition, the two sides need this time to reconnect and exchange their entries. */
 #define RECOVERY_NS (UINT64_C(5000) * 1000000)
 
+/* A node keeps messages without a retention rule for 5 s, which it counts in whole seconds. */
+#define GRACE_NS (UINT64_C(4000) * 1000000)
+
 enum { SIDE_BITS = 64 }; /* in larger clusters, nodes share a bit */
 
 struct lineage_process {
@@ -19,7 +22,8 @@ struct lineage_process {
     uint64_t flushed_ns, synced_ns; /* its file has what it had received before then */
     uint64_t apart_ns[SIDE_BITS];   /* until when it served without that node; UINT64_MAX: still */
     uint64_t alone_ns;              /* when it last had no serving peer to confirm its writes */
-    bool has_rules;
+    uint64_t rules_ns;              /* when it first received a retention rule; UINT64_MAX: never */
+    uint64_t unruled_ns; /* when it became ready, if no node on its side had a rule; or 0 */
     struct lineage_process *previous; /* on the same node */
 };
 
@@ -69,13 +73,13 @@ static bool sees_alive(const struct world *world, uint32_t by, uint32_t of)
 
 /* ---- partitions ------------------------------------------------------------------------------*/
 
-/* A starting node sequences before it is ready, so its false death is a partition too. */
+/* A starting node sequences before it is ready, so its false verdicts and its own false death count too. */
 static bool is_left_out(const struct world *world, uint32_t by, uint32_t of)
 {
     const struct view *view = views_at(world->views, by, of);
     if (view->instance == world->nodes[of].instance)
         return view->state == VIEW_DEAD && world_is_running(world, of);
-    return by != of && is_serving(world, of);
+    return by != of && is_serving(world, by) && is_serving(world, of);
 }
 
 static bool is_apart(const struct world *world, uint32_t by, uint32_t of)
@@ -102,7 +106,7 @@ static void update_sides(const struct world *world, uint32_t node)
     for (uint32_t bit = 0; bit < SIDE_BITS; bit++)
         if (apart_ns[bit] == UINT64_MAX)
             apart_ns[bit] = world->now_ns + RECOVERY_NS;
-    for (uint32_t of = 0; of < world->nodes_count && is_serving(world, node); of++)
+    for (uint32_t of = 0; of < world->nodes_count && world_is_running(world, node); of++)
         if (is_left_out(world, node, of))
             apart_ns[of % SIDE_BITS] = UINT64_MAX;
 }
@@ -156,13 +160,19 @@ static void describe_writer(const struct world *world, uint32_t node, struct lin
     const struct durability *durability = world->durability;
     bool may_diverge = !durability_has_majority(world) || durability->has_rival_views;
     update_sides(world, node);
-    write->lacks_rules = true;
-    for (uint32_t of = 0; of < world->nodes_count; of++) {
-        if (may_diverge && (is_apart(world, node, of) || is_apart(world, of, node)))
+    for (uint32_t of = 0; of < world->nodes_count && may_diverge; of++)
+        if (is_apart(world, node, of) || is_apart(world, of, node))
             write->other_side |= UINT64_C(1) << of % SIDE_BITS;
-        else if (world_is_running(world, of) && durability->nodes[of].process->has_rules)
-            write->lacks_rules = false;
-    }
+}
+
+static bool knows_rule_holder(const struct world *world, uint32_t node)
+{
+    for (uint32_t of = 0; of < world->nodes_count; of++)
+        if (world_is_running(world, of) && sees_alive(world, node, of) &&
+            !is_apart(world, of, node) &&
+            world->durability->nodes[of].process->rules_ns != UINT64_MAX)
+            return true;
+    return false;
 }
 
 static void on_notice(void *state, struct world *world, uint32_t node,
@@ -175,6 +185,8 @@ static void on_notice(void *state, struct world *world, uint32_t node,
         note_view(state, world, node, notice->values[0], notice->values[1]);
     else
         return;
+    if (notice->code == NOTICE_READY && !knows_rule_holder(world, node))
+        world->durability->nodes[node].process->unruled_ns = world->now_ns;
     /* A notice leaves the core only after the writes that its event has released. */
     for (uint32_t i = lineage->count; i > 0 && lineage->writes[i - 1]->written_ns == world->now_ns;
          i--)
@@ -201,7 +213,8 @@ static void on_merge(void *state, const struct topic_entry *entry)
                                    .writer = process};
     struct lineage_write *write =
         lineage_find(lineage, entry->path, &fields.version, fields.is_removal);
-    process->has_rules |= entry->type == TOPIC_ENTRY_RULE;
+    if (entry->type == TOPIC_ENTRY_RULE && process->rules_ns == UINT64_MAX)
+        process->rules_ns = world->now_ns;
     if (write == NULL) {
         if (fields.is_removal || entry->type == TOPIC_ENTRY_SET || entry->type == TOPIC_ENTRY_PIECE)
             fields.base = find_current(world, process->node, entry->path);
@@ -258,6 +271,7 @@ void durability_note_start(struct world *world, uint32_t node)
                                         .node = node,
                                         .started_ns = world->now_ns,
                                         .ended_ns = UINT64_MAX,
+                                        .rules_ns = UINT64_MAX,
                                         .previous = world->durability->nodes[node].process};
     world->durability->nodes[node].process = process;
     note_wall_clock(world, node);
@@ -384,6 +398,18 @@ static bool has_wrong_clock(const struct world *world, const struct lineage_writ
     return false;
 }
 
+/* Returns whether a holder has served without the rule for long enough to discard the message. */
+static bool was_unruled(const struct lineage_write *write)
+{
+    for (const struct lineage_copy *copy = write->copies; copy != NULL; copy = copy->next) {
+        const struct lineage_process *process = copy->process;
+        if (process->unruled_ns != 0 && (copy->since_ns <= process->unruled_ns ||
+                                         copy->since_ns + GRACE_NS <= process->rules_ns))
+            return true;
+    }
+    return false;
+}
+
 enum waiver durability_waiver(const struct world *world, enum durability_kind kind,
                               struct span path, const struct topic_version *version)
 {
@@ -395,9 +421,10 @@ enum waiver durability_waiver(const struct world *world, enum durability_kind ki
         return WAIVER_CLOCK;
     if (kind == DURABILITY_VALUE || kind == DURABILITY_TTL)
         return value_waiver(world, path, write);
-    if (kind == DURABILITY_HISTORY && write->lacks_rules)
-        return write->other_side != 0 ? WAIVER_STARTED_APART : WAIVER_BEYOND;
-    return copies_waiver(world, write);
+    enum waiver waiver = copies_waiver(world, write);
+    return waiver == WAIVER_NONE && kind == DURABILITY_HISTORY && was_unruled(write)
+               ? WAIVER_UNRULED
+               : waiver;
 }
 
 enum waiver durability_removal_waiver(const struct world *world, struct span path, uint64_t sent_ns,

@@ -25,7 +25,6 @@ struct lineage_write {
     /* The caller records the writer's situation here. */
     const struct lineage_process *writer;
     uint64_t other_side; /* a bit for each node that it was partitioned from */
-    bool lacks_rules;    /* no node on its side had received a retention rule */
 };
 
 struct lineage {

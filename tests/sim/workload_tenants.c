@@ -228,6 +228,10 @@ static void check_failover(struct tenant_work *work, uint32_t lost, uint32_t sur
            "a session repeats its subscription on a node where it can make no new one");
     world_start(world, lost);
     expect(work, world_run_until(world, world_agrees, 60000), "tenants", "the node rejoins");
+    /* The survivor is above its quota, and may have refused the replica of a large inbox. */
+    for (uint32_t ms = 0; ms < ANSWER_MS && !sim_clients_is_present(work->clients, world, lost);
+         ms += 10)
+        world_run_ms(world, 10);
 }
 
 static void close_session(struct tenant_work *work, enum guest guest)

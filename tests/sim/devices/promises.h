@@ -37,6 +37,7 @@
 #define WAIVER_LIST(X)                                                                             \
     X(NONE, "")                                                                                    \
     X(STARTED_APART, "started empty in a partition")                                               \
+    X(UNRULED, "started without the retention rule")                                               \
     X(CLOCK, "TTL under a wrong clock")                                                            \
     X(BEYOND, "several failures")                                                                  \
     X(PARTITION, "partition")                                                                      \

@@ -96,6 +96,7 @@ static void sample_sessions(struct fleet *fleet, uint32_t node)
                 inspect_is_substitute(mesh, &session))
                 continue;
             last->held_ns[node] = UINT64_MAX;
+            last->is_destroyed &= !session.is_hosted; /* a file has brought it back */
             for (uint32_t other = 0; other < world->nodes_count && absent != 0; other++)
                 if (world->nodes[other].instance == absent)
                     last->assigned_ns[other] = world->now_ns;
