@@ -141,6 +141,46 @@ static void *grow(void *items, size_t count, size_t bytes)
 
 /* ---- commands --------------------------------------------------------------------------------*/
 
+static bool addresses(const struct order *order, const struct sighting *session)
+{
+    if (!session_id_is_none(order->session))
+        return session_id_equal(order->session, session->id);
+    return order->principal == NULL || strcmp(order->principal, session->principal) == 0;
+}
+
+/* Returns whether a member has a copy, or a node that was declared dead after it had listed one. */
+static bool is_within_reach(const struct world *world, uint32_t by, struct session_id id)
+{
+    struct inspect_session session;
+    for (uint32_t of = 0; of < world->nodes_count; of++) {
+        const struct world_node *n = &world->nodes[of];
+        const struct view *view = views_at(world->views, by, of);
+        if (n->core == NULL ||
+            (by != of && (view->instance != n->instance || view->state == VIEW_LEFT)))
+            continue;
+        for (uint32_t cursor = 0; inspect_next_session(core_mesh(n->core), &cursor, &session);)
+            if (session_id_equal(session.id, id) &&
+                (by == of || view->state != VIEW_DEAD ||
+                 (world_is_running(world, by) &&
+                  inspect_knows_session(core_mesh(world->nodes[by].core), session.key, id))))
+                return true;
+    }
+    return false;
+}
+
+/* A filter cannot match a session that exists only in files, or has opened on another side. */
+static void note_unreached(struct fleet *fleet, const struct order *order)
+{
+    if (order->target == LISTING || !session_id_is_none(order->session) ||
+        fleet->incidents.disturbed_ns < order->sent_ns)
+        return;
+    for (uint32_t i = 0; i < fleet->control->sessions_count; i++) {
+        struct sighting *session = &fleet->control->sessions[i];
+        if (addresses(order, session) && !is_within_reach(fleet->world, order->node, session->id))
+            session->destroyed_ns[order->target] = fleet->world->now_ns;
+    }
+}
+
 /* Sets the verb and its arguments, and returns the body. */
 static struct span encode_write(const struct order *order, struct command *command,
                                 uint8_t room[64])
@@ -194,6 +234,7 @@ static void send_order(struct fleet *fleet, struct order order)
     order.sent_ns = fleet->world->now_ns;
     order.over_ns = UINT64_MAX;
     order.node = observer;
+    note_unreached(fleet, &order);
     control->orders = grow(control->orders, control->orders_count, sizeof order);
     control->orders[control->orders_count++] = order;
     world_note(fleet->world, "c%u at n%u sets r%u of %016" PRIx64 " (%s) to %u, expecting %u",
@@ -297,43 +338,6 @@ static void read_row(struct fleet *fleet, struct session_row *row, uint32_t list
         read_property(session, &property);
 }
 
-static bool addresses(const struct order *order, const struct sighting *session)
-{
-    if (!session_id_is_none(order->session))
-        return session_id_equal(order->session, session->id);
-    return order->principal == NULL || strcmp(order->principal, session->principal) == 0;
-}
-
-/* Returns whether a member has a copy, or a node that was declared dead after it had listed one. */
-static bool is_within_reach(const struct world *world, uint32_t by, struct session_id id)
-{
-    struct inspect_session session;
-    for (uint32_t of = 0; of < world->nodes_count; of++) {
-        const struct world_node *n = &world->nodes[of];
-        const struct view *view = views_at(world->views, by, of);
-        if (n->core == NULL ||
-            (by != of && (view->instance != n->instance || view->state == VIEW_LEFT)))
-            continue;
-        for (uint32_t cursor = 0; inspect_next_session(core_mesh(n->core), &cursor, &session);)
-            if (session_id_equal(session.id, id) &&
-                (by == of || view->state != VIEW_DEAD ||
-                 (world_is_running(world, by) &&
-                  inspect_knows_session(core_mesh(world->nodes[by].core), session.key, id))))
-                return true;
-    }
-    return false;
-}
-
-/* A filter cannot match a session that exists only in files, or has opened on another side. */
-static void note_unreached(struct fleet *fleet, const struct order *order)
-{
-    for (uint32_t i = 0; i < fleet->control->sessions_count; i++) {
-        struct sighting *session = &fleet->control->sessions[i];
-        if (addresses(order, session) && !is_within_reach(fleet->world, order->node, session->id))
-            session->destroyed_ns[order->target] = fleet->world->now_ns;
-    }
-}
-
 void check_control_heard(struct fleet *fleet, const struct message *message)
 {
     struct control *control = fleet->control;
@@ -354,8 +358,7 @@ void check_control_heard(struct fleet *fleet, const struct message *message)
                order->is_done ? "done" : "not done", (int)result.node.bytes,
                result.node.bytes == 0 ? "" : (const char *)result.node.data,
                error_name(result.code), result.applied);
-    if (order->is_done && order->target != LISTING && session_id_is_none(order->session) &&
-        fleet->incidents.disturbed_ns >= order->sent_ns)
+    if (order->is_done)
         note_unreached(fleet, order);
     fleet->unanswered -= number == control->final_listing && order->is_done;
     while (order->target == LISTING && schema_group_next(&node_answer_schema, &body, &part, &error))

@@ -15,23 +15,6 @@ enum {
     ROWS_MAX = 1000,
 };
 
-/* A login may get a new session only if it could reach no copy of the old one. */
-static enum waiver absence_waiver(const struct fleet *fleet, const struct device *device)
-{
-    uint32_t copies = session_copies_nodes(fleet, device, device->attempt_ns);
-    uint32_t unreachable = session_copies_unreachable(fleet, device->node, device->attempt_ns);
-    uint32_t starting = 0; /* they have not continued the sessions in their files yet */
-    for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
-        if (session_copies_was_unready(fleet, node, device->attempt_ns))
-            starting |= NODE_BIT(node);
-    if ((copies & (~(unreachable | starting) | NODE_BIT(device->node))) != 0)
-        return WAIVER_NONE;
-    if ((copies & unreachable) != 0)
-        return WAIVER_PARTITION;
-    bool is_lost = copies != 0 || session_copies_are_destroyed(fleet, device);
-    return is_lost && fleet->incidents.beyond_ns >= device->opened_ns ? WAIVER_BEYOND : WAIVER_NONE;
-}
-
 /* A session does not expire while a silent node has a copy, which its client might be using. */
 static enum waiver expiry_waiver(const struct fleet *fleet, const struct device *device)
 {
@@ -61,7 +44,7 @@ static bool verify_held(struct fleet *fleet, const struct device *device, bool i
     }
     if (fleet->world->now_ns >= left_ns + expiry_ns)
         return false;
-    fleet_verify(fleet, PROMISE_PRESENT, is_resumed, absence_waiver(fleet, device),
+    fleet_verify(fleet, PROMISE_PRESENT, is_resumed, session_copies_waiver(fleet, device),
                  "d%u has lost the session that it left at %.3f s, and gets a new one at n%u",
                  device->index, (double)device->ended_ns / 1e9, device->node);
     return !is_resumed;
@@ -157,15 +140,14 @@ void check_names_failed(struct fleet *fleet, const struct device *device, const 
     const struct incidents *incidents = &fleet->incidents;
     uint64_t since_ns = incidents->period_ns;
     /* The loss of another node must not disturb an open connection. */
-    bool has_cause =
-        fleet_has_node_failed(fleet, device->node, device->life) || device->stale_ns >= since_ns ||
-        device->slow_ns >= device->attempt_ns || may_lack_members(fleet) ||
-        has_only_lost_members(fleet->world, device->node) ||
-        (device->state == DEVICE_OPEN
-             ? incidents->impaired != 0 ||
-                   scope_split_waiver(fleet, scope_of_session(fleet, device, since_ns)) !=
-                       WAIVER_NONE
-             : may_refuse(fleet, device));
+    bool has_cause = fleet_has_node_failed(fleet, device->node, device->life) ||
+                     device->stale_ns >= since_ns || device->slow_ns >= device->attempt_ns ||
+                     may_lack_members(fleet) || has_only_lost_members(fleet->world, device->node) ||
+                     (device->state == DEVICE_OPEN
+                          ? incidents->impaired != 0 ||
+                                scope_split_waiver(
+                                    fleet, scope_of_session(fleet, device, since_ns)) != WAIVER_NONE
+                          : may_refuse(fleet, device));
     fleet_verify(fleet, PROMISE_SERVICE, has_cause, WAIVER_NONE,
                  "d%u gets %s with code %u from n%u, which nothing explains", device->index, what,
                  code, device->node);

@@ -19,7 +19,8 @@ struct last_session {
     uint64_t assigned_ns[NODES_MAX]; /* its host assumed a copy on that absent node */
     uint64_t lost_ns;                /* when a copy last ended with its process */
     bool is_destroyed;
-    uint32_t traced; /* the nodes that the trace has last shown */
+    enum waiver forfeited; /* why an unanswered login could open another session */
+    uint32_t traced;       /* the nodes that the trace has last shown */
 };
 
 struct session_copies {
@@ -80,6 +81,7 @@ static void identify_session(struct fleet *fleet, const struct device *device)
             memset(last->held_ns, 0, sizeof last->held_ns);
         last->id = session.id;
         last->is_destroyed = false;
+        last->forfeited = WAIVER_NONE;
     }
 }
 
@@ -129,6 +131,37 @@ static void note_destroyed(struct fleet *fleet)
     }
 }
 
+/* A login may get a new session only if it could reach no copy of the old one. */
+static enum waiver absence_waiver(const struct fleet *fleet, const struct device *device)
+{
+    const struct last_session *last = &fleet->session_copies->sessions[device->index];
+    uint32_t copies = incidents_nodes_since(last->held_ns, device->attempt_ns);
+    uint32_t unreachable = session_copies_unreachable(fleet, device->node, device->attempt_ns);
+    uint32_t starting = 0; /* they have not continued the sessions in their files yet */
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
+        if (session_copies_was_unready(fleet, node, device->attempt_ns))
+            starting |= NODE_BIT(node);
+    if ((copies & (~(unreachable | starting) | NODE_BIT(device->node))) != 0)
+        return WAIVER_NONE;
+    if ((copies & unreachable) != 0)
+        return WAIVER_PARTITION;
+    bool is_lost = copies != 0 || last->is_destroyed;
+    return is_lost && fleet->incidents.beyond_ns >= device->opened_ns ? WAIVER_BEYOND : WAIVER_NONE;
+}
+
+/* A login's WELCOME can be lost, so that only a later one reveals the session that it has opened. */
+static void note_substitute(struct fleet *fleet, const struct device *device)
+{
+    const struct core *core = fleet->world->nodes[device->node].core;
+    struct last_session *last = &fleet->session_copies->sessions[device->index];
+    struct inspect_session session;
+    for (uint32_t cursor = 0;
+         core != NULL && inspect_next_session(core_mesh(core), &cursor, &session);)
+        if (session.is_hosted && !session_id_equal(session.id, last->id) &&
+            span_equal(session.key, span_of(last->key, sizeof last->key)))
+            last->forfeited = absence_waiver(fleet, device);
+}
+
 void session_copies_sample(struct fleet *fleet)
 {
     struct session_copies *copies = fleet->session_copies;
@@ -148,6 +181,10 @@ void session_copies_sample(struct fleet *fleet)
             drop_copies(fleet, node);
     }
     note_destroyed(fleet);
+    for (uint32_t i = 0; i < fleet->count; i++)
+        if (fleet->devices[i].state == DEVICE_CONNECTING &&
+            copies->sessions[i].forfeited == WAIVER_NONE)
+            note_substitute(fleet, &fleet->devices[i]);
 }
 
 static void on_ending(void *state, struct world *world, uint32_t node)
@@ -173,10 +210,10 @@ void session_copies_clear(struct fleet *fleet)
     free(fleet->session_copies);
 }
 
-uint32_t session_copies_nodes(const struct fleet *fleet, const struct device *device,
-                              uint64_t since_ns)
+enum waiver session_copies_waiver(const struct fleet *fleet, const struct device *device)
 {
-    return incidents_nodes_since(fleet->session_copies->sessions[device->index].held_ns, since_ns);
+    enum waiver earlier = fleet->session_copies->sessions[device->index].forfeited;
+    return earlier != WAIVER_NONE ? earlier : absence_waiver(fleet, device);
 }
 
 uint32_t session_copies_assigned(const struct fleet *fleet, const struct device *device,
@@ -184,11 +221,6 @@ uint32_t session_copies_assigned(const struct fleet *fleet, const struct device 
 {
     return incidents_nodes_since(fleet->session_copies->sessions[device->index].assigned_ns,
                                  since_ns);
-}
-
-bool session_copies_are_destroyed(const struct fleet *fleet, const struct device *device)
-{
-    return fleet->session_copies->sessions[device->index].is_destroyed;
 }
 
 uint32_t session_copies_unreachable(const struct fleet *fleet, uint32_t node, uint64_t since_ns)

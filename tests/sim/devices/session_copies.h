@@ -10,16 +10,12 @@ void session_copies_init(struct fleet *fleet);
 void session_copies_clear(struct fleet *fleet);
 void session_copies_sample(struct fleet *fleet);
 
-/* Returns the nodes that have had a copy of the device's last session since then. */
-uint32_t session_copies_nodes(const struct fleet *fleet, const struct device *device,
-                              uint64_t since_ns);
+/* Returns why the device's login may get a new session instead of its last one, or WAIVER_NONE. */
+enum waiver session_copies_waiver(const struct fleet *fleet, const struct device *device);
 
 /* Returns the absent nodes on which its host has assumed a copy since then. */
 uint32_t session_copies_assigned(const struct fleet *fleet, const struct device *device,
                                  uint64_t since_ns);
-
-/* Returns whether its last copy has ended with a process since the device last used it. */
-bool session_copies_are_destroyed(const struct fleet *fleet, const struct device *device);
 
 /* Returns the running nodes that this one could not reach at some time since then. They include
  * the node itself if it was paused, slow or unplugged. */
