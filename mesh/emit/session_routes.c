@@ -253,7 +253,8 @@ static void end_targets(struct emitter *emitter, struct route *route)
 
 /* ---- hints ---- */
 
-/* Passes the messages that a member on a live node can take to that one. */
+/* Passes the messages that a member on a live node can take to that one. Its route may be parked
+ * too, and pass them back. They therefore stay well before HOPS_MAX, which would drop them. */
 static void reassign_to_live(struct emitter *emitter, struct route *route)
 {
     const struct member_query query = {
@@ -264,7 +265,7 @@ static void reassign_to_live(struct emitter *emitter, struct route *route)
     for (uint64_t deserted = 0; target != NULL; target = next) {
         next = next_target(target);
         if (!may_reassign(target) || target->group == deserted ||
-            (target->entry == NULL && window_is_full(emitter)))
+            (target->entry == NULL ? window_is_full(emitter) : target->entry->hops >= HOPS_MAX / 2))
             continue;
         if (groups_has_member(emitter, target->group, &query)) {
             reassign_target(emitter, target);
