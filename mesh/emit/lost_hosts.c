@@ -736,7 +736,7 @@ void lost_hosts_remove(struct emitter *emitter, uint64_t instance)
     if (peer != NULL && emitter->lost.has_accepted &&
         !directory_has_log(emitter->env.directory, instance, 1))
         peer->rejoin.unknown_ms = emitter->env.context->wall_ms;
-    if (host == NULL && emitter->lost.has_accepted && awaits_several(emitter))
+    if (host == NULL && emitter->synced_ns != 0 && awaits_several(emitter))
         lost_hosts_await_rejoin(emitter, UINT64_MAX); /* no lost instance is expected with it */
     if (host == NULL)
         return;
