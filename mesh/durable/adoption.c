@@ -278,12 +278,34 @@ static void release_keys(struct durable *durable, struct recipient *recipient, s
     }
 }
 
+/* The client may still hold level 2 messages from the other copy, at positions that this one has yet
+ * to use. It would discard the messages that later get those positions, so stubs release them. */
+static void inherit_positions(struct emitter *emitter, struct recipient *recipient,
+                              const struct inbox *from)
+{
+    enum { SKIPPED_MAX = 16384 }; /* an inbox must not span all 65,535 packet identifiers */
+    struct inbox *inbox = &recipient->inbox;
+    const uint64_t end = inbox->first + SKIPPED_MAX;
+    for (uint64_t at = from->first; at < from->next && at <= from->sent && at < end; at++) {
+        const struct inbox_entry *entry = inbox_at(from, at);
+        if (entry == NULL || entry->level != EMIT_EXACTLY_ONCE || at < inbox->next)
+            continue;
+        inbox_skip_to(&emitter->store, inbox, at);
+        recipient_append(emitter, recipient,
+                         &(struct inbox_entry){.level = EMIT_EXACTLY_ONCE, .was_sent = true});
+    }
+}
+
 /* Appends the entries that the hosted session has never had, and frees the replica. */
 static void merge(struct durable *durable, struct named *into, struct named *replica)
 {
     struct emitter *emitter = durable->emitter;
     struct recipient *recipient = named_recipient(durable, into);
     const struct inbox *from = &replica->replica.inbox;
+    const struct durable_record record = state_codec_record(durable, replica);
+    mark_sent(&replica->replica.inbox, &record);
+    if (session_id_equal(into->id, replica->id))
+        inherit_positions(emitter, recipient, from);
     for (uint64_t at = from->first; at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);
         const struct emit_message *message = entry == NULL ? NULL : entry->message;
@@ -304,7 +326,6 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
                                                    .level = entry->level});
     }
     marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
-    const struct durable_record record = state_codec_record(durable, replica);
     uint32_t epoch = record.epoch;
     if (session_id_equal(into->id, replica->id))
         session_named_merge(durable->env.sessions, into->session, &record);

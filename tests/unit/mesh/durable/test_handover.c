@@ -303,3 +303,21 @@ Test(handover, does_not_thaw_a_session_that_has_ended_at_its_receiver)
     cluster_wait_ms(10000);
     cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
 }
+
+Test(handover, a_merge_releases_the_positions_that_the_client_holds_from_the_other_copy)
+{
+    devices_start(2);
+    uint32_t device = devices_subscriber(0, 2), publisher = emitters_open(0);
+    cluster_cut_off(1);
+    cluster_wait_ms(10000);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    EXPECT(device, "jobs/a=1/2@1");
+    emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
+    cluster_disconnect(device);
+    device = devices_resume(1, DURABLE());
+    cluster_heal(1);
+    cluster_wait_ms(15000);
+    devices_emit(emitters_open(1), 2, "2");
+    EXPECT(device, "stub@1 jobs/a=2/2@2");
+}
