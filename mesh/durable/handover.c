@@ -199,7 +199,8 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
     return HANDOVER_WAITS;
 }
 
-bool handover_continues(const struct name_entry *other, const struct named *named)
+/* Returns whether another node lists the session in a state that is no older than this copy. */
+static bool is_continuation(const struct name_entry *other, const struct named *named)
 {
     const struct durable_name *own = &named->host.name;
     return session_id_equal(other->session, named->id) &&
@@ -239,7 +240,7 @@ static bool has_ended_there(struct durable *durable, struct named *named,
 {
     const struct durable_peer *peer = durable_peer_of(durable, named->host.adopted_from);
     if (peer == NULL || !peer->is_member || holders->live.instance != 0 ||
-        holders->number > named->host.name.number || handover_continues(&holders->lost, named))
+        holders->number > named->host.name.number || is_continuation(&holders->lost, named))
         return false;
     if (peer_sync_is_current(durable, peer) && directory_is_synced(durable->env.directory) &&
         durable->emitter->lost.rejoin_ns == 0 && !is_listed_by(durable, named, peer->instance))

@@ -65,8 +65,4 @@ void handover_close(struct durable *durable, struct named *named, enum close_rea
 /* Requests another barrier for the transfers whose last one skipped a member. */
 void handover_repeat_barriers(struct durable *durable);
 
-/* Returns whether another node lists the session in a state that is no older than this copy. */
-struct name_entry;
-bool handover_continues(const struct name_entry *other, const struct named *named);
-
 #endif

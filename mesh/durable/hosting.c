@@ -421,14 +421,16 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
     if (holders.has_same_session && named->host.reprieves++ < REPRIEVES_MAX)
         return true; /* the two are about to merge */
+    /* That can be a copy that has moved on behind the partition, or one that RELEASE missed. */
+    if (session_id_equal(holders.lost.session, named->id) &&
+        lost_nodes_may_return(&durable->env, holders.lost.instance))
+        named_note_absent_copy(durable, named, holders.lost.instance);
     /* Replicas do not know each other, so any member that was away may have adopted it too. */
     if (named->host.absent_copy == 0)
         return named->host.adopted_from != 0 && awaits_returned_member(durable) &&
                named->host.reprieves++ < REPRIEVES_MAX;
     if (lost_nodes_may_return(&durable->env, named->host.adopted_from))
         named_note_absent_copy(durable, named, named->host.adopted_from);
-    if (handover_continues(&holders.lost, named)) /* that copy has moved on behind the partition */
-        named_note_absent_copy(durable, named, holders.lost.instance);
     note_other_absent_copies(durable, named);
     const struct durable_peer *peer = durable_peer_of(durable, named->host.absent_copy);
     if (peer == NULL || !peer->is_member) {
