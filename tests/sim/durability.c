@@ -150,7 +150,7 @@ static struct lineage_write *find_current(const struct world *world, uint32_t no
     const struct durability *durability = world->durability;
     const struct topic_version version = inspect_version(core_mesh(world->nodes[node].core), path);
     struct lineage_write *value = lineage_find(&durability->lineage, path, &version, false);
-    return value != NULL && lineage_was_held(value, durability->nodes[node].process, world->now_ns)
+    return value != NULL && lineage_was_held(value, durability->nodes[node].process, UINT32_MAX)
                ? value
                : lineage_find(&durability->lineage, path, &version, true);
 }
@@ -221,7 +221,7 @@ static void on_merge(void *state, const struct topic_entry *entry)
         describe_writer(world, process->node, &fields);
         write = lineage_add(lineage, entry->path, &fields);
     }
-    lineage_add_copy(write, process, world->now_ns);
+    lineage_add_copy(lineage, write, process, world->now_ns);
     if (world->trace != NULL)
         world_note(world, "n%u %s %.*s at %" PRIu64 ".%" PRIu64 ", entry type %u", process->node,
                    write->writer == process ? "writes" : "merges", (int)entry->path.bytes,
@@ -346,10 +346,10 @@ static enum waiver copies_waiver(const struct world *world, const struct lineage
 /* Returns whether the later write's sequencer lacked the earlier one, which another side held. */
 static bool was_hidden(const struct lineage_write *earlier, const struct lineage_write *later)
 {
-    if (lineage_was_held(earlier, later->writer, later->written_ns))
+    if (lineage_was_held(earlier, later->writer, later->number))
         return false;
     for (const struct lineage_copy *copy = earlier->copies; copy != NULL; copy = copy->next)
-        if (copy->since_ns <= later->written_ns &&
+        if (copy->next_number <= later->number &&
             (later->other_side >> copy->process->node % SIDE_BITS & 1) != 0)
             return true;
     return false;
@@ -365,8 +365,7 @@ static bool has_lost_conflict(const struct world *world, struct span path,
         for (const struct lineage_write *rival = find_current(world, node, path);
              rival != NULL && topic_version_compare(&rival->version, &write->version) >= 0;
              rival = rival->base)
-            if (rival->written_ns < write->written_ns ? was_hidden(rival, write)
-                                                      : was_hidden(write, rival))
+            if (rival->number < write->number ? was_hidden(rival, write) : was_hidden(write, rival))
                 return true;
     }
     return false;

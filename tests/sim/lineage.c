@@ -48,6 +48,7 @@ struct lineage_write *lineage_add(struct lineage *lineage, struct span path,
     struct lineage_write *write = malloc(sizeof *write);
     require(lineage->writes != NULL && write != NULL);
     *write = *fields;
+    write->number = (uint32_t)count;
     write->path_hash = topic_path_hash(path);
     require(hashmap_put(&lineage->by_version, key_of(path, &write->version, write->is_removal),
                         (uint32_t)count));
@@ -56,21 +57,21 @@ struct lineage_write *lineage_add(struct lineage *lineage, struct span path,
 }
 
 bool lineage_was_held(const struct lineage_write *write, const struct lineage_process *process,
-                      uint64_t at_ns)
+                      uint32_t number)
 {
     for (const struct lineage_copy *copy = write->copies; copy != NULL; copy = copy->next)
         if (copy->process == process)
-            return copy->since_ns <= at_ns;
+            return copy->next_number <= number;
     return false;
 }
 
-void lineage_add_copy(struct lineage_write *write, const struct lineage_process *process,
-                      uint64_t now_ns)
+void lineage_add_copy(const struct lineage *lineage, struct lineage_write *write,
+                      const struct lineage_process *process, uint64_t now_ns)
 {
-    for (; write != NULL && !lineage_was_held(write, process, now_ns); write = write->base) {
+    for (; write != NULL && !lineage_was_held(write, process, UINT32_MAX); write = write->base) {
         struct lineage_copy *copy = malloc(sizeof *copy);
         require(copy != NULL);
-        *copy = (struct lineage_copy){process, now_ns, write->copies};
+        *copy = (struct lineage_copy){process, now_ns, lineage->count, write->copies};
         write->copies = copy;
     }
 }

@@ -12,10 +12,12 @@ struct lineage_process; /* the caller's */
 struct lineage_copy {
     const struct lineage_process *process;
     uint64_t since_ns;
+    uint32_t next_number; /* of the first write that was made after it */
     struct lineage_copy *next;
 };
 
 struct lineage_write {
+    uint32_t number; /* orders all writes, because a waking node makes many at the same time */
     uint64_t path_hash;
     struct topic_version version;
     bool is_removal;
@@ -44,11 +46,11 @@ struct lineage_write *lineage_add(struct lineage *lineage, struct span path,
                                   const struct lineage_write *fields);
 
 /* Records that the process holds the write and its ancestors. */
-void lineage_add_copy(struct lineage_write *write, const struct lineage_process *process,
-                      uint64_t now_ns);
+void lineage_add_copy(const struct lineage *lineage, struct lineage_write *write,
+                      const struct lineage_process *process, uint64_t now_ns);
 
-/* Returns whether the process had received the write by then. */
+/* Returns whether the process had received the write before the one with that number was made. */
 bool lineage_was_held(const struct lineage_write *write, const struct lineage_process *process,
-                      uint64_t at_ns);
+                      uint32_t number);
 
 #endif
