@@ -73,7 +73,7 @@ static bool sees_alive(const struct world *world, uint32_t by, uint32_t of)
 
 /* ---- partitions ------------------------------------------------------------------------------*/
 
-/* A starting node sequences before it is ready, so its false verdicts and its own false death count too. */
+/* A starting node sequences before it is ready, so false deaths count from its start. */
 static bool is_left_out(const struct world *world, uint32_t by, uint32_t of)
 {
     const struct view *view = views_at(world->views, by, of);

@@ -349,6 +349,14 @@ static int break_tie(const struct topic_entry *entry, const struct topic *topic)
     return topic->type == TOPIC_ENTRY_REMOVED ? 1 : 0;
 }
 
+static void note_relay(const struct topics *topics, struct log_writer *log_writer,
+                       const struct topic_entry *entry)
+{
+    if (entry->instance != log_writer->instance && entry->type == TOPIC_ENTRY_SET &&
+        log_writer->is_live)
+        log_writer->relayed_ns = topics->context->now_ns;
+}
+
 enum error topic_merge_entry(struct topics *topics, struct log_writer *log_writer,
                              const struct topic_entry *entry)
 {
@@ -382,9 +390,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
     }
     if (is_piece)
         return merge_piece(topics, log_writer, entry, topic);
-    if (entry->instance != log_writer->instance && entry->type == TOPIC_ENTRY_SET &&
-        log_writer->is_live)
-        log_writer->relayed_ns = topics->context->now_ns;
+    note_relay(topics, log_writer, entry);
     if (topic_tree_has_value(topic) && topic->append != NULL)
         topic_append_flush(topics, topic);
     enum history_verdict verdict =

@@ -149,7 +149,7 @@ static enum waiver absence_waiver(const struct fleet *fleet, const struct device
     return is_lost && fleet->incidents.beyond_ns >= device->opened_ns ? WAIVER_BEYOND : WAIVER_NONE;
 }
 
-/* A login's WELCOME can be lost, so that only a later one reveals the session that it has opened. */
+/* A login's WELCOME can be lost, so only a later one reveals the session that it has opened. */
 static void note_substitute(struct fleet *fleet, const struct device *device)
 {
     const struct core *core = fleet->world->nodes[device->node].core;
