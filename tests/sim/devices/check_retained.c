@@ -255,6 +255,20 @@ static uint32_t find_superseding(const struct fleet *fleet, const struct device 
            (cleared == 0 ? 0 : nodes_of_clear(fleet, fleet_entry(fleet, cleared)));
 }
 
+/* Returns whether a message that had waited for the session's move has superseded the replay of a
+ * level 0 value. That value's own message did not wait, and so does not follow it. */
+static bool is_superseded_after_move(const struct fleet *fleet, const struct device *device,
+                                     const struct slot *slot, const struct entry *value)
+{
+    const struct newest *newest = &device->newest[value->device];
+    if (value->level > 0 || !device->is_durable || newest->retained[value->path] == 0 ||
+        newest->live_ns[value->path] < slot->asked_ns)
+        return false;
+    const struct entry *live = fleet_entry(fleet, newest->retained[value->path]);
+    return live->level > 0 && live->sent_ns < device->opened_ns &&
+           (live->acked_ns == 0 || live->acked_ns >= slot->asked_ns);
+}
+
 static enum waiver replay_waiver(const struct fleet *fleet, const struct device *device,
                                  const struct slot *slot, const struct entry *value)
 {
@@ -276,6 +290,8 @@ static enum waiver replay_waiver(const struct fleet *fleet, const struct device 
     if (value->number != fleet->devices[value->device].latest[value->path] &&
         has_later(device, value))
         return WAIVER_CONCURRENT;
+    if (is_superseded_after_move(fleet, device, slot, value))
+        return WAIVER_MOVED;
     if (is_replayed)
         return WAIVER_NONE;
     if (value->state != ENTRY_ACCEPTED || value->level == 0 || slot->level == 0)
