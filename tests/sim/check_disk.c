@@ -90,12 +90,14 @@ static const struct set *newest_value(const struct probe *probe, uint32_t path, 
 static bool is_removed(const struct probe *probe, uint32_t path, uint64_t at_ns)
 {
     const struct set *last = NULL;
+    uint64_t answered_ns = 0; /* of all earlier changes; a full disk can delay one for seconds */
     bool is_last = false;
     for (uint32_t i = probe->first; i < probe->sets->count; i++) {
         const struct set *set = &probe->sets->sets[i];
         if (set->path != path || (set->is_remove && set->is_told && set->removed == 0))
             continue;
-        is_last = last == NULL || came_before(last, set);
+        is_last = answered_ns < set->asked_ns;
+        answered_ns = set->told_ns > answered_ns ? set->told_ns : answered_ns;
         last = set;
         if (!set->is_told || set->told_ns > at_ns)
             return false;

@@ -39,6 +39,7 @@ struct sighting {
     struct session_id id;
     char principal[8];
     uint64_t first_ns;
+    uint64_t orphaned_ns; /* when a process that hosted it last ended */
     uint64_t ended_ns;    /* when a copy of it last ended, other than by moving */
     uint64_t replaced_ns; /* when a fresh login last ended a copy of it */
     uint32_t listing;     /* the last one that had it */
@@ -90,6 +91,11 @@ static void on_ending(void *state, struct world *world, uint32_t ending)
         for (uint32_t target = 0; target < REGISTERS; target++)
             if (own[target] > others[target])
                 session->destroyed_ns[target] = world->now_ns;
+        struct inspect_session copy;
+        for (uint32_t at = 0;
+             inspect_next_session(core_mesh(world->nodes[ending].core), &at, &copy);)
+            if (copy.is_hosted && session_id_equal(copy.id, session->id))
+                session->orphaned_ns = world->now_ns;
     }
 }
 
@@ -148,9 +154,14 @@ static bool addresses(const struct order *order, const struct sighting *session)
     return order->principal == NULL || strcmp(order->principal, session->principal) == 0;
 }
 
-/* Returns whether a member has a copy, or a node that was declared dead after it had listed one. */
-static bool is_within_reach(const struct world *world, uint32_t by, struct session_id id)
+/* Returns whether a member has a copy, or a node that was declared dead after it had listed one.
+ * Nothing lists the replica of a host that has ended. */
+static bool is_within_reach(const struct fleet *fleet, uint32_t by, const struct sighting *sighting)
 {
+    const struct world *world = fleet->world;
+    const struct session_id id = sighting->id;
+    bool may_be_listed =
+        world_is_running(world, by) && sighting->orphaned_ns < fleet->incidents.period_ns;
     struct inspect_session session;
     for (uint32_t of = 0; of < world->nodes_count; of++) {
         const struct world_node *n = &world->nodes[of];
@@ -161,7 +172,7 @@ static bool is_within_reach(const struct world *world, uint32_t by, struct sessi
         for (uint32_t cursor = 0; inspect_next_session(core_mesh(n->core), &cursor, &session);)
             if (session_id_equal(session.id, id) &&
                 (by == of || view->state != VIEW_DEAD ||
-                 (world_is_running(world, by) &&
+                 (may_be_listed &&
                   inspect_knows_session(core_mesh(world->nodes[by].core), session.key, id))))
                 return true;
     }
@@ -176,7 +187,7 @@ static void note_unreached(struct fleet *fleet, const struct order *order)
         return;
     for (uint32_t i = 0; i < fleet->control->sessions_count; i++) {
         struct sighting *session = &fleet->control->sessions[i];
-        if (addresses(order, session) && !is_within_reach(fleet->world, order->node, session->id))
+        if (addresses(order, session) && !is_within_reach(fleet, order->node, session))
             session->destroyed_ns[order->target] = fleet->world->now_ns;
     }
 }
