@@ -173,7 +173,7 @@ static void note_forks(struct fleet *fleet, uint32_t node, struct device *device
                        const struct inspect_session *session)
 {
     bool is_rival = !session_id_equal(session->id, fleet->holders->sessions[device->index]);
-    for (uint32_t i = 0; i < SLOT_GROUP; i++) {
+    for (uint32_t i = 0; i < SLOTS; i++) {
         struct slot *slot = &device->slots[i];
         if (slot->state == SLOT_CONFIRMED && slot->confirmed_ns >= fleet->incidents.onset_ns &&
             slot->forked_ns < slot->confirmed_ns &&
