@@ -325,6 +325,16 @@ static bool awaits_adoption(const struct durable *durable, const struct named_lo
            may_be_adopted(durable, login, lost);
 }
 
+/* A replica can arrive before its directory entry, which a partition then holds back. */
+static bool has_unlisted_orphan(const struct durable *durable, const struct named_login *login,
+                                const struct name_holders *holders)
+{
+    if (holders->number != 0 || login->session->terms->is_fresh)
+        return false;
+    const struct named *orphan = named_find_orphan(durable, &login->key);
+    return orphan != NULL && orphan->replica.seen_at == 0 && !orphan->replica.is_overflow;
+}
+
 /* Returns whether the client's session may be an orphan for which its holder has no room. A new
  * session would hide it from the client. */
 static bool may_be_overflow(const struct durable *durable, const struct named_login *login,
@@ -397,6 +407,8 @@ static bool try_login(struct durable *durable, struct named_login *login)
     const struct name_holders holders = name_index_find(durable, &login->key, login->id);
     if (!check_capacity(durable, login, &holders))
         return true;
+    if (has_unlisted_orphan(durable, login, &holders))
+        return false;
     if (!is_held(login, &holders) && awaits_adoption(durable, login, &holders.lost)) {
         request_adoption(durable, login, &holders.lost);
         return false;
