@@ -231,6 +231,15 @@ void check_wills_received(struct fleet *fleet, const struct device *device,
     uint32_t newest = device->newest[entry->device].queued;
     bool is_first = entry->receipts[device->index].count == 0;
     bool overtakes = is_first && newest != 0 && fleet_entry(fleet, newest)->visit > entry->visit;
+    /* When a partition ends, a node delivers its recent retained values again, because it cannot
+     * tell which came from the other side. That includes a will that others have received. */
+    if (overtakes && entry->receipts[device->index].is_merged && will->seen_ns != 0 &&
+        fleet->incidents.revived_ns[device->node] >= will->seen_ns &&
+        fleet->incidents.divided_ns >= will->seen_ns) {
+        fleet_verify(fleet, PROMISE_ONLINE, false, WAIVER_PARTITION,
+                     "d%u receives the stored will m%u late", device->index, entry->number);
+        return;
+    }
     bool is_news = will->seen_ns == 0 || is_repeat || overtakes;
     if (will->seen_ns == 0)
         will->seen_ns = fleet->world->now_ns;
