@@ -219,9 +219,13 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
                       delivery->is_redelivery && delivery->position == receipt->position;
     if (entry->level == 0 && !entry->retain)
         waiver = WAIVER_NONE;
-    /* The level 0 copy can also be the first, if a later subscription takes the addressed one. */
-    bool has_level_0 = delivery->level == 0 || (receipt->position == 0 && receipt->level == 0);
-    if (has_level_0 && device->opened_ns >= entry->sent_ns && device->is_durable)
+    /* The level 0 copy can also be the first, if a later subscription takes the addressed one. That
+     * one is refused and repeated until the former host has closed the session, after WELCOME. */
+    bool has_moved = delivery->level == 0
+                         ? device->opened_ns >= entry->sent_ns
+                         : receipt->position == 0 && receipt->level == 0 &&
+                               device->opened_ns + LOGIN_MS * MS_NS >= entry->sent_ns;
+    if (has_moved && device->is_durable)
         waiver = WAIVER_MOVED; /* level 0 is deduplicated per node .. */
     else if (delivery->level > 0 && receipt->position == 0 && entry->sends > 1)
         waiver = WAIVER_RETRIED; /* .. and apart from the inbox */
