@@ -79,6 +79,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 24, has_password, BOOL, OPTIONAL, 0),
     FIELD(durable_record, 30, absent_copy, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 31, is_substitute, BOOL, OPTIONAL, 0),
+    FIELD(durable_record, 32, absent_ms, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(durable_record);
 

@@ -133,6 +133,7 @@ struct durable_record {
     struct span subscriptions; /* groups of struct subscription */
     struct span nodes;         /* u64 instances: its host and its replicas */
     uint64_t absent_copy;      /* a node that was lost while it had the session */
+    uint64_t absent_ms;        /* for how much longer it may return from behind a partition */
     uint64_t placement;        /* counts the changes of its host's replica targets */
     /* what controllers have changed: stamp u64, kind u8, is_removed u8, is_granted u8, length u8,
      * and a key of that length */

@@ -19,6 +19,7 @@
 #include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_named.h"
 
@@ -233,6 +234,9 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
         marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
+    /* This node may have started during the partition. A file's absent node may be long gone. */
+    if (source != NULL && durable_peer_of(durable, record.absent_copy) == NULL)
+        lost_nodes_report(&durable->env, record.absent_copy, record.absent_ms);
     /* The record's goes first, because only the others can be looked up again. */
     named_note_absent_copy(durable, named, record.absent_copy);
     named_note_absent_copy(durable, named, host->adopted_from);
@@ -278,8 +282,8 @@ static void release_keys(struct durable *durable, struct recipient *recipient, s
     }
 }
 
-/* The client may still hold level 2 messages from the other copy, at positions that this one has yet
- * to use. It would discard the messages that later get those positions, so stubs release them. */
+/* The client may still hold level 2 messages from the other copy, at positions that this one has
+ * yet to use. It would discard the messages that later get them, so stubs release them. */
 static void inherit_positions(struct emitter *emitter, struct recipient *recipient,
                               const struct inbox *from)
 {

@@ -6,6 +6,7 @@
 #include "mesh/durable/record_delta.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/window.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/large_messages.h"
 #include "mesh/sessions/session_terms.h"
 
@@ -74,6 +75,7 @@ static struct durable_record describe(const struct durable *durable, const struc
             terms->will_limit_ns == 0 ? 0 : at_least_one(left_ms(durable, terms->will_limit_ns)),
         .placement = durable->placement,
         .absent_copy = host->absent_copy,
+        .absent_ms = lost_nodes_left_ms(&durable->env, host->absent_copy),
         .is_substitute = host->is_substitute,
         .overrides = named->session->overrides,
     };
@@ -556,6 +558,7 @@ struct durable_record state_codec_record(const struct durable *durable, const st
     record.expires_in_ms = reduced(record.expires_in_ms, age_ms);
     record.will_in_ms = reduced(record.will_in_ms, age_ms);
     record.grace_ms = reduced(record.grace_ms, age_ms);
+    record.absent_ms = reduced(record.absent_ms, age_ms);
     if (record.will_limit_ms != 0)
         record.will_limit_ms = at_least_one(reduced(record.will_limit_ms, age_ms));
     return record;

@@ -40,6 +40,19 @@ void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance
         *lost = (struct lost_node){0};
 }
 
+void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms)
+{
+    if (left_ms == 0 || instance == 0 || peers_find(env->peers, instance) != NULL ||
+        find_lost(env, instance) != NULL)
+        return;
+    /* It was lost before any loss that this node has seen. */
+    *find_oldest(env) =
+        (struct lost_node){.node.instance = instance,
+                           .lost_ns = 1,
+                           .reported_until_ns = env->context->now_ns + left_ms * MS_NS,
+                           .is_vacated = true};
+}
+
 void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_permanent)
 {
     const struct node *node = peers_find(env->peers, instance);
@@ -82,28 +95,39 @@ void lost_nodes_refused(const struct service_env *env, uint64_t instance)
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns)
 {
     for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
-        if (env->lost_nodes->all[i].lost_ns > lost_ns)
+        const struct lost_node *lost = &env->lost_nodes->all[i];
+        if (lost->lost_ns > lost_ns && lost->reported_until_ns == 0)
             return true;
     }
     return env->lost_nodes->returned_ns > returned_ns;
 }
 
-static bool may_return(const struct service_env *env, const struct lost_node *lost)
+static uint64_t left_ns(const struct service_env *env, const struct lost_node *lost)
 {
-    return lost != NULL && lost->node.instance != 0 && !lost->has_ended &&
-           env->context->now_ns - lost->lost_ns < env->context->config->hint_window_ms * MS_NS;
+    if (lost == NULL || lost->node.instance == 0 || lost->has_ended)
+        return 0;
+    uint64_t until_ns = lost->reported_until_ns != 0
+                            ? lost->reported_until_ns
+                            : lost->lost_ns + env->context->config->hint_window_ms * MS_NS;
+    return until_ns > env->context->now_ns ? until_ns - env->context->now_ns : 0;
 }
 
 bool lost_nodes_may_return(const struct service_env *env, uint64_t instance)
 {
-    return may_return(env, find_lost(env, instance));
+    return left_ns(env, find_lost(env, instance)) > 0;
+}
+
+uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance)
+{
+    uint64_t left_ms = left_ns(env, find_lost(env, instance)) / MS_NS;
+    return left_ms < UINT32_MAX ? left_ms : UINT32_MAX;
 }
 
 bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
 {
     for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
-        if (env->lost_nodes->all[i].lost_ns >= since_ns &&
-            may_return(env, &env->lost_nodes->all[i]))
+        const struct lost_node *lost = &env->lost_nodes->all[i];
+        if (lost->lost_ns >= since_ns && lost->reported_until_ns == 0 && left_ns(env, lost) > 0)
             return true;
     }
     return false;

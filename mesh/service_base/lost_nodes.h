@@ -11,6 +11,7 @@ enum { LOST_NODES_MAX = 64 };
 struct lost_node {
     struct node node; /* as it was in peers.h; instance 0: the entry is free */
     uint64_t lost_ns;
+    uint64_t reported_until_ns; /* if only a member has reported it: the end of its window */
     struct session_id stranded; /* the session of it that was last found to be nowhere else */
     bool is_restored;
     bool has_ended;  /* its process has */
@@ -33,6 +34,10 @@ void lost_nodes_restore(const struct service_env *env, uint64_t instance);
 /* Forgets such a node, whose replacement membership would never report. */
 void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance);
 
+/* Records that a member still expects a node that this one has never seen. Only
+ * lost_nodes_may_return and lost_nodes_left_ms consider it. */
+void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms);
+
 /* Records that a node's host has refused a connection, which shows that its process has ended. */
 void lost_nodes_refused(const struct service_env *env, uint64_t instance);
 
@@ -43,5 +48,8 @@ bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint6
  * partition. After sessions.hint_window, none is expected back. */
 bool lost_nodes_may_return(const struct service_env *env, uint64_t instance);
 bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns);
+
+/* Returns for how much longer lost_nodes_may_return holds, up to UINT32_MAX. */
+uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance);
 
 #endif

@@ -406,6 +406,24 @@ Test(adoption, a_member_whose_link_has_never_been_up_delays_no_delivery)
     EXPECT_VALUES(device, "1");
 }
 
+Test(adoption, awaits_a_copy_behind_a_partition_that_began_before_this_node_started)
+{
+    devices_start(3);
+    uint32_t device = devices_open(2, (struct device){.expiry_s = 1});
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_cut_off(2);
+    cluster_wait_ms(10000);
+    devices_emit(emitters_open(0), 1, "1");
+    for (uint32_t node = 0; node < 2; node++) {
+        devices_restart(node, 1 - node);
+        cluster_wait_ms(4000);
+    }
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 1);
+    cluster_heal(2);
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(device, "1");
+}
+
 Test(adoption, remembers_a_copy_behind_a_partition_after_its_host_has_restarted)
 {
     const struct device terms = {.expiry_s = 30};
