@@ -259,7 +259,7 @@ static void receive_live(struct fleet *fleet, struct device *device, struct entr
         fleet_verify(fleet, PROMISE_ONCE, !is_repeat, WAIVER_PARTITION,
                      "d%u receives the retained m%u again", device->index, entry->number);
         /* Only its first copy has an order. */
-        bool is_first = !receipt->is_merged && !receipt->is_replayed;
+        bool is_first = !receipt->is_merged;
         receipt->is_merged = true;
         if (entry->will != 0 && is_first)
             check_wills_received(fleet, device, entry, false);
