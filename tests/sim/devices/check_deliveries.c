@@ -6,6 +6,8 @@
 
 #include <inttypes.h>
 
+#include "tests/sim/devices/session_copies.h"
+
 enum {
     WILL_MARGIN_MS = 100, /* a node may publish a will before its client notices the end */
     TTL_MARGIN_MS = 500,
@@ -377,6 +379,10 @@ static enum waiver loss_waiver(const struct fleet *fleet, const struct device *d
             return trouble;
         if (device->slow_ns >= entry->sent_ns)
             return WAIVER_SLOW;
+        /* Its node may have read it only after becoming a minority, which refuses to retain. */
+        if (entry->level == 0 && entry->retain && entry->will == 0 &&
+            session_copies_was_unready(fleet, fleet->devices[entry->device].node, entry->sent_ns))
+            return WAIVER_NODE_LOST;
     }
     enum waiver waiver = partition_waiver(fleet, device, entry);
     if (waiver != WAIVER_NONE)
