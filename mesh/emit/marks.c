@@ -272,12 +272,34 @@ bool marks_lack(const struct marks *marks, uint64_t origin, uint64_t seq)
            !marks_have_retry(marks, origin, seq);
 }
 
+/* Each arrival is a retry, with the number of earlier ones in the top bits of its seq. */
+enum { ARRIVAL_SHIFT = 60, ARRIVALS_MAX = 15 };
+
+static uint64_t count_arrivals(const struct marks *marks, uint64_t group_origin, uint64_t seq)
+{
+    uint64_t arrivals = 0;
+    while (arrivals < ARRIVALS_MAX &&
+           marks_have_retry(marks, group_origin, seq | arrivals << ARRIVAL_SHIFT))
+        arrivals++;
+    return arrivals;
+}
+
+void marks_add_group_arrival(struct marks *marks, struct memory *memory, uint64_t origin,
+                             uint64_t seq, uint64_t group)
+{
+    uint64_t group_origin = marks_group_origin(origin, group);
+    uint64_t earlier = count_arrivals(marks, group_origin, seq);
+    marks_add_retry(marks, memory, group_origin, seq | earlier << ARRIVAL_SHIFT);
+}
+
 /* The mark may have passed a group's message while that was with another member. */
 bool marks_lack_of(const struct marks *marks, const struct marks *other, uint64_t origin,
                    uint64_t seq, uint64_t group)
 {
-    if (group != 0 && marks_have_retry(other, marks_group_origin(origin, group), seq))
-        return !marks_have_retry(marks, marks_group_origin(origin, group), seq);
+    uint64_t group_origin = marks_group_origin(origin, group);
+    uint64_t arrivals = group == 0 ? 0 : count_arrivals(other, group_origin, seq);
+    if (arrivals > 0)
+        return count_arrivals(marks, group_origin, seq) < arrivals;
     return marks_lack(marks, origin, seq);
 }
 

@@ -83,6 +83,11 @@ static inline uint64_t marks_group_origin(uint64_t origin, uint64_t group)
     return group == 0 ? origin : ~(origin ^ group);
 }
 
+/* Records such an arrival. Arrivals are counted, because a member can get back a message that it
+ * has passed on, and a copy of its session that knows only the first arrival then lacks it. */
+void marks_add_group_arrival(struct marks *marks, struct memory *memory, uint64_t origin,
+                             uint64_t seq, uint64_t group);
+
 /* Returns whether a message in the inbox of another copy of the session has never come here. */
 bool marks_lack_of(const struct marks *marks, const struct marks *other, uint64_t origin,
                    uint64_t seq, uint64_t group);

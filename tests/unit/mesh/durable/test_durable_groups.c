@@ -1,4 +1,5 @@
 /* test_durable_groups.c - durable members of groups, whose inboxes are replicated. */
+#include "mesh/emit/marks.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 #define JOIN(client) SUBSCRIBE(client, "jobs/+", .group = span_text("workers"), .delivery = 1)
@@ -50,4 +51,21 @@ Test(durable_groups, a_retry_serves_them_if_the_first_node_is_lost_while_it_wait
     cluster_release();
     devices_await(device, KIND_EMITTED);
     EXPECT_VALUES(member, "1");
+}
+
+Test(durable_groups, a_copy_lacks_a_message_that_has_returned_to_the_other)
+{
+    enum { ORIGIN = 7, SEQ = 12, GROUP = 99 };
+    struct memory memory = {.limit = {[MEMORY_INBOXES] = UINT64_MAX}};
+    struct marks older = {0}, newer = {0};
+    marks_add_group_arrival(&older, &memory, ORIGIN, SEQ, GROUP);
+    marks_add_group_arrival(&newer, &memory, ORIGIN, SEQ, GROUP);
+    cr_assert(!marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP));
+    marks_add_group_arrival(&newer, &memory, ORIGIN, SEQ, GROUP);
+    cr_assert(marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP));
+    cr_assert(!marks_lack_of(&newer, &older, ORIGIN, SEQ, GROUP));
+    marks_merge(&older, &memory, &newer);
+    cr_assert(!marks_lack_of(&older, &newer, ORIGIN, SEQ, GROUP));
+    marks_clear(&older, &memory);
+    marks_clear(&newer, &memory);
 }
