@@ -208,9 +208,10 @@ static enum waiver member_waiver(const struct fleet *fleet, uint32_t slot,
     if (fleet->world->subject == SUBJECT_EMIT && member->left_ns >= since_ns &&
         has_lost_host(fleet, device, since_ns))
         return WAIVER_NODE_LOST; /* a member without a name has no replica */
-    if (entry->ttl_ms != 0 && (device->state != DEVICE_OPEN || device->opened_ns >= since_ns ||
-                               device->slow_ns >= since_ns || device->lazy_ns >= since_ns ||
-                               fleet->incidents.disturbed_ns >= since_ns))
+    if (entry->ttl_ms != 0 &&
+        (device->state != DEVICE_OPEN || device->opened_ns >= since_ns ||
+         member->churn_ns >= since_ns || device->slow_ns >= since_ns ||
+         device->lazy_ns >= since_ns || fleet->incidents.disturbed_ns >= since_ns))
         return WAIVER_EXPIRED;
     if (entry->groups[slot - SLOT_GROUP].level == 2 && member->left_ns >= since_ns)
         return WAIVER_MEMBER_LEFT;

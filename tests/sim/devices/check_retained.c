@@ -255,6 +255,21 @@ static uint32_t find_superseding(const struct fleet *fleet, const struct device 
            (cleared == 0 ? 0 : nodes_of_clear(fleet, fleet_entry(fleet, cleared)));
 }
 
+/* Does the same for the path's earlier wills that were published after the request. */
+static uint32_t find_superseding_wills(const struct fleet *fleet, const struct device *device,
+                                       const struct slot *slot, const struct entry *value)
+{
+    uint32_t nodes = 0;
+    for (uint32_t i = 0; i < fleet->wills_count; i++) {
+        const struct entry *will = fleet_entry(fleet, fleet->wills[i].number);
+        if (will->retain && will->device == value->device && will->path == value->path &&
+            will->number < value->number && will->receipts[device->index].count > 0 &&
+            fleet->wills[i].seen_ns >= slot->asked_ns)
+            nodes |= fleet->wills[i].hosts;
+    }
+    return nodes;
+}
+
 /* Returns whether a message that had waited for the session's move has superseded the replay of a
  * level 0 value. That value's own message did not wait, and so does not follow it. */
 static bool is_superseded_after_move(const struct fleet *fleet, const struct device *device,
@@ -280,7 +295,8 @@ static enum waiver replay_waiver(const struct fleet *fleet, const struct device 
     if (waiver != WAIVER_NONE)
         return waiver;
     uint32_t awaited = scope_of_value(fleet, value).nodes | holders_last_sequencer(fleet, value) |
-                       find_superseding(fleet, device, slot, value);
+                       find_superseding(fleet, device, slot, value) |
+                       find_superseding_wills(fleet, device, slot, value);
     if ((slot->skipped & (nodes | awaited)) != 0 || (fleet->incidents.unsynced & nodes) != 0)
         return WAIVER_BARRIER;
     if (check_access_may_deny(fleet, device, value))
