@@ -55,14 +55,15 @@ struct control {
     uint32_t final_listing;
 };
 
-/* Raises each register's stamp to that of the latest change in the node's copies of the session. */
+/* Raises each register's stamp to that of the latest change in the node's copies of the session. A
+ * file's copy does not count, because it gives way to a running one. */
 static void read_stamps(const struct mesh *mesh, struct session_id id, uint64_t stamps[REGISTERS])
 {
     struct inspect_session session;
     struct reader reader;
     stamps[REGISTER_CLOSED] |= inspect_has_tombstone(mesh, id);
     for (uint32_t cursor = 0; inspect_next_session(mesh, &cursor, &session);) {
-        if (!session_id_equal(session.id, id) || session.is_released)
+        if (!session_id_equal(session.id, id) || session.is_released || session.is_from_file)
             continue;
         for (reader_init(&reader, inspect_overrides(mesh, &session));
              reader.left > 0 && !reader.is_bad;) {

@@ -6,6 +6,7 @@
 #include "mesh/base/require.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/dialect.h"
+#include "tests/sim/devices/session_copies.h"
 
 enum {
     ID_MAX = 0xFEFF,
@@ -363,6 +364,7 @@ void device_connect(struct fleet *fleet, struct device *device, uint32_t node, b
 {
     struct world *world = fleet->world;
     require(device->state == DEVICE_AWAY);
+    session_copies_sample(fleet);
     if (is_fresh && device->belief != BELIEF_NONE) {
         end_session(fleet, device);
         device->must_refresh = true;

@@ -46,7 +46,9 @@ bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
                                             .key = name_key_span(&named->key),
                                             .is_hosted = named->session != NULL,
                                             .named = named};
-        session->is_released = session->is_hosted && named->host.transfer.is_released;
+        session->is_released =
+            session->is_hosted ? named->host.transfer.is_released : named->replica.seen_at != 0;
+        session->is_from_file = !session->is_hosted && named->replica.source == NULL;
         return true;
     }
     return false;

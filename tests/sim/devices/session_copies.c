@@ -135,7 +135,7 @@ static void note_destroyed(struct fleet *fleet)
 static enum waiver absence_waiver(const struct fleet *fleet, const struct device *device)
 {
     const struct last_session *last = &fleet->session_copies->sessions[device->index];
-    uint32_t copies = incidents_nodes_since(last->held_ns, device->attempt_ns);
+    uint32_t copies = incidents_nodes_since(last->held_ns, device->attempt_ns + 1);
     uint32_t unreachable = session_copies_unreachable(fleet, device->node, device->attempt_ns);
     uint32_t starting = 0; /* they have not continued the sessions in their files yet */
     for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
