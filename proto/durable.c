@@ -80,6 +80,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 30, absent_copy, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 31, is_substitute, BOOL, OPTIONAL, 0),
     FIELD(durable_record, 32, absent_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 33, fresh_number, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_record);
 
@@ -92,6 +93,7 @@ FIELDS(durable_name) = {
     FIELD(durable_name, 6, is_fresh, BOOL, OPTIONAL, 0),
     FIELD(durable_name, 7, is_certified, BOOL, OPTIONAL, 0),
     FIELD(durable_name, 8, client, BYTES, OPTIONAL, DURABLE_CLIENT_BYTES_MAX),
+    FIELD(durable_name, 9, fresh_number, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_name);
 

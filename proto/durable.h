@@ -118,8 +118,8 @@ struct durable_op {
 struct durable_record {
     struct session_id session;
     uint32_t epoch;
-    struct span key; /* the directory path of its name */
-    uint64_t number; /* as in struct durable_name */
+    struct span key;               /* the directory path of its name */
+    uint64_t number, fresh_number; /* as in struct durable_name */
     bool is_fresh;
     bool is_connected;
     bool has_password;  /* it ends when its user is deleted */
@@ -158,7 +158,15 @@ struct durable_name {
     bool is_certified; /* its client has a certificate, so a token cannot take the name */
     /* Of a durable session, for log events: its principal if that fits, a zero, and its name. */
     struct span client;
+    uint64_t fresh_number; /* with is_fresh, the number of that login; 0: it is still `number` */
 };
+
+/* Returns whether the session was opened to discard one whose last login had that number. A later
+ * one, from behind a partition or from a file, keeps its messages. */
+static inline bool durable_name_discards(const struct durable_name *name, uint64_t number)
+{
+    return name->is_fresh && (name->fresh_number == 0 || number <= name->fresh_number);
+}
 
 /* A block of the sessions file: channel u8, run_ms u64, wall_ms u64, then groups of durable_op. */
 enum durable_channel { DURABLE_CHANGES, DURABLE_DUMP, DURABLE_CHANNELS };

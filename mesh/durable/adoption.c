@@ -7,6 +7,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
+#include "mesh/durable/peer_sync.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/session_backup.h"
 #include "mesh/durable/state_codec.h"
@@ -220,7 +221,8 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
                                        .base_epoch = record.epoch,
                                        .base_version = named->version,
                                        .is_durable = session->is_durable,
-                                       .is_fresh = record.is_fresh};
+                                       .is_fresh = record.is_fresh,
+                                       .fresh_number = record.fresh_number};
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     host->is_stored = true;
     host->is_substitute = record.is_substitute;
@@ -372,6 +374,13 @@ static void discard(struct durable *durable, struct named *named)
     named_destroy(durable, named);
 }
 
+static bool is_discarded_by(const struct durable *durable, const struct named *named,
+                            const struct named *hosted)
+{
+    return !session_id_equal(hosted->id, named->id) &&
+           durable_name_discards(&hosted->host.name, state_codec_record(durable, named).number);
+}
+
 void adoption_fail_login(struct durable *durable, const struct named *named)
 {
     struct named_login *login = named_find_login(durable, &named->key);
@@ -413,7 +422,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
     if (is_able && kind == DURABLE_MERGE && hosted != NULL && hosted->host.transfer.instance == 0 &&
         !hosted->host.is_over) {
         /* A source that has just returned may not know of the fresh session yet. */
-        if (hosted->host.name.is_fresh && !session_id_equal(hosted->id, named->id))
+        if (is_discarded_by(durable, named, hosted))
             discard(durable, named);
         else
             merge(durable, hosted, named);
@@ -567,6 +576,9 @@ static bool is_file_ahead(const struct durable *durable, struct named *named,
         !session_id_equal(live.session, named->id))
         return false;
     const struct name_entry *copy = began_from_older(&live, named, record) ? &live : &holders->lost;
+    /* A survivor of its bucket lacks a session that was frozen for a merge, and had no replica. */
+    if (record->nodes.bytes == sizeof(uint64_t) && !supersedes(&live, named, record))
+        return true;
     if (survivors_exist(durable, named, record))
         return began_from_older(copy, named, record) && copy->instance == record->absent_copy;
     note_successor(&live, named, record);
@@ -602,6 +614,31 @@ static bool has_missed_directory(const struct durable *durable, const struct dur
            !directory_has_log(durable->env.directory, source->instance, 1);
 }
 
+/* Returns whether a member that shared the session may not have adopted it yet. If that one is
+ * stopping, it never will, so its replica is no reason to discard the file's. */
+static bool has_undecided_survivor(const struct durable *durable,
+                                   const struct durable_record *record)
+{
+    struct reader reader;
+    for (reader_init(&reader, record->nodes); reader.left > 0;) {
+        const struct durable_peer *peer = durable_peer_of(durable, reader_u64(&reader));
+        if (peer != NULL && peer->is_member && peer->has_streams &&
+            (peer->sync.is_busy || !peer_sync_is_current(durable, peer)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether a file's session has no state to resume, and its client has another one by now.
+ * If the old login's clock was ahead, adopting it would discard the session that is in use. */
+static bool is_outlived(const struct durable *durable, const struct named *named,
+                        const struct durable_record *record, const struct name_entry *live)
+{
+    const struct named *hosted = named_find_key(durable, &named->key);
+    return named->replica.source == NULL && record->expiry_s == 0 &&
+           (hosted != NULL ? hosted->host.name.is_served : live->name.is_served);
+}
+
 enum orphan_verdict { ORPHAN_WAITS, ORPHAN_IS_DUE, ORPHAN_IS_USELESS };
 
 static enum orphan_verdict review(struct durable *durable, struct named *named)
@@ -620,6 +657,11 @@ static enum orphan_verdict review(struct durable *durable, struct named *named)
         named_set_orphan(durable, named, true, 0);
         return ORPHAN_IS_DUE;
     }
+    if (is_outlived(durable, named, &record, &holders.live))
+        return ORPHAN_IS_USELESS;
+    if (replica->source == NULL && holders.live.instance == 0 && waited_ms < LINGER_MS &&
+        has_undecided_survivor(durable, &record))
+        return ORPHAN_WAITS;
     if ((replica->source == NULL && !replica->is_overflow && replica->listed_ns == 0 &&
          survivors_exist(durable, named, &record)) ||
         is_superseded_here(durable, named, &record))
@@ -720,7 +762,7 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
         end_replaced(durable, hosted);
         return false;
     } else if (session_id_equal(hosted->id, named->id) ||
-               (!hosted->host.name.is_fresh && is_resumable(durable, named))) {
+               (!is_discarded_by(durable, named, hosted) && is_resumable(durable, named))) {
         merge(durable, hosted, named);
     } else {
         discard(durable, named);

@@ -191,7 +191,7 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
         handover_replace(durable, named);
         return HANDOVER_WAITS;
     }
-    if (host->is_ending || (!is_same && winner->name.is_fresh)) {
+    if (host->is_ending || (!is_same && durable_name_discards(&winner->name, host->name.number))) {
         thaw(durable, named);
         return is_same ? HANDOVER_MOVED : HANDOVER_REPLACED;
     }

@@ -241,6 +241,8 @@ static void resume(struct durable *durable, struct named_login *login, struct na
         return;
     }
     named_login_destroy(durable, login);
+    if (name->is_fresh && name->fresh_number == 0)
+        name->fresh_number = name->number;
     name->number = next_number(durable, highest > name->number ? highest : name->number);
     name->is_served = true;
     name->is_durable = named->session->terms->expiry_s > 0;

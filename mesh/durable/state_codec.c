@@ -60,6 +60,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .epoch = named->session->epoch,
         .key = name_key_span(&named->key),
         .number = host->name.number,
+        .fresh_number = host->name.fresh_number,
         .is_fresh = host->name.is_fresh,
         .is_connected = host->is_connected,
         .has_password = terms->has_password,

@@ -191,7 +191,7 @@ static enum session_fate compare_names(const struct listed_name *live,
         return FATE_UNREACHABLE; /* it is an older copy, such as the sender of a handover */
     if (session_id_equal(live->session, lost->session))
         return FATE_CONTINUED;
-    return live->name.is_fresh ? FATE_DISCARDED : FATE_REPLACED;
+    return durable_name_discards(&live->name, lost->name.number) ? FATE_DISCARDED : FATE_REPLACED;
 }
 
 bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest *interest)

@@ -491,7 +491,8 @@ static void follow_fate(struct emitter *emitter, struct route *route,
     const struct listed_name heir =
         session_names_find_later(directory, addressee.key, addressee.name.number);
     bool has_heir = heir.instance != 0 && !session_id_equal(heir.session, route->session);
-    if (has_heir && !heir.name.is_fresh && fate != FATE_DISCARDED) {
+    if (has_heir && !durable_name_discards(&heir.name, addressee.name.number) &&
+        fate != FATE_DISCARDED) {
         reassign_to_live(emitter, route);
         pass_to_heir(emitter, route, &heir);
     } else if (has_heir || fate != FATE_UNREACHABLE ||

@@ -134,6 +134,20 @@ Test(hint_queues, are_discarded_by_a_fresh_login)
     cr_assert_eq(devices_total(COUNTER_hints_dropped), 0);
 }
 
+Test(hint_queues, a_fresh_login_does_not_discard_a_session_that_is_opened_later)
+{
+    devices_start(3);
+    cluster_disconnect(devices_open(FAR, DURABLE(.is_fresh = true)));
+    cluster_cut_off(FAR);
+    cluster_wait_ms(20000);
+    cluster_disconnect(devices_subscriber(0, 2));
+    devices_emit(emitters_open(1), 2, "1");
+    cluster_wait_ms(1000);
+    uint32_t device = devices_resume(FAR, DURABLE());
+    heal();
+    EXPECT_VALUES(device, "1");
+}
+
 Test(hint_queues, are_counted_and_logged_when_the_window_ends)
 {
     cluster_nodes[1].config.hint_window_ms = 40000;
