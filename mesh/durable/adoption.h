@@ -1,6 +1,5 @@
 /* adoption.h - turns replicas into hosted sessions: those that were sent here for that purpose, and
- * orphans, whose node is lost. Each further replica of an orphan waits 2 s longer, and drops it if
- * a live node has continued from a state that is at least as new. */
+ * orphans, whose node is lost. orphan_review.h decides when. */
 #ifndef WEFT_MESH_DURABLE_ADOPTION_H
 #define WEFT_MESH_DURABLE_ADOPTION_H
 
@@ -16,10 +15,6 @@ void adoption_fail_login(struct durable *durable, const struct named *named);
  * They are scanned in slices, which adoption_continue_scan runs. */
 void adoption_scan_replicas(struct durable *durable, const struct durable_peer *peer);
 void adoption_continue_scan(struct durable *durable);
-
-/* Notes any node's new directory entry of a name, which may be gone before the next review. */
-void adoption_name_seen(struct durable *durable, const struct name_key *key,
-                        const struct name_entry *entry);
 
 /* Adopts or drops the orphans that are due, within a budget. */
 void adoption_update(struct durable *durable);

@@ -9,6 +9,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/named_login.h"
+#include "mesh/durable/orphan_review.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/peer_sync.h"
 #include "mesh/durable/replica_store.h"
@@ -119,7 +120,7 @@ static void on_name_registered(void *self, const struct handler *handler)
         return;
     if (handler->shard->visibility == SHARD_LOST) /* a joiner is pulling it for hints */
         return;
-    adoption_name_seen(durable, &key, &entry);
+    orphan_review_name_seen(durable, &key, &entry);
     if (entry.instance == durable->env.context->instance)
         return;
     note_number(durable, entry.name.number);

@@ -2,7 +2,7 @@
  * replicates, as two streams of operations. One has the net changes of each round. The other has
  * whole sessions, for a file that replaces an older one; both go into that file meanwhile.
  *
- * A restored session is a replica without a source, so adoption.h decides whether it is used. See
+ * A restored session is a replica without a source, so orphan_review.h decides on its use. See
  * mesh_persist_changes for the functions. */
 #ifndef WEFT_MESH_DURABLE_SESSION_FILE_H
 #define WEFT_MESH_DURABLE_SESSION_FILE_H
