@@ -201,13 +201,26 @@ static bool is_late_write(const struct fleet *fleet, const struct entry *latest,
            (stored == NULL || stored->acked_ns == 0 || stored->sends > 1);
 }
 
+/* Returns whether a published will has lost its sequencer, and its client has logged in at another
+ * node. The write is then not repeated, because it could replace that client's next value. */
+static bool is_withdrawn_will(const struct fleet *fleet, const struct entry *latest)
+{
+    if (latest->will == 0)
+        return false;
+    const struct will *will = &fleet->wills[latest->will - 1];
+    uint32_t sequencers = holders_sequencers(fleet, latest, will->hosts, latest->sent_ns);
+    return will->seen_ns != 0 && will->returned_ns != 0 &&
+           (will->successors & ~NODE_BIT(will->node)) != 0 &&
+           incidents_any_lost(&fleet->incidents, sequencers, fleet->incidents.period_ns);
+}
+
 static enum waiver storage_waiver(const struct fleet *fleet, const struct entry *latest,
                                   uint32_t value)
 {
     enum waiver waiver = failure_waiver(fleet, latest);
     if (waiver != WAIVER_NONE)
         return waiver;
-    if (is_late_write(fleet, latest, value) ||
+    if (is_late_write(fleet, latest, value) || is_withdrawn_will(fleet, latest) ||
         (latest->level == 0 &&
          fleet->devices[latest->device].opened_ns >= fleet->incidents.period_ns))
         return WAIVER_CONCURRENT;
