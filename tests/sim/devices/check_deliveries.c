@@ -153,6 +153,10 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct device *
         entry->nodes != NODE_BIT(fleet->devices[entry->device].node) &&
         scope_impairment_waiver(fleet, scope) == WAIVER_IMPAIRED)
         return WAIVER_PARTITION;
+    /* The client can resume its discarded session on a node that has yet to notice a cut. */
+    if (entry->sent_ns < device->session_ns && device->is_discard_unsure &&
+        device->opened_ns > device->discarded_ns)
+        return scope_impairment_waiver(fleet, scope_of_unwanted(fleet, device, entry));
     /* A cut-off replica can bring back the inbox of an ended session, behind newer messages. */
     bool is_ordered = receipt->level > 0 && entry->sent_ns >= device->session_ns;
     return is_ordered ? scope_division_waiver(fleet, scope)

@@ -8,6 +8,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/interest_index.h"
+#include "mesh/emit/lost_hosts.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/index/sequencer_map.h"
@@ -117,26 +118,28 @@ bool inspect_knows_session(const struct mesh *mesh, struct span key, struct sess
     return false;
 }
 
-static bool is_interest_of(const struct interest *interest, struct session_id id, uint32_t epoch)
+static bool is_interest_of(const struct mesh *mesh, const struct interest *interest,
+                           struct session_id id, bool is_latest)
 {
     return interest != NULL && interest->level > 0 && session_id_equal(interest->session, id) &&
            interest->shard->visibility != SHARD_STAGED &&
-           (interest->shard->visibility == SHARD_LIVE ||
-            directory_shard_session(interest->shard, id).claim >= epoch);
+           (interest->shard->visibility == SHARD_LIVE || !is_latest ||
+            (directory_shard_session(interest->shard, id).claim >=
+                 directory_locate(mesh->directory, id).epoch &&
+             lost_hosts_is_awaited(mesh->services->emitter, interest)));
 }
 
 /* Matching writes only the links of its result, which the core does not keep between calls. */
 bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id,
                        bool is_latest)
 {
-    uint32_t epoch = is_latest ? directory_locate(mesh->directory, id).epoch : 0;
     const struct selector_node *node = interest_index_match(&mesh->services->emitter->index, path);
     for (; node != NULL; node = node->trie.next) {
-        if (is_interest_of(node->sole, id, epoch))
+        if (is_interest_of(mesh, node->sole, id, is_latest))
             return true;
         struct list_node *at = node->audience == NULL ? NULL : node->audience->interests.first;
         for (; at != NULL; at = at->next)
-            if (is_interest_of(interest_of(at), id, epoch))
+            if (is_interest_of(mesh, interest_of(at), id, is_latest))
                 return true;
     }
     return false;
