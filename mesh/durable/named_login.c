@@ -117,11 +117,16 @@ void named_login_begin(struct durable *durable, struct session *session)
 /* ---- completing ---- */
 
 /* Numbers follow the wall clock, so the later login wins even if it knew nothing of the earlier.
- * They follow the fastest clock seen, because a replica can bring back a name that has ended. */
-static uint64_t next_number(const struct durable *durable, uint64_t highest)
+ * They follow the fastest clock seen, because a replica can bring back a name that has ended.
+ * A login counts from its arrival: while it waits, its client may give up and log in elsewhere. */
+static uint64_t next_number(const struct durable *durable, const struct named_login *login,
+                            uint64_t highest)
 {
+    uint64_t waited_ms = (durable_now_ns(durable) - login->began_ns) / MS_NS;
     uint64_t wall_ms = durable->env.context->wall_ms;
     uint64_t seen_ms = durable->seen.number + (durable_now_ns(durable) - durable->seen.ns) / MS_NS;
+    wall_ms -= waited_ms < wall_ms ? waited_ms : wall_ms;
+    seen_ms -= waited_ms < seen_ms ? waited_ms : seen_ms;
     if (durable->seen.number != 0 && seen_ms > highest)
         highest = seen_ms;
     return highest >= wall_ms ? highest + 1 : wall_ms;
@@ -172,8 +177,8 @@ static void open_new(struct durable *durable, struct named_login *login,
     bool is_listed = named != NULL && directory_session_opened(directory, session->id) == ERROR_OK;
     if (is_listed)
         named->host.name = (struct durable_name){
-            .number =
-                next_number(durable, highest > login->gone_number ? highest : login->gone_number),
+            .number = next_number(durable, login,
+                                  highest > login->gone_number ? highest : login->gone_number),
             .is_served = true,
             .is_durable = session->is_durable,
             .is_fresh = discards(login, highest)};
@@ -240,10 +245,10 @@ static void resume(struct durable *durable, struct named_login *login, struct na
                "exceed 32 roles or 128 properties");
         return;
     }
-    named_login_destroy(durable, login);
     if (name->is_fresh && name->fresh_number == 0)
         name->fresh_number = name->number;
-    name->number = next_number(durable, highest > name->number ? highest : name->number);
+    name->number = next_number(durable, login, highest > name->number ? highest : name->number);
+    named_login_destroy(durable, login);
     name->is_served = true;
     name->is_durable = named->session->terms->expiry_s > 0;
     (void)name_index_register(durable, named,
@@ -415,8 +420,9 @@ static bool try_login(struct durable *durable, struct named_login *login)
         request_adoption(durable, login, &holders.lost);
         return false;
     }
-    if (is_held(login, &holders) ? request_from(durable, login, &holders.live)
-                                 : is_in_doubt(durable, login))
+    /* A silent holder's entry may be outdated, and hide a durable session that it has by now. */
+    if ((is_held(login, &holders) && request_from(durable, login, &holders.live)) ||
+        is_in_doubt(durable, login))
         return false;
     if (!is_held(login, &holders) && may_be_overflow(durable, login, &holders.lost)) {
         refuse(durable, login, ERROR_LIMIT_REACHED,
