@@ -105,7 +105,8 @@ static bool is_file_ahead(const struct durable *durable, struct named *named,
         return false;
     const struct name_entry *copy = began_from_older(&live, named, record) ? &live : &holders->lost;
     /* A survivor of its bucket lacks a session that was frozen for a merge, and had no replica. */
-    if (record->nodes.bytes == sizeof(uint64_t) && !supersedes(&live, named, record))
+    if (named->replica.rank == 0 && record->nodes.bytes == sizeof(uint64_t) &&
+        !supersedes(&live, named, record))
         return true;
     if (survivors_exist(durable, named, record))
         return began_from_older(copy, named, record) && copy->instance == record->absent_copy;

@@ -67,20 +67,24 @@ void survivors_register(struct durable *durable, const struct durable_peer *lost
     }
 }
 
-/* A record that is newer than the entry lists its replicas correctly. */
-static bool is_registered(const struct durable *durable, uint64_t host, uint32_t bucket,
-                          uint64_t placement)
+/* Returns whether a member has registered that it had the bucket of that host, or with !has_bucket
+ * that it had only others. A record that is newer than the entry lists its replicas correctly.
+ *   member  0: any */
+static bool is_registered(const struct durable *durable, const struct survived_host *asked,
+                          uint64_t member, bool has_bucket)
 {
     uint8_t bytes[SESSION_NAMES_NODE_BYTES];
     const struct handler *at = directory_first_name(
-        durable->env.directory,
-        session_names_node_entry(durable->env.context->instance, LETTER_HOST, host, bytes).path);
+        durable->env.directory, session_names_node_entry(durable->env.context->instance,
+                                                         LETTER_HOST, asked->instance, bytes)
+                                    .path);
     for (; at != NULL; at = handler_index_next_name(at)) {
         struct reader reader;
         reader_init(&reader, handler_index_value(at));
         uint64_t buckets = reader_u64(&reader);
-        if (at->shard->visibility == SHARD_LIVE && (buckets >> bucket & 1) != 0 &&
-            placement <= reader_u64(&reader))
+        if (at->shard->visibility == SHARD_LIVE && (member == 0 || at->shard->writer == member) &&
+            ((buckets & asked->buckets) != 0) == has_bucket &&
+            asked->placement <= reader_u64(&reader))
             return true;
     }
     return false;
@@ -90,10 +94,15 @@ bool survivors_exist(const struct durable *durable, const struct named *named,
                      const struct durable_record *record)
 {
     struct reader reader;
+    reader_init(&reader, record->nodes);
+    const struct survived_host host = {reader_u64(&reader), UINT64_C(1) << named_bucket(named),
+                                       record->placement};
+    /* The file can still list a replica that was dropped when its bucket moved to another node. */
     for (reader_init(&reader, record->nodes); reader.left > 0;) {
-        if (peers_find(durable->env.peers, reader_u64(&reader)) != NULL)
+        uint64_t node = reader_u64(&reader);
+        if (peers_find(durable->env.peers, node) != NULL &&
+            !is_registered(durable, &host, node, false))
             return true;
     }
-    reader_init(&reader, record->nodes);
-    return is_registered(durable, reader_u64(&reader), named_bucket(named), record->placement);
+    return is_registered(durable, &host, 0, true);
 }
