@@ -725,8 +725,13 @@ void writes_node_lost(struct topics *topics, uint64_t instance, bool is_permanen
     uint32_t slot = 0;
     topics->sequencers.has_changed = true; /* writes parked for it need a new sequencer */
     reclaim_unsent(topics, instance, true);
+    /* After a crash, the end of its log may exist nowhere, and a later version of the topic does
+     * not show that its successor had the write. With views, a majority has confirmed a result. */
+    const struct log_writer *log_writer = log_writers_find(topics, instance);
+    bool has_passed_log_on = is_permanent && (topics->views.is_enabled ||
+                                              (log_writer != NULL && log_writer->is_retired));
     while ((operation = pending_writes_next_forwarded(topics, instance, &slot)) != NULL) {
-        if (is_permanent && operation->state == OPERATION_AWAITS_LOG)
+        if (has_passed_log_on && operation->state == OPERATION_AWAITS_LOG)
             log_await_others(topics, operation);
         else if (!must_wait(topics, operation, is_permanent))
             fail_unknown(topics, operation);
