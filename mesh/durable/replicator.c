@@ -377,6 +377,10 @@ void replicator_transfer(struct durable *durable, struct named *named, struct du
         since = host->replicated;
         remove_holder(named, at);
         named_update_gauge(durable, named);
+        /* Should it stay silent, they commit without it, so the file must not list it any more. A
+         * drain leaves the file as it is, to restore what it could not hand over. */
+        if (!durable->departure.is_draining)
+            named_mark_unsaved(durable, named);
     }
     named->record_count++; /* the receiver needs the times that are left now */
     host->must_place = false;
