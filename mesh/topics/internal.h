@@ -76,6 +76,7 @@ struct log_writer {
     enum collect_state collect;
     bool is_retired;     /* is leaving and no longer sequences: sequencer_handover.h */
     bool is_new;         /* joined since this node serves, and may have served without it */
+    bool is_joining;     /* when it answered, it admitted no clients and had written nothing */
     bool is_unreachable; /* a write timed out waiting for a link to it */
     uint64_t wanted;     /* collection waits until `replica.have` reaches this position */
     struct topic_limits limits;

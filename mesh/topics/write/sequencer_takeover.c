@@ -287,8 +287,8 @@ static bool has_collected_half(const struct topics *topics)
     while ((log_writer = log_writers_next(topics, &number)) != NULL) {
         if (log_writer->replica.have < log_writer->wanted)
             return false;
-        if (!log_writer->is_live ||
-            (log_writer->collect == COLLECT_ANSWERED && log_writer->replica.have == 0))
+        bool is_joiner = log_writer->replica.have == 0 || log_writer->is_joining;
+        if (!log_writer->is_live || (log_writer->collect == COLLECT_ANSWERED && is_joiner))
             continue; /* a joiner's answer proves nothing: it may lack topics */
         others++;
         answered += log_writer->collect == COLLECT_ANSWERED ? 1 : 0;
@@ -535,6 +535,8 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
         return ERROR_OK;
     }
     log_writer->collect = COLLECT_ANSWERED;
+    log_writer->is_joining = fields.term == 0 && log_writer->replica.known_head <= 1 &&
+                             topics->sequencers.is_open && topics->term != 0;
     log_writer->may_lack_grants = false; /* it has read GRANTS_SUSPEND, which was sent earlier */
     topic_quota_limits_received(topics, log_writer, fields.bytes_max, fields.entries_max);
     if (persist_discard_if_stale(topics, fields.forgotten)) {
