@@ -397,6 +397,15 @@ static bool was_unknown(const struct emitter *emitter, const struct handler *nam
     return true;
 }
 
+/* Handles a name in the rest of a lost host's log, which arrives after a partition. The session may
+ * have returned to that host after the member that seemed to have continued it. */
+static void note_late_name(struct emitter *emitter, const struct listed_name *listed)
+{
+    struct lost_host *host = find_host(emitter, listed->instance);
+    if (host != NULL && get_fate(host, listed->session) == FATE_CONTINUED)
+        hashmap_remove(&host->fates, key_of(listed->session));
+}
+
 struct session_id lost_hosts_note_name(struct emitter *emitter, const struct handler *handler)
 {
     const struct listed_name live = session_names_decode(handler);
@@ -405,6 +414,8 @@ struct session_id lost_hosts_note_name(struct emitter *emitter, const struct han
         note_offer(emitter, handler);
     else if (was_unknown(emitter, handler, &live))
         hints_note_loss(emitter, live.session, HINTS_UNKNOWN, 0);
+    if (handler->shard->visibility != SHARD_LIVE)
+        note_late_name(emitter, &live);
     if (live.instance == 0 || handler->shard->visibility != SHARD_LIVE)
         return replaced;
     if (!live.name.is_served)
