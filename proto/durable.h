@@ -110,7 +110,7 @@ struct durable_op {
     uint64_t number;
     bool is_fresh;
     uint64_t until_ms; /* the deadline for starting it, on the receiver's clock */
-    /* PIECE: */
+    /* PIECE. In a file, the pieces of one operation also have the same `number`. */
     uint32_t offset, total;
 };
 

@@ -91,10 +91,15 @@ void op_stream_write(struct op_writer *writer, const struct durable_op *op)
     uint8_t *whole = memory_new(writer->memory, MEMORY_INBOXES, bytes);
     require_memory(whole);
     encode(op, whole, bytes);
+    /* A file can lose blocks, for example the last pieces of one message and the first pieces of
+     * the next. If both have the same size, the remaining offsets fit together, and only a number
+     * keeps the reader from joining them into a message that nobody has published. */
+    uint64_t number = writer->peer == 0 ? ++writer->split_count : 0;
     for (size_t at = 0; at < bytes; at += PIECE_BYTES) {
         const struct durable_op piece = {
             .type = DURABLE_PIECE,
             .bytes = span_of(whole + at, bytes - at < PIECE_BYTES ? bytes - at : PIECE_BYTES),
+            .number = number,
             .offset = (uint32_t)at,
             .total = (uint32_t)bytes,
         };
@@ -192,8 +197,9 @@ static void read_message(struct op_reader *reader, const struct durable_op *op, 
 /* Adds a piece. Returns true, and replaces *op, if that completes a well-formed operation. */
 static bool read_piece(struct op_reader *reader, struct durable_op *op)
 {
-    if (op->offset != reader->pieces_bytes)
+    if (op->offset != reader->pieces_bytes || op->number != reader->pieces_number)
         release_pieces(reader);
+    reader->pieces_number = op->number;
     if (op->offset != reader->pieces_bytes || op->bytes.bytes == 0)
         return false;
     size_t needed = reader->pieces_bytes + op->bytes.bytes;
@@ -219,7 +225,10 @@ bool op_stream_read(struct op_reader *reader, struct span *ops, uint64_t now_ns,
 {
     enum error error;
     while (schema_group_next(&durable_op_schema, ops, op, &error)) {
-        if (op->type != DURABLE_PIECE && reader->pieces != NULL)
+        /* TENTATIVE describes a block of a file and is not part of the writer's stream. Each piece
+         * fills a block, so it stands between the pieces of any operation that is written with
+         * `topics.fsync: always`. Any other operation shows that the remaining pieces are lost. */
+        if (op->type != DURABLE_PIECE && op->type != DURABLE_TENTATIVE && reader->pieces != NULL)
             release_pieces(reader);
         if (op->type == DURABLE_PIECE && !read_piece(reader, op))
             continue;

@@ -27,6 +27,7 @@ struct op_writer {
     uint64_t bytes;
     struct hashmap defined; /* the ids of the messages since the last FORGET */
     uint64_t defined_bytes;
+    uint64_t split_count; /* operations that were written to a file in pieces */
 };
 
 struct op_reader {
@@ -36,6 +37,7 @@ struct op_reader {
     uint32_t capacity;
     uint8_t *pieces; /* of the operation that is being reassembled, or was returned last */
     size_t pieces_bytes, pieces_capacity;
+    uint64_t pieces_number; /* as in the last piece */
 };
 
 void op_stream_writer_init(struct op_writer *writer, struct memory *memory, uint64_t salt);
