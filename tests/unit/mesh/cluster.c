@@ -31,6 +31,7 @@ const char *cluster_client_owner;
 enum mesh_transport cluster_transport;
 const char *cluster_cookie;
 uint64_t cluster_now_ns, cluster_wall_ms, cluster_hash;
+cluster_tap_fn *cluster_tap;
 struct cluster_check cluster_checks[64];
 size_t cluster_checks_count;
 
@@ -121,6 +122,7 @@ void cluster_begin(void)
     cluster_client_owner = NULL;
     cluster_transport = MESH_TRANSPORT_ZMQ;
     cluster_cookie = NULL;
+    cluster_tap = NULL;
     memset(cluster_clients, 0,
            clients_count * sizeof cluster_clients[0]); /* clearing all of them takes too long */
     clients_count = 0;
@@ -225,6 +227,19 @@ static void unacked_take(struct cluster_client *client, struct span frame)
     cr_assert_eq(error, ERROR_OK);
 }
 
+static void tap_frame(uint32_t from, uint32_t to, struct span frame)
+{
+    struct reader reader;
+    struct envelope envelope;
+    struct message message;
+    enum error error;
+    reader_init(&reader, frame);
+    cr_assert_eq(envelope_decode(&reader, CHANNEL_FORWARD, &envelope), ERROR_OK);
+    while (message_next(&reader, &message, &error))
+        cluster_tap(from, to, &message);
+    cr_assert_eq(error, ERROR_OK);
+}
+
 static void send_frame(uint32_t from, const struct mesh_output *output)
 {
     uint8_t *frame = malloc(output->bytes);
@@ -240,6 +255,8 @@ static void send_frame(uint32_t from, const struct mesh_output *output)
         const struct cluster_link *link = &cluster_nodes[from].links[output->link];
         input.connection = connection_of(from, output->link, output->channel);
         input.address = span_text("h");
+        if (cluster_tap != NULL && output->channel == CHANNEL_FORWARD)
+            tap_frame(from, link->to[CHANNEL_FORWARD], span_of(frame, output->bytes));
         if (cluster_nodes[link->to[output->channel]].mesh != NULL &&
             link->is_open[output->channel] && is_connected(from, link->to[output->channel])) {
             post(link->to[output->channel], &input, frame, output->bytes);
@@ -370,6 +387,29 @@ void cluster_release(void)
     first_kept = NULL;
     kept_end = &first_kept;
     cluster_settle();
+}
+
+static void end_holds(void)
+{
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        memset(cluster_nodes[i].waits_to, 0, sizeof cluster_nodes[i].waits_to);
+}
+
+void cluster_release_all(void)
+{
+    end_holds();
+    cluster_release();
+}
+
+void cluster_drop_held(void)
+{
+    end_holds();
+    while (first_kept != NULL) {
+        struct cluster_event *event = first_kept;
+        first_kept = event->next;
+        free(event);
+    }
+    kept_end = &first_kept;
 }
 
 void cluster_hold(uint32_t from, uint32_t to, enum channel channel)
@@ -518,6 +558,14 @@ void cluster_crash(uint32_t node)
         links_break(i, node, CHANNEL_GOSSIP, MESH_LINK_LOST);
         links_break(i, node, CHANNEL_FORWARD, MESH_LINK_LOST);
     }
+    cluster_settle();
+}
+
+void cluster_refuse(uint32_t node)
+{
+    cr_assert_null(cluster_nodes[node].mesh);
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        links_break(i, node, CHANNEL_GOSSIP, MESH_LINK_REFUSED);
     cluster_settle();
 }
 

@@ -65,6 +65,9 @@ struct cluster_check {
 
 struct cluster_event;
 
+/* Observes a message that a node sends on a forward link, whether or not it arrives. */
+typedef void cluster_tap_fn(uint32_t from, uint32_t to, const struct message *message);
+
 extern struct cluster_node cluster_nodes[CLUSTER_NODES];
 extern struct cluster_client cluster_clients[CLUSTER_CLIENTS];
 extern uint64_t cluster_now_ns;
@@ -78,6 +81,7 @@ extern bool cluster_repeats;                      /* forward frames come twice *
 extern bool cluster_takes_packs;                  /* sessions that open from now on read packs */
 extern bool cluster_takes_pieces;                 /* the same of pieces */
 extern uint64_t cluster_hash;                     /* of every output and every byte that left */
+extern cluster_tap_fn *cluster_tap;               /* NULL: none */
 extern struct cluster_check cluster_checks[64];
 extern size_t cluster_checks_count;
 
@@ -102,6 +106,10 @@ void cluster_pair(void);
 /* Stops a node without a goodbye; its links break. */
 void cluster_crash(uint32_t node);
 
+/* Reports to the other nodes that the port of a crashed node refuses connections, as it does when
+ * only the process has failed. Otherwise they cannot tell the crash from a partition. */
+void cluster_refuse(uint32_t node);
+
 /* Break the forward link from one node to another, and bring it up again. */
 void cluster_break_forward(uint32_t from, uint32_t to);
 void cluster_mend_forward(uint32_t from, uint32_t to);
@@ -121,6 +129,13 @@ void cluster_heal(uint32_t node);
  * wait again. New frames then overtake them, as on a new connection. */
 void cluster_hold(uint32_t from, uint32_t to, enum channel channel);
 void cluster_release(void);
+
+/* Ends every cluster_hold, and delivers the frames that have waited. */
+void cluster_release_all(void);
+
+/* Ends every cluster_hold, and drops the frames that have waited, as a crash of their sender or
+ * receiver does. */
+void cluster_drop_held(void);
 
 /* Stop a node's process, and let it go on and read what came meanwhile. Its clock ran, or stood
  * still too, as that of a virtual machine may. */

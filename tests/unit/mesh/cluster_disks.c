@@ -1,0 +1,66 @@
+/* cluster_disks.c - a file is the list of the blocks that its node has produced. */
+#include "tests/unit/mesh/cluster_disks.h"
+
+#include <criterion/criterion.h>
+#include <stdlib.h>
+
+#include "mesh/base/timer_wheel.h"
+
+enum { BLOCKS_MAX = 64 };
+
+static struct file {
+    struct {
+        uint8_t *data;
+        size_t bytes;
+    } blocks[BLOCKS_MAX];
+    size_t count;
+} files[CLUSTER_NODES];
+
+void cluster_disks_begin(void)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.persists_topics = true;
+}
+
+void cluster_disks_clear(void)
+{
+    for (struct file *file = files; file < files + CLUSTER_NODES; file++) {
+        while (file->count > 0)
+            free(file->blocks[--file->count].data);
+    }
+}
+
+bool cluster_disks_save(uint32_t node)
+{
+    static uint8_t block[MESH_PERSIST_BYTES_MAX];
+    struct file *file = &files[node];
+    size_t before = file->count, bytes;
+    while ((bytes = mesh_persist_session_changes(cluster_nodes[node].mesh, block)) > 0) {
+        cr_assert_lt(file->count, BLOCKS_MAX);
+        uint8_t *copy = malloc(bytes);
+        cr_assert_not_null(copy);
+        file->blocks[file->count].data = memcpy(copy, block, bytes);
+        file->blocks[file->count++].bytes = bytes;
+    }
+    return file->count > before;
+}
+
+void cluster_disks_restore(uint32_t node, uint32_t seed)
+{
+    struct cluster_node *self = &cluster_nodes[node];
+    const struct file *file = &files[node];
+    const struct mesh_input tick = {.type = MESH_TICK,
+                                    .now_ns = cluster_now_ns + self->ahead_ns,
+                                    .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS};
+    cr_assert_null(self->mesh);
+    self->config.random_seed[1]++;
+    self->config.seeds = seed != node;
+    self->seed = seed;
+    self->is_stopped = false;
+    self->mesh = mesh_new(&self->config);
+    cr_assert_not_null(self->mesh);
+    for (size_t i = 0; i < file->count; i++)
+        cr_assert(mesh_restore_sessions(self->mesh, &tick,
+                                        span_of(file->blocks[i].data, file->blocks[i].bytes)));
+    mesh_receive(self->mesh, &tick);
+}
