@@ -295,6 +295,9 @@ static void pull(struct world *world, uint32_t node)
     struct mesh_output output;
     while (core_next_output(n->core, &output))
         carry_out(world, node, &output);
+    for (uint32_t i = 0; i < world->watchers_count; i++)
+        if (world->watchers[i].on_step != NULL)
+            world->watchers[i].on_step(world->watchers[i].state, world, node);
     if (n->has_stopped) {
         world_note(world, "%s has stopped", n->name);
         if (world->disk_topics != NULL && world_has_devices(world))

@@ -43,6 +43,7 @@ enum option_key {
     KEY_MAJORITY,
     KEY_FLAP,
     KEY_FSYNC,
+    KEY_STRICT,
     KEY_SUBJECT, /* and an enum world_subject */
 };
 
@@ -117,6 +118,7 @@ static const struct argp_option options[] = {
     {"control", KEY_CONTROL, NULL, 0, "as --mqtt, and controllers change and close sessions", 0},
     {"splits", KEY_SPLITS, NULL, 0, "as --mqtt, with long partitions instead of single failures",
      0},
+    {"strict", KEY_STRICT, NULL, 0, "also fail on the known defects of durable sessions", 0},
     {"trace", KEY_TRACE, "FILE", 0, "write what happens, a line each, to FILE", 0},
     {"bug", KEY_BUG, "NAME", 0,
      "weftsim_bugs only: switch on this bug of tests/sim/planted_bugs.txt", 0},
@@ -248,6 +250,9 @@ static error_t parse_switch(int key, struct arguments *arguments)
     case KEY_MAJORITY:
         arguments->run.has_majority = true;
         return 0;
+    case KEY_STRICT:
+        arguments->run.is_strict = true;
+        return 0;
     case KEY_FLAP:
         arguments->run.flaps = true;
         return 0;
@@ -342,6 +347,7 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
     const char *flap = arguments->run.flaps ? " --flap" : "";
     const char *majority = arguments->run.has_majority ? " --majority" : "";
     const char *syncs = arguments->run.syncs_always ? " --fsync" : "";
+    const char *strict = arguments->run.is_strict ? " --strict" : "";
     if (arguments->run.older != NULL)
         snprintf(older, sizeof older, " --older %s", arguments->run.older);
     if (arguments->bug != NULL)
@@ -357,9 +363,9 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
                                                 : subject_name(arguments->run.subject));
     snprintf(line, bytes,
              "replay: weftsim --seed %" PRIu64 " --nodes %" PRIu32
-             " --minutes %g --faults %s%s%s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
+             " --minutes %g --faults %s%s%s%s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
              arguments->run.seed, arguments->run.nodes, (double)arguments->run.ms / 60000,
-             arguments->faults, asks, memory, subject, majority, flap, syncs, older, bug);
+             arguments->faults, asks, memory, subject, majority, flap, syncs, strict, older, bug);
 }
 
 static void prepare_last_words(const struct arguments *arguments)

@@ -215,6 +215,7 @@ static struct world *world_of(const struct run_options *options)
     world->has_controllers = options->has_controllers;
     world->asks_in_a_row = options->asks;
     world->older = options->older;
+    world->is_strict = options->is_strict;
     world->flaps = options->flaps;
     world->syncs_always = options->syncs_always;
     world->topic_memory = (uint64_t)options->topic_kib * 1024;

@@ -19,6 +19,7 @@ struct run_options {
     uint32_t topic_kib; /* each node's memory of topics, to be filled; 0: never full */
     bool flaps;         /* as in struct world */
     bool syncs_always;  /* as in struct world */
+    bool is_strict;     /* as in struct world */
     const char *older;  /* as in struct world */
     uint32_t faults;    /* a bit for each kind that may be on */
     bool has_controllers;

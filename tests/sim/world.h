@@ -142,6 +142,8 @@ struct world_watcher {
                        enum mesh_notice_code why); /* a core ended by itself */
     void (*on_ending)(void *state, struct world *world,
                       uint32_t node); /* for any reason; its core still exists */
+    void (*on_step)(void *state, struct world *world,
+                    uint32_t node); /* it has handled an input, and its outputs were pulled */
     void (*on_rights)(void *state, struct world *world, uint32_t node, struct span documents,
                       const struct shared_acl *rights); /* in force from now on */
 };
@@ -199,6 +201,7 @@ struct world {
     uint32_t will_grace_ms;  /* 0: the default */
     bool flaps;              /* --flap, for workload_grants.c */
     bool syncs_always;       /* --fsync: nodes that have files wait for them */
+    bool is_strict;          /* --strict: see devices/promises.h */
     bool has_zones;          /* the nodes are in three zones, by their numbers */
     const char *older;       /* the release of the nodes with odd numbers; NULL: this one */
     uint64_t topic_memory;   /* of each node, in bytes; 0: the default, which is never full */
