@@ -15,6 +15,37 @@ void pubsub_open(void)
         cr_assert(cluster_heard(i, NOTICE_READY), "node %u", i);
 }
 
+void pubsub_relaunch(uint32_t node, uint32_t seed)
+{
+    struct cluster_node *self = &cluster_nodes[node];
+    self->config.random_seed[1]++;
+    self->config.seeds = 1;
+    self->seed = seed;
+    self->notices_count = 0;
+    memset(self->links, 0, sizeof self->links);
+    cluster_launch(node);
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        if (i != node && cluster_nodes[i].mesh != NULL && !cluster_nodes[i].is_standing)
+            cluster_mend_forward(i, node);
+    }
+}
+
+uint64_t pubsub_await_ready(uint32_t node)
+{
+    uint64_t ms = 0;
+    for (; !cluster_heard(node, NOTICE_READY); ms += 10) {
+        cr_assert_lt(ms, 60000, "node %u does not become ready", node);
+        cluster_wait_ms(10);
+    }
+    return ms;
+}
+
+void pubsub_release(uint32_t from, uint32_t to)
+{
+    cluster_nodes[from].waits_to[to] = 0;
+    cluster_release();
+}
+
 static struct topic_result result_of(uint32_t client)
 {
     struct topic_result result = {.code = UINT16_MAX};

@@ -11,6 +11,15 @@
  * configurations. */
 void pubsub_open(void);
 
+/* Starts a crashed node as a new instance that joins through `seed`, and lets no time pass. */
+void pubsub_relaunch(uint32_t node, uint32_t seed);
+
+/* Waits until the node is ready, for a minute at most. Returns how many milliseconds that took. */
+uint64_t pubsub_await_ready(uint32_t node);
+
+/* Ends every cluster_hold from one node to another, and delivers the frames that have waited. */
+void pubsub_release(uint32_t from, uint32_t to);
+
 /* Send SET or REMOVE, and return what TOPIC said. */
 struct topic_result pubsub_set(uint32_t client, const char *path, const char *value);
 struct topic_result pubsub_set_as(uint32_t client, const struct topic_set *set, const char *value);
