@@ -1,0 +1,71 @@
+/* test_command_coverage.c - a command by filter is complete exactly if it has reached every
+ * session, also while the members change. */
+#include <criterion/criterion.h>
+
+#include "tests/unit/mesh/cluster.h"
+
+enum { A = 0, B = 1, C = 2, COMMAND = 2 };
+
+TestSuite(command_coverage, .init = cluster_pair, .fini = cluster_end);
+
+static void send_command(uint32_t client, struct command command)
+{
+    command.filter = span_text("tier is 'trial'");
+    cluster_say(client, KIND_COMMAND, COMMAND, &command_schema, &command, (struct span){0});
+}
+
+static struct result result_of(uint32_t client)
+{
+    struct result result;
+    const struct message *message = cluster_find(client, KIND_RESULT, COMMAND);
+    cr_assert_not_null(message, "the command has no result yet");
+    cr_assert_eq(schema_decode(&result_schema, message->fields, &result), ERROR_OK);
+    return result;
+}
+
+/* A command is sent while C is cut off and declared dead. C returns while the reply of B is still
+ * in transit, so no node counts as silent when the result is assembled. The result must still say
+ * that the sessions of C were not reached. */
+Test(command_coverage, a_node_that_returns_during_a_command_makes_it_incomplete)
+{
+    cluster_start(C);
+    cluster_wait_ms(5000);
+    uint32_t asker = cluster_open(A, NULL, NULL);
+    uint32_t reached = cluster_open(B, "tier", "trial"), missed = cluster_open(C, "tier", "trial");
+    cluster_cut_off(C);
+    cluster_wait_ms(10000);
+    cr_assert_eq(cluster_count(A, COUNTER_deaths), 1);
+    cluster_hold(B, A, CHANNEL_FORWARD);
+    send_command(asker, (struct command){.verb = COMMAND_CLOSE, .timeout_ms = 10000});
+    cluster_wait_ms(100);
+    cluster_heal(C);
+    cluster_wait_ms(3000);
+    cr_assert_null(cluster_find(asker, KIND_RESULT, COMMAND));
+    cluster_nodes[B].waits_to[A] = 0;
+    cluster_release();
+    cluster_wait_ms(100);
+
+    struct result result = result_of(asker);
+    cr_assert(cluster_clients[reached].is_cut && !cluster_clients[missed].is_cut);
+    cr_assert_eq(result.applied, 1);
+    cr_assert_not(result.is_complete);
+}
+
+/* C has joined through A, and the gossip has not reached B yet. The nodes disagree about the
+ * members, but none is lost and no session awaits adoption, so a listing needs no further round. */
+Test(command_coverage, a_listing_is_complete_at_once_while_a_node_joins)
+{
+    uint32_t asker = cluster_open(B, NULL, NULL);
+    (void)cluster_open(A, "tier", "trial");
+    cluster_hold(A, B, CHANNEL_GOSSIP);
+    cluster_hold(C, B, CHANNEL_GOSSIP);
+    cluster_start(C);
+    cluster_wait_ms(100);
+    cr_assert(cluster_heard(C, NOTICE_JOINED));
+
+    send_command(asker, (struct command){.verb = COMMAND_LIST_SESSIONS});
+    struct result result = result_of(asker);
+    cr_assert_eq(result.nodes_asked, 2, "B does not know C");
+    cr_assert_eq(result.matched, 1);
+    cr_assert(result.is_complete);
+}
