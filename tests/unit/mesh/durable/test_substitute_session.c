@@ -1,0 +1,59 @@
+/* test_substitute_session.c - a client whose session is unreachable gets a new one, the substitute.
+ * Logins report that as new until the client has received a WELCOME for it, but no longer: a client
+ * that is told so discards its own half of the session. */
+#include "tests/unit/mesh/durable/devices.h"
+
+TestSuite(substitute_session, .init = devices_begin, .fini = cluster_end);
+
+/* Opens a new session on node 0, whose WELCOME waits for its replica on node 1. */
+static uint32_t open_without_welcome(void)
+{
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    uint32_t device = devices_hello(0, DURABLE());
+    for (int ms = 0; ms < 10000 && cluster_count(0, COUNTER_sessions_unreplicated) == 0; ms++)
+        cluster_wait_ms(1);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_unreplicated), 1, "the session is open");
+    cr_assert_eq(cluster_letters(device, KIND_WELCOME), 0);
+    return device;
+}
+
+/* A node that stops sends the WELCOME that it was holding back, followed by GOODBYE. The client
+ * therefore knows the substitute, and resumes it on the next node. */
+Test(substitute_session, is_resumed_after_a_stopping_node_has_sent_its_welcome)
+{
+    cluster_nodes[2].config.copies_number = 0;
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(2, 1));
+    cluster_cut_off(2);
+    cluster_wait_ms(20000);
+    uint32_t device = open_without_welcome();
+    cluster_tell(device, MESH_STOP);
+    cr_assert_str_eq(devices_answer(device), "new");
+    cr_assert_eq(devices_closed(device), CLOSE_REASON_NODE_STOPPING);
+    cluster_release_all();
+    cluster_wait_ms(5000);
+    cr_assert(cluster_nodes[0].is_stopped);
+    cr_assert_str_eq(devices_answer(devices_hello(1, DURABLE())), "resumed");
+}
+
+/* A lost node still lists a session that was adopted and has ended since. The client's next session
+ * substitutes for nothing. It must be resumed even if its node crashes just after WELCOME, before
+ * the replica could learn that this was sent. */
+Test(substitute_session, is_not_needed_for_a_lost_session_that_has_ended)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(2, 1));
+    cluster_crash(2);
+    devices_await_adoption(1);
+    devices_goodbye(devices_resume(0, DURABLE()), (struct client_goodbye){0});
+    cluster_wait_ms(1000);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+    uint32_t device = open_without_welcome();
+    cluster_nodes[1].waits_to[0] = 0;
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_release();
+    cr_assert_str_eq(devices_answer(device), "new");
+    cluster_crash(0);
+    devices_await_adoption(cluster_count(1, COUNTER_sessions_adopted) + 1);
+    cr_assert_str_eq(devices_answer(devices_hello(1, DURABLE())), "resumed");
+}
