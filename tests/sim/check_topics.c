@@ -5,9 +5,18 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "mesh/base/require.h"
 #include "proto/command.h"
+
+static const uint64_t MS = 1000000;
+
+enum {
+    /* A write takes a few round trips. A node that waits for a subscriber adds at least 1 s. */
+    DELAY_MAX_MS = 500,
+    SETTLE_MS = 3000, /* after a join, writes wait while their paths change sequencers */
+};
 
 /* Selectors, and the topics that they mean, a bit each. */
 static const struct {
@@ -23,6 +32,7 @@ static void on_heard(void *state, struct world *world, uint32_t client,
                      const struct message *message);
 static void on_client(void *state, struct world *world, uint32_t connection,
                       const struct message *message);
+static void on_due(void *state, struct world *world, uint32_t client);
 
 void check_topics_init(struct check_topics *check, struct world *world, struct check_sets *sets)
 {
@@ -35,7 +45,8 @@ void check_topics_init(struct check_topics *check, struct world *world, struct c
     if (clients->readers == clients->count)
         return;
     world_watch(world, (struct world_watcher){.state = check, .on_client = on_client});
-    sim_clients_watch(clients, (struct sim_clients_watcher){.state = check, .on_heard = on_heard});
+    sim_clients_watch(clients, (struct sim_clients_watcher){
+                                   .state = check, .on_heard = on_heard, .on_due = on_due});
 }
 
 void check_topics_clear(struct check_topics *check)
@@ -88,6 +99,69 @@ void check_topics_switch(struct check_topics *check, struct world *world, uint32
     sim_clients_say(check->clients, world, client, KIND_COMMAND,
                     sim_clients_correlation(MATTER_TOPIC_SWITCH, reader->switched), &command_schema,
                     &command, (struct span){0});
+}
+
+/* ---- delays (I29) ----------------------------------------------------------------------------*/
+
+static void note_pace(struct check_topics *check, const struct world *world, uint32_t client)
+{
+    struct reading *reader = &check->readers[client];
+    bool is_slow = check->clients->all[client].credit < check->clients->grant_every;
+    if (is_slow || reader->is_slow)
+        reader->slow_ns = world->now_ns;
+    reader->is_slow = is_slow;
+}
+
+static void note_faults(struct check_topics *check, const struct world *world)
+{
+    for (unsigned fault = 0; fault < FAULTS; fault++)
+        check->had_faults |= faults_is_on(check->faults, (enum fault)fault);
+    for (uint32_t node = 0; node < world->nodes_count; node++) {
+        check->had_faults |= faults_excuse(check->faults, world, 0, node);
+        if (node != world->spare && !world->nodes[node].is_ready)
+            check->started_ns = world->now_ns;
+    }
+}
+
+/* A reader changes its pace only at its alarms, so these samples miss no slow period. */
+static void on_due(void *state, struct world *world, uint32_t client)
+{
+    struct check_topics *check = state;
+    if (check->had_faults)
+        return;
+    note_faults(check, world);
+    note_pace(check, world, client);
+}
+
+/* Fails if the client has waited long for the answer to a write, or for its update, although both
+ * it and the writer were connected and reading all the time. */
+static void judge_delay(struct check_topics *check, struct world *world, uint32_t client,
+                        uint32_t number, const char *what)
+{
+    if (check->had_faults || world->subject != SUBJECT_MIXTURE || number == 0 ||
+        number > check->sets->count)
+        return;
+    const struct set *set = &check->sets->sets[number - 1];
+    uint64_t waited_ms = (world->now_ns - set->asked_ns) / MS;
+    note_faults(check, world);
+    note_pace(check, world, client);
+    bool was_prompt = check->readers[client].slow_ns < set->asked_ns &&
+                      check->clients->all[client].since_ns < set->asked_ns;
+    bool was_calm = !check->had_faults && check->started_ns + SETTLE_MS * MS < set->asked_ns;
+    if (waited_ms > DELAY_MAX_MS && set->client < check->clients->observers && was_prompt &&
+        was_calm)
+        world_fail(world, "topics",
+                   "without faults, client %u waits %" PRIu64 " ms for the %s of write %u", client,
+                   waited_ms, what, number);
+}
+
+/* Returns the number of the SET that wrote a value, or 0. */
+static uint32_t number_of(struct span value)
+{
+    uint32_t number = 0;
+    if (value.bytes >= sizeof number)
+        memcpy(&number, value.data, sizeof number);
+    return number;
 }
 
 /* ---- hearing ---------------------------------------------------------------------------------*/
@@ -200,6 +274,8 @@ static void heard_update(struct check_topics *check, struct world *world, uint32
                update.is_resync ? ", resync" : "");
     check_sets_seen(check->sets, world, path, &version, message->body);
     judge_update(check, world, client, path, &update);
+    if (!update.is_snapshot && !update.is_resync)
+        judge_delay(check, world, client, number_of(message->body), "update");
 }
 
 static void heard_end(struct check_topics *check, struct world *world, uint32_t client,
@@ -303,6 +379,8 @@ static void on_heard(void *state, struct world *world, uint32_t client,
     enum sim_clients_matter matter = sim_clients_matter(message->correlation);
     if (message->kind == KIND_RESULT && matter == MATTER_TOPIC_SWITCH)
         switched(check, message);
+    if (message->kind == KIND_TOPIC && matter == MATTER_TOPIC)
+        judge_delay(check, world, client, (uint32_t)message->correlation, "answer");
     if (client < check->clients->readers)
         return;
     if (message->kind == KIND_UPDATE)

@@ -1,8 +1,9 @@
-/* check_topics.h - checks the updates that readers get (I22, I24, I28).
+/* check_topics.h - checks the updates that readers get (I22, I24, I28, I29).
  * Versions of a topic only rise, whichever node sends them. Where nothing is merged, each update
  * follows the one before, or is marked. The first value and the updates after it leave no hole
  * and repeat nothing. Nothing comes of topics that were not selected. At most one update of an
  * `always` topic waits. No queue exceeds its limit. In quiet every reader has the last value.
+ * Without faults, a slow reader delays neither a writer nor another reader.
  * Memory: check_topics_clear frees it. */
 #ifndef WEFT_TESTS_SIM_CHECK_TOPICS_H
 #define WEFT_TESTS_SIM_CHECK_TOPICS_H
@@ -47,7 +48,9 @@ struct reading {
     /* What the session was sent that conflation cannot merge: its topics, a bit each, and the
      * number of their starts and ends. */
     uint32_t sent_topics, sent_boundaries;
-    bool is_plain; /* nothing comes merged any more */
+    bool is_plain;    /* nothing comes merged any more */
+    bool is_slow;     /* it withheld credit when that was last sampled */
+    uint64_t slow_ns; /* when it last did */
     /* Updates that were sent in one step of the world had waited together. */
     uint64_t step;
     uint32_t connection;
@@ -60,6 +63,8 @@ struct check_topics {
     struct check_sets *sets;
     struct reading *readers; /* by client */
     uint32_t numbers;
+    bool had_faults;     /* until now; any delay is then possible */
+    uint64_t started_ns; /* when a node was last seen that was not ready yet */
     uint64_t step;
     uint32_t step_connection, step_messages;
     uint64_t heard, skipped, resynced, dropped, ended, closed; /* how often */
