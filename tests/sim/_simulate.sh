@@ -5,6 +5,11 @@ failed=0
 # If runs_max is set, it limits --runs.
 simulate() {
     local output code
+    if [[ " $* " != *' --seed '* ]]; then # weftsim would draw one, and the test fail by chance
+        failed=1
+        echo "weftsim $*: the gate needs a fixed --seed"
+        return
+    fi
     if [[ -n ${runs_max:-} && $* =~ --runs\ ([0-9]+) ]] && ((BASH_REMATCH[1] > runs_max)); then
         set -- "$@" --runs "$runs_max"
     fi

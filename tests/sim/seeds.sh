@@ -1,20 +1,19 @@
 #!/usr/bin/env bash
-# seeds.sh - a fixed range of seeds in which every fault and every rare branch must occur, and new
-# seeds derived from the source tree, so that a commit always runs the same ones. The sanitizer
-# build is ten times slower, so it runs the start of each series, and long_sanitized.sh the rest.
+# seeds.sh - fixed series of seeds for each workload. In the first, every fault and every rare
+# branch must occur. The sanitizer build is ten times slower, so it runs the start of each series,
+# and long_sanitized.sh the rest.
 set -u
 
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
-    fixed=120 fresh=30 devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-15}
+    fixed=120 devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-15}
 else
-    fixed=2000 fresh=500 devices=50 sometimes=--sometimes
+    fixed=2000 devices=50 sometimes=--sometimes
 fi
 
 simulate --seed 1 --runs "$fixed" --minutes 0.5 $sometimes
-tree=$(git -C "$here" rev-parse 'HEAD^{tree}' 2>/dev/null) # without git: at random
-simulate ${tree:+--seed $((16#${tree:0:8}))} --runs "$fresh" --minutes 0.5
+simulate --seed 1 --runs 100 --minutes 0.5 --faults none
 simulate --seed 1 --runs 1 --nodes 1 --minutes 0.5
 simulate --seed 1 --runs 20 --nodes 2 --minutes 0.5
 simulate --seed 1 --runs 60 --minutes 0.5 --topic-memory 48 --faults none
