@@ -1,6 +1,7 @@
 """Plants the bugs of planted_bugs.txt, where the form of that table is explained.
 
-    _plant.py check            checks the table: the lines to find stand once in their file
+    _plant.py check            checks the table: the lines to find stand once in their file, and
+                               each simulated invariant of the manual has a bug
     _plant.py copy FILE COPY   writes a copy of a source with all its bugs
     _plant.py names COPY       writes what takes the place of planted.c: the bugs' names
     _plant.py list [BUG..]     prints the table for _planted.sh, a line for each bug
@@ -16,7 +17,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 TABLE = "tests/sim/planted_bugs.txt"
-FIELDS = ("breaks", "options", "found")
+MANUAL = "docs/internals/testing.md"
+FIELDS = ("breaks", "check", "options", "found")
 
 
 @dataclass
@@ -84,6 +86,32 @@ def plant(root: pathlib.Path, bugs: list[Bug], file: str) -> tuple[str, list[str
     return text[1:], errors
 
 
+def read_invariants(manual: str) -> dict[str, str]:
+    """Returns the column "Checkers" of the manual's table by label. It is empty for an invariant
+    that is not simulated. A row may have several labels, as in "I8, I9 S" and "I11 to I15"."""
+    checkers: dict[str, str] = {}
+    for labels, cell in re.findall(r"^\| (I\d[^|]*)\|[^|]*\|([^|]*)\|", manual, re.MULTILINE):
+        for first, last in re.findall(r"I(\d+)(?: to I(\d+))?", labels):
+            for number in range(int(first), int(last or first) + 1):
+                checkers[f"I{number}"] = cell.strip()
+    return {label: checkers.get(cell.removeprefix("As "), cell) for label, cell in checkers.items()}
+
+
+def check_invariants(bugs: list[Bug], manual: str) -> Iterator[str]:
+    """Finds simulated invariants without a bug, and bugs whose invariant is not simulated."""
+    simulated = [label for label, checkers in read_invariants(manual).items() if checkers]
+    broken = set()
+    for bug in bugs:
+        for label in bug.fields.get("breaks", "").replace(",", " ").split():
+            broken.add(label)
+            if label not in simulated:
+                yield (f"{TABLE}:{bug.line}: {bug.name} breaks {label}, for which {MANUAL} lists "
+                       "no checker")
+    for label in simulated:
+        if label not in broken:
+            yield f"{MANUAL}: {label} has a checker, but no bug of {TABLE} breaks it; plant one"
+
+
 def check(root: pathlib.Path) -> Iterator[str]:
     """Finds what is wrong in the table."""
     try:
@@ -96,6 +124,7 @@ def check(root: pathlib.Path) -> Iterator[str]:
             yield f"{TABLE}:{bug.line}: {bug.name} needs a place and the invariant that it breaks"
     for file in sorted({place.file for bug in bugs for place in bug.places}):
         yield from plant(root, bugs, file)[1]
+    yield from check_invariants(bugs, (root / MANUAL).read_text())
 
 
 def write_copy(copy: str, text: str) -> None:

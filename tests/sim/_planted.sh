@@ -21,10 +21,11 @@ most=1200 least=4 largest=64 failed=0
 weathers=(swarm F2 F5,F13)
 
 # try BUG SEED RUNS FAULTS [OPTION] - whether one of so many seeds fails, and passes without the
-# bug; sets `by` to its check, seed and weather.
+# bug; sets `by` to its check, seed and weather. If `check` is set, other checks do not count.
 try() {
     by=$("$simulator" --bug "$1" --seed "$2" --runs "$3" --minutes 0.5 --faults "$4" ${5:-} 2>&1 |
-        sed -n "s/^FAIL seed=\([0-9]*\) .* check=\([a-z]*\).*/\2 seed \1 $4/p" | head -n 1)
+        sed -n "s/^FAIL seed=\([0-9]*\) .* check=\([a-z]*\).*/\2 seed \1 $4/p" |
+        grep "^${check:+$check }" | head -n 1)
     [ -n "$by" ] || return 1
     local seed=${by#* seed }
     "$simulator" --seed "${seed%% *}" --minutes 0.5 --faults "$4" ${5:-} >/dev/null 2>&1 && return 0
@@ -45,7 +46,7 @@ found() {
     return 1
 }
 
-while IFS='|' read -r bug invariant options last what; do
+while IFS='|' read -r bug invariant check options last what; do
     if found "$bug" "$options" $last; then
         echo "bug $bug, $invariant, $what: found by $by"
         [ -z "$update" ] || /usr/bin/python3 -B "$here/_plant.py" found "$bug" "${by#* seed }" ||
