@@ -192,6 +192,15 @@ static void link_open(uint32_t from, const struct mesh_output *output)
         post(from, &up, NULL, 0);
 }
 
+static void probe_port(uint32_t from, uint32_t link)
+{
+    const struct mesh_input refused = {.type = MESH_LINK_REFUSED, .link = link};
+    cr_assert_lt(link, CLUSTER_LINKS);
+    uint32_t to = cluster_nodes[from].links[link].to[CHANNEL_GOSSIP];
+    if (cluster_nodes[to].mesh == NULL && cluster_nodes[to].is_refusing && is_connected(from, to))
+        post(from, &refused, NULL, 0);
+}
+
 static void letter_take(struct cluster_client *client, const struct message *message)
 {
     if (client->discards)
@@ -302,6 +311,7 @@ static void carry_out(uint32_t node, const struct mesh_output *output)
         self->links[output->link].is_open[output->channel] = false;
         break;
     case MESH_PROBE_REFUSED:
+        probe_port(node, output->link);
         break;
     case MESH_DISCONNECT:
         if (output->channel == CHANNEL_CLIENT)
@@ -554,6 +564,7 @@ static void links_break(uint32_t from, uint32_t to, enum channel channel, enum m
 void cluster_crash(uint32_t node)
 {
     mesh_destroy(&cluster_nodes[node].mesh);
+    cluster_nodes[node].is_refusing = false;
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
         links_break(i, node, CHANNEL_GOSSIP, MESH_LINK_LOST);
         links_break(i, node, CHANNEL_FORWARD, MESH_LINK_LOST);
@@ -564,6 +575,7 @@ void cluster_crash(uint32_t node)
 void cluster_refuse(uint32_t node)
 {
     cr_assert_null(cluster_nodes[node].mesh);
+    cluster_nodes[node].is_refusing = true;
     for (uint32_t i = 0; i < CLUSTER_NODES; i++)
         links_break(i, node, CHANNEL_GOSSIP, MESH_LINK_REFUSED);
     cluster_settle();

@@ -46,6 +46,7 @@ struct cluster_node {
     uint32_t logins_failed, wipes; /* outputs */
     bool is_stopped, is_full;      /* full: client frames are not taken */
     bool is_cut_off;               /* no frame passes between it and other nodes */
+    bool is_refusing;              /* see cluster_refuse */
     enum mesh_notice_code stopped_with;
     uint64_t ahead_ns; /* its clock minus the cluster's; set it before cluster_start */
     bool is_standing;  /* see cluster_stop */
@@ -106,8 +107,8 @@ void cluster_pair(void);
 /* Stops a node without a goodbye; its links break. */
 void cluster_crash(uint32_t node);
 
-/* Reports to the other nodes that the port of a crashed node refuses connections, as it does when
- * only the process has failed. Otherwise they cannot tell the crash from a partition. */
+/* Lets the port of a crashed node refuse connections until it restarts, as it does when only the
+ * process has failed. Otherwise the other nodes cannot tell the crash from a partition. */
 void cluster_refuse(uint32_t node);
 
 /* Break the forward link from one node to another, and bring it up again. */
