@@ -1,0 +1,220 @@
+/* test_file_survivors.c - a restarted node decides whether a session in its file has continued on
+ * a running node. It must keep the session if that node lacks it, and must not disturb it
+ * otherwise. */
+#include <stdio.h>
+
+#include "tests/unit/mesh/cluster_disks.h"
+#include "tests/unit/mesh/durable/devices.h"
+
+/* Placement depends on a session's id, so some stories need enough sessions to meet every case. */
+enum { FLEET = 12, RECOVERY_MS = 15000 };
+
+static void begin(void)
+{
+    devices_begin();
+    cluster_disks_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.sessions_max = 4 * FLEET;
+}
+
+static void end(void)
+{
+    cluster_disks_clear();
+    cluster_end();
+}
+
+TestSuite(file_survivors, .init = begin, .fini = end);
+
+static struct device fleet_member(uint32_t index)
+{
+    static char name[16];
+    snprintf(name, sizeof name, "pump-%u", index);
+    return DURABLE(.name = name);
+}
+
+/* Leaves FLEET offline sessions on the node, each with the acknowledged message "1". */
+static void open_fleet(uint32_t node)
+{
+    for (uint32_t i = 0; i < FLEET; i++) {
+        uint32_t device = devices_open(node, fleet_member(i));
+        SUBSCRIBE(device, "jobs/+", .delivery = 1);
+        cluster_disconnect(device);
+    }
+    devices_emit(emitters_open(node), 1, "1");
+    cluster_wait_ms(100);
+}
+
+static void expect_fleet(uint32_t node)
+{
+    for (uint32_t i = 0; i < FLEET; i++)
+        EXPECT_VALUES(devices_resume(node, fleet_member(i)), "1");
+}
+
+/* A message is on its way to the replica when the client logs in there, and the link stalls. The
+ * host gives up on that node, acknowledges the message alone, and crashes. The replica continues
+ * the session without the message, so the host's file must not give way to it. */
+Test(file_survivors, a_message_acknowledged_during_a_stalled_handover_survives_the_host)
+{
+    devices_start(2);
+    uint32_t publisher = emitters_open(0);
+    cluster_disconnect(devices_subscriber(0, 1));
+    devices_emit(publisher, 1, "1");
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert(cluster_disks_save(0));
+    uint32_t device = devices_hello(1, DURABLE());
+    cluster_wait_ms(100);
+    (void)cluster_disks_save(0);
+    EXPECT(publisher, "");
+    devices_await(publisher, KIND_EMITTED);
+    cr_assert_eq(cluster_count(0, COUNTER_replica_timeouts), 1);
+    cr_assert_eq(cluster_count(1, COUNTER_sessions_taken), 0);
+    cluster_disconnect(device);
+    (void)cluster_disks_save(0);
+    cluster_crash(0);
+    cluster_drop_held();
+    devices_await_adoption(1);
+
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(devices_resume(1, DURABLE()), "1 2");
+}
+
+/* A joining node takes over some replicas, and node 1 drops its copies of those. The host and the
+ * new node crash before their files record that. Node 1 is still listed there and still running,
+ * but only the files have these sessions. */
+Test(file_survivors, a_replica_that_was_released_does_not_count_as_a_survivor)
+{
+    devices_start(2);
+    open_fleet(0);
+    cr_assert(cluster_disks_save(0));
+    devices_restart(2, 0);
+    cluster_wait_ms(1000);
+    cluster_crash(0);
+    cluster_crash(2);
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_gt(cluster_count(1, COUNTER_sessions_adopted), 0);
+    cr_assert_lt(cluster_count(1, COUNTER_sessions_adopted), FLEET);
+
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    expect_fleet(1);
+}
+
+/* Node 0 has adopted a session whose will is delayed. Its new replica saves the first state that it
+ * receives, which lists no replica yet, and restarts. That file is not the only copy. If it took
+ * the running session's place, the will would be lost, because a node that joins a running cluster
+ * restores no wills. */
+Test(file_survivors, the_file_of_a_replica_does_not_cancel_the_will_of_the_running_session)
+{
+    devices_start(2);
+    uint32_t witness = devices_witness(0);
+    uint32_t device = devices_open(1, DURABLE(.has_will = true, .will_delay_s = 30));
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    devices_emit(emitters_open(0), 1, "1");
+    cluster_crash(1);
+    devices_await_adoption(1);
+    cluster_wait_ms(100);
+    cluster_disks_restore(1, 0);
+    for (int ms = 0; cluster_count(0, COUNTER_sessions_unreplicated) > 0; ms++) {
+        cr_assert_lt(ms, RECOVERY_MS);
+        cluster_wait_ms(1);
+    }
+    cr_assert(cluster_disks_save(1));
+    cluster_crash(1);
+    cluster_disks_restore(1, 0);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+
+    cluster_wait_ms(30000 + RECOVERY_MS);
+    EXPECT_VALUES(witness, "offline");
+    EXPECT_VALUES(devices_resume(1, DURABLE()), "1");
+}
+
+/* Node 1 adopts the sessions of node 0, and replicates them to two new members. Its link to one of
+ * them stalls, and it crashes. The other member has only its own share, so it must not claim that
+ * all sessions of node 0 have continued. */
+Test(file_survivors, a_member_vouches_only_for_the_adopted_sessions_that_it_has_received)
+{
+    devices_start(2);
+    open_fleet(0);
+    cr_assert(cluster_disks_save(0));
+    cr_assert(cluster_disks_save(1));
+    cluster_crash(0);
+    devices_await_adoption(FLEET);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(500);
+    cluster_disks_restore(2, 1);
+    cluster_wait_ms(500);
+    cr_assert_eq(cluster_count(1, COUNTER_replica_timeouts), 0);
+    cluster_crash(0);
+    cluster_crash(1);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_gt(cluster_count(2, COUNTER_sessions_adopted), 0);
+    cr_assert_lt(cluster_count(2, COUNTER_sessions_adopted), FLEET);
+
+    cluster_disks_restore(0, 2);
+    cluster_disks_restore(1, 2);
+    cluster_wait_ms(RECOVERY_MS);
+    expect_fleet(2);
+}
+
+/* The host crashes with one of two replicas, and restarts at once. The other replica had stopped
+ * answering, so it lets several seconds pass before it adopts. Its node is stopped in that time and
+ * never adopts these sessions, so the host must not have discarded them from its file. */
+Test(file_survivors, a_replica_that_stops_before_its_adoption_does_not_count_as_a_survivor)
+{
+    cluster_nodes[0].config.copies_number = 2;
+    devices_start(3);
+    open_fleet(0);
+    cr_assert(cluster_disks_save(0));
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_disconnect(devices_open(0, DURABLE(.name = "valve")));
+    cluster_wait_ms(300);
+    cr_assert_eq(cluster_count(0, COUNTER_replica_timeouts), 1);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node += 2) {
+        cluster_crash(node);
+        cluster_refuse(node);
+    }
+    cluster_drop_held();
+    cluster_wait_ms(500);
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(3000);
+    cr_assert_geq(mesh_stage(cluster_nodes[0].mesh), MESH_EXPECTING);
+
+    mesh_receive(cluster_nodes[1].mesh,
+                 &(struct mesh_input){.type = MESH_STOP,
+                                      .now_ns = cluster_now_ns,
+                                      .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS});
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert(cluster_nodes[1].is_stopped);
+    cr_assert_lt(cluster_count(1, COUNTER_sessions_adopted), FLEET);
+    cluster_crash(1);
+    expect_fleet(0);
+}
+
+/* A clean session is in the file only for its will, and its node's clock was an hour ahead. The
+ * client has since opened a durable session on another node. The old login seems to be the later
+ * one, but it must not replace the session that is in use. */
+Test(file_survivors, a_clean_session_from_a_fast_clock_does_not_replace_the_current_one)
+{
+    const uint64_t hour_ms = UINT64_C(1000) * DEVICES_HOUR_S;
+    cluster_wall_ms += hour_ms;
+    devices_start(1);
+    (void)devices_open(0, (struct device){.is_fresh = true, .has_will = true});
+    cr_assert(cluster_disks_save(0));
+    cluster_crash(0);
+    cluster_wall_ms -= hour_ms;
+    devices_restart(1, 1);
+    uint32_t device = devices_subscriber(1, 1), publisher = emitters_open(1);
+    devices_emit(publisher, 1, "1");
+
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_eq(mesh_stage(cluster_nodes[0].mesh), MESH_READY);
+    devices_emit(publisher, 1, "2");
+    EXPECT_VALUES(device, "1 2");
+    cr_assert_eq(devices_closed(device), 0);
+}
