@@ -3,6 +3,7 @@
 #include "mesh/durable/adoption.h"
 
 #include "mesh/durable/handover.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
@@ -126,8 +127,9 @@ static bool continues(const struct durable *durable, const struct named *named,
     const struct durable_peer *source = named->replica.source;
     return source != NULL && session_id_equal(hosted->id, named->id) &&
            hosted->session->phase == SESSION_PHASE_OPEN &&
-           (host->transfer.is_released || (host->transfer.instance == source->instance &&
-                                           host->transfer.kind == DURABLE_HANDOVER)) &&
+           (host_state_is_released(durable, hosted) ||
+            (host_state_receiver(durable, hosted) == source->instance &&
+             host->transfer.kind == DURABLE_HANDOVER)) &&
            state_codec_record(durable, named).epoch > hosted->session->epoch;
 }
 
@@ -411,15 +413,16 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
                                                       .version = named->version}};
     bool is_able = durable->stage < DURABLE_STOPPING && !durable->sync.lacks_members;
     bool is_vacant = hosted == NULL || continues(durable, named, hosted);
-    if (is_able && kind == DURABLE_HANDOVER && !is_vacant && hosted->host.transfer.is_released) {
+    if (is_able && kind == DURABLE_HANDOVER && !is_vacant &&
+        host_state_is_released(durable, hosted)) {
         handover_close(durable, hosted, CLOSE_REASON_MOVED);
         if (!list_has(&durable->returning, &named->replica.in_returning))
             list_append(&durable->returning, &named->replica.in_returning);
         durable->has_work = true;
         return;
     }
-    if (is_able && kind == DURABLE_MERGE && hosted != NULL && hosted->host.transfer.instance == 0 &&
-        !hosted->host.is_over) {
+    if (is_able && kind == DURABLE_MERGE && hosted != NULL &&
+        !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER) {
         /* A source that has just returned may not know of the fresh session yet. */
         if (is_discarded_by(durable, named, hosted))
             discard(durable, named);
@@ -450,7 +453,7 @@ void adoption_accept_returning(struct durable *durable)
     struct named *named;
     while ((named = EMIT_ITEM(durable->returning.first, named, replica.in_returning)) != NULL) {
         const struct named *hosted = named_find_key(durable, &named->key);
-        if (hosted != NULL && hosted->host.transfer.is_released)
+        if (hosted != NULL && host_state_is_released(durable, hosted))
             return; /* its end is about to be dispatched */
         list_remove(&durable->returning, &named->replica.in_returning);
         adoption_accept(durable, named, DURABLE_HANDOVER);
@@ -498,13 +501,13 @@ static bool replaces(const struct durable *durable, const struct named *named,
 {
     const struct durable_record record = state_codec_record(durable, named);
     return !session_id_equal(hosted->id, named->id) && record.number > hosted->host.name.number &&
-           (record.is_fresh || hosted->host.is_ending || !hosted->session->is_durable);
+           (record.is_fresh || hosted->host.life == HOST_ENDING || !hosted->session->is_durable);
 }
 
 static void end_replaced(struct durable *durable, struct named *hosted)
 {
     will_drop(durable, hosted);
-    if (hosted->host.is_connected)
+    if (hosted->host.life == HOST_CONNECTED)
         handover_replace(durable, hosted);
     else
         hosting_end(durable, hosted, CLOSE_REASON_REPLACED);
@@ -542,7 +545,7 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
             return false;
         }
         count(durable->env.context, COUNTER_sessions_adopted);
-    } else if (hosted->host.transfer.instance != 0 || hosted->host.is_over) {
+    } else if (host_state_is_frozen(durable, hosted) || hosted->host.life == HOST_OVER) {
         return false;
     } else if (replaces(durable, named, hosted)) {
         end_replaced(durable, hosted);

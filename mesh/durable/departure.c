@@ -2,6 +2,7 @@
 #include "mesh/durable/departure.h"
 
 #include "mesh/durable/hint_queues.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/node/disk_sync.h"
@@ -49,9 +50,9 @@ static bool has_staying_copy(const struct durable *durable, const struct named *
     return false;
 }
 
-static bool is_resumable(const struct named *named)
+static bool is_resumable(const struct durable *durable, const struct named *named)
 {
-    return named->session->is_durable && !named->host.is_ending;
+    return named->session->is_durable && !host_state_ends_here(durable, named);
 }
 
 /* Returns whether a hosted session or its will would be lost if this node stopped now. */
@@ -59,8 +60,8 @@ static bool is_at_risk(const struct durable *durable, const struct named *named)
 {
     bool has_will =
         named->session->terms->has_will && durable->env.context->config->copies_number > 0;
-    return named->host.is_stored && (is_resumable(named) || has_will) &&
-           !has_staying_copy(durable, named, is_resumable(named));
+    return named->host.is_stored && (is_resumable(durable, named) || has_will) &&
+           !has_staying_copy(durable, named, is_resumable(durable, named));
 }
 
 static bool has_handed_over(const struct durable *durable, uint32_t staying)
@@ -75,7 +76,7 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
             return false;
     }
     for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
-        if (named->session != NULL && (is_resumable(named) || is_at_risk(durable, named)))
+        if (named->session != NULL && (is_resumable(durable, named) || is_at_risk(durable, named)))
             return false;
     }
     return hint_queues_are_flushed(durable) && !peer_stream_is_busy(durable);

@@ -4,6 +4,7 @@
 #include "mesh/durable/adoption.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/hint_queues.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
@@ -55,7 +56,7 @@ static void on_changed(void *self, struct recipient *recipient, unsigned change)
     struct named *named = durable->by_slot[recipient->session->slot];
     if (recipient->reassigning > 0)
         session_backup_preserve(durable, named);
-    if (recipient->has_stranded && !named->host.is_connected)
+    if (recipient->has_stranded && named->host.life != HOST_CONNECTED)
         durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
     if (!recipient->session->is_durable) {
         if ((change & RECIPIENT_CHANGED_RECORD) != 0 && !named->host.is_member &&
@@ -293,9 +294,9 @@ void durable_describe(const struct durable *durable, const struct session *sessi
     const struct hosted_part *host = &named->host;
     uint64_t now_ns = durable_now_ns(durable), second_ns = 1000 * MS_NS;
     row->copies = host->holder_count;
-    if (host->is_connected)
+    if (host->life == HOST_CONNECTED)
         row->expiry_s = session->terms->expiry_s;
-    else if (!host->is_ending && host->expires_ns > now_ns)
+    else if (!host_state_ends_here(durable, named) && host->expires_ns > now_ns)
         row->expiry_s = (uint32_t)((host->expires_ns - now_ns + second_ns - 1) / second_ns);
 }
 
@@ -755,14 +756,12 @@ void durable_check(const struct durable *durable)
             continue;
         }
         const struct hosted_part *host = &named->host;
-        require(named->session->phase == SESSION_PHASE_OPEN);
+        host_state_check(durable, named);
         require(durable->by_slot[named->session->slot] == named);
-        require(host->is_connected == !named->session->is_connection_lost);
-        require(named_recipient(durable, named)->is_frozen == (host->transfer.instance != 0));
         for (uint32_t i = 0; i < host->holder_count && !durable->hosted_scan.is_running; i++)
             require(host->holders[i].peer->is_member && !host->holders[i].peer->out.has_failed);
         hosted++;
-        offline += !host->is_connected;
+        offline += host->life != HOST_CONNECTED;
         unreplicated += host->is_unreplicated;
     }
     require(hosted == durable->by_key.count && durable->named.count == durable->by_handle.count);

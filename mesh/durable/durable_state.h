@@ -65,19 +65,25 @@ struct holder {
     uint64_t ticket; /* of its first, whole state; 0: not written yet */
 };
 
+/* The life of a hosted session; host_state.h has the diagram. */
+enum host_life {
+    HOST_OFFLINE,
+    HOST_CONNECTED,
+    HOST_ENDING, /* it has no subscriptions, and stays for its will and its groups' messages */
+    HOST_OVER,   /* it has been closed for good, and is freed when that event is dispatched */
+};
+
 /* The part of a session that this node hosts. */
 struct hosted_part {
     struct durable_name name; /* as in the directory */
-    enum close_reason reason; /* with is_ending */
+    enum host_life life;
+    enum close_reason reason; /* why it is ending or over */
     bool may_have_rival;      /* it has expired, but its messages may belong to another copy */
     bool is_substitute;       /* as in struct durable_record */
-    bool is_connected;
-    bool is_stored;    /* it is replicated and persisted */
-    bool is_ending;    /* it stays only for its will, and for messages of its groups */
-    bool is_over;      /* nothing remains to be done, so the next close is final */
-    bool is_will_out;  /* the will is in the window */
-    bool has_will_key; /* the directory has `will_key` */
-    bool must_place;   /* it needs replicas before anything commits */
+    bool is_stored;           /* it is replicated and persisted */
+    bool is_will_out;         /* the will is in the window */
+    bool has_will_key;        /* the directory has `will_key` */
+    bool must_place;          /* it needs replicas before anything commits */
     bool is_unreplicated;
     bool is_only_copy; /* messages may have committed that none of its holders has confirmed */
     bool is_member;    /* it is not durable, and has had a group at level 1 or 2 */
@@ -87,7 +93,7 @@ struct hosted_part {
     uint32_t settling;      /* logins and transfers that await a commit and a barrier */
     uint32_t arriving;      /* the transfers among them */
     uint64_t adopted_from;  /* the node that was considered dead, until a client or a merge comes */
-    uint64_t expires_ns;    /* without a connection; with is_ending, when it may close */
+    uint64_t expires_ns;    /* if it is offline; if it is ending, when it may close */
     uint64_t absent_copy;   /* a node that was lost or fell silent while it had the session */
     uint64_t expiry_ticket; /* its replicas have answered once this has committed; 0: not asked */
     uint64_t will_ns, grace_ns;
@@ -102,12 +108,10 @@ struct hosted_part {
         bool may_resume; /* this node's client may continue it now */
     } taker;
     struct {
-        uint64_t instance; /* that was sent the session, which is frozen here; 0: none */
+        uint64_t receiver; /* see host_state_receiver */
         uint64_t sent_ns, version, stream;
         enum durable_transfer kind;
-        bool is_released; /* it stays only for members that don't know the new host yet */
-        bool was_adopted; /* the directory has shown that the receiver continues this state */
-    } transfer;
+    } transfer; /* the last one, which matters only while the session is frozen */
     struct state_cursor replicated; /* what its holders have been sent */
     uint32_t holder_count;
     struct holder holders[HOLDERS_MAX]; /* by rank; former ones come last */

@@ -6,6 +6,7 @@
  *      wait for it. The old host stays listed until a barrier of the new one has skipped nobody. */
 #include "mesh/durable/handover.h"
 
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
@@ -40,7 +41,7 @@ void handover_replace(struct durable *durable, struct named *named)
 
 void handover_close(struct durable *durable, struct named *named, enum close_reason reason)
 {
-    named->host.is_over = true;
+    host_state_set_life(durable, named, HOST_OVER);
     named->host.reason = reason;
     sessions_close(durable->env.sessions, named->session, reason, (struct span){0});
 }
@@ -77,12 +78,13 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
     host->taker.instance = 0;
     if (peer == NULL || !peer->is_member)
         return;
-    named_recipient(durable, named)->is_frozen = true;
+    /* A receiver that was seen to adopt the session may have ended it since, whatever is sent now. */
+    if (host_state_receiver(durable, named) != instance)
+        host_state_set_handover(durable, named, HANDOVER_SENT);
     session_backup_preserve(durable, named);
     window_leave_behind(durable->emitter, named_recipient(durable, named));
     window_withdraw(durable->emitter, named->id);
-    host->transfer.was_adopted = host->transfer.was_adopted && host->transfer.instance == instance;
-    host->transfer.instance = instance;
+    host->transfer.receiver = instance;
     host->transfer.kind = kind;
     host->transfer.sent_ns = durable_now_ns(durable);
     host->transfer.version = named->version;
@@ -94,17 +96,17 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
 void handover_released(struct durable *durable, uint64_t instance, const struct durable_op *op)
 {
     struct named *named = named_find_handle(durable, op->handle);
-    if (named == NULL || named->host.transfer.instance != instance ||
+    if (named == NULL || host_state_receiver(durable, named) != instance ||
         named->host.transfer.version != op->version)
         return;
     session_backup_preserve(durable, named); /* the transfer may be older than the backup */
     bool is_replaced = named->host.transfer.kind == DURABLE_MERGE &&
-                       !named->host.transfer.is_released &&
+                       !host_state_is_released(durable, named) &&
                        !name_index_find(durable, &named->key, named->id).has_same_session;
     if (!op->is_whole && !is_replaced) { /* (H2) */
         struct durable_peer *peer = durable_peer_of(durable, instance);
         require(peer != NULL); /* the operation came from its stream */
-        named->host.transfer.is_released = true;
+        host_state_set_handover(durable, named, HANDOVER_RELEASED);
         named->session->is_retired = true;
         sessions_note_departure(durable->env.sessions, named->session);
         named->host.transfer.stream = peer->in.stream;
@@ -124,7 +126,7 @@ static bool awaits_release(const struct durable *durable, const struct named *na
                            const struct name_entry *winner)
 {
     const struct hosted_part *host = &named->host;
-    const struct durable_peer *peer = durable_peer_of(durable, host->transfer.instance);
+    const struct durable_peer *peer = durable_peer_of(durable, host_state_receiver(durable, named));
     uint64_t now_ns = durable_now_ns(durable), waited_ns = now_ns - host->transfer.sent_ns;
     if (peer == NULL || waited_ns >= TRANSFER_MS * MS_NS)
         return false;
@@ -139,10 +141,9 @@ static bool awaits_release(const struct durable *durable, const struct named *na
 static void thaw(struct durable *durable, struct named *named)
 {
     struct recipient *recipient = named_recipient(durable, named);
-    if (named->host.transfer.instance == 0)
+    if (!host_state_is_frozen(durable, named))
         return;
-    named->host.transfer.instance = 0;
-    recipient->is_frozen = false;
+    host_state_set_handover(durable, named, HANDOVER_NONE);
     recipient->is_refusing = recipient->has_refused = true;
     replicator_place_later(durable, named);
 }
@@ -151,8 +152,8 @@ void handover_refused(struct durable *durable, struct durable_peer *peer,
                       const struct durable_op *op)
 {
     struct named *named = named_find_handle(durable, op->handle);
-    if (named == NULL || named->host.transfer.instance != peer->instance ||
-        named->host.transfer.version != op->version || named->host.transfer.is_released)
+    if (named == NULL || host_state_receiver(durable, named) != peer->instance ||
+        named->host.transfer.version != op->version || host_state_is_released(durable, named))
         return;
     peer->push.refused_until_ns = durable_now_ns(durable) + REFUSED_MS * MS_NS;
     thaw(durable, named);
@@ -187,16 +188,17 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
         window_withdraw(durable->emitter, named->id); /* so would the retries of its writes */
     if (winner->name.number > host->name.number)
         will_oust_former_host(durable, named);
-    if (host->is_connected) {
+    if (host->life == HOST_CONNECTED) {
         handover_replace(durable, named);
-        return HANDOVER_WAITS;
+        return VERDICT_WAITS;
     }
-    if (host->is_ending || (!is_same && durable_name_discards(&winner->name, host->name.number))) {
+    if (host->life == HOST_ENDING ||
+        (!is_same && durable_name_discards(&winner->name, host->name.number))) {
         thaw(durable, named);
-        return is_same ? HANDOVER_MOVED : HANDOVER_REPLACED;
+        return is_same ? VERDICT_MOVED : VERDICT_REPLACED;
     }
     handover_send(durable, named, winner->instance, DURABLE_MERGE);
-    return HANDOVER_WAITS;
+    return VERDICT_WAITS;
 }
 
 /* Returns whether another node lists the session in a state that is no older than this copy. */
@@ -218,20 +220,21 @@ static bool is_listed_by(const struct durable *durable, const struct named *name
 
 /* Returns whether the receiver of a handover has continued and ended the session, while a cut link
  * held its RELEASE back. Thawing this copy would bring the session back in an outdated state. */
-static bool has_ended_at_receiver(const struct durable *durable, struct named *named,
+static bool has_ended_at_receiver(struct durable *durable, struct named *named,
                                   const struct name_holders *holders)
 {
     struct hosted_part *host = &named->host;
     const struct name_entry *live = &holders->live;
-    const struct durable_peer *peer = durable_peer_of(durable, host->transfer.instance);
+    const struct durable_peer *peer = durable_peer_of(durable, host_state_receiver(durable, named));
     if (peer == NULL || !peer->is_member)
         return false;
     if (live->instance == peer->instance && session_id_equal(live->session, named->id) &&
         host->transfer.kind == DURABLE_HANDOVER && live->name.base_epoch == named->session->epoch &&
         live->name.base_version >= host->transfer.version)
-        host->transfer.was_adopted = true;
-    return host->transfer.was_adopted && live->instance == 0 && !holders->has_pending &&
-           holders->number <= host->name.number && !is_listed_by(durable, named, peer->instance);
+        host_state_set_handover(durable, named, HANDOVER_ADOPTED);
+    return host_state_handover(durable, named) == HANDOVER_ADOPTED && live->instance == 0 &&
+           !holders->has_pending && holders->number <= host->name.number &&
+           !is_listed_by(durable, named, peer->instance);
 }
 
 /* Returns whether the node from which the session was adopted is back, and has ended it. */
@@ -265,7 +268,7 @@ static void stop_refusing(struct durable *durable, struct named *named)
 
 static void review_released(struct durable *durable, struct named *named)
 {
-    const struct durable_peer *peer = durable_peer_of(durable, named->host.transfer.instance);
+    const struct durable_peer *peer = durable_peer_of(durable, host_state_receiver(durable, named));
     uint64_t now_ns = durable_now_ns(durable);
     bool has_ended =
         directory_locate(durable->env.directory, named->id).epoch == named->session->epoch;
@@ -310,26 +313,26 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
     const struct name_entry *winner =
         name_index_outranks(&holders.live, &own) ? &holders.live : NULL;
     uint64_t now_ns = durable_now_ns(durable);
-    if (host->transfer.is_released) {
+    if (host_state_is_released(durable, named)) {
         review_released(durable, named);
-        return HANDOVER_WAITS;
+        return VERDICT_WAITS;
     }
-    if (host->transfer.instance != 0 && has_ended_at_receiver(durable, named, &holders)) {
+    if (host_state_is_frozen(durable, named) && has_ended_at_receiver(durable, named, &holders)) {
         handover_close(durable, named, CLOSE_REASON_MOVED);
-        return HANDOVER_WAITS;
+        return VERDICT_WAITS;
     }
     durable->contested -= host->contested_ns != 0;
-    if (holders.live.instance == 0 && !holders.has_pending && host->transfer.instance == 0)
+    if (holders.live.instance == 0 && !holders.has_pending && !host_state_is_frozen(durable, named))
         host->contested_ns = 0;
     else if (host->contested_ns == 0)
         host->contested_ns = now_ns;
     durable->contested += host->contested_ns != 0;
     if (host->contested_ns != 0)
         durable_arm(durable, &named->timer, next_review_ns(durable, named));
-    if (host->transfer.instance != 0 && awaits_release(durable, named, winner))
-        return HANDOVER_WAITS;
+    if (host_state_is_frozen(durable, named) && awaits_release(durable, named, winner))
+        return VERDICT_WAITS;
     /* A receiver that has not answered may be serving the client behind a partition. */
-    named_note_absent_copy(durable, named, host->transfer.instance);
+    named_note_absent_copy(durable, named, host_state_receiver(durable, named));
     if (winner != NULL) {
         recipient->is_refusing = recipient->is_refusing || holders.has_same_session;
         return lose(durable, named, winner);
@@ -344,7 +347,7 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
      * behind a partition, and they must still pass this one's marks after it has moved. */
     if (holders.has_same_session && !recipient->is_refusing)
         marks_list_first_gaps(&recipient->inbox.marks, &durable->env.context->memory);
-    return has_ended_there(durable, named, &holders) ? HANDOVER_MOVED : HANDOVER_STAYS;
+    return has_ended_there(durable, named, &holders) ? VERDICT_MOVED : VERDICT_STAYS;
 }
 
 void handover_defer_review(struct durable *durable, struct named *named)

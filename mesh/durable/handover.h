@@ -13,10 +13,10 @@
 #include "mesh/durable/durable_state.h"
 
 enum handover_verdict {
-    HANDOVER_STAYS,
-    HANDOVER_WAITS,    /* it is frozen, or is losing its connection */
-    HANDOVER_MOVED,    /* it must end without its will: another node continues it, or ended it */
-    HANDOVER_REPLACED, /* likewise, because another session has its name */
+    VERDICT_STAYS,
+    VERDICT_WAITS,    /* it is frozen, or is losing its connection */
+    VERDICT_MOVED,    /* it must end without its will: another node continues it, or ended it */
+    VERDICT_REPLACED, /* likewise, because another session has its name */
 };
 
 /* Compares the session with others of its name, and decides whether it accepts messages. */

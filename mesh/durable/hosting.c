@@ -3,6 +3,7 @@
 #include "mesh/durable/hosting.h"
 
 #include "mesh/durable/handover.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
@@ -40,8 +41,7 @@ void hosting_connected(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     struct session *session = named->session;
-    durable->env.context->counters[COUNTER_sessions_offline]--;
-    host->is_connected = true;
+    host_state_set_life(durable, named, HOST_CONNECTED);
     host->connected_ns = durable_now_ns(durable);
     host->is_will_out = false;
     host->reprieves = 0;
@@ -75,9 +75,9 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
 {
     struct hosted_part *host = &named->host;
     struct recipient *recipient = named_recipient(durable, named);
-    if (host->is_ending)
+    if (host->life >= HOST_ENDING)
         return;
-    host->is_ending = true;
+    host_state_set_life(durable, named, HOST_ENDING);
     host->reason = reason;
     host->expires_ns = durable_now_ns(durable);
     named->session->terms->expiry_s = 0;
@@ -100,8 +100,7 @@ static void end_connection(struct durable *durable, struct named *named)
     struct hosted_part *host = &named->host;
     struct session *session = named->session;
     uint64_t now_ns = durable_now_ns(durable);
-    durable->env.context->counters[COUNTER_sessions_offline]++;
-    host->is_connected = false;
+    host_state_set_life(durable, named, HOST_OFFLINE);
     host->expires_ns = now_ns + (uint64_t)session->terms->expiry_s * 1000 * MS_NS;
     host->will_ns = now_ns + (uint64_t)session->terms->will_delay_s * 1000 * MS_NS;
     if (session->reason == CLOSE_REASON_NODE_STOPPING)
@@ -151,8 +150,8 @@ static void report_overrides(struct durable *durable, const struct named *named)
     const struct hosted_part *host = &named->host;
     const struct durable_peer *peer;
     struct oust oust = {.key = named->key};
-    if (named->session->overrides.bytes == 0 || !host->is_stored || !host->is_ending ||
-        named->session->is_retired)
+    if (named->session->overrides.bytes == 0 || !host->is_stored ||
+        !host_state_ends_here(durable, named) || named->session->is_retired)
         return;
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
@@ -179,7 +178,7 @@ static void destroy(struct durable *durable, struct named *named)
         window_withdraw(durable->emitter, named->id);
     report_overrides(durable, named);
     replicator_forget(durable, named);
-    if (host->transfer.instance != 0) /* its groups' messages have gone with it */
+    if (host_state_is_frozen(durable, named)) /* its groups' messages have gone with it */
         inbox_clear(&durable->emitter->store, named_inbox(durable, named));
     if (host->taker.instance != 0 && host->reason != CLOSE_REASON_MOVED)
         report_gone(durable, named);
@@ -193,19 +192,19 @@ bool hosting_disconnected(struct durable *durable, struct named *named)
     struct session *session = named->session;
     struct recipient *recipient = named_recipient(durable, named);
     const struct mesh_config *config = durable->env.context->config;
-    if (!host->is_over) {
+    if (host->life != HOST_OVER) {
         if (session_terms_is_barred(config, session))
             will_drop(durable, named);
         if (session->reason == CLOSE_REASON_CLOSED_BY_CONTROLLER)
             session->is_retired = true;
         fanout_session_ended(&session->outbound);
         following_stop(durable->emitter, recipient);
-        if (host->is_connected)
+        if (host->life == HOST_CONNECTED)
             end_connection(durable, named);
         if (session->terms->expiry_s == 0 || !outlives(durable, session))
             hosting_end(durable, named, session->reason);
     }
-    if (host->is_over || (host->is_ending && has_finished(durable, named))) {
+    if (host->life == HOST_OVER || (host->life == HOST_ENDING && has_finished(durable, named))) {
         destroy(durable, named);
         return false;
     }
@@ -240,7 +239,7 @@ void hosting_ousted(struct durable *durable, struct named *named, uint64_t versi
     window_withdraw(durable->emitter, named->id);
     will_drop(durable, named);
     named_wake(durable, named);
-    if (named->host.is_connected)
+    if (named->host.life == HOST_CONNECTED)
         sessions_close(durable->env.sessions, named->session, CLOSE_REASON_CONNECTION_LOST,
                        span_text("other nodes considered this one lost; connect again"));
 }
@@ -354,7 +353,7 @@ static void advance_offline(struct durable *durable, struct named *named)
  * node that receives it, which then has the messages of its groups. */
 static bool enforce_tombstone(struct durable *durable, struct named *named)
 {
-    return !named->session->is_retired && named->host.transfer.instance == 0 &&
+    return !named->session->is_retired && !host_state_is_frozen(durable, named) &&
            tombstones_enforce(&durable->env, named->session);
 }
 
@@ -364,7 +363,7 @@ static bool may_lose_messages(const struct durable *durable, struct named *named
     bool has_messages = recipient->inbox.count > 0;
     for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next)
         has_messages |= CONTAINER_OF(at, struct emit_subscription, of_recipient)->level > 0;
-    return has_messages && !named->host.is_ending &&
+    return has_messages && named->host.life != HOST_ENDING &&
            durable->env.context->config->hint_window_ms != 0;
 }
 
@@ -479,19 +478,19 @@ void hosting_advance(struct durable *durable, struct named *named)
     }
     if (now_ns >= host->taker.until_ns)
         host->taker.instance = 0;
-    bool was_frozen = host->transfer.instance != 0;
+    bool was_frozen = host_state_is_frozen(durable, named);
     if (enforce_tombstone(durable, named))
         return;
     enum handover_verdict verdict = handover_review(durable, named);
-    if (verdict == HANDOVER_WAITS || (was_frozen && enforce_tombstone(durable, named)))
+    if (verdict == VERDICT_WAITS || (was_frozen && enforce_tombstone(durable, named)))
         return;
-    if (verdict != HANDOVER_STAYS) {
+    if (verdict != VERDICT_STAYS) {
         host->outlast_ns = 0;
         will_drop(durable, named);
         hosting_end(durable, named,
-                    verdict == HANDOVER_REPLACED ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);
+                    verdict == VERDICT_REPLACED ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);
     }
-    if (host->is_connected) {
+    if (host->life == HOST_CONNECTED) {
         advance_connected(durable, named);
         return;
     }
@@ -505,7 +504,7 @@ void hosting_advance(struct durable *durable, struct named *named)
     else if (host->taker.instance == 0 && now_ns >= host->expires_ns)
         expire_session(durable, named);
     will_update(durable, named);
-    if (host->is_ending)
+    if (host->life == HOST_ENDING)
         advance_ending(durable, named);
     else
         advance_offline(durable, named);

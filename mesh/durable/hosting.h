@@ -1,7 +1,4 @@
-/* hosting.h - the life of a named session on its node.
- *
- *     connected --connection ends--> offline --expiry, or a fresh login--> ending --> closed
- *         ^------a client resumes-----/  \--another node wants it--> frozen --released--^
+/* hosting.h - moves a named session through its life on its node (host_state.h).
  *
  * An ending session has no subscriptions. It keeps its name until its will, and the messages that
  * it passes to other members of its groups, have been acknowledged. */

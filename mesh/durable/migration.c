@@ -3,6 +3,7 @@
 #include "mesh/durable/migration.h"
 
 #include "mesh/durable/handover.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/named.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_table.h"
@@ -141,11 +142,10 @@ static bool is_idle(const struct durable *durable, const struct named *named)
 {
     const struct session *session = named->session;
     const struct hosted_part *host = &named->host;
-    return session != NULL && !host->is_connected && !host->is_ending && !host->is_over &&
-           host->transfer.instance == 0 && host->taker.instance == 0 && host->settling == 0 &&
-           host->contested_ns == 0 && !host->is_will_out && session->is_durable &&
-           session->phase == SESSION_PHASE_OPEN && !session->is_retired &&
-           !list_has(&durable->awake, &host->in_awake) &&
+    return session != NULL && host->life == HOST_OFFLINE && !host_state_is_frozen(durable, named) &&
+           host->taker.instance == 0 && host->settling == 0 && host->contested_ns == 0 &&
+           !host->is_will_out && session->is_durable && session->phase == SESSION_PHASE_OPEN &&
+           !session->is_retired && !list_has(&durable->awake, &host->in_awake) &&
            named_recipient(durable, named)->reassigning == 0;
 }
 
@@ -205,9 +205,9 @@ static void complete_pushes(struct durable *durable)
     struct migration *migration = &durable->migration;
     for (uint32_t i = migration->count; i-- > 0;) {
         const struct named *named = named_find_handle(durable, migration->pushes[i].handle);
-        if (named == NULL || named->host.transfer.is_released)
+        if (named == NULL || host_state_is_released(durable, named))
             count(durable->env.context, COUNTER_sessions_migrated);
-        else if (named->host.transfer.instance != 0)
+        else if (host_state_is_frozen(durable, named))
             continue;
         migration->bytes -= migration->pushes[i].bytes;
         migration->pushes[i] = migration->pushes[--migration->count];

@@ -146,7 +146,7 @@ void name_index_update_will(struct durable *durable, struct named *named)
     if (host->has_will_key)
         directory_delete(durable->env.directory, &entry);
     host->has_will_key = false;
-    if (!host->is_connected || !named->session->terms->has_will)
+    if (host->life != HOST_CONNECTED || !named->session->terms->has_will)
         return;
     host->will_key = will_key(named->session);
     host->has_will_key = directory_put(durable->env.directory, &entry) == ERROR_OK;

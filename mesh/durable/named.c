@@ -70,7 +70,7 @@ static void index_hosted(struct durable *durable, struct named *named, struct se
 {
     named->session = session;
     named->id = session->id;
-    named->host = (struct hosted_part){.is_connected = false};
+    named->host = (struct hosted_part){.life = HOST_OFFLINE};
     require(hashmap_put(&durable->by_handle, own_key(durable, named->handle), named->slot));
     require(hashmap_put(&durable->by_key, name_index_hash(&named->key), named->slot));
     durable->by_slot[session->slot] = named;
@@ -147,7 +147,7 @@ static void clear_hosted(struct durable *durable, struct named *named)
     host->is_stored = false;
     durable->contested -= host->contested_ns != 0;
     named_update_gauge(durable, named);
-    durable->env.context->counters[COUNTER_sessions_offline] -= !host->is_connected;
+    durable->env.context->counters[COUNTER_sessions_offline] -= host->life != HOST_CONNECTED;
     set_dirty(named, NULL);
     list_remove(&durable->placing, &host->in_placing);
     list_remove(&durable->awake, &host->in_awake);

@@ -1,6 +1,7 @@
 /* named_control.c - commands wait for the same tickets as emitted messages do. */
 #include "mesh/durable/named_control.h"
 
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
@@ -12,7 +13,7 @@ bool named_control_is_moving(const struct durable *durable, const struct session
         return named == NULL ? session->replica.is_listed : named->host.is_stored;
     if (named == NULL)
         return false;
-    if (named->host.transfer.instance != 0 || durable->stage == DURABLE_LEFT)
+    if (host_state_is_frozen(durable, named) || durable->stage == DURABLE_LEFT)
         return true;
     if (named->host.contested_ns == 0 || !named_recipient(durable, named)->is_refusing)
         return false;

@@ -3,6 +3,7 @@
 #include "mesh/durable/named_login.h"
 
 #include "mesh/durable/handover.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
@@ -265,9 +266,8 @@ static bool may_resume(const struct durable *durable, const struct named_login *
 {
     const struct hosted_part *host = &named->host;
     return !login->session->terms->is_fresh && host->taker.may_resume &&
-           host->taker.instance == durable->env.context->instance && !host->is_ending &&
-           !host->is_connected && host->transfer.instance == 0 &&
-           named->session->phase == SESSION_PHASE_OPEN;
+           host->taker.instance == durable->env.context->instance && host->life == HOST_OFFLINE &&
+           !host_state_is_frozen(durable, named) && named->session->phase == SESSION_PHASE_OPEN;
 }
 
 static void send_take(struct durable *durable, struct named_login *login, uint64_t instance,
@@ -406,7 +406,7 @@ static bool try_login(struct durable *durable, struct named_login *login)
         resume(durable, login, named);
         return true;
     }
-    if (named != NULL && !named->host.transfer.is_released) {
+    if (named != NULL && !host_state_is_released(durable, named)) {
         hosting_request(durable, named, durable->env.context->instance,
                         discards(login, named->host.name.number));
         return false;
@@ -510,7 +510,8 @@ void named_login_take(struct durable *durable, uint64_t instance, const struct d
     named_expedite_orphan(durable, &key);
     /* Otherwise the sender's directory is behind, and it asks again when that has changed. */
     struct named *named = named_find_key(durable, &key);
-    if (named != NULL && named->host.name.number == op->number && !named->host.transfer.is_released)
+    if (named != NULL && named->host.name.number == op->number &&
+        !host_state_is_released(durable, named))
         hosting_request(durable, named, instance, op->is_fresh);
 }
 

@@ -2,6 +2,7 @@
  * ended, whereas dropping an orphan can lose messages. In doubt, it is therefore adopted. */
 #include "mesh/durable/orphan_review.h"
 
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_sync.h"
 #include "mesh/durable/state_codec.h"
@@ -56,7 +57,7 @@ static bool has_missing_message(const struct durable *durable, const struct name
     struct named *hosted = named_find_key(durable, &named->key);
     const struct inbox *inbox = &named->replica.inbox;
     if (hosted == NULL || !session_id_equal(hosted->id, named->id) ||
-        named->replica.source == NULL || hosted->host.is_ending)
+        named->replica.source == NULL || host_state_ends_here(durable, hosted))
         return false;
     const struct marks *marks = &named_inbox(durable, hosted)->marks;
     for (uint64_t at = inbox->first; at < inbox->next; at++) {

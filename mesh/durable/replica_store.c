@@ -5,6 +5,7 @@
 #include "mesh/durable/adoption.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/hint_queues.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
@@ -95,7 +96,7 @@ static void apply_overrides(struct durable *durable, const struct durable_op *op
     uint64_t next = holders.has_same_session ? holders.live.instance : 0;
     if (named != NULL && session_id_equal(named->id, record.session)) {
         session_named_merge(durable->env.sessions, named->session, &record);
-        next = named->host.transfer.instance;
+        next = host_state_receiver(durable, named);
     }
     if (op->version < RELAYS_MAX)
         peer_stream_oust(durable, next,

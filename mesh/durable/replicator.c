@@ -1,6 +1,7 @@
 /* replicator.c - all holders of a session are sent the same changes, so they share one cursor. */
 #include "mesh/durable/replicator.h"
 
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/state_codec.h"
@@ -287,7 +288,8 @@ void replicator_confirm(struct durable *durable, struct named *named)
     }
     const struct replica_targets targets = targets_of(durable, named);
     uint32_t count = targets.count;
-    if (host->holder_count <= count || host->transfer.instance != 0 || !is_placed(named, &targets))
+    if (host->holder_count <= count || host_state_is_frozen(durable, named) ||
+        !is_placed(named, &targets))
         return;
     for (uint32_t i = 0; i < count; i++) {
         if (!named_has_copy(durable, &host->holders[i]))
@@ -301,7 +303,8 @@ void replicator_confirm(struct durable *durable, struct named *named)
 /* Returns whether the session was sent to a member, whose stream must not carry it again. */
 static bool is_in_transfer(const struct durable *durable, const struct named *named)
 {
-    const struct durable_peer *receiver = durable_peer_of(durable, named->host.transfer.instance);
+    const struct durable_peer *receiver =
+        durable_peer_of(durable, host_state_receiver(durable, named));
     return receiver != NULL && receiver->is_member;
 }
 

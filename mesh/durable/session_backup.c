@@ -31,7 +31,7 @@ void session_backup_end(struct durable *durable)
 static bool is_responsible(const struct named *named)
 {
     if (named->session != NULL)
-        return named->host.is_stored && !named->host.is_over;
+        return named->host.is_stored && named->host.life != HOST_OVER;
     return name_index_is_queue(&named->key) &&
            (named->replica.source == NULL || !named->replica.source->is_member);
 }

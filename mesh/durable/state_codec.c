@@ -62,7 +62,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .number = host->name.number,
         .fresh_number = host->name.fresh_number,
         .is_fresh = host->name.is_fresh,
-        .is_connected = host->is_connected,
+        .is_connected = host->life == HOST_CONNECTED,
         .has_password = terms->has_password,
         .expiry_s = terms->expiry_s,
         .will_delay_s = terms->will_delay_s,

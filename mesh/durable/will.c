@@ -35,7 +35,7 @@ const char *will_validate(const struct session *session, enum error *code)
 static void clear_will(struct durable *durable, struct named *named)
 {
     named->session->terms->has_will = false;
-    if (!named->host.is_connected)
+    if (named->host.life != HOST_CONNECTED)
         name_index_update_will(durable, named);
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
 }
@@ -145,8 +145,9 @@ void will_postpone(struct durable *durable, struct session_id id, uint64_t age_m
     struct hosted_part *host = &durable->by_slot[session->slot]->host;
     uint64_t now_ns = durable_now_ns(durable), until_ns = now_ns + WILL_POSTPONE_MS * MS_NS;
     /* The end of a session cuts its will's delay short, so only the grace period remains. */
-    uint64_t *due_ns =
-        host->is_ending || host->grace_ns >= host->will_ns ? &host->grace_ns : &host->will_ns;
+    uint64_t *due_ns = host->life == HOST_ENDING || host->grace_ns >= host->will_ns
+                           ? &host->grace_ns
+                           : &host->will_ns;
     bool has_returned_since =
         host->connected_ns != 0 && (now_ns - host->connected_ns) / MS_NS < age_ms;
     if (has_returned_since || *due_ns <= now_ns || *due_ns >= until_ns)
@@ -184,12 +185,13 @@ void will_update(struct durable *durable, struct named *named)
         durable->sync.rejoined_ns + durable->env.context->config->will_grace_ms * MS_NS;
     if (host->grace_ns != 0 && durable->sync.rejoined_ns != 0 && host->grace_ns < rejoin_grace_ns)
         host->grace_ns = rejoin_grace_ns;
-    uint64_t due_ns =
-        host->is_ending && host->expires_ns < host->will_ns ? host->expires_ns : host->will_ns;
+    uint64_t due_ns = host->life == HOST_ENDING && host->expires_ns < host->will_ns
+                          ? host->expires_ns
+                          : host->will_ns;
     due_ns = due_ns > host->grace_ns ? due_ns : host->grace_ns;
     if (now_ns < host->grace_ns && durable->stage == DURABLE_SERVING && will_awaits_logins(durable))
         name_index_register_grace(durable, named);
-    if (now_ns < host->grace_ns && host->is_ending && host->taker.instance != 0)
+    if (now_ns < host->grace_ns && host->life == HOST_ENDING && host->taker.instance != 0)
         clear_will(durable, named); /* the client is back in time, with a new session */
     else if (now_ns < due_ns)
         durable_arm(durable, &named->timer, due_ns);

@@ -391,7 +391,7 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL)
         return ERROR_UNHANDLED;
-    if (recipient->is_frozen || recipient->is_refusing) {
+    if (recipient_is_frozen(recipient) || recipient->is_refusing) {
         recipient->has_refused = true;
         return ERROR_MOVED;
     }

@@ -31,7 +31,7 @@ static void review_members(struct deadline *due)
         next = at->next;
         if (is_busy != member->load.is_busy) {
             member->load.is_busy = is_busy;
-            if (!member->is_frozen && !sessions_is_remnant(member->session))
+            if (!recipient_is_frozen(member) && !sessions_is_remnant(member->session))
                 emit_subscriptions_announce_load(emitter, member);
         } else if (is_busy) { /* by now, the others have announced whether they are busy too */
             recipient_share_backlog(emitter, member);

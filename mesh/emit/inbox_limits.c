@@ -221,7 +221,7 @@ static void survey_inbox(struct emitter *emitter, const struct recipient *recipi
         account->survey.bytes = account->survey.largest_bytes = 0;
     }
     account->survey.bytes += bytes;
-    if (bytes > account->survey.largest_bytes && !recipient->is_frozen)
+    if (bytes > account->survey.largest_bytes && !recipient_is_frozen(recipient))
         account->survey.largest_bytes = bytes;
     if (account->survey.bytes > emitter->survey.largest_bytes)
         emitter->survey.largest_bytes = account->survey.bytes;
@@ -234,7 +234,7 @@ static void survey_inboxes(struct emitter *emitter)
     uint64_t visited = 0, prompt_bytes = 0;
     for (uint32_t slot = 0; slot < slots; slot++) {
         struct recipient *recipient = emitter->recipients[slot];
-        if (recipient == NULL || recipient->inbox.count == 0 || recipient->is_frozen)
+        if (recipient == NULL || recipient->inbox.count == 0 || recipient_is_frozen(recipient))
             continue;
         if (visited < SURVEY_ENTRIES_MAX)
             visited += discard_expired(emitter, recipient);
@@ -267,7 +267,7 @@ static bool is_outweighed_by_replicas(const struct emitter *emitter,
 /* Returns whether both the inbox and its tenant are within a quarter of the largest. */
 static bool is_among_largest(const struct emitter *emitter, const struct recipient *recipient)
 {
-    if (!is_ranked(emitter, recipient) || recipient->is_frozen)
+    if (!is_ranked(emitter, recipient) || recipient_is_frozen(recipient))
         return false;
     const struct quota_account *account = recipient->session->quota.account;
     return account->survey.number == emitter->survey.number &&

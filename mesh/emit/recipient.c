@@ -492,9 +492,9 @@ static enum recipient_wait send_waiting(struct emitter *emitter, struct recipien
 
 bool recipient_can_send(const struct emitter *emitter, const struct recipient *recipient)
 {
-    return sessions_state(recipient->session) == SESSION_ACTIVE && !recipient->is_frozen &&
-           !recipient->holds_welcome && !recipient->has_hung_up &&
-           !recipient_is_paused(emitter, recipient);
+    return sessions_state(recipient->session) == SESSION_ACTIVE &&
+           !recipient_is_frozen(recipient) && !recipient->holds_welcome &&
+           !recipient->has_hung_up && !recipient_is_paused(emitter, recipient);
 }
 
 static enum recipient_wait serve_recipient(struct emitter *emitter, struct recipient *recipient)
@@ -615,7 +615,8 @@ static void reassign_from(struct emitter *emitter, struct recipient *recipient, 
 void recipient_reassign(struct emitter *emitter, struct recipient *recipient, uint64_t group,
                         enum reassignment how)
 {
-    if (how == REASSIGN_IF_CONNECTED && recipient->is_frozen) /* its next host has them too */
+    if (how == REASSIGN_IF_CONNECTED &&
+        recipient_is_frozen(recipient)) /* its next host has them too */
         return;
     reassign_from(emitter, recipient, recipient->inbox.first, group, how);
 }

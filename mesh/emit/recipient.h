@@ -19,12 +19,19 @@ struct recipient *recipient_get(struct emitter *emitter, struct session *session
 /* Frees a recipient without subscriptions, with its inbox and keys. */
 void recipient_free(struct emitter *emitter, struct recipient *recipient);
 
+/* Returns whether the session is moving to another node. It then refuses addressed messages and
+ * sends nothing, because the copy on that node would not reflect either. */
+static inline bool recipient_is_frozen(const struct recipient *recipient)
+{
+    return recipient->handover != HANDOVER_NONE;
+}
+
 /* Returns whether the session receives level 0 messages and values. A disconnected one does while
  * its client can resume its outbound queue. */
 static inline bool recipient_is_listening(const struct recipient *recipient)
 {
     const struct session *session = recipient->session;
-    return session->phase == SESSION_PHASE_OPEN && !recipient->is_frozen &&
+    return session->phase == SESSION_PHASE_OPEN && !recipient_is_frozen(recipient) &&
            !(session->is_connection_lost && session->is_durable);
 }
 

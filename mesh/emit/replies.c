@@ -3,6 +3,7 @@
 
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/downgrades.h"
+#include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
 #include "mesh/topics/topics.h"
 
@@ -85,7 +86,7 @@ static void fail_reply(struct emitter *emitter, struct recipient *recipient, str
         emit_subscription_of(emitter, recipient, reply.subscription);
     count(emitter->env.context, COUNTER_emit_subscriptions_refused);
     if (reply.is_new && subscription != NULL && subscription->serial == reply.serial &&
-        !recipient->is_frozen)
+        !recipient_is_frozen(recipient))
         undo(emitter, subscription);
     if (recipient->connection == reply.recipient.connection) {
         recipient->unanswered--;

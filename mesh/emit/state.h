@@ -104,6 +104,14 @@ enum recipient_change {
     RECIPIENT_CHANGED_LAZILY = 8, /* with any of these: nothing waits for it to commit */
 };
 
+/* How far a session has moved to another node; mesh/durable/host_state.h has the diagram. */
+enum recipient_handover {
+    HANDOVER_NONE,
+    HANDOVER_SENT,     /* its state is on its way, and the receiver has not answered */
+    HANDOVER_ADOPTED,  /* likewise, but the directory shows that the receiver continues it */
+    HANDOVER_RELEASED, /* it stays listed only for members that do not know the new host yet */
+};
+
 enum { RECIPIENT_WINDOW_DEFAULT = 1024 };
 
 /* All state of one local session. */
@@ -119,7 +127,7 @@ struct recipient {
     uint32_t kept_bytes; /* this much of its encoded subscriptions is as its replicas have it */
     struct inbox inbox;
     uint64_t ticket;        /* of its newest operation that must commit; see struct emitter */
-    bool is_frozen;         /* it is moving: addressed messages are refused, and nothing is sent */
+    uint8_t handover;       /* enum recipient_handover */
     bool holds_welcome;     /* its queue is blocked until its login has settled */
     bool skips_level_0;     /* .. and it has not subscribed since, so it counts as offline */
     bool is_being_replaced; /* a login awaits the rest of this connection's input */

@@ -2,6 +2,7 @@
 
 #include "mesh/base/blake2b.h"
 #include "mesh/core.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/state_codec.h"
@@ -47,8 +48,9 @@ bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
                                             .key = name_key_span(&named->key),
                                             .is_hosted = named->session != NULL,
                                             .named = named};
-        session->is_released =
-            session->is_hosted ? named->host.transfer.is_released : named->replica.seen_at != 0;
+        session->is_released = session->is_hosted
+                                   ? host_state_is_released(mesh->services->durable, named)
+                                   : named->replica.seen_at != 0;
         session->is_from_file = !session->is_hosted && named->replica.source == NULL;
         return true;
     }
