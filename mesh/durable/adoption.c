@@ -25,13 +25,6 @@
 #include "mesh/sessions/session_named.h"
 
 enum {
-    /* Until publishers' nodes have repeated what they sent to a member of a group. Only its marks
-     * tell which of that it had received, so it must not end earlier. */
-    MEMBER_MS = 1500,
-    LOGIN_MS = 100, /* a session that was handed over waits at least this long for its login */
-    /* An outdated replica can have expired although its client has returned since. It lasts until
-     * a newer one has seen the adoption, because an expired session discards its messages. */
-    RIVAL_MS = 1000,
     REVIEW_MS = 100,
     REVIEWED_AT_ONCE = 1024,
     REVIEWED_PER_PAUSE_MS = 100, /* orphans that only wait take a tenth of the time at most */
@@ -183,10 +176,10 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         record->is_connected ? (uint64_t)record->expiry_s * 1000 : record->expires_in_ms;
     uint64_t will_ms =
         record->is_connected ? (uint64_t)record->will_delay_s * 1000 : record->will_in_ms;
-    if (is_handover && expires_ms < LOGIN_MS)
-        expires_ms = LOGIN_MS;
-    if (host->adopted_from != 0 && record->expiry_s > 0 && expires_ms < RIVAL_MS)
-        expires_ms = RIVAL_MS;
+    if (is_handover && expires_ms < EXPIRY_LOGIN_MS)
+        expires_ms = EXPIRY_LOGIN_MS;
+    if (host->adopted_from != 0 && record->expiry_s > 0 && expires_ms < EXPIRY_RIVAL_MS)
+        expires_ms = EXPIRY_RIVAL_MS;
     host->expires_ns = now_ns + expires_ms * MS_NS;
     host->will_ns = now_ns + will_ms * MS_NS;
     bool keeps_grace = is_handover || record->grace_ms > config->will_grace_ms;
@@ -253,7 +246,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     durable->hooks.opened(durable->hooks.owner, session);
     if (!session->is_durable) {
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
-        host->expires_ns += is_member ? MEMBER_MS * MS_NS : 0;
+        host->expires_ns += is_member ? ENDING_MEMBER_MS * MS_NS : 0;
     } else if (!is_handover) {
         recipient_reassign(durable->emitter, recipient, 0, REASSIGN_IF_CONNECTED);
     } else if (is_member && named_find_login(durable, &named->key) == NULL) {

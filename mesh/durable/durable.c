@@ -28,22 +28,9 @@
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
 
-enum {
-    STALL_MS = 3 * DURABLE_TICK_MS, /* without input; no member declares a node dead sooner */
-    REPEAT_MS = 200,                /* between barriers that wait for a silent member */
-    ABANDON_MS = 5000, /* after a stall this long, waiting clients may have gone to other nodes */
-    BACKLOG_MS = 1000, /* to read the logins that the kernel has accepted meanwhile */
-    BROKEN_MS = 100,   /* before a member whose stream broke gets replicas again .. */
-    FULL_MS = 10000,   /* .. or one that had no memory for them */
-    LOST_PEER_MS = 60000, /* logins and transfers consult a lost member for this long */
-    OUSTED_PEER_MS = 24 * 3600 * 1000, /* one that may return and must learn what it has missed */
-};
+enum { REPEAT_MS = 200 }; /* between barriers that wait for a silent member */
 
 enum { LATER_LOSSES_MAX = 32 };
-
-/* The least time for which the will of an evicted client waits. MQTT libraries back off that
- * far. */
-enum { WITHHELD_MS = 120000 };
 
 #define NUMBER_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
 
@@ -258,8 +245,8 @@ bool durable_session_ended(struct durable *durable, struct session *session)
     durable->has_work = true;
     if (named != NULL && session->leaving.withholds_will) {
         uint32_t grace_ms = durable->env.context->config->will_grace_ms;
-        named->host.grace_ns =
-            durable_now_ns(durable) + (grace_ms > WITHHELD_MS ? grace_ms : WITHHELD_MS) * MS_NS;
+        named->host.grace_ns = durable_now_ns(durable) +
+                               (grace_ms > WILL_WITHHELD_MS ? grace_ms : WILL_WITHHELD_MS) * MS_NS;
     }
     return named != NULL && hosting_disconnected(durable, named);
 }
@@ -338,7 +325,7 @@ static void limit_lost_peers(struct durable *durable)
     }
     for (uint32_t slot = 0; first != NULL && (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (!peer->is_member && !peer->is_gone &&
-            peer->lost_ns > first->lost_ns + LOST_PEER_MS * MS_NS)
+            peer->lost_ns > first->lost_ns + PEER_LOST_MS * MS_NS)
             later++;
     }
     if (later >= LATER_LOSSES_MAX)
@@ -373,7 +360,7 @@ static void review_peers(struct durable *durable)
 {
     struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        uint64_t kept_ms = peer->is_gone || !peer->had_replicas ? LOST_PEER_MS : OUSTED_PEER_MS;
+        uint64_t kept_ms = peer->is_gone || !peer->had_replicas ? PEER_LOST_MS : PEER_OUSTED_MS;
         if (!peer->is_member) {
             if (peer->in.replicas == 0 && durable_now_ns(durable) - peer->lost_ns > kept_ms * MS_NS)
                 peer_stream_destroy(durable, peer);
@@ -399,7 +386,7 @@ static enum error receive_acknowledgment(struct durable *durable, struct durable
         /* Unless it is full, it has adopted this node's sessions. */
         if (!ack.is_full)
             peer_sync_begin(durable, true);
-        replicator_drop_peer(durable, peer, ack.is_full ? FULL_MS : BROKEN_MS);
+        replicator_drop_peer(durable, peer, ack.is_full ? REPLICA_FULL_MS : REPLICA_BROKEN_MS);
     } else {
         peer_sync_answered(durable, peer, &ack);
     }
@@ -497,13 +484,14 @@ void durable_observe_time(struct durable *durable)
 {
     uint64_t now_ns = durable_now_ns(durable);
     /* The tick is set while there are sessions, so a running node has input more often. */
-    if (now_ns - durable->sync.seen_ns >= STALL_MS * MS_NS && durable->named.count > 0)
+    if (now_ns - durable->sync.seen_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)
         durable_held_dead(durable);
     /* A node without sessions may just have been idle, but then no timer is overdue. */
-    if (now_ns - durable->sync.seen_ns >= ABANDON_MS * MS_NS &&
+    if (now_ns - durable->sync.seen_ns >= STALL_ABANDONED_MS * MS_NS &&
         durable->stage != DURABLE_STARTING &&
-        timer_wheel_earliest_ns(durable->env.context->deadlines) <= now_ns - STALL_MS * MS_NS)
-        durable->sync.stale_ns = now_ns + BACKLOG_MS * MS_NS;
+        timer_wheel_earliest_ns(durable->env.context->deadlines) <=
+            now_ns - STALL_SUSPECTED_MS * MS_NS)
+        durable->sync.stale_ns = now_ns + STALL_BACKLOG_MS * MS_NS;
     durable->sync.seen_ns = now_ns;
 }
 

@@ -25,9 +25,8 @@
 enum {
     TARGETS_OF_BUCKET_MAX = 3, /* the upper limit of copies.number */
     HOLDERS_MAX = DURABLE_NODES_MAX - 1,
-    SURVIVED_MAX = 256,    /* lost hosts; far more than restart while one of them is down */
-    DURABLE_TICK_MS = 500, /* at most between two ticks, while there are sessions */
-    STRANDED_MS = 1000,    /* an offline member looks for a connected one to take its messages */
+    SURVIVED_MAX = 256, /* lost hosts; far more than restart while one of them is down */
+    STRANDED_MS = 1000, /* an offline member looks for a connected one to take its messages */
 };
 
 /* For outbox_charge: looking at a session, and opening, sending or closing one. */

@@ -21,17 +21,6 @@
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
 
-enum {
-    TRANSFER_MS = 6000,  /* publishers' nodes keep refused messages for 10 s */
-    ADOPTION_MS = 2000,  /* a lost receiver's replica may have a newer state, and goes first */
-    RELEASED_MS = 60000, /* the limit of (H2); routes wait a little longer */
-    BROKEN_MS = 15000,   /* the limit if the last RELEASE may have been lost with its stream */
-    REFUSED_MS = 1000,   /* no push goes to a member that has refused one, until its next status */
-    MERGE_MS = 1000,     /* for RELEASE, after the winner's name has disappeared */
-    /* A false death has been refuted by then, or has reached the other members. */
-    REFUTATION_MS = 5000,
-};
-
 void handover_replace(struct durable *durable, struct named *named)
 {
     count(durable->env.context, COUNTER_sessions_replaced);
@@ -128,14 +117,14 @@ static bool awaits_release(const struct durable *durable, const struct named *na
     const struct hosted_part *host = &named->host;
     const struct durable_peer *peer = durable_peer_of(durable, host_state_receiver(durable, named));
     uint64_t now_ns = durable_now_ns(durable), waited_ns = now_ns - host->transfer.sent_ns;
-    if (peer == NULL || waited_ns >= TRANSFER_MS * MS_NS)
+    if (peer == NULL || waited_ns >= HANDOVER_RELEASE_MS * MS_NS)
         return false;
     if (winner != NULL) /* a transfer in an abandoned stream is sent again */
         return winner->instance == peer->instance &&
                (peer->out.stream == host->transfer.stream || peer->out.has_failed);
     if (!peer->is_member)
-        return now_ns - peer->lost_ns < ADOPTION_MS * MS_NS;
-    return host->transfer.kind == DURABLE_HANDOVER || waited_ns < MERGE_MS * MS_NS;
+        return now_ns - peer->lost_ns < HANDOVER_LOST_RECEIVER_MS * MS_NS;
+    return host->transfer.kind == DURABLE_HANDOVER || waited_ns < HANDOVER_MERGE_MS * MS_NS;
 }
 
 static void thaw(struct durable *durable, struct named *named)
@@ -155,7 +144,7 @@ void handover_refused(struct durable *durable, struct durable_peer *peer,
     if (named == NULL || host_state_receiver(durable, named) != peer->instance ||
         named->host.transfer.version != op->version || host_state_is_released(durable, named))
         return;
-    peer->push.refused_until_ns = durable_now_ns(durable) + REFUSED_MS * MS_NS;
+    peer->push.refused_until_ns = durable_now_ns(durable) + PUSH_REFUSED_MS * MS_NS;
     thaw(durable, named);
     named_wake(durable, named);
 }
@@ -273,10 +262,13 @@ static void review_released(struct durable *durable, struct named *named)
     bool has_ended =
         directory_locate(durable->env.directory, named->id).epoch == named->session->epoch;
     /* Members that have never seen a lost receiver's entries must see its adopter's first. */
-    if (peer == NULL || (!peer->is_member && now_ns - peer->lost_ns >= ADOPTION_MS * MS_NS) ||
+    if (peer == NULL ||
+        (!peer->is_member && now_ns - peer->lost_ns >= HANDOVER_LOST_RECEIVER_MS * MS_NS) ||
         (has_ended && peer_sync_is_current(durable, peer)) ||
-        now_ns - named->host.transfer.sent_ns >=
-            (peer->in.stream == named->host.transfer.stream ? RELEASED_MS : BROKEN_MS) * MS_NS)
+        now_ns - named->host.transfer.sent_ns >= (peer->in.stream == named->host.transfer.stream
+                                                      ? HANDOVER_LISTED_MS
+                                                      : HANDOVER_BROKEN_MS) *
+                                                     MS_NS)
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else
         durable_arm(durable, &named->timer, now_ns + 100 * MS_NS);
@@ -339,7 +331,7 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
     }
     thaw(durable, named);
     if (host->arriving > 0 || host->may_have_rival || awaits_former_host(durable, named) ||
-        (holders.has_same_session && now_ns - host->contested_ns < TRANSFER_MS * MS_NS))
+        (holders.has_same_session && now_ns - host->contested_ns < HANDOVER_RELEASE_MS * MS_NS))
         recipient->is_refusing = true;
     else if (recipient->is_refusing || holders.has_same_session)
         stop_refusing(durable, named);
@@ -373,7 +365,7 @@ void handover_settle(struct durable *durable, struct named *named, struct settle
  * declared dead here may still follow the old host's log, and not know of that verdict yet. */
 static bool has_reached_all(const struct durable *durable, uint64_t barrier)
 {
-    uint64_t now_ns = durable_now_ns(durable), recent_ns = REFUTATION_MS * MS_NS;
+    uint64_t now_ns = durable_now_ns(durable), recent_ns = HANDOVER_REFUTATION_MS * MS_NS;
     return barrier > durable->emitter->barrier.incomplete &&
            !lost_nodes_any_may_return(&durable->env, now_ns > recent_ns ? now_ns - recent_ns : 0);
 }
@@ -389,7 +381,7 @@ static void send_release(struct durable *durable, struct settlement settlement)
                                               .version = settlement.release.version,
                                               .is_whole = is_whole});
     if (!is_repeat)
-        settlement.release.until_ns = durable_now_ns(durable) + RELEASED_MS * MS_NS;
+        settlement.release.until_ns = durable_now_ns(durable) + HANDOVER_LISTED_MS * MS_NS;
     if (is_whole || durable_now_ns(durable) >= settlement.release.until_ns)
         return;
     settlement.handle = 0;
@@ -414,9 +406,9 @@ static void note_skipped_members(struct durable *durable, struct named *named, u
     const struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         const struct emit_peer *member = emit_peer_of(durable->emitter, peer->instance);
-        bool was_skipped = member != NULL
-                               ? member->barrier.confirmed < barrier
-                               : durable_now_ns(durable) - peer->lost_ns < TRANSFER_MS * MS_NS;
+        bool was_skipped =
+            member != NULL ? member->barrier.confirmed < barrier
+                           : durable_now_ns(durable) - peer->lost_ns < HANDOVER_RELEASE_MS * MS_NS;
         if (was_skipped && peer->has_streams)
             named_note_absent_copy(durable, named, peer->instance);
     }

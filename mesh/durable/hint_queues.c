@@ -18,7 +18,6 @@ enum {
     QUEUE_HINTS_MAX = 1024,
     QUEUE_BYTES_MAX = 1024 * 1024,
     REVIEW_MS = 100,
-    FULL_MS = 60000, /* all queues move when their holder changes, so a refusal lasts long */
     RECORD_BYTES_MAX = 192,
     SHARING_CELLS = 64,
 };
@@ -300,7 +299,7 @@ bool hint_queues_refused(struct durable *durable, struct durable_peer *peer, uin
     if (queue == NULL)
         return false;
     peer->out.refusals++;
-    peer->out.hints_full_ns = durable_now_ns(durable) + FULL_MS * MS_NS;
+    peer->out.hints_full_ns = durable_now_ns(durable) + REPLICA_HINTS_FULL_MS * MS_NS;
     for (uint32_t i = queue->holder_count; i-- > 0;) {
         if (queue->holders[i].instance == peer->instance)
             queue->holders[i] = queue->holders[--queue->holder_count];

@@ -21,21 +21,7 @@
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
-enum {
-    REQUEST_MS = 1000,  /* a waiting login repeats its request several times within it */
-    INPUT_MS = 1000,    /* a takeover waits for what the old connection has sent .. */
-    EMITS_MS = 2000,    /* .. for the answers to its messages .. */
-    WILL_MS = 7000,     /* .. and for that to its will, whose write may outwait a lost sequencer */
-    ENDING_MS = 30000,  /* other members of its groups may take this long to acknowledge */
-    RELAY_MS = 2500,    /* other members have relayed the log of an unresponsive one by then */
-    SILENT_MS = 500,    /* less than a fresh login on that member waits for this node */
-    PROBE_MS = 20,      /* replicas have normally answered by then */
-    REPRIEVE_MS = 2000, /* between attempts to expire a session that may be in use elsewhere */
-    REPRIEVES_MAX = 8,  /* a member that is not declared dead by then is reachable through others */
-    RETURN_MS = 12000,  /* a node that has returned has adopted its orphans by then */
-    TOGETHER_MS = 8000, /* the nodes behind one cut are given up within it */
-    REPORTED_BYTES_MAX = 32 * 1024 * 1024, /* for all absent nodes, which may never return */
-};
+enum { REPORTED_BYTES_MAX = 32 * 1024 * 1024 }; /* for all absent nodes, which may never return */
 
 void hosting_connected(struct durable *durable, struct named *named)
 {
@@ -92,7 +78,7 @@ static bool has_finished(const struct durable *durable, const struct named *name
     return !named->session->terms->has_will && now_ns >= since_ns &&
            (now_ns >= named->host.outlast_ns || named->host.taker.instance != 0) &&
            (named_recipient(durable, named)->reassigning == 0 ||
-            now_ns >= since_ns + ENDING_MS * MS_NS);
+            now_ns >= since_ns + ENDING_GROUPS_MS * MS_NS);
 }
 
 static void end_connection(struct durable *durable, struct named *named)
@@ -225,7 +211,7 @@ void hosting_request(struct durable *durable, struct named *named, uint64_t inst
     host->taker.instance = instance;
     host->taker.is_fresh = is_fresh;
     host->taker.may_resume = false;
-    host->taker.until_ns = now_ns + REQUEST_MS * MS_NS;
+    host->taker.until_ns = now_ns + TAKEOVER_LEASE_MS * MS_NS;
     will_oust_former_host(durable, named);
     named_wake(durable, named);
 }
@@ -258,10 +244,10 @@ static void advance_connected(struct durable *durable, struct named *named)
 {
     named_recipient(durable, named)->is_being_replaced =
         named->host.taker.instance != 0 &&
-        durable_now_ns(durable) - named->host.taker.since_ns >= INPUT_MS / 2 * MS_NS;
+        durable_now_ns(durable) - named->host.taker.since_ns >= TAKEOVER_INPUT_MS / 2 * MS_NS;
     if (named->host.taker.instance == 0 || named_recipient(durable, named)->holds_welcome ||
         (durable->hooks.has_input(durable->hooks.owner, named->session) &&
-         !has_waited(durable, named, INPUT_MS)))
+         !has_waited(durable, named, TAKEOVER_INPUT_MS)))
         return;
     handover_replace(durable, named);
 }
@@ -270,7 +256,7 @@ static void advance_ending(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     if (has_finished(durable, named) ||
-        (host->taker.instance != 0 && has_waited(durable, named, WILL_MS))) {
+        (host->taker.instance != 0 && has_waited(durable, named, TAKEOVER_WILL_MS))) {
         window_report_left_behind(durable->emitter, named->id,
                                   named_recipient(durable, named)->reassigning);
         handover_close(durable, named, host->reason);
@@ -292,18 +278,16 @@ static bool has_drained(struct durable *durable, struct named *named)
         host->taker.drain_ns = durable_now_ns(durable);
     uint64_t earlier_ms = (host->taker.drain_ns - host->taker.since_ns) / MS_NS;
     if (recipient->reassigning > 0)
-        return has_waited(durable, named, earlier_ms + EMITS_MS);
-    return recipient->emitting == 0 || has_waited(durable, named, EMITS_MS);
+        return has_waited(durable, named, earlier_ms + TAKEOVER_EMITS_MS);
+    return recipient->emitting == 0 || has_waited(durable, named, TAKEOVER_EMITS_MS);
 }
 
-static bool has_unresponsive_member(const struct durable *durable)
+static bool has_silent_member(const struct durable *durable)
 {
     const struct durable_peer *peer;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        bool is_silent = peer->out.ops.first != NULL &&
-                         durable_now_ns(durable) - peer->out.progress_ns >= SILENT_MS * MS_NS;
         if (peer->is_member && peer->has_streams && peer->was_linked &&
-            (is_silent || peer->out.has_failed || !durable_is_reachable(durable, peer)))
+            peer_stream_is_silent(durable, peer, TAKEOVER_SILENT_MS))
             return true;
     }
     return false;
@@ -316,7 +300,7 @@ static void release_to_login(struct durable *durable, struct named *named)
 {
     const struct named_login *login = named_find_login(durable, &named->key);
     if (login != NULL && login->taken_from == 0 && durable->env.peers->count > 2 &&
-        has_unresponsive_member(durable) && !has_waited(durable, named, RELAY_MS)) {
+        has_silent_member(durable) && !has_waited(durable, named, TAKEOVER_RELAY_MS)) {
         will_postpone(durable, named->id, 0);
         return;
     }
@@ -337,7 +321,7 @@ static void advance_offline(struct durable *durable, struct named *named)
         durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
     }
     bool awaits_will = host->is_will_out || will_awaits_members(durable, named);
-    if (host->taker.instance == 0 || (awaits_will && !has_waited(durable, named, WILL_MS)))
+    if (host->taker.instance == 0 || (awaits_will && !has_waited(durable, named, TAKEOVER_WILL_MS)))
         return;
     if (host->taker.instance == durable->env.context->instance) {
         release_to_login(durable, named);
@@ -388,7 +372,7 @@ static bool has_probed_replicas(struct durable *durable, struct named *named)
 static bool awaits_returned_member(const struct durable *durable)
 {
     const struct durable_peer *peer;
-    if (durable_now_ns(durable) - durable->env.lost_nodes->returned_ns >= RETURN_MS * MS_NS)
+    if (durable_now_ns(durable) - durable->env.lost_nodes->returned_ns >= EXPIRY_RETURN_MS * MS_NS)
         return false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams && peer->lost_ns != 0 &&
@@ -402,7 +386,7 @@ static bool awaits_returned_member(const struct durable *durable)
  * When the recorded node is back, one that failed along with it takes its place. */
 static void note_other_absent_copies(const struct durable *durable, struct named *named)
 {
-    const uint64_t together_ns = TOGETHER_MS * MS_NS;
+    const uint64_t together_ns = EXPIRY_TOGETHER_MS * MS_NS;
     const struct durable_peer *peer, *recorded = durable_peer_of(durable, named->host.absent_copy);
     if (recorded == NULL || recorded->out.pause_ns == 0)
         return;
@@ -418,7 +402,7 @@ static void note_other_absent_copies(const struct durable *durable, struct named
 static bool may_be_in_use(const struct durable *durable, struct named *named)
 {
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
-    if (holders.has_same_session && named->host.reprieves++ < REPRIEVES_MAX)
+    if (holders.has_same_session && named->host.reprieves++ < EXPIRY_REPRIEVES_MAX)
         return true; /* the two are about to merge */
     /* That can be a copy that has moved on behind the partition, or one that RELEASE missed. */
     if (session_id_equal(holders.lost.session, named->id) &&
@@ -427,7 +411,7 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
     /* Replicas do not know each other, so any member that was away may have adopted it too. */
     if (named->host.absent_copy == 0)
         return named->host.adopted_from != 0 && awaits_returned_member(durable) &&
-               named->host.reprieves++ < REPRIEVES_MAX;
+               named->host.reprieves++ < EXPIRY_REPRIEVES_MAX;
     if (lost_nodes_may_return(&durable->env, named->host.adopted_from))
         named_note_absent_copy(durable, named, named->host.adopted_from);
     note_other_absent_copies(durable, named);
@@ -441,15 +425,15 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
     /* A node that lacked members adopts its older copy only now, and a client may resume that. */
     uint64_t returned_ns = durable->env.lost_nodes->returned_ns;
     bool may_adopt = durable->env.context->config->min_members > 1 && peer->lost_ns != 0 &&
-                     durable_now_ns(durable) - returned_ns < RETURN_MS * MS_NS;
+                     durable_now_ns(durable) - returned_ns < EXPIRY_RETURN_MS * MS_NS;
     return (may_adopt || peer->out.has_failed || !peer_sync_is_current(durable, peer)) &&
-           named->host.reprieves++ < REPRIEVES_MAX;
+           named->host.reprieves++ < EXPIRY_REPRIEVES_MAX;
 }
 
 static void expire_session(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
-    uint64_t probe_ms = host->expiry_ticket == 0 ? PROBE_MS : SILENT_MS;
+    uint64_t probe_ms = host->expiry_ticket == 0 ? EXPIRY_PROBE_MS : EXPIRY_PROBE_RETRY_MS;
     bool is_at_risk = may_lose_messages(durable, named);
     bool is_probing = is_at_risk && !has_probed_replicas(durable, named);
     if (!is_probing && !(is_at_risk && may_be_in_use(durable, named))) {
@@ -463,7 +447,8 @@ static void expire_session(struct durable *durable, struct named *named)
     /* Only a reprieve is long enough to justify a will while the session still exists. */
     if (!is_probing && host->expires_ns < host->will_ns)
         host->will_ns = host->expires_ns;
-    host->expires_ns = durable_now_ns(durable) + (is_probing ? probe_ms : REPRIEVE_MS) * MS_NS;
+    host->expires_ns =
+        durable_now_ns(durable) + (is_probing ? probe_ms : EXPIRY_REPRIEVE_MS) * MS_NS;
 }
 
 void hosting_advance(struct durable *durable, struct named *named)

@@ -5,13 +5,6 @@
 #include "mesh/durable/peer_sync.h"
 #include "mesh/sessions/session_table.h"
 
-enum {
-    RECENT_MS = 500,  /* noticing silence takes longer, so such a contact came after it began */
-    REJOIN_MS = 5000, /* clients may return this long before the members do */
-    ANSWER_MS = 8000, /* TCP may resume a member's link this late; a login is refused after 10 s */
-    PING_MS = 100,    /* members answer sooner, which saves pinging all clients */
-};
-
 static bool is_native(const struct session *session)
 {
     return session->transport == MESH_TRANSPORT_ZMQ ||
@@ -29,7 +22,7 @@ static struct session *client_at(const struct durable *durable, uint32_t slot)
 
 static bool is_recent(const struct durable *durable, uint64_t at_ns)
 {
-    return at_ns + RECENT_MS * MS_NS >= durable->isolation.since_ns;
+    return at_ns + ISOLATION_RECENT_MS * MS_NS >= durable->isolation.since_ns;
 }
 
 /* The end of a login also sets last_seen_ns, although its client may have been gone for seconds. */
@@ -62,7 +55,7 @@ static bool probe_clients(struct durable *durable, uint64_t waited_ns)
     uint32_t end = used - begin > VISITED_AT_ONCE ? begin + VISITED_AT_ONCE : used;
     /* An event stream sends nothing, but a broken connection would have timed out by now. */
     bool is_late = waited_ns > SESSION_IDLE_TIMEOUT_NS;
-    bool pings = waited_ns >= PING_MS * MS_NS && isolation->pinged >= begin;
+    bool pings = waited_ns >= ISOLATION_PING_MS * MS_NS && isolation->pinged >= begin;
     isolation->slot = end < used ? end : 0;
     for (uint32_t slot = begin; slot < end; slot++) {
         const struct session *session = client_at(durable, slot);
@@ -82,11 +75,12 @@ void isolation_suspect(struct durable *durable)
     struct isolation *isolation = &durable->isolation;
     if (durable->named.count == 0 || isolation->lacks_contact)
         return;
-    *isolation = (struct isolation){.since_ns = durable_now_ns(durable),
-                                    .until_ns = isolation->until_ns,
-                                    .rejoin_ns = isolation->rejoin_ns,
-                                    .silent_ns = durable_now_ns(durable) + ANSWER_MS * MS_NS,
-                                    .lacks_contact = true};
+    *isolation =
+        (struct isolation){.since_ns = durable_now_ns(durable),
+                           .until_ns = isolation->until_ns,
+                           .rejoin_ns = isolation->rejoin_ns,
+                           .silent_ns = durable_now_ns(durable) + ISOLATION_ANSWER_MS * MS_NS,
+                           .lacks_contact = true};
     durable->emitter->held_seq = durable->emitter->seq;
     durable->has_work = true;
     if (!is_recent(durable, durable->emitter->heard_ns))
@@ -101,11 +95,12 @@ static void look_for_contact(struct durable *durable)
     if (has_contact(durable) || probe_clients(durable, waited_ns)) {
         /* The longer it has lasted, the more likely others have acted for this node's sessions. */
         uint64_t until_ns =
-            now_ns + (waited_ns < REJOIN_MS * MS_NS ? waited_ns : REJOIN_MS * MS_NS);
+            now_ns +
+            (waited_ns < ISOLATION_REJOIN_MS * MS_NS ? waited_ns : ISOLATION_REJOIN_MS * MS_NS);
         isolation->until_ns = until_ns > isolation->until_ns ? until_ns : isolation->until_ns;
         isolation->lacks_contact = false;
-        if (waited_ns >= RECENT_MS * MS_NS)
-            isolation->rejoin_ns = now_ns + ANSWER_MS * MS_NS;
+        if (waited_ns >= ISOLATION_RECENT_MS * MS_NS)
+            isolation->rejoin_ns = now_ns + ISOLATION_ANSWER_MS * MS_NS;
     } else if (isolation->slot != 0) {
         isolation->poll_ns = now_ns + 5 * MS_NS; /* several times what a slice takes */
     }

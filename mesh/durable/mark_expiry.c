@@ -8,16 +8,11 @@
 
 enum {
     LETTER_ORIGIN = 'o',
-    PIN_S = 30,        /* after a departure, or after a sweep has last seen a reason for the pin */
-    RETURN_S = 3600,   /* a node that was declared dead may return within this time .. */
     RETURNING_MAX = 8, /* .. unless so many have failed since, as with preemptible machines */
-    UNKNOWN_S = 3,   /* for gossip and the directory to report an origin that a mark names first */
-    RETRIES_S = 600, /* for a mark that has only retries; refusals have no real origin to ask for */
-    QUEUED_S = 300,  /* after the inbox has last held a message from that origin */
     SLICE_WORK = 4096, /* sessions, marks and inbox entries: about a millisecond */
     PAUSE_MIN_MS = 1000,
-    PAUSE_MAX_MS = PIN_S * 1000 / 3, /* pins are made and renewed well before others expire */
-    WORK_PER_PAUSE_MS = 100,         /* sweeps take less than 1% of the time */
+    PAUSE_MAX_MS = MARK_PIN_S * 1000 / 3, /* pins are made and renewed well before others expire */
+    WORK_PER_PAUSE_MS = 100,              /* sweeps take less than 1% of the time */
 };
 
 struct pin {
@@ -77,7 +72,7 @@ static struct pin *pin_origin(struct durable *durable, uint64_t origin)
         pin->origin = origin;
         list_append(&durable->mark_expiry.pins, &pin->link);
     }
-    pin->expires_s = now_s(durable) + PIN_S;
+    pin->expires_s = now_s(durable) + MARK_PIN_S;
     return pin;
 }
 
@@ -141,20 +136,20 @@ static void keep_queued_origins(struct durable *durable, struct inbox *inbox)
                               : marks_find(&inbox->marks, marks_group_origin(entry->message->origin,
                                                                              entry->group));
         if (of_group != NULL)
-            of_group->expires_s = now_s(durable) + RETRIES_S;
+            of_group->expires_s = now_s(durable) + MARK_RETRIES_S;
         if (entry->message->origin == last)
             continue;
         last = entry->message->origin;
         struct mark *mark = marks_find(&inbox->marks, last);
         if (mark != NULL && !is_member(durable, last))
-            mark->expires_s = now_s(durable) + QUEUED_S;
+            mark->expires_s = now_s(durable) + MARK_QUEUED_S;
     }
 }
 
 static void sweep_marks(struct durable *durable, struct marks *marks)
 {
     bool may_expire = knows_all_pins(durable);
-    uint32_t soon_s = now_s(durable) + UNKNOWN_S;
+    uint32_t soon_s = now_s(durable) + MARK_UNKNOWN_S;
     durable->mark_expiry.work += marks->count;
     for (uint32_t i = 0; i < marks->count; i++) {
         struct mark *mark = &marks->all[i];
@@ -168,7 +163,7 @@ static void sweep_marks(struct durable *durable, struct marks *marks)
         if (!may_expire || is_pinned(durable, mark->origin))
             mark->expires_s = 0;
         else if (mark->expires_s == 0)
-            mark->expires_s = mark->seq == 0 ? now_s(durable) + RETRIES_S : soon_s;
+            mark->expires_s = mark->seq == 0 ? now_s(durable) + MARK_RETRIES_S : soon_s;
     }
     marks_expire(marks, &durable->env.context->memory, now_s(durable));
 }
@@ -265,7 +260,7 @@ void mark_expiry_node_gone(struct durable *durable, uint64_t instance, bool is_p
         return; /* the cluster does not use emitted messages */
     struct pin *pin = pin_origin(durable, instance);
     if (pin != NULL)
-        pin->returns_until_s = is_permanent ? 0 : now_s(durable) + RETURN_S;
+        pin->returns_until_s = is_permanent ? 0 : now_s(durable) + MARK_RETURN_S;
     mark_expiry_request_sweep(durable);
 }
 

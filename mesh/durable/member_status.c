@@ -10,7 +10,6 @@ enum {
     LETTER_STATUS = 's',
     PATH_BYTES = SESSION_NAMES_NODE_BYTES,
     WORDS = sizeof(struct member_status) / sizeof(uint32_t),
-    PUBLISH_MS = 1000,
     CAPACITY_STEP_PERMILLE = 10, /* so that ordinary traffic does not change the entry */
 };
 
@@ -60,7 +59,7 @@ void member_status_publish(struct durable *durable)
         entry.value = span_of(value, sizeof value);
         if (directory_put(durable->env.directory, &entry) == ERROR_OK)
             *published = *own;
-        durable->status.next_ns = durable_now_ns(durable) + PUBLISH_MS * MS_NS;
+        durable->status.next_ns = durable_now_ns(durable) + STATUS_PUBLISH_MS * MS_NS;
     }
     durable_arm(durable, &durable->status.timer, durable->status.next_ns);
 }

@@ -15,9 +15,7 @@ enum {
     VISITED_AT_ONCE = 2048,
     STEP_MS = 2,
     PASS_PAUSE_MS = 50,
-    PACE_MS = 2,      /* 500 sessions per second, unless they are urgent */
-    RETURN_MS = 2000, /* a client that reconnects takes its session along anyway */
-    STATUS_MS = 2000, /* by then a member's status includes a push */
+    PACE_MS = 2, /* 500 sessions per second, unless they are urgent */
     HIGH_PPM = 800000,
     GAP_START_PPM = 200000,
     GAP_STOP_PPM = 100000,
@@ -169,7 +167,7 @@ static bool may_push(const struct durable *durable, const struct named *named,
     const struct session_terms *terms = named->session->terms;
     uint64_t offline_ns =
         durable_now_ns(durable) + (uint64_t)terms->expiry_s * 1000 * MS_NS - host->expires_ns;
-    if (host->name.is_served && offline_ns < RETURN_MS * MS_NS)
+    if (host->name.is_served && offline_ns < PUSH_RETURN_MS * MS_NS)
         return false;
     /* While a will is withheld, its client is expected back. */
     return is_urgent(reason) || (named_recipient(durable, named)->emitting == 0 &&
@@ -186,7 +184,7 @@ static void push_session(struct durable *durable, struct named *named, enum push
     if (reason == PUSH_SHED && load + cost_of(durable, 1, bytes, 0) > own_load(durable))
         return; /* so large an inbox would only make the receiver the fuller node */
     peer->push.expected_ppm = load;
-    peer->push.expected_until_ns = durable_now_ns(durable) + STATUS_MS * MS_NS;
+    peer->push.expected_until_ns = durable_now_ns(durable) + PUSH_STATUS_MS * MS_NS;
     if (reason == PUSH_REBALANCE) {
         peer->push.quota--;
         durable->status.own.moved[LOAD_OFFLINE]++;

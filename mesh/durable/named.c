@@ -7,8 +7,6 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/service_base/lost_nodes.h"
 
-enum { LAZY_MS = 50 }; /* after a crash, deliveries acknowledged within this time are repeated */
-
 static struct hashmap_key handle_key(uint64_t source, uint64_t handle)
 {
     return (struct hashmap_key){.high = source, .low = handle};
@@ -270,8 +268,8 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
         durable->has_output = true;
     } else if (host->dirty == NULL) {
         if (durable->lazy.count == 0) {
-            durable->lazy_ns = durable_now_ns(durable) + LAZY_MS * MS_NS;
-            durable_tick_in(durable, LAZY_MS);
+            durable->lazy_ns = durable_now_ns(durable) + REPLICA_LAZY_MS * MS_NS;
+            durable_tick_in(durable, REPLICA_LAZY_MS);
         }
         set_dirty(named, &durable->lazy);
     }

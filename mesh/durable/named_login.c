@@ -25,16 +25,7 @@
 #include "mesh/sessions/session_named.h"
 #include "mesh/sessions/session_table.h"
 
-enum {
-    LOGIN_MS = 10000,    /* a failure is detected, and its sessions are adopted, well within it */
-    ADOPTION_MS = 10000, /* after a node's loss, unless a member reports that it needs longer */
-    SILENT_MS = 1000,    /* a client that does not resume waits for a silent node .. */
-    ENDING_MS = 8000,    /* .. and for one that is emitting the will */
-    DOUBT_MS = 5000, /* a member that might have the name is silent, and not yet declared dead */
-    TAKE_MS = 250,   /* between repeats */
-    TAKE_VALID_MS = 750, /* below SILENT_MS: a late TAKE would emit the will after "online" */
-    SUBSCRIPTIONS_BYTES = 256 * 1024, /* per message; the smallest queue holds all of them */
-};
+enum { SUBSCRIPTIONS_BYTES = 256 * 1024 }; /* per message; the smallest queue holds all of them */
 
 void named_login_destroy(struct durable *durable, struct named_login *login)
 {
@@ -143,7 +134,7 @@ static bool may_be_adopted(const struct durable *durable, const struct named_log
         durable->env.context->config->copies_number == 0 ||
         session_routes_has_ended(durable->emitter, lost->session))
         return false;
-    return (peer != NULL && durable_now_ns(durable) - peer->lost_ns < ADOPTION_MS * MS_NS) ||
+    return (peer != NULL && durable_now_ns(durable) - peer->lost_ns < LOGIN_ADOPTION_MS * MS_NS) ||
            durable->status.own.is_adopting || member_status_next_adopter(durable, &slot) != NULL;
 }
 
@@ -193,7 +184,7 @@ static void open_new(struct durable *durable, struct named_login *login,
         named->host.is_substitute = !named->host.name.is_fresh && has_unreachable;
         /* Only this name tells the old session, or its adopter, that it has been replaced. */
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
-            named->host.outlast_ns = durable_now_ns(durable) + ADOPTION_MS * MS_NS;
+            named->host.outlast_ns = durable_now_ns(durable) + LOGIN_ADOPTION_MS * MS_NS;
         named_login_destroy(durable, login);
         session_lifecycle_welcome(durable->env.sessions, session);
         durable->hooks.opened(durable->hooks.owner, session);
@@ -294,15 +285,13 @@ static bool request_from(struct durable *durable, struct named_login *login,
     const struct durable_peer *peer = durable_peer_of(durable, entry->instance);
     bool is_fresh = login->session->terms->is_fresh;
     uint64_t now_ns = context->now_ns;
-    bool is_responsive =
-        peer != NULL && durable_is_reachable(durable, peer) && !peer->out.has_failed &&
-        (peer->out.ops.first == NULL || now_ns - peer->out.progress_ns < SILENT_MS * MS_NS);
+    bool is_responsive = peer != NULL && !peer_stream_is_silent(durable, peer, LOGIN_SILENT_MS);
     if ((is_fresh || !entry->name.is_durable) &&
-        (!is_responsive || now_ns - login->began_ns >= ENDING_MS * MS_NS))
+        (!is_responsive || now_ns - login->began_ns >= LOGIN_ENDING_MS * MS_NS))
         return false;
     if (!is_responsive ||
         (login->taken_from == entry->instance && login->taken_number == entry->name.number &&
-         now_ns - login->take_ns < TAKE_MS * MS_NS))
+         now_ns - login->take_ns < TAKE_RETRY_MS * MS_NS))
         return true;
     login->taken_from = entry->instance;
     login->taken_number = entry->name.number;
@@ -317,7 +306,7 @@ static void request_adoption(struct durable *durable, struct named_login *login,
 {
     const struct durable_peer *peer;
     named_expedite_orphan(durable, &login->key);
-    if (durable_now_ns(durable) - login->take_ns < TAKE_MS * MS_NS)
+    if (durable_now_ns(durable) - login->take_ns < TAKE_RETRY_MS * MS_NS)
         return;
     for (uint32_t slot = 0; (peer = member_status_next_adopter(durable, &slot)) != NULL;) {
         if (durable_is_reachable(durable, peer) && !peer->out.has_failed)
@@ -371,7 +360,7 @@ static bool is_in_doubt(struct durable *durable, struct named_login *login)
     if (login->barrier == 0)
         login->doubt_ns = durable_now_ns(durable);
     if (login->session->terms->is_fresh || durable->env.peers->count == 1 ||
-        durable_now_ns(durable) - login->doubt_ns >= DOUBT_MS * MS_NS)
+        durable_now_ns(durable) - login->doubt_ns >= LOGIN_DOUBT_MS * MS_NS)
         return false;
     if (login->barrier != 0 && !barrier_has_passed(emitter, login->barrier))
         return true;
@@ -490,7 +479,7 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else if (durable->sync.phase == SYNC_DONE && !isolation_holds_login(durable, login) &&
                try_login(durable, login)) {
         return;
-    } else if (durable_now_ns(durable) - login->began_ns >= LOGIN_MS * MS_NS) {
+    } else if (durable_now_ns(durable) - login->began_ns >= LOGIN_TIMEOUT_MS * MS_NS) {
         count(durable->env.context, COUNTER_takeovers_refused);
         refuse(durable, login, ERROR_CLUSTER_ROUTING,
                "the node that hosts the session can't be reached from here; try another node");

@@ -8,14 +8,6 @@
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
 
-enum {
-    RANK_MS = 2000,   /* the lower rank has adopted by then, or reported is_adopting */
-    RANKS_MAX = 3,    /* publishers wait for 10 s */
-    LINGER_MS = 5000, /* an orphan outlasts its adoption elsewhere, in case that node fails too */
-    /* Marks expire (mark_expiry.h), so merging an older file would repeat most of its messages. */
-    RECENT_FILE_MS = 300000,
-};
-
 static bool is_member(const struct durable *durable, uint64_t instance)
 {
     return peers_find(durable->env.peers, instance) != NULL;
@@ -86,7 +78,7 @@ static bool may_have_diverged(const struct durable *durable, const struct named 
 {
     bool may_have_older_file = named->replica.source == NULL &&
                                !durable->env.context->config->syncs_always &&
-                               durable->file.age_ms < RECENT_FILE_MS;
+                               durable->file.age_ms < ORPHAN_RECENT_FILE_MS;
     return (named->replica.source == NULL && record->nodes.bytes == sizeof(uint64_t)) ||
            (!named->replica.is_continued && (record->absent_copy != 0 || may_have_older_file));
 }
@@ -187,7 +179,7 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
     }
     if (is_outlived(durable, named, &record, &holders.live))
         return ORPHAN_IS_USELESS;
-    if (replica->source == NULL && holders.live.instance == 0 && waited_ms < LINGER_MS &&
+    if (replica->source == NULL && holders.live.instance == 0 && waited_ms < ORPHAN_LINGER_MS &&
         has_undecided_survivor(durable, &record))
         return ORPHAN_WAITS;
     if ((replica->source == NULL && !replica->is_overflow && replica->listed_ns == 0 &&
@@ -199,7 +191,7 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
         named_set_orphan(durable, named, true, holders.live.instance);
         if (replica->listed_ns != 0) /* other members may not have the new host's entries yet */
             waited_ms = (durable_now_ns(durable) - replica->listed_ns) / MS_NS;
-        return waited_ms < LINGER_MS ? ORPHAN_WAITS : ORPHAN_IS_USELESS;
+        return waited_ms < ORPHAN_LINGER_MS ? ORPHAN_WAITS : ORPHAN_IS_USELESS;
     }
     if (replica->seen_at != 0 && is_member(durable, replica->seen_at))
         return ORPHAN_IS_USELESS; /* it has ended there */
@@ -224,6 +216,8 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
     named_set_orphan(durable, named, true, 0);
     if (rank > 0 && member_status_next_adopter(durable, &slot) != NULL)
         return ORPHAN_WAITS;
-    return waited_ms < (uint64_t)(rank < RANKS_MAX ? rank : RANKS_MAX) * RANK_MS ? ORPHAN_WAITS
-                                                                                 : ORPHAN_IS_DUE;
+    return waited_ms <
+                   (uint64_t)(rank < ORPHAN_RANKS_MAX ? rank : ORPHAN_RANKS_MAX) * ORPHAN_RANK_MS
+               ? ORPHAN_WAITS
+               : ORPHAN_IS_DUE;
 }

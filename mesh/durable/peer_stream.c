@@ -5,9 +5,7 @@
 #include "mesh/durable/name_index.h"
 
 enum {
-    TIMEOUT_MS = 2000, /* as long as the failure detector takes for a silent node */
     PING_MS = 100,
-    ESTABLISHED_MS = 2000, /* nodes that start together are ready within it */
     LINK_BYTES_MAX =
         6 * 1024 * 1024, /* above the limits of mesh/emit, whose traffic waits for this */
     /* While replicas are being placed, a reader keeps messages for the inboxes that share them. */
@@ -165,10 +163,22 @@ void peer_stream_abandon(struct durable *durable, struct durable_peer *peer, uin
     peer_stream_activate(durable, peer);
 }
 
-bool peer_stream_has_timed_out(const struct durable *durable, const struct durable_peer *peer)
+static bool is_stuck(const struct durable *durable, const struct durable_peer *peer, uint64_t ms)
 {
     return peer->out.ops.first != NULL &&
-           durable_now_ns(durable) - peer->out.progress_ns >= TIMEOUT_MS * MS_NS;
+           durable_now_ns(durable) - peer->out.progress_ns >= ms * MS_NS;
+}
+
+bool peer_stream_has_timed_out(const struct durable *durable, const struct durable_peer *peer)
+{
+    return is_stuck(durable, peer, REPLICA_TIMEOUT_MS);
+}
+
+bool peer_stream_is_silent(const struct durable *durable, const struct durable_peer *peer,
+                           uint64_t ms)
+{
+    return !durable_is_reachable(durable, peer) || peer->out.has_failed ||
+           is_stuck(durable, peer, ms);
 }
 
 /* ---- sending ---- */
@@ -238,7 +248,7 @@ static bool is_established(const struct durable *durable)
 {
     return durable->sync.has_joined_established ||
            (durable->restored_ns != 0 &&
-            durable_now_ns(durable) - durable->restored_ns >= ESTABLISHED_MS * MS_NS);
+            durable_now_ns(durable) - durable->restored_ns >= SYNC_ESTABLISHED_MS * MS_NS);
 }
 
 static void send_acknowledgment(struct durable *durable, struct durable_peer *peer,

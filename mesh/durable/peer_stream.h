@@ -39,7 +39,13 @@ void peer_stream_abandon(struct durable *durable, struct durable_peer *peer, uin
 /* Sends everything unacknowledged again. */
 void peer_stream_rewind(struct durable *durable, struct durable_peer *peer);
 
+/* Returns whether the stream has made no progress for so long that it must be abandoned. */
 bool peer_stream_has_timed_out(const struct durable *durable, const struct durable_peer *peer);
+
+/* Returns whether a peer is silent: it is no member, its link is down, its stream was abandoned, or
+ * it has acknowledged nothing of what is pending for `ms`. */
+bool peer_stream_is_silent(const struct durable *durable, const struct durable_peer *peer,
+                           uint64_t ms);
 
 /* Returns whether replicas here may become orphans soon, or are orphans that nobody hosts. */
 bool peer_stream_is_busy(const struct durable *durable);

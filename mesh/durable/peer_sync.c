@@ -4,12 +4,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 
-enum {
-    ANSWER_MS = 1000, /* as in a barrier */
-    REJOIN_MS = 5000, /* a node that was declared dead must dial the others first, as in topics */
-    SETTLING_MS = 10000, /* as long as publishers wait for an adoption */
-    POLL_MS = 20,
-};
+enum { POLL_MS = 20 };
 
 void peer_sync_probe(struct durable *durable, struct durable_peer *peer)
 {
@@ -57,7 +52,8 @@ void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
     peer->sync.answered = ack->probe;
     peer->sync.head = ack->head;
     peer->sync.is_busy = ack->is_busy;
-    if (ack->is_established && durable_now_ns(durable) - durable->restored_ns < ANSWER_MS * MS_NS)
+    if (ack->is_established &&
+        durable_now_ns(durable) - durable->restored_ns < SYNC_ANSWER_MS * MS_NS)
         durable->sync.has_joined_established = true;
     directory_log_head(durable->env.directory, peer->instance, ack->head);
 }
@@ -150,8 +146,8 @@ void peer_sync_update(struct durable *durable)
 {
     uint64_t waited_ms = (durable_now_ns(durable) - durable->sync.began_ns) / MS_NS;
     if (durable->sync.phase == SYNC_PROBING) {
-        if (!waits_for_any(durable,
-                           waited_ms >= (durable->sync.may_be_dead ? REJOIN_MS : ANSWER_MS))) {
+        if (!waits_for_any(durable, waited_ms >= (durable->sync.may_be_dead ? SYNC_REJOIN_MS
+                                                                            : SYNC_ANSWER_MS))) {
             durable->sync.phase = SYNC_SETTLING;
             durable->orphans_ns = 0;
             durable->has_work = true;
@@ -159,7 +155,7 @@ void peer_sync_update(struct durable *durable)
         }
     } else if (durable->sync.lacks_members ||
                (!waits_for_any(durable, false) && !durable_is_adopting(durable)) ||
-               (waited_ms >= SETTLING_MS && !awaits_any_file(durable))) {
+               (waited_ms >= SYNC_SETTLING_MS && !awaits_any_file(durable))) {
         finish(durable);
         return;
     }

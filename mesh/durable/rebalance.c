@@ -18,7 +18,6 @@ enum {
     GAIN_MIN = 5,
     AWAY_MS = 30000, /* without a move, a round waits this long for evicted clients .. */
     IDLE_MS = 8000,  /* .. and this long if all have returned */
-    PLAN_MS = 2500,  /* until all statuses include the last push */
 };
 
 /* The sums over the serving members, as they have published them. */
@@ -267,7 +266,7 @@ static void plan_pushes(struct durable *durable, const struct survey *survey)
     struct durable_peer *peer;
     uint64_t left =
         own_share(durable, survey, LOAD_OFFLINE, survey->excess[LOAD_OFFLINE] / survey->members);
-    durable->rebalance.plan_ns = durable_now_ns(durable) + PLAN_MS * MS_NS;
+    durable->rebalance.plan_ns = durable_now_ns(durable) + REBALANCE_PLAN_MS * MS_NS;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (!peer->is_member || peer->status.state != STATUS_SERVING)
             continue;
@@ -292,7 +291,7 @@ static void advance_round(struct durable *durable)
     struct survey survey = take_survey(durable, true);
     if (!survey.is_incomplete && memcmp(round->moved, survey.moved, sizeof round->moved) != 0) {
         if (round->moved[LOAD_OFFLINE] != survey.moved[LOAD_OFFLINE])
-            round->plan_ns = now_ns + PLAN_MS * MS_NS;
+            round->plan_ns = now_ns + REBALANCE_PLAN_MS * MS_NS;
         memcpy(round->moved, survey.moved, sizeof round->moved);
         round->active_ns = now_ns;
     }

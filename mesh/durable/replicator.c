@@ -11,7 +11,6 @@
 
 enum {
     LAZY_AT_ONCE = 1024,
-    FULL_MS = 3000,                 /* before a member that has refused a replica is offered more */
     PLACED_AT_ONCE = 256,           /* about a millisecond of work */
     PLACING_BYTES_MAX = 512 * 1024, /* unacknowledged; more would delay commits behind them */
 };
@@ -238,7 +237,7 @@ void replicator_refused(struct durable *durable, struct durable_peer *peer, uint
 {
     struct named *named = named_find_handle(durable, handle);
     peer->out.refusals++;
-    peer->out.full_until_ns = durable_now_ns(durable) + FULL_MS * MS_NS;
+    peer->out.full_until_ns = durable_now_ns(durable) + REPLICA_REFUSED_MS * MS_NS;
     if (named == NULL || find_holder(named, peer) == named->host.holder_count)
         return;
     peer->out.refuses_small = peer->out.refuses_small || is_small(durable, named);

@@ -9,10 +9,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/sessions/session_terms.h"
 
-enum {
-    POSTPONED_MS = 250,
-    CROSSING_MS = 2000, /* covers the commit before WELCOME, and a round trip to the client */
-};
+enum { POSTPONED_MS = 250 };
 
 static bool decode(const struct session *session, struct emit *emit)
 {
@@ -169,7 +166,7 @@ static void allow_for_connect_timeout(struct durable *durable, struct named *nam
     uint64_t now_ns = durable_now_ns(durable);
     if (named->session->terms->was_login_slow && host->grace_ns == 0 &&
         named->session->reason == CLOSE_REASON_CONNECTION_LOST &&
-        now_ns - host->connected_ns < CROSSING_MS * MS_NS)
+        now_ns - host->connected_ns < WILL_CROSSING_MS * MS_NS)
         host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
 }
 

@@ -16,11 +16,6 @@ void will_update(struct durable *durable, struct named *named);
  * confirm that this node is not cut off. */
 bool will_awaits_members(const struct durable *durable, const struct named *named);
 
-enum {
-    WILL_POSTPONE_MS = 4000,         /* by one request */
-    WILL_POSTPONE_TOTAL_MS = 120000, /* anybody can claim a name, and must not suppress its will */
-};
-
 /* Returns whether auth.chain has a step that can be slow enough to need postponements. */
 bool will_awaits_logins(const struct durable *durable);
 

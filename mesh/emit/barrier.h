@@ -13,8 +13,6 @@
 
 #include "mesh/emit/barrier_requests.h"
 
-enum { BARRIER_WAIT_MS = 1000 };
-
 static inline bool barrier_is_idle(const struct emitter *emitter)
 {
     return emitter->barrier.wanted == emitter->barrier.passed &&

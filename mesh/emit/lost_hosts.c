@@ -8,19 +8,10 @@
 #include "mesh/emit/session_listing.h"
 #include "mesh/service_base/lost_nodes.h"
 
-#define ORPHANED_NS (30000 * MS_NS)  /* as long as replicas try to adopt a session */
-#define CONTINUED_NS (10000 * MS_NS) /* a scan has recorded an adoption well within it */
-#define OFFER_NS (7000 * MS_NS)      /* the last replica has adopted a session by then */
-#define JOINING_NS (30000 * MS_NS) /* a node that has served for longer has seen the loss itself */
-#define PULL_NS (10000 * MS_NS)    /* as long as a joiner waits for the members' topics */
-#define PARTITION_NS (15000 * MS_NS) /* the nodes behind one cut are declared dead within it */
-#define REJOIN_NS (5000 * MS_NS)     /* they have all returned within it, unless they are dead */
-
 enum {
     LETTER_LOST = 'l',
     LOG_ROW_BYTES = 17, /* see struct emit_barrier */
     TICK_MS = 100,      /* the unit of continued_sessions.ticks */
-    VERDICT_MS = 500,   /* an adopter learns of a node's death at most this much earlier */
     POLL_MS = 20,
     SCANNED_AT_ONCE = 512, /* about a millisecond */
     PAUSE_MS = 1000,       /* between scans, plus a millisecond for every .. */
@@ -146,7 +137,7 @@ static void note_continued(struct emitter *emitter, struct session_id session, u
         forget_continued(&maps[1]);
         maps[0] = maps[1];
         maps[1] = newer;
-        emitter->lost.continued_ns = emit_now_ns(emitter) + CONTINUED_NS;
+        emitter->lost.continued_ns = emit_now_ns(emitter) + LOST_CONTINUED_MS * MS_NS;
     }
     if (epoch != HASHMAP_NONE && hashmap_put(&maps[0].epochs, key_of(session), epoch))
         (void)hashmap_put(&maps[0].ticks, key_of(session), tick_of(emit_now_ns(emitter)));
@@ -176,7 +167,8 @@ enum session_fate lost_hosts_fate(const struct emitter *emitter, struct session_
         const struct continued_sessions *continued = &emitter->lost.continued[i];
         uint32_t tick = hashmap_get(&continued->ticks, key_of(session));
         /* An adoption before this loss happened in a partition, which the host has outlived. */
-        if (tick != HASHMAP_NONE && (uint64_t)tick + VERDICT_MS / TICK_MS >= tick_of(at->lost_ns) &&
+        if (tick != HASHMAP_NONE &&
+            (uint64_t)tick + LOST_VERDICT_MS / TICK_MS >= tick_of(at->lost_ns) &&
             hashmap_get(&continued->epochs, key_of(session)) >= at->epoch)
             fate = FATE_CONTINUED;
     }
@@ -206,7 +198,7 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
             return false;
     }
     /* An adopter's subscriptions may arrive later than its name. */
-    if (emit_now_ns(emitter) - interest->shard->lost_ns < ORPHANED_NS)
+    if (emit_now_ns(emitter) - interest->shard->lost_ns < LOST_ORPHANED_MS * MS_NS)
         return fate <= FATE_CONTINUED;
     return host != NULL && !host->is_settled && fate == FATE_UNREACHABLE;
 }
@@ -220,7 +212,7 @@ static bool may_lack_replicas(const struct emitter *emitter, const struct lost_h
     while (other != NULL && (other == host || other->is_settled))
         other = host_at(other->link.next);
     return other != NULL || emitter->env.context->config->copies_number == 0 ||
-           emit_now_ns(emitter) - host->lost_ns >= OFFER_NS;
+           emit_now_ns(emitter) - host->lost_ns >= LOST_OFFER_MS * MS_NS;
 }
 
 /* Makes lost_hosts_next_kept return the shard. */
@@ -271,8 +263,8 @@ static void note_offer(struct emitter *emitter, const struct handler *offer)
     const struct span path = handler_index_path(offer);
     struct reader reader;
     reader_init(&reader, path);
-    bool is_joining =
-        emitter->synced_ns == 0 || emit_now_ns(emitter) - emitter->synced_ns < JOINING_NS;
+    bool is_joining = emitter->synced_ns == 0 ||
+                      emit_now_ns(emitter) - emitter->synced_ns < LOST_JOINING_MS * MS_NS;
     if (!is_joining || path.bytes != SESSION_NAMES_NODE_BYTES || reader_u8(&reader) != LETTER_LOST)
         return;
     uint64_t instance = reader_u64(&reader);
@@ -312,7 +304,7 @@ static void pull_shard(struct emitter *emitter, struct lost_host *host)
     }
     host->due_ns = context->now_ns + POLL_MS * MS_NS;
     if (offer == NULL) { /* unless it is still on its way, it was withdrawn */
-        host->is_pulling = is_staged || context->now_ns - host->lost_ns < VERDICT_MS * MS_NS ||
+        host->is_pulling = is_staged || context->now_ns - host->lost_ns < LOST_VERDICT_MS * MS_NS ||
                            !directory_pull_lost(directory, host->instance, 0, 0);
         return;
     }
@@ -326,7 +318,8 @@ static void pull_shard(struct emitter *emitter, struct lost_host *host)
 bool lost_hosts_are_pulled(const struct emitter *emitter)
 {
     const struct lost_host *host = host_at(emitter->lost.hosts.first);
-    while (host != NULL && (!host->is_pulling || emit_now_ns(emitter) - host->lost_ns >= PULL_NS))
+    while (host != NULL &&
+           (!host->is_pulling || emit_now_ns(emitter) - host->lost_ns >= LOST_PULL_MS * MS_NS))
         host = host_at(host->link.next);
     return host == NULL;
 }
@@ -464,7 +457,8 @@ static bool scan_slice(struct emitter *emitter, struct lost_host *host)
 {
     uint64_t now_ns = emit_now_ns(emitter);
     if (host->scanned == 0)
-        host->is_expiring = now_ns >= host->until_ns && now_ns - host->lost_ns >= ORPHANED_NS;
+        host->is_expiring =
+            now_ns >= host->until_ns && now_ns - host->lost_ns >= LOST_ORPHANED_MS * MS_NS;
     while (directory_next_session_of(emitter->env.directory, host->instance, &host->cursor)) {
         bool is_unreachable = scan_session(emitter, host, host->cursor);
         if (is_unreachable && host->is_expiring)
@@ -488,7 +482,7 @@ static bool review_host(struct emitter *emitter, struct lost_host *host)
     if (host->is_pulling)
         return true;
     uint64_t head = directory_keep_lost(emitter->env.directory, host->instance, !host->is_settled);
-    host->due_ns = emit_now_ns(emitter) + (host->is_settled ? CONTINUED_NS : MS_NS);
+    host->due_ns = emit_now_ns(emitter) + (host->is_settled ? LOST_CONTINUED_MS * MS_NS : MS_NS);
     if (host->is_settled)
         return head != 0;
     if (!scan_slice(emitter, host))
@@ -676,7 +670,7 @@ static bool pull_logs(struct emitter *emitter)
 static void review_rejoin(struct emitter *emitter)
 {
     if (emit_now_ns(emitter) >= emitter->lost.rejoin_ns) {
-        emitter->lost.rejoin_ns = emit_now_ns(emitter) + REJOIN_NS;
+        emitter->lost.rejoin_ns = emit_now_ns(emitter) + PAUSE_REJOIN_MS * MS_NS;
         emitter->lost.is_overdue = true;
         begin_survey(emitter); /* sessions may have moved on, or a witness has dropped a shard */
     }
@@ -734,7 +728,8 @@ static bool awaits_several(const struct emitter *emitter)
 {
     const struct lost_host *next, *host = host_at(emitter->lost.hosts.first);
     for (; host != NULL && (next = host_at(host->link.next)) != NULL; host = next) {
-        if (next->lost_ns - host->lost_ns < PARTITION_NS && !(host->is_settled && next->is_settled))
+        if (next->lost_ns - host->lost_ns < PAUSE_PARTITION_MS * MS_NS &&
+            !(host->is_settled && next->is_settled))
             return true;
     }
     return false;
@@ -760,13 +755,14 @@ void lost_hosts_remove(struct emitter *emitter, uint64_t instance)
 
 void lost_hosts_await_rejoin(struct emitter *emitter, uint64_t lost_ns)
 {
-    uint64_t divided_ns = lost_ns > PARTITION_NS ? lost_ns - PARTITION_NS : 0;
+    uint64_t divided_ns =
+        lost_ns > PAUSE_PARTITION_MS * MS_NS ? lost_ns - PAUSE_PARTITION_MS * MS_NS : 0;
     if (emitter->lost.rejoin_ns == 0 || divided_ns < emitter->lost.divided_ns)
         emitter->lost.divided_ns = divided_ns;
     if (emitter->lost.rejoin_ns == 0 && emitter->index.count == 0)
         return;
     if (emitter->lost.rejoin_ns == 0) {
-        emitter->lost.rejoin_ns = emit_now_ns(emitter) + REJOIN_NS;
+        emitter->lost.rejoin_ns = emit_now_ns(emitter) + PAUSE_REJOIN_MS * MS_NS;
         emitter->lost.is_overdue = false;
     }
     begin_survey(emitter);

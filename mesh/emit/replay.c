@@ -19,8 +19,6 @@ enum {
     JOINT_MIN = 32,    /* fewer subscriptions are always replayed in the order of subscribing */
     BURST_GAP_MS = 50, /* between SUBSCRIBEs of a client that awaits each reply */
     BLOCKED_MS = 5,
-    LATE_MS =
-        15000, /* a write whose sequencer was lost succeeds at its successor within this time */
 };
 
 struct replay {
@@ -147,7 +145,7 @@ void replay_start(struct emitter *emitter, struct recipient *recipient,
                                      emitter->retained.barrier_at_retry >= replay->barrier;
         if (subscription->may_be_stale)
             emitter->replays.late_until_ns = replay->late_until_ns =
-                emit_now_ns(emitter) + LATE_MS * MS_NS;
+                emit_now_ns(emitter) + RETAINED_LATE_MS * MS_NS;
     }
     replay->wants_end = replay->wants_end || wants_end;
     replay_wake(emitter, recipient);

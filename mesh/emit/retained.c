@@ -12,8 +12,6 @@
 enum {
     BACKLOG_MAX = 64, /* with more values of a path waiting, only the newest is written */
     RETRY_MS = 50,
-    RECENT_MS = 10000, /* replication to every node takes far less */
-    RESYNC_MS = 1000,  /* for the interests of a member that has returned to be known again */
 };
 
 struct retained_path {
@@ -133,7 +131,7 @@ void retained_written(struct emitter *emitter, uint64_t token, enum error code)
  * the value as already delivered. */
 static void resend_to_returned(struct emitter *emitter, const struct window_entry *entry)
 {
-    uint64_t span_ns = (emitter->env.context->config->emit_timeout_ms + RESYNC_MS) * MS_NS;
+    uint64_t span_ns = (emitter->env.context->config->emit_timeout_ms + RETAINED_RESYNC_MS) * MS_NS;
     uint64_t since_ns = entry->deadline_ns > span_ns ? entry->deadline_ns - span_ns : 0;
     if (emitter->retained.returned_ns > since_ns)
         routing_send_to_returned(emitter, entry->message, since_ns);
@@ -142,7 +140,7 @@ static void resend_to_returned(struct emitter *emitter, const struct window_entr
 /* Ends the entries up to the one that was written. */
 static void finish_entries(struct emitter *emitter, struct retained_path *path)
 {
-    emitter->retained.recent_until_ns = emit_now_ns(emitter) + RECENT_MS * MS_NS;
+    emitter->retained.recent_until_ns = emit_now_ns(emitter) + RETAINED_RECENT_MS * MS_NS;
     if (path->code == ERROR_OK && path->entries.last == &path->written->queued)
         resend_to_returned(emitter, path->written);
     while (path->written != NULL) {

@@ -13,14 +13,12 @@
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
 
-#define REFUSED_NS (70000 * MS_NS) /* longer than a former host lists a session that has moved */
 #define RESCAN_NS (250 * MS_NS)
 #define RENEWAL_NS (10000 * MS_NS) /* an address may expire this much earlier than its route */
 
 enum {
-    PATIENCE_MS = 10000, /* longer than a handover or an adoption may take */
-    POLL_MS = 5,         /* how often parked routes compare the directory's hash */
-    SWEEP_MS = 250,      /* between sweeps, plus a millisecond for every .. */
+    POLL_MS = 5,    /* how often parked routes compare the directory's hash */
+    SWEEP_MS = 250, /* between sweeps, plus a millisecond for every .. */
     SWEPT_PER_PAUSE_MS = 100,
     REVIEWED_AT_ONCE = 1024, /* routes; about a millisecond if their targets become hints */
     RESUMED_AT_ONCE = 256,   /* hints of one route */
@@ -444,7 +442,7 @@ static void send_targets(struct emitter *emitter, struct route *route, struct em
             break;
         send_next(emitter, route, peer);
     }
-    bool is_stalled = route->idle_ms >= PATIENCE_MS;
+    bool is_stalled = route->idle_ms >= ROUTE_PARKED_MS;
     if ((route->unsent != NULL || is_stalled) && is_durable(emitter, route, at->instance))
         store_hints(emitter, route, at);
     if (is_stalled && route->hints > 0 && emit_now_ns(emitter) >= route->expires_ns) {
@@ -508,8 +506,8 @@ static void review_parked(struct emitter *emitter, struct route *route,
 {
     uint64_t now_ns = emit_now_ns(emitter);
     uint64_t since_ns = at->is_host_down ? at->lost_ns : route->parked_ns;
-    bool may_wait = is_refused && now_ns < since_ns + REFUSED_NS;
-    if (route->hints == 0 && now_ns < since_ns + PATIENCE_MS * MS_NS &&
+    bool may_wait = is_refused && now_ns < since_ns + ROUTE_REFUSED_MS * MS_NS;
+    if (route->hints == 0 && now_ns < since_ns + ROUTE_PARKED_MS * MS_NS &&
         (at->instance != 0 || find_unhosted(emitter, route).instance == 0))
         return;
     reassign_to_live(emitter, route);
@@ -658,8 +656,8 @@ static void sweep_routes(struct deadline *due)
     for (uint32_t i = 0; i < REVIEWED_AT_ONCE && routes->count > 0 &&
                          (route = slots_next(routes, &emitter->routes.sweep_cursor)) != NULL;
          i++) {
-        route->is_swept = route->hints > 0 || route->idle_ms >= PATIENCE_MS;
-        route->idle_ms += route->idle_ms < PATIENCE_MS ? pause_ms : 0;
+        route->is_swept = route->hints > 0 || route->idle_ms >= ROUTE_PARKED_MS;
+        route->idle_ms += route->idle_ms < ROUTE_PARKED_MS ? pause_ms : 0;
         if (route->is_swept)
             touch_route(emitter, route);
     }

@@ -12,6 +12,7 @@
 #include "mesh/emit/interest_index.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/service_base/service_env.h"
+#include "mesh/session_timeouts.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/subscription_limits.h"
 #include "mesh/topics/index/subscription_index.h"
