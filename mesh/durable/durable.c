@@ -22,8 +22,8 @@
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/hints.h"
-#include "mesh/emit/lost_hosts.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/emit/routing_pause.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
@@ -475,7 +475,7 @@ void durable_link_refused(struct durable *durable)
 
 void durable_held_dead(struct durable *durable)
 {
-    lost_hosts_await_rejoin(durable->emitter, durable_now_ns(durable));
+    routing_pause_begin(durable->emitter, durable_now_ns(durable));
     if (durable->stage != DURABLE_STARTING)
         peer_sync_begin(durable, true);
 }

@@ -18,6 +18,7 @@
 #include "mesh/emit/following.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
+#include "mesh/emit/routing_pause.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
 
@@ -235,7 +236,7 @@ static bool has_ended_there(struct durable *durable, struct named *named,
         holders->number > named->host.name.number || is_continuation(&holders->lost, named))
         return false;
     if (peer_sync_is_current(durable, peer) && directory_is_synced(durable->env.directory) &&
-        durable->emitter->lost.rejoin_ns == 0 && !is_listed_by(durable, named, peer->instance))
+        !routing_pause_is_active(durable->emitter) && !is_listed_by(durable, named, peer->instance))
         return true;
     durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
     return false;

@@ -15,6 +15,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/following.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/emit/routing_pause.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
@@ -420,7 +421,7 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
         named->host.reprieves = 0;
         return lost_nodes_may_return(&durable->env, named->host.absent_copy);
     }
-    if (named->host.contested_ns != 0 || durable->emitter->lost.rejoin_ns != 0)
+    if (named->host.contested_ns != 0 || routing_pause_is_active(durable->emitter))
         return true;
     /* A node that lacked members adopts its older copy only now, and a client may resume that. */
     uint64_t returned_ns = durable->env.lost_nodes->returned_ns;

@@ -3,6 +3,7 @@
 #include "mesh/durable/shard_file.h"
 
 #include "mesh/emit/lost_hosts.h"
+#include "mesh/emit/routing_pause.h"
 
 enum { PART_BYTES = 16 * 1024 };
 
@@ -117,7 +118,7 @@ void shard_file_write(struct durable *durable, enum durable_channel channel)
 {
     struct op_writer *ops = &durable->file.writers[channel];
     struct list *shards = &durable->file.shards[channel];
-    if (durable->emitter->lost.rejoin_ns == 0) /* until then, the partition may not be over */
+    if (!routing_pause_is_active(durable->emitter)) /* until then, the partition may not be over */
         drop_released(durable, ops, shards);
     for (struct kept_shard kept = {0}; next_kept(durable, &kept);) {
         struct stored_shard *shard = find_shard(shards, kept.instance);

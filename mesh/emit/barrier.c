@@ -2,8 +2,8 @@
  * front of their lists, so the checks between inputs are amortized O(1). */
 #include "mesh/emit/barrier.h"
 
-#include "mesh/emit/lost_hosts.h"
 #include "mesh/emit/retained.h"
+#include "mesh/emit/routing_pause.h"
 #include "mesh/topics/retained_values.h"
 #include "mesh/topics/topics.h"
 #include "proto/log.h"
@@ -11,7 +11,7 @@
 static void send_request(struct emitter *emitter, const struct emit_peer *peer)
 {
     const struct emit_barrier fields = {.head = emitter->barrier.head,
-                                        .wants_logs = emitter->lost.rejoin_ns != 0};
+                                        .wants_logs = routing_pause_is_active(emitter)};
     const struct outgoing message = {.kind = KIND_BARRIER,
                                      .correlation = emitter->barrier.started,
                                      .schema = &emit_barrier_schema,
@@ -97,7 +97,7 @@ static bool advance_barrier(struct emitter *emitter)
 static void send_answer(struct emitter *emitter, const struct emit_peer *peer)
 {
     struct emit_barrier fields = {.head = directory_log_version(emitter->env.directory)};
-    if (peer->rejoin.wants_logs && !lost_hosts_encode_logs(emitter, &fields.logs))
+    if (peer->survey.wants_logs && !routing_pause_encode_logs(emitter, &fields.logs))
         return; /* the peer repeats its request */
     fields.expects_retry = emit_now_ns(emitter) < emitter->retained.retry_until_ns;
     struct outgoing message = {.kind = KIND_BARRIER_DONE,
@@ -199,7 +199,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
         return ERROR_INVALID_MESSAGE;
     /* A node that refutes a mere suspicion too late never sees its own death in the gossip. */
     if (fields.was_dead)
-        lost_hosts_await_rejoin(emitter, emit_now_ns(emitter));
+        routing_pause_begin(emitter, emit_now_ns(emitter));
     if (fields.was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
     if (fields.was_dead || fields.was_absent) {
@@ -208,7 +208,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     }
     directory_log_head(emitter->env.directory, peer->instance, fields.head);
     if (message->kind == KIND_BARRIER_DONE) {
-        lost_hosts_note_answer(emitter, peer, message->correlation, &fields);
+        routing_pause_note_answer(emitter, peer, message->correlation, &fields);
         if (fields.expects_retry)
             emitter->retained.barrier_at_retry = emitter->barrier.started;
         return receive_answer(emitter, peer, message, fields.head);
@@ -219,7 +219,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
         peer->barrier.write_number = UINT64_MAX;
     peer->barrier.correlation = message->correlation;
     peer->barrier.head = fields.head;
-    peer->rejoin.wants_logs = fields.wants_logs;
+    peer->survey.wants_logs = fields.wants_logs;
     if (!list_has(&emitter->barrier.requesting, &peer->barrier.requesting))
         list_append(&emitter->barrier.requesting, &peer->barrier.requesting);
     else

@@ -14,6 +14,7 @@
 #include "mesh/emit/replies.h"
 #include "mesh/emit/retained.h"
 #include "mesh/emit/routing.h"
+#include "mesh/emit/routing_pause.h"
 #include "mesh/emit/session_routes.h"
 #include "mesh/emit/transfers.h"
 #include "mesh/emit/window.h"
@@ -96,6 +97,12 @@ static size_t peers_bytes(const struct emitter *emitter)
     return emitter->env.peers->capacity * sizeof *emitter->peers;
 }
 
+static void review_lost_hosts(struct deadline *due)
+{
+    routing_pause_review(due->owner);
+    lost_hosts_review(due->owner);
+}
+
 struct emitter *emitter_new(const struct service_env *env)
 {
     struct context *context = env->context;
@@ -111,7 +118,7 @@ struct emitter *emitter_new(const struct service_env *env)
     window_init(emitter);
     session_routes_init(emitter);
     hints_init(emitter);
-    lost_hosts_init(emitter);
+    lost_hosts_init(emitter, review_lost_hosts);
     retained_init(emitter);
     emitter->recipients = memory_new(memory, MEMORY_TABLES, recipients_bytes(emitter));
     emitter->peers = memory_new(memory, MEMORY_TABLES, peers_bytes(emitter));
@@ -139,6 +146,7 @@ static void clear_tables(struct emitter *emitter)
     broadcasts_clear(emitter);
     session_routes_clear(emitter);
     hints_clear(emitter);
+    routing_pause_clear(emitter);
     lost_hosts_clear(emitter);
     for (uint32_t slot = 0; emitter->peers != NULL && slot < emitter->env.peers->used; slot++) {
         struct emit_peer *peer = &emitter->peers[slot];
@@ -365,6 +373,7 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
         return;
     *peer = (struct emit_peer){.instance = node->instance};
     transfers_init_peer(emitter, peer);
+    routing_pause_node_joined(emitter, node->instance);
     lost_hosts_remove(emitter, node->instance);
     set_pacing(emitter, emitter->env.peers->count);
     peer->barrier.was_absent = directory_has_lost_interest(emitter->env.directory, node->instance);
@@ -382,6 +391,7 @@ void emitter_node_gone(struct emitter *emitter, const struct node *node)
     struct emit_peer *peer = &emitter->peers[node->slot];
     emitter->retained.recipients_at_loss = emitter->recipients_made;
     emitter->retained.barrier_at_loss = emitter->barrier.started;
+    routing_pause_node_gone(emitter);
     lost_hosts_add(emitter, node->instance);
     routing_peer_lost(emitter, peer);
     link_receiver_clear(emitter, peer);

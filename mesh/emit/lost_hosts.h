@@ -25,12 +25,53 @@ struct kept_shard {
     bool may_return;   /* see lost_nodes_may_return */
 };
 
-void lost_hosts_init(struct emitter *emitter);
+/* A node that was lost or has left, for as long as the directory keeps its shard. */
+struct lost_host {
+    struct list_node link;
+    uint64_t instance;
+    uint64_t lost_ns, until_ns; /* its hint window */
+    uint64_t until_ms;          /* its end as stored and offered; 0: the shard is not stored */
+    uint64_t due_ns;
+    struct hashmap fates;     /* of the sessions that are not unreachable */
+    struct session_id cursor; /* of the scan */
+    uint32_t scanned, unreachable;
+    uint64_t witness, head; /* set by routing_pause.c: a member has its log up to there; 0: none */
+    bool is_pulling, is_offered;
+    bool is_lasting;  /* adoptions may not cover all its sessions, so joiners need the shard */
+    bool is_settled;  /* its shard is no longer needed */
+    bool is_expiring; /* the scan is the last one, and logs the end of the window */
+};
+
+enum { LOST_HOSTS_POLL_MS = 20 }; /* while a shard or a log is being pulled */
+
+static inline struct lost_host *lost_hosts_at(struct list_node *node)
+{
+    return EMIT_ITEM(node, lost_host, link);
+}
+
+/* `review` is called when a review is due, and must call lost_hosts_review. */
+void lost_hosts_init(struct emitter *emitter, deadline_fn *review);
 void lost_hosts_clear(struct emitter *emitter);
 
 /* Record that a member is lost or has left, and that a node is a member (again). */
 void lost_hosts_add(struct emitter *emitter, uint64_t instance);
 void lost_hosts_remove(struct emitter *emitter, uint64_t instance);
+
+struct lost_host *lost_hosts_find(const struct emitter *emitter, uint64_t instance);
+
+/* Begins to track a lost node. Returns NULL without memory; its sessions are then awaited only for
+ * their adoption, and get no hints. */
+struct lost_host *lost_hosts_track(struct emitter *emitter, uint64_t instance);
+
+/* Returns whether nothing is known to have taken the place of this session of the host. */
+bool lost_hosts_is_unreachable(const struct lost_host *host, struct session_id session);
+
+/* Keeps the host's shard and scans it from the start, because more of its log has arrived. */
+void lost_hosts_rescan(struct emitter *emitter, struct lost_host *host);
+
+/* Advances the pulls and scans that are due, and requests a review at that time or earlier. */
+void lost_hosts_review(struct emitter *emitter);
+void lost_hosts_review_at(struct emitter *emitter, uint64_t at_ns);
 
 /* Advances to the shard with the next higher instance. Returns false if there is none. */
 bool lost_hosts_next_kept(const struct emitter *emitter, struct kept_shard *kept);
@@ -39,16 +80,6 @@ bool lost_hosts_next_kept(const struct emitter *emitter, struct kept_shard *kept
  * that node already, or the entries are malformed or do not fit. */
 bool lost_hosts_restore(struct emitter *emitter, const struct kept_shard *kept,
                         struct span entries);
-
-/* Pauses routing until this node's directory has caught up after a partition or a stall. */
-void lost_hosts_await_rejoin(struct emitter *emitter, uint64_t lost_ns);
-
-/* Encodes the `logs` of struct emit_barrier in scratch memory. Returns false without memory. */
-bool lost_hosts_encode_logs(struct emitter *emitter, struct span *logs);
-
-/* Records which logs a member has, if it answers a barrier of the pause. */
-void lost_hosts_note_answer(struct emitter *emitter, struct emit_peer *peer, uint64_t barrier,
-                            const struct emit_barrier *answer);
 
 /* Examines a new directory entry of OWNERSHIP_KIND_NAME. Returns a session that it has replaced,
  * or none. */

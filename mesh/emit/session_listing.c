@@ -14,21 +14,21 @@ struct session_listing *session_listing_new(struct emitter *emitter, uint64_t ho
     listing->host = host;
     listing->writer = hash_mix(hash_mix(context->instance + context->now_ns) ^ host);
     listing->until_ms = until_ms;
-    list_prepend(&emitter->lost.listings, &listing->link);
+    list_prepend(&emitter->pause.listings, &listing->link);
     return listing;
 }
 
 void session_listing_free(struct emitter *emitter, struct session_listing *listing)
 {
     struct memory *memory = &emitter->env.context->memory;
-    list_remove(&emitter->lost.listings, &listing->link);
+    list_remove(&emitter->pause.listings, &listing->link);
     memory_free(memory, MEMORY_TABLES, listing->entries, listing->capacity);
     memory_free(memory, MEMORY_TABLES, listing, sizeof *listing);
 }
 
 struct session_listing *session_listing_first(const struct emitter *emitter)
 {
-    return EMIT_ITEM(emitter->lost.listings.first, session_listing, link);
+    return EMIT_ITEM(emitter->pause.listings.first, session_listing, link);
 }
 
 static void append_entry(struct emitter *emitter, struct session_listing *listing,

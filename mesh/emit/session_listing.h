@@ -1,5 +1,5 @@
 /* session_listing.h - a copy of the directory entries with which a lost node has listed durable
- * sessions. lost_hosts.c holds it while routing is paused at the end of a partition.
+ * sessions. routing_pause.c holds it while routing is paused at the end of a partition.
  * Memory: MEMORY_TABLES, like the copy of a snapshot; allocation does not fail. */
 #ifndef WEFT_MESH_EMIT_SESSION_LISTING_H
 #define WEFT_MESH_EMIT_SESSION_LISTING_H

@@ -9,6 +9,7 @@
 #include "mesh/emit/groups.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/lost_hosts.h"
+#include "mesh/emit/routing_pause.h"
 #include "mesh/emit/transfers.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -548,7 +549,7 @@ static struct emit_peer *dispatch_route(struct emitter *emitter, struct route *r
         route->was_resumed = route->was_resumed && !at.is_host_down;
         if (peer == NULL)
             route->instance = 0; /* if the same host returns, it is sent everything again */
-        if (peer == NULL && emitter->lost.rejoin_ns == 0)
+        if (peer == NULL && !routing_pause_is_active(emitter))
             follow_fate(emitter, route, &at);
         review_parked(emitter, route, &at, peer != NULL);
     }

@@ -326,13 +326,14 @@ struct emit_peer {
         uint64_t correlation, head, write_number; /* of its own request */
     } barrier;
 
+    /* The Unix time at which it first joined, if this node had accepted messages; or 0. */
+    uint64_t unknown_ms;
+
     struct {
-        /* The Unix time at which it first joined, if this node had accepted messages; or 0. */
-        uint64_t unknown_ms;
         uint64_t head;    /* this much of its directory log is needed to end the pause */
         bool is_surveyed; /* it is known which logs it has */
         bool wants_logs;  /* in the answer to its own request */
-    } rejoin;             /* see lost_hosts.c */
+    } survey;             /* see routing_pause.h */
 };
 
 struct emitter {
@@ -432,15 +433,20 @@ struct emitter {
     } hints;
 
     struct {
-        struct list hosts, listings;
+        struct list hosts;
+        deadline_fn *review;
         struct continued_sessions continued[2]; /* the newer one first */
         uint64_t continued_ns;                  /* when the older is dropped */
-        uint64_t rejoin_ns;  /* routing is paused, and members are surveyed again then; 0: not */
-        uint64_t barrier;    /* the first of the current survey */
-        uint64_t divided_ns; /* the nodes that were lost since then are expected back .. */
-        bool is_overdue;     /* .. unless they have had their time */
-        bool has_accepted;   /* a message of level 1 or 2, since this node started */
+        bool has_accepted; /* a message of level 1 or 2, since this node started */
     } lost;
+
+    struct {
+        uint64_t survey_ns;   /* when the members are surveyed again; 0: routing is not paused */
+        uint64_t barrier;     /* the first of the current survey */
+        uint64_t divided_ns;  /* the nodes that were lost since then are expected back .. */
+        bool is_overdue;      /* .. unless they have had their time */
+        struct list listings; /* see session_listing.h */
+    } pause;                  /* see routing_pause.h */
 
     struct {
         uint64_t started, passed, wanted; /* numbers of barriers */

@@ -7,6 +7,7 @@
 #ifndef WEFT_MESH_EMIT_WINDOW_H
 #define WEFT_MESH_EMIT_WINDOW_H
 
+#include "mesh/emit/routing_pause.h"
 #include "mesh/emit/state.h"
 
 enum { WINDOW_KEYS_OF_SESSION_MAX = 65536 }; /* one for each packet identifier of MQTT */
@@ -91,7 +92,7 @@ void window_withdraw_abandoned(struct emitter *emitter);
 static inline struct window_entry *window_next_routable(const struct emitter *emitter)
 {
     struct window_entry *entry = EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
-    if (entry == NULL || emitter->lost.rejoin_ns != 0)
+    if (entry == NULL || routing_pause_is_active(emitter))
         return NULL;
     if (entry->ticket == 0)
         return entry;
