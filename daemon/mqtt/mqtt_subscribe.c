@@ -43,7 +43,7 @@ void mqtt_subscribe_check_stats(struct mqtt_session *session, uint64_t correlati
                                                              .fields = &members});
 }
 
-void mqtt_subscribe_send_stats(struct mqtt_session *session, bool is_retained)
+void mqtt_subscribe_send_stats(struct mqtt_session *session, bool is_replay)
 {
     session->has_stats = false;
     for (size_t i = 0; mqtt_stats_path(i) != NULL; i++) {
@@ -52,7 +52,7 @@ void mqtt_subscribe_send_stats(struct mqtt_session *session, bool is_retained)
         struct emit_delivery delivery = {.path = span_text(mqtt_stats_path(i)),
                                          .type = VALUE_STRING,
                                          .is_retained = true,
-                                         .is_replay = is_retained};
+                                         .is_replay = is_replay};
         delivery.tag = mqtt_filters_next(&session->filters, delivery.path, &cursor);
         if (delivery.tag == 0)
             continue;

@@ -18,7 +18,7 @@ void mqtt_subscribe_on_resumed(struct mqtt_session *session, const struct messag
 void mqtt_subscribe_check_stats(struct mqtt_session *session, uint64_t correlation);
 
 /* Publishes the statistics that the client has subscribed to. */
-void mqtt_subscribe_send_stats(struct mqtt_session *session, bool is_retained);
+void mqtt_subscribe_send_stats(struct mqtt_session *session, bool is_replay);
 
 void mqtt_subscribe_clear(struct mqtt_session *session);
 

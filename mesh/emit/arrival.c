@@ -125,7 +125,7 @@ static struct update update_of(struct arrival *arrival)
     return (struct update){.message = arrival_share(arrival),
                            .key = UPDATE_KEY_EMITTED,
                            .policy = TOPIC_POLICY_OFF,
-                           .is_retained = !arrival->fields->is_retained};
+                           .is_deferrable = !arrival->fields->is_retained};
 }
 
 static bool has_replay(const struct recipient *recipient)
@@ -161,7 +161,7 @@ static void send_at_most_once(struct arrival *arrival, struct recipient *recipie
     struct emitter *emitter = arrival->emitter;
     const struct update update = update_of(arrival);
     bool is_full = send_queue_share_left(&recipient->session->outbound, QUEUE_FOR_DEFERRABLE) == 0;
-    if (update.message == NULL || (is_full && (update.is_retained || member != NULL))) {
+    if (update.message == NULL || (is_full && (update.is_deferrable || member != NULL))) {
         recipient_note_loss(emitter, recipient, arrival->fields->path);
     } else if (member != NULL) {
         const struct emit_delivery own = {.is_group = true, .tag = member->tag};
@@ -642,7 +642,7 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
             recipient_note_loss(emitter, matches, change->path);
             continue;
         }
-        if (!update.is_retained && has_replay(matches))
+        if (!update.is_deferrable && has_replay(matches))
             replay_supersede(emitter, matches, change->path, true);
         recipient_send_update(emitter, matches, &update);
         count(emitter->env.context, COUNTER_topic_updates_told);

@@ -8,7 +8,7 @@
  * An update is open while a newer one of its topic may merge into it. An end is never open, because
  * a client that has seen it has forgotten the topic. So a topic that is repeatedly created and
  * removed fills a slow client's queue with its ends.
- * Retained updates skip these steps. A half-full queue defers them, which keeps the other half free
+ * Deferrable updates skip these steps. A half-full queue defers them, which keeps the other half free
  * for responses.
  *
  * (U1) while FULL, each topic with policy `conflate` has at most one open waiting update
@@ -126,8 +126,8 @@ static enum error subscription_end(struct send_queue *queue, uint32_t key)
                                                                      : ERROR_LIMIT_REACHED;
 }
 
-/* Returns whether the queue defers retained updates now. */
-static bool defers_retained(const struct send_queue *queue)
+/* Returns whether the queue defers deferrable updates now. */
+static bool is_deferring(const struct send_queue *queue)
 {
     return !chain_is_empty(&queue->deferred) ||
            send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0;
@@ -215,7 +215,8 @@ static bool push_update(struct send_queue *queue, const struct update *update)
     };
     if (!update->is_end && update->policy == TOPIC_POLICY_UNSUBSCRIBE)
         queue->ending_updates++;
-    queue->has_off = queue->has_off || (update->policy == TOPIC_POLICY_OFF && !update->is_retained);
+    queue->has_off =
+        queue->has_off || (update->policy == TOPIC_POLICY_OFF && !update->is_deferrable);
     if (!update->is_end && conflation_merge_applies(queue, update->policy))
         conflation_merge_add(queue, record);
     send_queue_pushed(queue, bytes);
@@ -229,12 +230,12 @@ enum error conflation_send(struct send_queue *queue, const struct update *update
     require(!update->is_end || update->marks == 0);
     if (!update->is_end && is_ended(queue, update->key))
         return ERROR_OK; /* (U4) */
-    bool is_lossy = update->is_retained && update->key == UPDATE_KEY_EMITTED;
+    bool is_lossy = update->is_deferrable && update->key == UPDATE_KEY_EMITTED;
     if (is_lossy && send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0) {
         queue->outbox->on_dropped(queue->outbox->drop_observer, queue->owner, update->message);
         return ERROR_OK;
     }
-    if (update->is_retained && !is_lossy && defers_retained(queue))
+    if (update->is_deferrable && !is_lossy && is_deferring(queue))
         return defer_update(queue, update);
     while ((error = find_merge_target(queue, update, &older)) == ERROR_OK) {
         size_t replaced_bytes = older == NULL ? 0 : queued_bytes(older);
@@ -280,22 +281,22 @@ static enum error send_each(struct send_queue *queue, const struct batch *batch,
         const struct update update = {.message = at->message,
                                       .key = at->key,
                                       .policy = (enum topic_policy)at->policy,
-                                      .is_retained = at->is_retained,
+                                      .is_deferrable = at->is_deferrable,
                                       .is_end = at->is_end};
         error = conflation_send(queue, &update);
     }
     return error;
 }
 
-/* Returns how many of the updates fit without merging. Retained ones may fill half of the queue. */
+/* Returns how many of the updates fit without merging. Deferrable ones may fill half of the queue. */
 static uint32_t count_fitting(const struct send_queue *queue, const struct batch *batch,
                               uint32_t from, uint32_t to)
 {
-    if (batch->has_retained && defers_retained(queue))
+    if (batch->has_deferrable && is_deferring(queue))
         return 0;
-    uint32_t limit = batch->has_retained ? queue->messages_max / 2 : send_queue_capacity(queue);
+    uint32_t limit = batch->has_deferrable ? queue->messages_max / 2 : send_queue_capacity(queue);
     size_t limit_bytes =
-        batch->has_retained ? queue->bytes_max / 2 : send_queue_capacity_bytes(queue);
+        batch->has_deferrable ? queue->bytes_max / 2 : send_queue_capacity_bytes(queue);
     uint32_t free = limit - queue->messages, min = from;
     uint32_t max = to - from < free ? to : from + free;
     while (min < max) {
@@ -339,7 +340,7 @@ enum error conflation_send_batch(struct send_queue *queue, struct batch *batch, 
 {
     while (from < to && queue->state == QUEUE_OPEN) {
         if (update_full_state(queue)) /* fanout_merge_batch is linear in the queue's length */
-            return !batch->has_retained && queue->messages / 2 <= queue->messages_max &&
+            return !batch->has_deferrable && queue->messages / 2 <= queue->messages_max &&
                            fanout_merge_batch(queue, batch, from, to)
                        ? ERROR_OK
                        : send_each(queue, batch, from, to);
@@ -349,7 +350,7 @@ enum error conflation_send_batch(struct send_queue *queue, struct batch *batch, 
         from += count;
         if (from == to)
             return ERROR_OK;
-        if (batch->has_retained)
+        if (batch->has_deferrable)
             return send_each(queue, batch, from, to);
         queue->outbox->overflow.full++;
         if (!conflation_reclaim(queue))

@@ -32,10 +32,10 @@ struct update {
     struct shared_message *message; /* from conflation_share; the queue takes a reference */
     uint32_t key;                   /* the topic's number on this node; a key keeps its policy */
     enum topic_policy policy;
-    uint8_t marks;    /* bits of enum topic_mark that only this receiver gets */
-    bool is_start;    /* a subscription begins: merges into nothing older */
-    bool is_end;      /* the topic or the subscription is over; any message, without marks */
-    bool is_retained; /* its owner can resend it; see conflation_next_deferred */
+    uint8_t marks;      /* bits of enum topic_mark that only this receiver gets */
+    bool is_start;      /* a subscription begins: merges into nothing older */
+    bool is_end;        /* the topic or the subscription is over; any message, without marks */
+    bool is_deferrable; /* it may fill only half of a queue; see conflation_next_deferred */
 };
 
 /* Encodes a message once for all queues. Ignores consumes_credit and is_urgent: an update always
@@ -67,9 +67,9 @@ uint32_t conflation_switch(struct send_queue *queue, bool is_conflated);
  * caller then queues the end. No value of that topic is queued until the key is popped. */
 bool conflation_next_ended(struct send_queue *queue, uint32_t *key);
 
-/* Pops a retained update that was deferred because the queue was half full, or returns false. The
+/* Pops a deferrable update that was deferred because the queue was half full, or returns false. The
  * caller receives a reference to the message, and later resends each topic from its first deferred
- * update. Until all are popped, the queue defers every retained update, and may omit later ones of
+ * update. Until all are popped, the queue defers every deferrable update, and may omit later ones of
  * the same topic from this list. */
 struct deferred_update {
     struct shared_message *message;

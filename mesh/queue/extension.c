@@ -38,7 +38,7 @@ static struct amount measure_unmergeable(const struct send_queue *queue)
         if (record->where == QUEUED_SHARED && !record->is_end)
             add_unmergeable(&sum, record->policy, queued_bytes(record));
         if (record->where != QUEUED_BATCH ||
-            !(record->batch->has_off || record->batch->has_retained))
+            !(record->batch->has_off || record->batch->has_deferrable))
             continue;
         for (uint32_t i = record->left; i < record->end; i++) {
             const struct batch_update *update = &record->batch->updates[i];

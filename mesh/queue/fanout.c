@@ -478,8 +478,9 @@ static void batch_add(struct batch *batch, const struct batch_update *update)
     *added = *update;
     added->end = fanout_bytes(batch, 0, batch->count) + shared_message_hold(update->message)->bytes;
     batch->count++;
-    batch->has_off = batch->has_off || (update->policy == TOPIC_POLICY_OFF && !update->is_retained);
-    batch->has_retained = batch->has_retained || update->is_retained;
+    batch->has_off =
+        batch->has_off || (update->policy == TOPIC_POLICY_OFF && !update->is_deferrable);
+    batch->has_deferrable = batch->has_deferrable || update->is_deferrable;
 }
 
 struct batch *fanout_new_merged(struct outbox *outbox, const struct batch_update *const *updates,
@@ -529,7 +530,7 @@ static bool group_append(struct outbox *outbox, const struct groups *groups, str
                                             .key = update->key,
                                             .queued_ms = outbox_now_ms(outbox),
                                             .policy = (uint8_t)update->policy,
-                                            .is_retained = update->is_retained,
+                                            .is_deferrable = update->is_deferrable,
                                             .is_end = update->is_end});
     return true;
 }

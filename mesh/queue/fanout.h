@@ -58,15 +58,15 @@ struct batch_update {
     uint32_t end; /* bytes of the batch up to here, this update included */
     uint32_t queued_ms;
     uint8_t policy;
-    bool is_retained, is_end;
+    bool is_deferrable, is_end;
 };
 
 struct batch {
     uint32_t references, count, capacity;
     uint64_t source, first; /* ids of its updates, see batch_part; source 0: none */
     uint32_t content_bytes; /* 0: the updates have no common copy */
-    bool has_off;           /* has an update that never merges and is not retained */
-    bool has_retained;      /* has a retained update: see conflation_next_deferred */
+    bool has_off;           /* has an update that never merges and is not deferrable */
+    bool has_deferrable;    /* has a deferrable update: see conflation_next_deferred */
     bool is_merged;         /* each topic is in it once, but for what never merges */
     struct batch_update *updates;
     uint8_t *content; /* all messages as they are written, made when the batch closes */

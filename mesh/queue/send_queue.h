@@ -145,7 +145,7 @@ struct send_queue {
     bool has_off;              /* an update that never merges came since it was empty */
     struct update_index index; /* only while many messages wait */
     struct chain ended_keys;   /* subscriptions that ended and were not reported yet */
-    struct chain deferred;     /* retained updates that did not fit: conflation_next_deferred */
+    struct chain deferred;     /* deferrable updates that did not fit: conflation_next_deferred */
     uint32_t deferred_key;     /* of the last one */
     /* For extension.c: */
     struct list_node in_extended;

@@ -423,7 +423,7 @@ static size_t send_entry(struct topics *topics, struct session *session, struct 
     message.value.number = record->have.number;
     message.value.is_resync = record->loss.count > 0 && !supports_missed;
     message.value.is_snapshot = supports_missed && !is_live;
-    message.update.is_retained = false; /* space was checked, so the queue must not skip it */
+    message.update.is_deferrable = false; /* space was checked, so the queue must not skip it */
     if (record->loss.count > 0 || (record->has_skipped && entry->version.n > 1)) {
         struct history_cursor before = record->have;
         before.version.n--;

@@ -65,7 +65,7 @@ void delivery_message_of_published(struct topic_message *message, const struct h
     *message = (struct topic_message){
         .path = history_path(history),
         .history = history,
-        .update = {.key = history->key, .policy = TOPIC_POLICY_OFF, .is_retained = true},
+        .update = {.key = history->key, .policy = TOPIC_POLICY_OFF, .is_deferrable = true},
     };
     history_message_fields(published, &message->value);
     message->outgoing = (struct outgoing){.kind = KIND_UPDATE,
@@ -149,7 +149,7 @@ static void send_missed(struct topics *topics, struct session *session,
             continue;
         delivery_message_of_published(&late, message->history, at);
         late.value.is_late = true;
-        late.update.is_retained = false; /* space was checked, so the queue must not skip it */
+        late.update.is_deferrable = false; /* space was checked, so the queue must not skip it */
         send_update(topics, session, &late);
         delivery_message_clear(topics, &late);
     }
@@ -388,7 +388,7 @@ static void notify_observer(struct topics *topics, const struct topic_message *m
             note_skipped(topics, whole->topic);
     } else if (whole->history != NULL || whole->update.policy == TOPIC_POLICY_UNSUBSCRIBE) {
         change.update = (struct update){
-            .key = UPDATE_KEY_EMITTED, .policy = TOPIC_POLICY_OFF, .is_retained = true};
+            .key = UPDATE_KEY_EMITTED, .policy = TOPIC_POLICY_OFF, .is_deferrable = true};
     }
     topics->observer.changed(topics->observer.self, &change);
 }

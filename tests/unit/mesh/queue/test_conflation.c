@@ -227,7 +227,7 @@ static void kept(uint32_t key, uint64_t version)
     struct update update = {.message = conflation_share(outbox, &message),
                             .key = key,
                             .policy = TOPIC_POLICY_OFF,
-                            .is_retained = true};
+                            .is_deferrable = true};
     cr_assert_eq(conflation_send(&queue, &update), ERROR_OK);
     conflation_unshare(outbox, &update.message);
 }

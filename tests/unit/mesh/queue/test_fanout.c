@@ -53,7 +53,7 @@ static void tell_to(struct groups *to, uint32_t key)
     const struct outgoing message = {
         .kind = KIND_UPDATE, .schema = &topic_update_schema, .fields = &fields};
     struct update update = {
-        .message = conflation_share(outbox, &message), .key = key, .is_retained = is_kept};
+        .message = conflation_share(outbox, &message), .key = key, .is_deferrable = is_kept};
     if (is_kept)
         update.policy = TOPIC_POLICY_OFF;
     fanout_append(outbox, to, &update);
