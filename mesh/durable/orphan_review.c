@@ -1,5 +1,9 @@
 /* orphan_review.c - a needless adoption only costs a merge, or brings back a session that has
- * ended, whereas dropping an orphan can lose messages. In doubt, it is therefore adopted. */
+ * ended, whereas dropping an orphan can lose messages. In doubt, it is therefore adopted.
+ *
+ * A replica has every committed change up to its host's loss, so it is usually the copy to adopt. A
+ * file is read after a restart, by which time a replica has usually continued the session. The two
+ * therefore have a decision each (decide_replica, decide_file), and share only the last steps. */
 #include "mesh/durable/orphan_review.h"
 
 #include "mesh/durable/host_state.h"
@@ -8,11 +12,18 @@
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
 
-static bool is_member(const struct durable *durable, uint64_t instance)
-{
-    return peers_find(durable->env.peers, instance) != NULL;
-}
+/* An orphan, and the other copies of its name. */
+struct review {
+    struct named *orphan;
+    struct durable_record record;
+    struct name_holders holders; /* on other nodes */
+    struct name_entry here;      /* the session that this node hosts; instance 0: none */
+    uint64_t since_ns;           /* when it became an orphan */
+};
 
+/* ---- comparing copies ---- */
+
+/* Returns whether a host has continued the session from the orphan's state or from a later one. */
 static bool supersedes(const struct name_entry *host, const struct named *named,
                        const struct durable_record *record)
 {
@@ -21,6 +32,8 @@ static bool supersedes(const struct name_entry *host, const struct named *named,
                                                    : host->name.base_version >= named->version);
 }
 
+/* Only an adoption within the orphan's own epoch proves that a host has all that the orphan has. A
+ * higher epoch may go back to an older replica, which was adopted twice in a row. */
 static void note_successor(const struct name_entry *host, struct named *named,
                            const struct durable_record *record)
 {
@@ -42,14 +55,78 @@ void orphan_review_name_seen(struct durable *durable, const struct name_key *key
     }
 }
 
-/* Returns whether an orphan has a message that the session on this node has never had. A higher
+static bool is_superseded_by(const struct review *review, const struct name_entry *host)
+{
+    return supersedes(host, review->orphan, &review->record);
+}
+
+/* ---- the steps that both decisions share ---- */
+
+static bool has_waited(const struct durable *durable, uint64_t since_ns, uint64_t ms)
+{
+    return durable_now_ns(durable) - since_ns >= ms * MS_NS;
+}
+
+static enum orphan_verdict adopt_now(struct durable *durable, const struct review *review)
+{
+    named_set_orphan(durable, review->orphan, true, 0);
+    return ORPHAN_IS_DUE;
+}
+
+/* Keeps an orphan that a live node has continued for a while. That node needs time to replicate
+ * the session, and if it failed before then, this orphan would be the only copy. */
+static enum orphan_verdict linger(struct durable *durable, const struct review *review)
+{
+    struct replica_part *replica = &review->orphan->replica;
+    replica->successor = review->holders.live.instance;
+    named_set_orphan(durable, review->orphan, true, replica->successor);
+    /* While this node lists the orphan, members that lack the new host's entries keep hints. */
+    uint64_t since_ns = replica->listed_ns != 0 ? replica->listed_ns : review->since_ns;
+    return has_waited(durable, since_ns, ORPHAN_LINGER_MS) ? ORPHAN_IS_USELESS : ORPHAN_WAITS;
+}
+
+/* Returns whether a member has hosted the session since. The caller has found that none lists it
+ * now, so it has ended there, and adopting the orphan would bring it back. */
+static bool has_ended_at_successor(const struct durable *durable, const struct review *review)
+{
+    uint64_t seen_at = review->orphan->replica.seen_at;
+    return seen_at != 0 && peers_find(durable->env.peers, seen_at) != NULL;
+}
+
+/* Lets the copies of a session adopt it one after another, by rank. If all did so at once, each
+ * would refuse messages until they had merged. */
+static enum orphan_verdict await_rank(struct durable *durable, const struct review *review)
+{
+    const struct replica_part *replica = &review->orphan->replica;
+    const struct name_entry *lost = &review->holders.lost;
+    const struct durable_peer *successor = durable_peer_of(
+        durable, is_superseded_by(review, lost) ? lost->instance : replica->successor);
+    uint32_t rank = (uint32_t)replica->rank + named_is_stale(replica), slot = 0;
+    uint64_t since_ns = review->since_ns;
+    /* A node has continued the session and is lost too. Its replicas are newer, and go first. */
+    if (successor != NULL && !successor->is_member) {
+        since_ns = successor->lost_ns;
+        rank += durable->env.context->config->copies_number;
+    }
+    named_set_orphan(durable, review->orphan, true, 0);
+    /* A member that is still adopting thousands of sessions may not have reached this one yet. */
+    if (rank > 0 && member_status_next_adopter(durable, &slot) != NULL)
+        return ORPHAN_WAITS;
+    uint64_t wait_ms =
+        (uint64_t)(rank < ORPHAN_RANKS_MAX ? rank : ORPHAN_RANKS_MAX) * ORPHAN_RANK_MS;
+    return has_waited(durable, since_ns, wait_ms) ? ORPHAN_IS_DUE : ORPHAN_WAITS;
+}
+
+/* ---- replicas ---- */
+
+/* Returns whether a replica has a message that the session on this node has never had. A higher
  * epoch does not rule that out: it may go back to a replica that was older than this one. */
 static bool has_missing_message(const struct durable *durable, const struct named *named)
 {
     struct named *hosted = named_find_key(durable, &named->key);
     const struct inbox *inbox = &named->replica.inbox;
     if (hosted == NULL || !session_id_equal(hosted->id, named->id) ||
-        named->replica.source == NULL || host_state_ends_here(durable, hosted))
+        host_state_ends_here(durable, hosted))
         return false;
     const struct marks *marks = &named_inbox(durable, hosted)->marks;
     for (uint64_t at = inbox->first; at < inbox->next; at++) {
@@ -61,88 +138,114 @@ static bool has_missing_message(const struct durable *durable, const struct name
     return false;
 }
 
-/* Versions count changes across nodes, so such a copy cannot descend from the orphan. */
-static bool began_from_older(const struct name_entry *copy, const struct named *named,
-                             const struct durable_record *record)
+/* Returns whether a replica may have messages that another node's session lacks, although that
+ * seems to supersede it. If the replica's host had given up a node with a copy, that node may have
+ * adopted its older copy. Both branches then count epochs and versions on their own, so only the
+ * marks can compare them, and a merge is the only way to bring those together. */
+static bool is_replica_ahead(const struct review *review)
 {
-    return session_id_equal(copy->session, named->id) && copy->name.base_version != 0 &&
-           copy->name.base_epoch >= record->epoch && copy->name.base_version < named->version;
-}
-
-/* Returns whether the running session may descend from an older copy than this orphan. Such a copy
- * exists if the orphan's host went on without replicas, or without a node that had one. Without
- * fsync, the file of another node that failed with this one can be older too. Both branches then
- * count epochs and versions on their own, so only the marks can compare them. */
-static bool may_have_diverged(const struct durable *durable, const struct named *named,
-                              const struct durable_record *record)
-{
-    bool may_have_older_file = named->replica.source == NULL &&
-                               !durable->env.context->config->syncs_always &&
-                               durable->file.age_ms < ORPHAN_RECENT_FILE_MS;
-    return (named->replica.source == NULL && record->nodes.bytes == sizeof(uint64_t)) ||
-           (!named->replica.is_continued && (record->absent_copy != 0 || may_have_older_file));
-}
-
-/* Returns whether a session from the file may have acknowledged messages that the running one
- * lacks. After a single crash the file can be ahead too, but only by what had not committed. So no
- * replica may have survived, or the adopter must be one that the host had given up. */
-static bool is_file_ahead(const struct durable *durable, struct named *named,
-                          const struct durable_record *record, const struct name_holders *holders)
-{
-    const struct named *hosted = named_find_key(durable, &named->key);
-    struct name_entry live = holders->live;
-    if (hosted != NULL)
-        live = (struct name_entry){durable->env.context->instance, hosted->id, hosted->host.name};
-    if (named->replica.source != NULL || named->replica.inbox.count == 0 ||
-        !session_id_equal(live.session, named->id))
+    const struct replica_part *replica = &review->orphan->replica;
+    if (!is_superseded_by(review, &review->holders.live))
         return false;
-    const struct name_entry *copy = began_from_older(&live, named, record) ? &live : &holders->lost;
-    /* A survivor of its bucket lacks a session that was frozen for a merge, and had no replica. */
-    if (named->replica.rank == 0 && record->nodes.bytes == sizeof(uint64_t) &&
-        !supersedes(&live, named, record))
-        return true;
-    if (survivors_exist(durable, named, record))
-        return began_from_older(copy, named, record) && copy->instance == record->absent_copy;
-    note_successor(&live, named, record);
-    return began_from_older(copy, named, record) || may_have_diverged(durable, named, record);
-}
-
-/* Does the same for a replica whose session runs on another node, where this one sees no marks. */
-static bool is_replica_ahead(const struct durable *durable, struct named *named,
-                             const struct durable_record *record, const struct name_entry *live)
-{
-    const struct replica_part *replica = &named->replica;
-    if (replica->source == NULL || !supersedes(live, named, record))
-        return false;
-    note_successor(live, named, record);
+    note_successor(&review->holders.live, review->orphan, &review->record);
     return replica->is_ahead || (replica->inbox.count > 0 && !named_is_stale(replica) &&
-                                 may_have_diverged(durable, named, record));
+                                 !replica->is_continued && review->record.absent_copy != 0);
 }
 
-static bool is_superseded_here(const struct durable *durable, const struct named *named,
-                               const struct durable_record *record)
+/* Returns whether the source had ended the session. A stale replica is one that the source's new
+ * stream has not repeated, so it would have missed that end, and no node lists the name any more.
+ * The second fact proves nothing if the source was lost while this node was starting, before its
+ * directory had arrived. */
+static bool has_ended_at_source(const struct durable *durable, const struct review *review)
 {
-    const struct named *hosted = named_find_key(durable, &named->key);
-    return hosted != NULL && supersedes(&(struct name_entry){durable->env.context->instance,
-                                                             hosted->id, hosted->host.name},
-                                        named, record);
+    const struct replica_part *replica = &review->orphan->replica;
+    return named_is_stale(replica) && !replica->is_overflow && review->holders.number == 0 &&
+           (replica->source->lost_ns > durable->restored_ns ||
+            directory_has_log(durable->env.directory, replica->source->instance, 1));
 }
 
-/* Returns whether the source was lost while this node was starting, before its directory had
- * arrived. That the directory lacks a name then does not mean that the session has ended. */
-static bool has_missed_directory(const struct durable *durable, const struct durable_peer *source)
+static enum orphan_verdict decide_replica(struct durable *durable, const struct review *review)
 {
-    return source != NULL && source->lost_ns <= durable->restored_ns &&
-           !directory_has_log(durable->env.directory, source->instance, 1);
+    struct replica_part *replica = &review->orphan->replica;
+    const struct name_entry *live = &review->holders.live;
+    if (replica->source->is_member)
+        return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
+    /* The answer is kept, because a frozen session cannot merge the replica now, and may leave this
+     * node at any moment. Its marks could then no longer be compared. */
+    bool is_missed_here = has_missing_message(durable, review->orphan);
+    replica->is_ahead = replica->is_ahead || is_missed_here;
+    if (is_replica_ahead(review))
+        return adopt_now(durable, review);
+    if (is_superseded_by(review, &review->here))
+        return is_missed_here ? ORPHAN_IS_DUE : ORPHAN_IS_USELESS;
+    if (is_superseded_by(review, live))
+        return linger(durable, review);
+    if (has_ended_at_successor(durable, review) || has_ended_at_source(durable, review))
+        return ORPHAN_IS_USELESS;
+    /* An older replica of the same epoch has adopted the session. By its record, the client may be
+     * long gone, so that copy could expire with its inbox while this one awaited its turn. */
+    if (!named_is_stale(replica) && session_id_equal(live->session, review->orphan->id) &&
+        live->name.base_epoch == review->record.epoch)
+        return adopt_now(durable, review);
+    return await_rank(durable, review);
+}
+
+/* ---- files ---- */
+
+/* Returns whether a copy was adopted from a state that is older than the orphan. Versions count
+ * changes across nodes, so such a copy cannot descend from it. */
+static bool began_from_older(const struct review *review, const struct name_entry *copy)
+{
+    return session_id_equal(copy->session, review->orphan->id) && copy->name.base_version != 0 &&
+           copy->name.base_epoch >= review->record.epoch &&
+           copy->name.base_version < review->orphan->version;
+}
+
+/* Returns whether the file's writer had no confirmed replica of the session. */
+static bool was_only_copy(const struct review *review)
+{
+    return review->record.nodes.bytes == sizeof(uint64_t);
+}
+
+/* Returns whether the running session may descend from an older copy than the file's. Such a copy
+ * exists if the file's writer went on without replicas, or without a node that had one. Without
+ * fsync, the file of another node that failed with this one can be older too. */
+static bool may_have_diverged(const struct durable *durable, const struct review *review)
+{
+    bool may_have_older_file =
+        !durable->env.context->config->syncs_always && durable->file.age_ms < ORPHAN_RECENT_FILE_MS;
+    return was_only_copy(review) || (!review->orphan->replica.is_continued &&
+                                     (review->record.absent_copy != 0 || may_have_older_file));
+}
+
+/* Returns whether the file may have acknowledged messages that the running session lacks. After a
+ * single crash the file can be ahead too, but only by what had not committed, and publishers' nodes
+ * have repeated that. So no replica may have survived, or the adopter must be one that the writer
+ * had given up. */
+static bool is_file_ahead(const struct durable *durable, const struct review *review,
+                          const struct name_entry *running)
+{
+    struct named *named = review->orphan;
+    if (named->replica.inbox.count == 0 || !session_id_equal(running->session, named->id))
+        return false;
+    const struct name_entry *copy =
+        began_from_older(review, running) ? running : &review->holders.lost;
+    /* A session that was frozen for a merge gets no replicas. A member that has survived with the
+     * rest of its bucket therefore lacks it. */
+    if (named->replica.rank == 0 && was_only_copy(review) && !is_superseded_by(review, running))
+        return true;
+    if (survivors_exist(durable, named, &review->record))
+        return began_from_older(review, copy) && copy->instance == review->record.absent_copy;
+    note_successor(running, named, &review->record);
+    return began_from_older(review, copy) || may_have_diverged(durable, review);
 }
 
 /* Returns whether a member that shared the session may not have adopted it yet. If that one is
  * stopping, it never will, so its replica is no reason to discard the file's. */
-static bool has_undecided_survivor(const struct durable *durable,
-                                   const struct durable_record *record)
+static bool has_undecided_survivor(const struct durable *durable, const struct review *review)
 {
     struct reader reader;
-    for (reader_init(&reader, record->nodes); reader.left > 0;) {
+    for (reader_init(&reader, review->record.nodes); reader.left > 0;) {
         const struct durable_peer *peer = durable_peer_of(durable, reader_u64(&reader));
         if (peer != NULL && peer->is_member && peer->has_streams &&
             (peer->sync.is_busy || !peer_sync_is_current(durable, peer)))
@@ -151,73 +254,42 @@ static bool has_undecided_survivor(const struct durable *durable,
     return false;
 }
 
-/* Returns whether a file's session has no state to resume, and its client has another one by now.
- * If the old login's clock was ahead, adopting it would discard the session that is in use. */
-static bool is_outlived(const struct durable *durable, const struct named *named,
-                        const struct durable_record *record, const struct name_entry *live)
+static enum orphan_verdict decide_file(struct durable *durable, const struct review *review)
 {
-    const struct named *hosted = named_find_key(durable, &named->key);
-    return named->replica.source == NULL && record->expiry_s == 0 &&
-           (hosted != NULL ? hosted->host.name.is_served : live->name.is_served);
+    const struct replica_part *replica = &review->orphan->replica;
+    const struct name_entry *live = &review->holders.live;
+    const struct name_entry *running = review->here.instance != 0 ? &review->here : live;
+    if (is_file_ahead(durable, review, running))
+        return adopt_now(durable, review);
+    /* A session without an expiry has no state to resume, and its client has another one by now.
+     * If the old login's clock was ahead, adopting it would discard the session that is in use. */
+    if (review->record.expiry_s == 0 && running->name.is_served)
+        return ORPHAN_IS_USELESS;
+    if (live->instance == 0 && !has_waited(durable, review->since_ns, ORPHAN_LINGER_MS) &&
+        has_undecided_survivor(durable, review))
+        return ORPHAN_WAITS;
+    /* A member that shared the session has continued it, and may have ended it since. That is asked
+     * only until the orphan is first due: one that then found no room has no other copy. */
+    bool has_survivor = !replica->is_overflow && replica->listed_ns == 0 &&
+                        survivors_exist(durable, review->orphan, &review->record);
+    if (has_survivor || is_superseded_by(review, &review->here))
+        return ORPHAN_IS_USELESS;
+    if (is_superseded_by(review, live))
+        return linger(durable, review);
+    return has_ended_at_successor(durable, review) ? ORPHAN_IS_USELESS
+                                                   : await_rank(durable, review);
 }
 
 enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *named)
 {
-    struct replica_part *replica = &named->replica;
-    const struct durable_record record = state_codec_record(durable, named);
-    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
-    uint64_t since_ns = replica->source == NULL ? durable->restored_ns : replica->source->lost_ns;
-    uint64_t waited_ms = (durable_now_ns(durable) - since_ns) / MS_NS;
-    if (replica->source != NULL && replica->source->is_member)
-        return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
-    /* A frozen session cannot merge it, and may leave this node as soon as it thaws. */
-    replica->is_ahead = replica->is_ahead || has_missing_message(durable, named);
-    if (is_file_ahead(durable, named, &record, &holders) ||
-        is_replica_ahead(durable, named, &record, &holders.live)) {
-        named_set_orphan(durable, named, true, 0);
-        return ORPHAN_IS_DUE;
-    }
-    if (is_outlived(durable, named, &record, &holders.live))
-        return ORPHAN_IS_USELESS;
-    if (replica->source == NULL && holders.live.instance == 0 && waited_ms < ORPHAN_LINGER_MS &&
-        has_undecided_survivor(durable, &record))
-        return ORPHAN_WAITS;
-    if ((replica->source == NULL && !replica->is_overflow && replica->listed_ns == 0 &&
-         survivors_exist(durable, named, &record)) ||
-        is_superseded_here(durable, named, &record))
-        return has_missing_message(durable, named) ? ORPHAN_IS_DUE : ORPHAN_IS_USELESS;
-    if (supersedes(&holders.live, named, &record)) {
-        replica->successor = holders.live.instance;
-        named_set_orphan(durable, named, true, holders.live.instance);
-        if (replica->listed_ns != 0) /* other members may not have the new host's entries yet */
-            waited_ms = (durable_now_ns(durable) - replica->listed_ns) / MS_NS;
-        return waited_ms < ORPHAN_LINGER_MS ? ORPHAN_WAITS : ORPHAN_IS_USELESS;
-    }
-    if (replica->seen_at != 0 && is_member(durable, replica->seen_at))
-        return ORPHAN_IS_USELESS; /* it has ended there */
-    if (named_is_stale(replica) && !replica->is_overflow && holders.number == 0 &&
-        !has_missed_directory(durable, replica->source))
-        return ORPHAN_IS_USELESS; /* its source had ended it */
-    /* An older replica has adopted it. That copy must merge before it expires with its inbox. */
-    if (replica->source != NULL && !named_is_stale(replica) &&
-        session_id_equal(holders.live.session, named->id) &&
-        holders.live.name.base_epoch == record.epoch) {
-        named_set_orphan(durable, named, true, 0);
-        return ORPHAN_IS_DUE;
-    }
-    uint32_t rank = (uint32_t)replica->rank + named_is_stale(replica), slot = 0;
-    const struct durable_peer *successor =
-        durable_peer_of(durable, supersedes(&holders.lost, named, &record) ? holders.lost.instance
-                                                                           : replica->successor);
-    if (successor != NULL && !successor->is_member) { /* its replicas are newer, and go first */
-        waited_ms = (durable_now_ns(durable) - successor->lost_ns) / MS_NS;
-        rank += durable->env.context->config->copies_number;
-    }
-    named_set_orphan(durable, named, true, 0);
-    if (rank > 0 && member_status_next_adopter(durable, &slot) != NULL)
-        return ORPHAN_WAITS;
-    return waited_ms <
-                   (uint64_t)(rank < ORPHAN_RANKS_MAX ? rank : ORPHAN_RANKS_MAX) * ORPHAN_RANK_MS
-               ? ORPHAN_WAITS
-               : ORPHAN_IS_DUE;
+    const struct durable_peer *source = named->replica.source;
+    const struct named *hosted = named_find_key(durable, &named->key);
+    struct review review = {.orphan = named,
+                            .record = state_codec_record(durable, named),
+                            .holders = name_index_find(durable, &named->key, named->id),
+                            .since_ns = source == NULL ? durable->restored_ns : source->lost_ns};
+    if (hosted != NULL)
+        review.here =
+            (struct name_entry){durable->env.context->instance, hosted->id, hosted->host.name};
+    return source == NULL ? decide_file(durable, &review) : decide_replica(durable, &review);
 }
