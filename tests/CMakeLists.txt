@@ -29,7 +29,8 @@ set(WEFT_QUICK_TESTS sim_smoke sim_repeat conformance_c conformance_javascript c
   live_hooks live_http_api live_http_streams live_javascript live_join live_keys
   live_library_messages live_limits live_python_rooms live_requests live_resume live_rights
   live_session_events live_sessions live_shared_pushes live_slow_reader live_takeovers live_tls
-  live_tokens live_topics live_topics_file live_web_login live_weftbench live_mqtt_statements)
+  live_tokens live_topics live_topics_file live_web_login live_weftbench live_mqtt_statements
+  sim_reports)
 # Live tests that download packages. All others get a network namespace of their own.
 set(WEFT_ONLINE_TESTS live_oidc_login live_react live_libraries_of_others live_mqtt_javascript
   live_long_mqtt_failover)

@@ -5,6 +5,7 @@
 #   tests/run.sh --all    everything that CI runs: sanitizers, fuzzers, browsers, earlier releases
 #   tests/run.sh --long   --all, then the tests labelled long, which take hours
 #
+# Only --long draws fresh seeds. It ends with the simulator's failure rates and waived obligations.
 # The last line is "N passed, N failed", with ", N skipped" if any were. The exit code is 0 only if
 # nothing failed. Logs stay in build/run/. Needs Debian 12 or 13; examples/packages.sh installs.
 set -u
@@ -175,6 +176,7 @@ lane_long() {
     lane=long
     run_tests release long -L '^long$'
     run_tests dev long -L '^long$'
+    run_tests fuzz long -L '^long$' -j2
     echo done >>"$logs/$lane.results"
 }
 
@@ -237,6 +239,16 @@ for lane in $names; do
                 fi ;;
         esac
     done <"$logs/$lane.results"
+done
+
+# The rates of the fresh seeds are a result of the run, also if no seed has failed. The release
+# build has run the most seeds, so its report comes last.
+for profile in dev release; do
+    while read -r verdict name log number; do
+        [ "$name" = "$profile/sim_long_seeds" ] || continue
+        printf '\n%s:\n' "$name"
+        output_of "$number" "$log" | sed -n '/^Simulator report/,$p'
+    done < <(cat "$logs"/*.results)
 done
 
 # The names once more, because the reports above can be long.

@@ -41,6 +41,10 @@ endif()
 
 if(TARGET weftsim AND WEFT_PROFILE MATCHES "^(dev|release)$")
   # The limit only ends what hangs. In a whole run they get what builds leave of the cores.
-  weft_scripts(sim TIMEOUT 3600)
+  set(without "")
+  if(NOT TARGET weftsim_bugs)
+    set(without WITHOUT reports)
+  endif()
+  weft_scripts(sim TIMEOUT 3600 ${without})
   set_tests_properties(sim_seeds PROPERTIES COST 100) # begun last, it would end alone
 endif()

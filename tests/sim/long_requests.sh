@@ -2,9 +2,13 @@
 # long_requests.sh - ten million requests under faults, each with one true outcome (I1 to I5), in
 # rows of a hundred: 30,000 outcomes a second of one core, six minutes in all. A seed that fails is
 # told with what repeats it, and the others go on; all of them are named at the end.
+#
+# usage: long_requests.sh [OUTCOMES [FIRST_SEED]]    The first seed is random by default.
 set -u
 
-wanted=${1:-10000000} runs=20 asks=100 seed=1 told=0 failing=0 failing_most=50 names=''
+wanted=${1:-10000000} seed=${2:-$((1 + SRANDOM % 1000000000))}
+runs=20 asks=100 told=0 failing=0 failing_most=50 names=''
+echo "the first seed is $seed"
 report=$(mktemp)
 trap 'rm -f "$report"' EXIT
 while [ "$told" -lt "$wanted" ] && [ "$failing" -lt "$failing_most" ]; do

@@ -1,0 +1,169 @@
+"""Sums up the runs of a series of seeds, and formats the report of long_seeds.py."""
+
+from __future__ import annotations
+
+import pathlib
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from _plant import MANUAL, read_invariants
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+TITLE = "Simulator report"  # tests/run.sh repeats the output from this line on
+REPLAYS_MAX = 5  # of one workload and check; the lines before the report have them all
+OBLIGATIONS = re.compile(
+    r"^obligations: (\S+) +checked=(\d+) waived_but_kept=(\d+) excused=(\d+)(.*)$", re.MULTILINE)
+WAIVER = re.compile(r"\(([^():]+): (\d+)\)")
+
+# weftsim names the check that failed. The check NAME covers the invariants for which the manual
+# lists check_NAME or workload_NAME. These checks have other names, or cover other invariants.
+INVARIANTS_OF_CHECK = {
+    "access": "I66", "capacity": "I86", "changed": "I72", "closed": "I71", "connected": "I61 I92",
+    "detection": "I85", "disconnect": "I98", "drains": "I39 I94",
+    "durable": "I67 I92 I94 I99 I100 I101 I102 I103 I110", "group": "I63", "member": "I63",
+    "logins": "I25 I75 I76", "neighbors": "I88 I89", "newest": "I64", "nowill": "I70 I98",
+    "once": "I62 I92", "online": "I70", "order": "I62 I92", "present": "I68", "quotas": "I90",
+    "ready": "I81", "rebalance": "I97", "replay": "I64", "restored": "I91", "shedding": "I95",
+    "stored": "I64", "stranger": "I84", "unacked": "I61", "unhosted": "I95", "unique": "I69",
+    "volumes": "I82", "wanted": "I61", "will": "I70", "wills": "I87", "require": "I30",
+    "crash": "I30",
+}
+
+
+@dataclass(frozen=True)
+class Failure:
+    """The first check that failed in a run, and its message."""
+
+    check: str
+    message: str
+
+
+@dataclass
+class Obligations:
+    """The obligations of one kind (tests/sim/devices/promises.h)."""
+
+    checked: int = 0  # no waiver applied
+    kept: int = 0  # one applied, but the obligation was met anyway
+    excused: Counter[str] = field(default_factory=Counter)  # by the waiver that was needed
+
+    def add(self, other: Obligations) -> None:
+        """Adds the counts of another run."""
+        self.checked += other.checked
+        self.kept += other.kept
+        self.excused += other.excused
+
+
+@dataclass(frozen=True)
+class Run:
+    """The result of one seed."""
+
+    workload: str
+    replay: str
+    failure: Failure | None
+    obligations: dict[str, Obligations]
+
+
+def parse_obligations(output: str) -> dict[str, Obligations]:
+    """Returns the obligations in weftsim's output by kind. Raises ValueError at a line that it
+    cannot account for, because skipping it would make the waived share look smaller."""
+    kinds = {}
+    for line in re.findall(r"^obligations:.*\n", output, re.MULTILINE):
+        match = OBLIGATIONS.match(line)
+        excused = Counter({name: int(count) for name, count in WAIVER.findall(line)})
+        if not match or sum(excused.values()) != int(match[4]):
+            raise ValueError(f"cannot parse the output of weftsim: {line.strip()}")
+        kinds[match[1]] = Obligations(int(match[2]), int(match[3]), excused)
+    return kinds
+
+
+def invariants_of(check: str) -> list[str]:
+    """Returns the invariants that a check covers. Some, such as "service", cover none."""
+    if check in INVARIANTS_OF_CHECK:
+        return INVARIANTS_OF_CHECK[check].split()
+    return [label for label, checkers in read_invariants((ROOT / MANUAL).read_text()).items()
+            if f"`check_{check}`" in checkers or f"`workload_{check}`" in checkers]
+
+
+def rate(failures: int, seeds: int) -> str:
+    """Formats failures per 10,000 seeds."""
+    return f"{failures * 10000 / seeds:.1f}"
+
+
+def share(part: int, total: int) -> str:
+    """Formats a percentage. Only a part of 0 is shown as 0."""
+    return "<0.01%" if 0 < part * 10000 < total else f"{part * 100 / max(total, 1):.2f}%"
+
+
+class Report:
+    """The sums of a series."""
+
+    def __init__(self, first_seed: int) -> None:
+        self.first_seed = first_seed
+        self.seeds: Counter[str] = Counter()  # by workload
+        self.failed: list[tuple[Run, Failure]] = []
+        self.obligations: defaultdict[str, Obligations] = defaultdict(Obligations)
+
+    def add(self, run: Run) -> None:
+        """Counts a run."""
+        self.seeds[run.workload] += 1
+        if run.failure:
+            self.failed.append((run, run.failure))
+        for kind, obligations in run.obligations.items():
+            self.obligations[kind].add(obligations)
+
+    def lines(self) -> Iterator[str]:
+        """Yields the report. At least one run must have been added."""
+        seeds, failures = sum(self.seeds.values()), len(self.failed)
+        yield (f"{TITLE}: {failures} of {seeds} seeds failed, {rate(failures, seeds)} per 10,000 "
+               f"(--first {self.first_seed})")
+        for section in self.by_workload(), self.by_invariant(), self.waivers():
+            yield ""
+            yield from section
+
+    def by_workload(self) -> Iterator[str]:
+        """Yields the failure rate of each workload."""
+        failures = Counter(run.workload for run, _ in self.failed)
+        yield f"{'Workload':20} {'seeds':>8} {'failed':>8} {'per 10,000':>11}"
+        for name, seeds in self.seeds.items():
+            yield f"{name:20} {seeds:8} {failures[name]:8} {rate(failures[name], seeds):>11}"
+
+    def by_invariant(self) -> Iterator[str]:
+        """Yields the failure rate of each check, relative to all seeds of the series."""
+        if not self.failed:
+            yield "No invariant was violated."
+            return
+        seeds = sum(self.seeds.values())
+        yield f"{'Check':20} {'seeds':>8} {'failed':>8} {'per 10,000':>11}  invariants"
+        for check, count in Counter(failure.check for _, failure in self.failed).most_common():
+            labels = " ".join(invariants_of(check)) or "-"
+            yield f"{check:20} {seeds:8} {count:8} {rate(count, seeds):>11}  {labels}"
+        yield ""
+        yield from self.replays()
+
+    def replays(self) -> Iterator[str]:
+        """Yields the commands that replay the failures, each with its message as a comment."""
+        groups = defaultdict(list)
+        for run, failure in self.failed:
+            groups[run.workload, failure.check].append(f"  {run.replay}  # {failure.message}")
+        for (workload, check), commands in groups.items():
+            yield f"Replay {workload}, {check}:"
+            yield from commands[:REPLAYS_MAX]
+            if len(commands) > REPLAYS_MAX:
+                yield f"  # and {len(commands) - REPLAYS_MAX} more, in the lines before this report"
+
+    def waivers(self) -> Iterator[str]:
+        """Yields the waived share of each kind of obligation, and what it consists of."""
+        if not self.obligations:
+            yield "These workloads count no obligations."
+            return
+        yield f"{'Obligation':44} {'count':>12} {'waived':>8}"
+        for kind, counts in sorted(self.obligations.items()):
+            waived = counts.kept + sum(counts.excused.values())
+            total = counts.checked + waived
+            yield f"{kind:44} {total:12} {share(waived, total):>8}"
+            parts = [(f"excused: {name}", count) for name, count in counts.excused.most_common()]
+            for name, count in [("met anyway", counts.kept), *parts]:
+                if count > 0:
+                    yield f"  {name:42} {count:12} {share(count, total):>8}"
