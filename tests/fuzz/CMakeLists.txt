@@ -1,9 +1,10 @@
 # Each fuzz_NAME.c defines LLVMFuzzerTestOneInput. In every profile but one fuzz_NAME_replay feeds
 # it the files of tests/fuzz/corpus/NAME/ as an ordinary test; in the fuzz profile fuzz_NAME is a
-# libFuzzer program, run for WEFT_FUZZ_SECONDS from that corpus. The target fuzzers builds them and
-# what they need.
+# libFuzzer program. Its test tries a fixed sequence of mutations of that corpus, and fuzz_NAME_long
+# fuzzes from a random seed for WEFT_FUZZ_SECONDS. The target fuzzers builds them and what they
+# need.
 
-set(WEFT_FUZZ_SECONDS 10 CACHE STRING "How long each fuzz target runs in its test")
+set(WEFT_FUZZ_SECONDS 120 CACHE STRING "How long each fuzz target runs in its long test")
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/fuzz_*.c")
 weft_existing(libraries weft_mesh weft_proto)
 add_custom_target(fuzzers)
@@ -11,7 +12,25 @@ add_custom_target(fuzzers)
 if(NOT WEFT_PROFILE STREQUAL "fuzz")
   add_library(fuzz_replay OBJECT replay.c)
   target_link_libraries(fuzz_replay PRIVATE weft_options weft_posix)
+else()
+  # The depth of the stack depends on its random alignment. As a coverage signal, it would make two
+  # runs with the same seed keep different inputs.
+  target_compile_options(weft_options INTERFACE -fno-sanitize-coverage=stack-depth)
 endif()
+
+# weft_fuzz_runs(variable name): how many mutations take a target a few seconds. Most inputs take
+# microseconds, but those of targets that write files or build a node's tables take milliseconds.
+function(weft_fuzz_runs variable name)
+  set(runs 50000)
+  if(name STREQUAL "session_file")
+    set(runs 100)
+  elseif(name MATCHES "^(block_file|log_merge|overrides|topics)$")
+    set(runs 500)
+  elseif(name MATCHES "^(jwt|mosquitto|role_limits|shared_merge|state_file)$")
+    set(runs 5000)
+  endif()
+  set(${variable} ${runs} PARENT_SCOPE)
+endfunction()
 
 foreach(source IN LISTS sources)
   get_filename_component(target "${source}" NAME_WE)
@@ -45,8 +64,11 @@ foreach(source IN LISTS sources)
   target_link_options(${target} PRIVATE -fsanitize=fuzzer)
   target_link_libraries(${target} PRIVATE weft_options weft_posix ${more} ${libraries})
   add_dependencies(fuzzers ${target})
-  math(EXPR timeout "${WEFT_FUZZ_SECONDS} + 60")
-  weft_test(${target} LABEL fuzz TIMEOUT ${timeout} COMMAND
-    "${CMAKE_CURRENT_SOURCE_DIR}/run.sh" "$<TARGET_FILE:${target}>" "${corpus}"
-    "${CMAKE_BINARY_DIR}/fuzz/${name}" ${WEFT_FUZZ_SECONDS})
+  set(run "${CMAKE_CURRENT_SOURCE_DIR}/run.sh")
+  set(arguments "$<TARGET_FILE:${target}>" "${corpus}" "${CMAKE_BINARY_DIR}/fuzz/${name}")
+  weft_fuzz_runs(runs ${name})
+  weft_test(${target} LABEL fuzz TIMEOUT 900 COMMAND "${run}" fixed ${arguments} ${runs})
+  math(EXPR timeout "${WEFT_FUZZ_SECONDS} + 600")
+  weft_test(${target}_long LABEL long TIMEOUT ${timeout}
+    COMMAND "${run}" fresh ${arguments} ${WEFT_FUZZ_SECONDS})
 endforeach()
