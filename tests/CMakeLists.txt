@@ -48,6 +48,10 @@ function(weft_test name)
   if("fast" IN_LIST arg_LABEL OR name IN_LIST WEFT_QUICK_TESTS)
     list(APPEND arg_LABEL quick)
   endif()
+  set(environment ${WEFT_TEST_ENVIRONMENT})
+  if(NOT "long" IN_LIST arg_LABEL) # Python would iterate over sets in another order in each run
+    list(APPEND environment "PYTHONHASHSEED=1")
+  endif()
   set(isolated "")
   if(name MATCHES "^(live|conformance)_" AND NOT name IN_LIST WEFT_ONLINE_TESTS)
     set(isolated "${PROJECT_SOURCE_DIR}/tests/isolated.sh")
@@ -55,7 +59,7 @@ function(weft_test name)
   add_test(NAME ${name} COMMAND ${isolated} ${WEFT_RUN} ${first} ${arg_COMMAND})
   set_tests_properties(${name} PROPERTIES
     LABELS "${arg_LABEL}" TIMEOUT ${arg_TIMEOUT} SKIP_RETURN_CODE 77
-    ENVIRONMENT "${WEFT_TEST_ENVIRONMENT}"
+    ENVIRONMENT "${environment}"
     FAIL_REGULAR_EXPRESSION "${WEFT_SANITIZER_OUTPUT}")
 endfunction()
 

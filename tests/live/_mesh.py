@@ -10,6 +10,7 @@ Every process is ended, by its id, when the block ends; on a failure all their l
 
 import json
 import os
+import random
 import re
 import signal
 import socket
@@ -28,6 +29,13 @@ LIMIT_S = 30  # for a condition; far beyond what is normal, as a sanitizer's bui
 SMALL = ["--set", "sessions.max=12000", "--set", "requests.in_flight=10000",
          "--set", "gossip.members_max=64"]
 TABLES = SMALL if os.environ.get("WEFT_PROFILE") in ("dev", "tsan") else []
+
+# Tests draw their faults and payloads from the module `random`. In the gate its seed is fixed, so
+# that an unrelated change does not meet a new schedule. Long tests get a fresh seed, which
+# WEFT_SEED repeats.
+IS_LONG = os.path.basename(sys.argv[0]).startswith("long_")
+SEED = int(os.environ.get("WEFT_SEED") or (random.randrange(1 << 32) if IS_LONG else 1))
+random.seed(SEED)
 
 # A shell that runs this in the background lets it ignore SIGINT, and so would all that it starts.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -335,11 +343,14 @@ def run_tests(tests, loads=()):
     failed = 0
     chosen = sys.argv[1:]
     is_slow = os.environ.get("WEFT_PROFILE") == "dev"
+    if IS_LONG:
+        print(f"WEFT_SEED={SEED}", flush=True)
     for test in [*tests, *loads]:
         if test in loads and is_slow and not chosen:
             continue
         if chosen and test.__name__ not in chosen:
             continue
+        random.seed(SEED)  # the same input, whichever tests have run before
         started = time.monotonic()
         try:
             with Mesh() as mesh:

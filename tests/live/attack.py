@@ -327,7 +327,7 @@ def large_values_cross_the_mesh_or_are_refused(mesh):
     handler.register("large")
     wait_until(lambda: [h for h in mesh.json(a, "handler", "ls")["handlers"]
                         if h["path"] == "large"], "a knows the handler")
-    body = os.urandom(MIB - 200)
+    body = random.randbytes(MIB - 200)
     for number in range(1, 41):
         caller.send(request(number, "large", body, 20000))
     time.sleep(0.5)

@@ -4,6 +4,7 @@ works."""
 import importlib.util
 import json
 import os
+import random
 import signal
 import socket
 import subprocess
@@ -31,7 +32,7 @@ def greeting(mechanism):
 
 
 # One that speaks no keys, and one that claims to: its HELLO is noise.
-STRANGERS = (greeting(b"NULL"), greeting(b"CURVE") + b"\x04\xc8\x05HELLO" + os.urandom(194))
+STRANGERS = (greeting(b"NULL"), greeting(b"CURVE") + b"\x04\xc8\x05HELLO" + random.randbytes(194))
 
 
 def flood(node, attempts, seconds, done):

@@ -2,12 +2,11 @@
 faults are other ones each time, unless WEFT_SEED names those to repeat."""
 
 import os
-import random
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
 from _chaos import Chaos  # noqa: E402
-from _mesh import run_tests  # noqa: E402
+from _mesh import SEED, run_tests  # noqa: E402
 from _storm import storm  # noqa: E402
 
 
@@ -16,7 +15,7 @@ def a_million_requests_have_one_true_outcome_each(mesh):
 
 
 def nothing_happens_late_or_goes_back_in_20_minutes_of_random_faults(mesh):
-    storm(mesh, int(os.environ.get("WEFT_SEED") or random.randrange(1 << 32)), 1200)
+    storm(mesh, SEED, 1200)
 
 
 run_tests([a_million_requests_have_one_true_outcome_each,

@@ -10,7 +10,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import check, run_tests, wait_until  # noqa: E402
+from _mesh import SEED, check, run_tests, wait_until  # noqa: E402
 from _proxy import Links  # noqa: E402
 
 SECONDS = int(os.environ.get("WEFT_SECONDS") or 300)
@@ -68,7 +68,7 @@ def readers_are_told_of_what_they_miss(mesh):
         print("SKIPPED: Node.js is not installed")
         sys.exit(77)
     with Links(mesh) as links:
-        faults = Faults(links, int(os.environ.get("WEFT_SEED") or random.randrange(1 << 32)))
+        faults = Faults(links, SEED)
         mesh.wait_agreed(*faults.nodes)
         urls = ",".join(f"ws://127.0.1.{number}:{faults.web[number]}/weft" for number in (1, 2, 3))
         script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "_readers.mjs")

@@ -10,7 +10,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(__file__))
-from _mesh import SOURCE, check, run_tests, wait_until  # noqa: E402
+from _mesh import SEED, SOURCE, check, run_tests, wait_until  # noqa: E402
 from _proxy import Links, Proxy  # noqa: E402
 
 sys.path.insert(0, os.path.join(SOURCE, "python"))
@@ -183,7 +183,7 @@ class Town:
 
 
 def everybody_is_where_all_nodes_say(mesh):
-    seed = int(os.environ.get("WEFT_SEED") or random.randrange(1 << 32))
+    seed = SEED
     print(f"  seed {seed}", flush=True)
     with Links(mesh) as links:
         faults = Faults(links, random.Random(seed))

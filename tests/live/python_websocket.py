@@ -3,6 +3,7 @@ ZeroMQ, and outlives its node. Nothing of ZeroMQ is loaded."""
 
 import asyncio
 import os
+import random
 import re
 import sys
 
@@ -33,7 +34,7 @@ def a_session_outlives_its_node(mesh):
             await client.handle("served", lambda request: request.value)
             await client.subscribe("t/**", lambda update: seen.append(update.value))
             for size in (0, 125, 126, 70000, 1000000):
-                value = os.urandom(size)
+                value = random.randbytes(size)
                 check(await other.request("served", value, wait=LIMIT_S) == value, f"{size} bytes")
             await other.set("t/x", "before")
             await until(lambda: seen == ["before"], "the value comes")
@@ -74,7 +75,7 @@ def by_tls(mesh):
         async with weft.Client(",".join(urls[:2]), tls=pair.certificate, opened=opened.append
                                ) as client, weft.Client(nodes[2].clients) as server:
             await server.handle("served", lambda request: request.value)
-            value = os.urandom(1000000)
+            value = random.randbytes(1000000)
             check(await client.request("served", value, wait=LIMIT_S) == value, "a large value")
             nodes["abc".index(client.node)].kill()
             await until(lambda: len(opened) == 2, "it comes to another node")

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import random
 import signal
 import subprocess
 import urllib.request
@@ -23,7 +24,7 @@ def expect_payload(reader, payload):
 def the_largest_message_crosses_nodes_and_survives_one(mesh):
     a, b = cluster(mesh, 2, *LARGE)
     writer, reader, away = connect(a), connect(b, version=V3), connect(a, "away", persistent=True)
-    largest = os.urandom(writer.connack.properties["packet_max"] - 11)
+    largest = random.randbytes(writer.connack.properties["packet_max"] - 11)
     check(len(largest) > 16 * MIB - 9000, "the limit is announced")
     for client in (reader, away):
         client.subscribe("t", 2)
@@ -98,7 +99,7 @@ def files_hints_and_backups_hold_large_messages(mesh):
     def words(name):
         return *LARGE, *settings(f"topics.file={mesh.folder}/{name}", "copies.number=0")
 
-    payloads, backup = [os.urandom(3 * MIB) for _ in range(2)], f"{mesh.folder}/backup"
+    payloads, backup = [random.randbytes(3 * MIB) for _ in range(2)], f"{mesh.folder}/backup"
     a = start(mesh, "a", *words("a"))
     b = start(mesh, "b", *words("b"), seeds=[a])
     mesh.wait_agreed(a, b)
@@ -125,7 +126,7 @@ def files_hints_and_backups_hold_large_messages(mesh):
         mesh.wait_ready(c)
         wait_until(lambda: mesh.counters(c)["sessions_offline"] == 1, "the session is restored")
         if not is_last:
-            payloads.append(os.urandom(2 * MIB))
+            payloads.append(random.randbytes(2 * MIB))
             connect(c).publish("t", payloads[2])
             c.signal(signal.SIGTERM)
             c.wait_exit()
