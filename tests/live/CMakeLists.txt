@@ -10,8 +10,8 @@ set(common TIMEOUT 300 SUBDIRECTORIES FIXTURES mqttjs npm oidc react runtimes)
 set(heavy chat_example
   allocations attack authentication browser browser_tokens chaos dashboard directory
   draining fanout filter_commands hostile javascript_emit keys_load membership metrics_cost
-  node_losses publishing oidc_login react released_mesh released_tools resume slow_reader weftbench
-  weftbench_emit)
+  node_losses publishing oidc_login react released_mesh released_tools resume slow_reader
+  storage_round_trip weftbench weftbench_emit)
 # Those that mix programs of earlier releases with today's (tests/release/).
 set(released chat_released_edits churn_released_marks control_released_commands
   control_released_logins_and_pages delivery_released_large diagnosis_released_tracing
@@ -25,6 +25,7 @@ if(WEFT_PROFILE STREQUAL "release")
   foreach(name IN LISTS released)
     set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED releases)
   endforeach()
+  set_tests_properties(live_storage_round_trip PROPERTIES TIMEOUT 600)
 elseif(WEFT_PROFILE STREQUAL "dev")
   # Under sanitizers not those that only measure, load or walk through what others walk through: an
   # allocator of the sanitizer's own is not to be counted, its speed not to be loaded, and nothing
@@ -36,7 +37,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring
       shop mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies web_slow
-      chat_example chat_long_offline
+      chat_example chat_long_offline storage_round_trip
       library_deltas library_examples library_retry libraries_of_others node_losses ${released})
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;
