@@ -73,7 +73,22 @@ ADDED_KEYS = {
                  "client_ca": "FOLDER/web.pem", "proxies": ["127.0.0.2"], "websocket": False,
                  "keepalive_max": 120, "receive_max": 100, "inflight_max": 200, "aliases_max": 8,
                  "payloads": "binary"}},
+    "0.5.0": {
+        "curve.cluster_keys": ["A" * 40],
+        "reload.interval": "5s", "log.connections": True, "auth.non_mqtt_roles": ["desk"],
+        "auth.on_missing": "deny", "auth.threads": 2, "quotas": {"desk": {"sessions": 100}},
+        "topics.max": 100000, "topics.fsync": "always", "topics.quotas": ["teams/+=64MiB"],
+        "messages.max_bytes": "2MiB", "sessions.hint_window": "2h",
+        "sessions.inbox_overflow": "drop_oldest", "memory.hints": "64MiB",
+        "memory.subscriptions": "1GiB",
+        "rebalance": {"auto": True, "rate": 50, "exclude": "has pinned"},
+        "mqtt.plain_host": "127.0.0.1", "mqtt.ws_address": "127.0.0.1:1894",
+        "mqtt.wss_address": "127.0.0.1:8894", "mqtt.require_certificate": True,
+        "mqtt.use_identity_as_username": True},
 }
+# A cluster key excludes a node's own, so it is set in a second configuration. None removes a key.
+CLUSTER_KEY = {"curve": None, "curve.cluster_key_file": "FOLDER/own/b.key_secret",
+               "curve.clients": "FOLDER/clients"}
 
 
 def run_ctl(programs, *words, **options):
@@ -105,11 +120,12 @@ def make_files(mesh, release):
     return path
 
 
-def add_later_keys(mesh, release, path):
+def add_later_keys(mesh, release, path, changes):
     """Rewrites the configuration with all keys of the release, and the files that they name."""
     keys = dict(EVERY_KEY)
     for version, added in ADDED_KEYS.items():
         keys.update(added if release.is_at_least(version) else {})
+    keys = {key: value for key, value in (keys | changes).items() if value is not None}
     with open(path, "w") as file:
         file.write(json.dumps(keys, indent=2).replace("FOLDER", mesh.folder))
     token, key = (os.path.join(mesh.folder, name) for name in ("token", "web.key"))
@@ -142,15 +158,17 @@ def defaults_are_the_same(_, release):
 
 def a_configuration_with_every_key_is_read_the_same(mesh, release):
     path = make_files(mesh, release)
-    add_later_keys(mesh, release, path)
-    old = settings(release.programs, "-c", path)
-    check_kept(old, settings(BIN, "-c", path))
-    unset = [key for key, (_, origin) in old.items() if origin != "file"]
+    unset = set(settings(release.programs))
+    for changes in [{}, CLUSTER_KEY] if release.is_at_least("0.5.0") else [{}]:
+        add_later_keys(mesh, release, path, changes)
+        old = settings(release.programs, "-c", path)
+        check_kept(old, settings(BIN, "-c", path))
+        unset -= {key for key, (_, origin) in old.items() if origin == "file"}
+        for programs in (release.programs, BIN):
+            done = subprocess.run([os.path.join(programs, "weftd"), "-c", path, "--check-config"],
+                                  capture_output=True, text=True, check=False)
+            check(done.returncode == 0, f"{programs}: it is good: {done.stderr}")
     check(not unset, f"the file sets every key, but not {unset}")
-    for programs in (release.programs, BIN):
-        done = subprocess.run([os.path.join(programs, "weftd"), "-c", path, "--check-config"],
-                              capture_output=True, text=True, check=False)
-        check(done.returncode == 0, f"{programs}: it is good: {done.stderr}")
 
 
 def old_files_let_old_and_new_in(mesh, release):

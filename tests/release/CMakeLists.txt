@@ -6,7 +6,7 @@ endif()
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
 # Labelled live, as the tests that need it: one run of ctest has them all. COST: it begins first.
-weft_test(release_build LABEL live TIMEOUT 1800 COMMAND "${WEFT_PYTHON}" -B "${here}/releases.py")
+weft_test(release_build LABEL live TIMEOUT 2400 COMMAND "${WEFT_PYTHON}" -B "${here}/releases.py")
 set_tests_properties(release_build PROPERTIES FIXTURES_SETUP releases COST 100)
 foreach(check releases planted)
   weft_test(release_abi_${check} LABEL live COMMAND "${WEFT_PYTHON}" -B "${here}/abi.py" ${check})

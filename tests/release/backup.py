@@ -1,4 +1,4 @@
-"""A cluster backup fails with an older member, and 0.4.0 can restore one."""
+"""A cluster backup fails with a member before 0.5.0, and releases since 0.4.0 restore one."""
 
 import os
 import sys

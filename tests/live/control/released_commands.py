@@ -1,4 +1,4 @@
-"""Commands to durable and resumable sessions in a cluster with a node of 0.4.0."""
+"""Commands to durable and resumable sessions in a cluster with a node of 0.4.0 or later."""
 
 import _mqtt
 from _fleet import NAMED, eventually, is_done, listing, wait_count, with_clients

@@ -1,5 +1,5 @@
-"""A rolling upgrade from 0.4.0 and the rollback keep durable sessions and stored values, while a
-client publishes to them."""
+"""A rolling upgrade from a release and the rollback keep durable sessions and stored values, while
+a client publishes to them."""
 
 import concurrent.futures
 
@@ -32,7 +32,7 @@ def publish_during_restart(cluster, programs, sent):
     writer.disconnect()
 
 
-@for_releases(since="0.4.0", before="0.5.0")
+@for_releases(since="0.4.0")
 def nothing_is_lost(mesh, release):
     cluster, sent = Cluster(mesh, 0, "expect=3", has_files=True), []
 

@@ -1,4 +1,5 @@
-"""released_hints.py - an earlier release receives hints, and skips hints and shards in a file."""
+"""released_hints.py - an earlier release receives hints, and starts from a file with hints and
+shards, which 0.4.0 skips."""
 
 import signal
 
@@ -20,7 +21,7 @@ def stop(node):
     node.wait_exit()
 
 
-@for_releases(since="0.4.0", before="0.5.0")
+@for_releases(since="0.4.0")
 def hints_in_a_mixed_cluster_and_a_rollback(mesh, release):
     machines = Machines(mesh)
     new = start(machines, 0)

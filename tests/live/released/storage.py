@@ -1,6 +1,8 @@
 """The formats that 0.4.0 introduced open in this build: the state file, the sessions file, backups,
-and the topics file's stubs, amendments, grants and ages."""
+and the topics file's stubs, amendments, grants and ages. So does all that later releases store
+(_stored.py), in both versions of the formats, and they read what this build stores."""
 
+import functools
 import json
 import os
 import pathlib
@@ -9,6 +11,7 @@ import subprocess
 import _mqtt
 from _mesh import BIN, check
 from _releases import for_releases, run_with_releases
+from _stored import MIB, Site, side_by_side
 from released_files import run_ctl, stop
 
 
@@ -94,4 +97,47 @@ def a_backup_is_restored(mesh, release):
     check_whole(release, start(mesh, "new"), before)
 
 
-run_with_releases([a_volume_is_continued, a_backup_is_restored])
+def check_formats(site, version):
+    expected = [f"WEFT{name}{version}" for name in ("TOP", "SES", "BAK")]
+    check(site.formats() == expected, f"{expected}, not {site.formats()}")
+
+
+def upgrade_version_1(mesh, release):
+    site = Site(mesh, "always", MIB, programs=release.programs)
+    site.write()
+    site.back_up_cluster()
+    site.stop()
+    check_formats(site, 1)
+    site.restore("restored")
+    site.verify("a", "restored")
+
+
+def upgrade_version_2(mesh, release):
+    """0.5.0 itself cannot read the large messages that it has queued with this fsync mode."""
+    site = Site(mesh, "always", 4 * MIB, programs=release.programs)
+    site.write()
+    site.kill()
+    site.back_up_node()
+    check_formats(site, 2)
+    site.restore("restored")
+    site.verify("a", "restored")
+
+
+def roll_back_version_2(mesh, release):
+    site = Site(mesh, "interval", 4 * MIB)
+    site.write()
+    site.back_up_cluster()
+    site.stop()
+    check_formats(site, 2)
+    site.restore("restored", programs=release.programs)
+    site.verify("a", "restored", programs=release.programs)
+
+
+@for_releases(since="0.5.0")
+def every_kind_of_data_is_read_in_both_directions(_, release):
+    side_by_side({each.__name__: functools.partial(each, release=release)
+                  for each in (upgrade_version_1, upgrade_version_2, roll_back_version_2)})
+
+
+run_with_releases([a_volume_is_continued, a_backup_is_restored,
+                   every_kind_of_data_is_read_in_both_directions])

@@ -34,7 +34,7 @@ async def replace_all(mesh, release, nodes):
         nodes.append(await asyncio.to_thread(
             start, mesh, release, kind, f"n{step}", *SETTINGS, seeds=[staying]))
         await asyncio.to_thread(mesh.wait_agreed, *nodes)
-        if step == 0:
+        if step == 0 and not release.is_at_least("0.5.0"):
             _, warning = await asyncio.to_thread(mesh.ctl, nodes[-1], "check", "cluster",
                                                  "--nodes", "3")
             check("majority writes are off" in warning, f"the operator is warned: {warning}")
