@@ -1,5 +1,5 @@
 /* config_file.h - reads the configuration file: JSON with comments. Sections are nested or dotted:
- * "gossip": {"period_ms": 200} is the same as "gossip.period_ms": 200. */
+ * "gossip": {"period_ms": 400} is the same as "gossip.period_ms": 400. */
 #ifndef WEFT_DAEMON_CONFIG_CONFIG_FILE_H
 #define WEFT_DAEMON_CONFIG_CONFIG_FILE_H
 

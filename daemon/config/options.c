@@ -61,7 +61,7 @@ static const struct argp_option flags[] = {
     {"expect", OPTION_EXPECT, "N", 0, "report ready only when N members are alive (default 1)", 3},
     {.doc = "Configuration:", .group = 4},
     {"config", 'c', "FILE", 0, "JSON with comments; - is standard input", 4},
-    {"set", OPTION_SET, "KEY=VALUE", 0, "any setting, as in --set gossip.period_ms=200", 4},
+    {"set", OPTION_SET, "KEY=VALUE", 0, "any setting, as in --set gossip.period_ms=400", 4},
     {"check-config", OPTION_CHECK, NULL, 0, "validate the configuration: exit 0 or 2", 4},
     {"check", OPTION_CHECK, NULL, OPTION_HIDDEN, NULL, 4}, /* was a unique abbreviation */
     {"check-token", OPTION_CHECK_TOKEN, "FILE", 0,
@@ -123,7 +123,7 @@ static void options_set(struct argp_state *state, const char *text)
 {
     const char *equals = strchr(text, '=');
     if (equals == NULL || equals == text)
-        argp_error(state, "--set takes KEY=VALUE, as in --set gossip.period_ms=200, not '%.80s'",
+        argp_error(state, "--set takes KEY=VALUE, as in --set gossip.period_ms=400, not '%.80s'",
                    text);
     else
         options_setting(state, text, (size_t)(equals - text), equals + 1);

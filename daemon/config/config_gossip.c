@@ -1,0 +1,45 @@
+/* config_gossip.c - a silent node is probed within about one period, suspected at the end of the
+ * next, and declared dead when that suspicion times out. */
+#include "daemon/config/config_gossip.h"
+
+#include "mesh/mesh.h"
+#include "mesh/session_timeouts.h"
+
+#include <inttypes.h>
+
+void config_gossip_warn(struct config *config)
+{
+    const struct gossip_config *gossip = &config->mesh.gossip;
+    const uint64_t period_ms = gossip->period_ms;
+    /* A suspicion lasts longer in a larger cluster, whose size only `expect` indicates. */
+    const uint64_t suspicion_ms =
+        mesh_suspicion_ms(gossip, config->mesh.expect > 3 ? config->mesh.expect : 3);
+    const uint64_t min_ms = period_ms + mesh_suspicion_ms(gossip, 2);
+    const uint64_t typical_ms = 2 * period_ms + suspicion_ms;
+    const uint64_t max_ms = 2 * period_ms + suspicion_ms * gossip->suspicion_max;
+    if (min_ms < DETECTION_MIN_MS)
+        config_warn(config,
+                    "gossip.period_ms lets a node be declared dead after %" PRIu64 " ms, but named "
+                    "sessions assume at least %d ms: after a short stall, a node may serve "
+                    "sessions that another has adopted; raise it",
+                    min_ms, DETECTION_MIN_MS);
+    if (typical_ms > DETECTION_TYPICAL_MS)
+        config_warn(config,
+                    "gossip.period_ms and gossip.suspicion_factor let a silent node go undetected "
+                    "for %" PRIu64 " ms, but named sessions assume at most %d ms: logins may time "
+                    "out, or get a new session instead of their own; lower them",
+                    typical_ms, DETECTION_TYPICAL_MS);
+    else if (max_ms > DETECTION_MAX_MS)
+        config_warn(config,
+                    "gossip.suspicion_max lets a node go undetected for %" PRIu64 " ms, but named "
+                    "sessions assume at most %d ms: in a partition, a session may expire with "
+                    "messages that its other copy lacks; lower it or gossip.period_ms",
+                    max_ms, DETECTION_MAX_MS);
+    /* The attempt that is running when the network returns may still fail. */
+    if (2 * (uint64_t)gossip->redial_ms > DETECTION_RETURN_MS)
+        config_warn(config,
+                    "gossip.redial_ms is %u, but named sessions assume at most %d: after a "
+                    "partition or a stall, a node may serve outdated sessions before it has found "
+                    "the others; lower it",
+                    gossip->redial_ms, DETECTION_RETURN_MS / 2);
+}

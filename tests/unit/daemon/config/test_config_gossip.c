@@ -1,0 +1,40 @@
+/* test_config_gossip.c - warnings about failure detection that named sessions do not expect. */
+#include "daemon/config/config.h"
+#include "daemon/config/config_check.h"
+
+#include <criterion/criterion.h>
+
+static struct config config;
+
+/* Returns the only warning that one setting causes, or "" if there is none. */
+static const char *warning_of(const char *name, const char *value)
+{
+    struct config_error error;
+    config_defaults(&config);
+    cr_assert(config_set_named(&config, name, value, CONFIG_FLAG, &error), "%s", error.text);
+    cr_assert(config_check_all(&config, &error), "%s", error.text);
+    cr_assert_leq(config.warnings_count, 1);
+    return config.warnings_count == 0 ? "" : config.warnings[0];
+}
+
+Test(config_gossip, each_assumption_is_reported_just_beyond_its_bound)
+{
+    static const struct {
+        const char *name, *within, *beyond, *warning;
+    } cases[] = {
+        {"gossip.period_ms", "375", "374", "declared dead after 1496 ms"},
+        {"gossip.period_ms", "750", "751", "gossip.suspicion_max lets a node go undetected"},
+        {"gossip.period_ms", "500", "1001", "silent node go undetected for 5005 ms"},
+        {"gossip.suspicion_max", "9", "10", "undetected for 16000 ms"},
+        {"gossip.suspicion_factor", "9", "20", "gossip.suspicion_factor let a silent node"},
+        {"gossip.redial_ms", "2500", "2501", "gossip.redial_ms is 2501"},
+        {"expect", "1000", "10000", "gossip.suspicion_max lets a node go undetected"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const char *warning = warning_of(cases[i].name, cases[i].within);
+        cr_assert_str_eq(warning, "", "%s=%s: %s", cases[i].name, cases[i].within, warning);
+        warning = warning_of(cases[i].name, cases[i].beyond);
+        cr_assert_not_null(strstr(warning, cases[i].warning), "%s=%s: %s", cases[i].name,
+                           cases[i].beyond, warning);
+    }
+}
