@@ -34,6 +34,7 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 34, keepalive_s, UINT, OPTIONAL, UINT16_MAX),
     FIELD(client_hello, 35, takes_rechecks, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 40, takes_large, BOOL, OPTIONAL, 0),
+    FIELD(client_hello, 41, mqtt_version, UINT, OPTIONAL, UINT8_MAX),
 };
 SCHEMA(client_hello);
 

@@ -99,14 +99,13 @@ static const char *reason_of(const struct session *session)
 
 static void put_event(struct writer *writer, const struct session *session, uint64_t wall_ms)
 {
-    struct span protocol = property_of(session, KEY_ENVIRONMENT);
-    bool is_v5 = span_equal(protocol, span_text("MQTT 5.0"));
-    bool is_v31 = span_equal(protocol, span_text("MQTT 3.1"));
+    enum { VERSION_MQISDP = 3 }; /* MQTT 3.1 has another protocol name in CONNECT */
+uint8_t version = session->terms->mqtt_version;
     put_text(writer, "{\"clientid\":", property_of(session, KEY_NAME));
     put_text(writer, ",\"username\":", property_of(session, KEY_PRINCIPAL));
     put_text(writer, ",\"ipaddress\":", host_of(property_of(session, KEY_CLIENT_IP)));
-    put_text(writer, ",\"proto_name\":", span_text(is_v31 ? "MQIsdp" : "MQTT"));
-    put_number(writer, ",\"proto_ver\":", is_v5 ? 5 : is_v31 ? 3 : 4);
+    put_text(writer, ",\"proto_name\":", span_text(version == VERSION_MQISDP ? "MQIsdp" : "MQTT"));
+    put_number(writer, ",\"proto_ver\":", version);
     put_number(writer, ",\"connected_at\":", session->connected_event_ms);
     if (sessions_state(session) == SESSION_ACTIVE) {
         put_number(writer, ",\"expiry_interval\":", session->terms->expiry_s);

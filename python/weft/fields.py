@@ -34,7 +34,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (28, "takes_addresses", "bool", False, False, 0),
         (34, "keepalive_s", "uint", False, False, 65535),
         (35, "takes_rechecks", "bool", False, False, 0),
-        (40, "takes_large", "bool", False, False, 0)],
+        (40, "takes_large", "bool", False, False, 0),
+        (41, "mqtt_version", "uint", False, False, 255)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),

@@ -85,6 +85,7 @@ export const TABLES = {
         '34 keepalive_s uint 65535',
         '35 takes_rechecks bool',
         '40 takes_large bool',
+        '41 mqtt_version uint 255',
     ],
     client_welcome: [
         '1 version! uint 255',

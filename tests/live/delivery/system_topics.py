@@ -23,7 +23,7 @@ def each_connection_causes_two_events(mesh):
                         ("tcp_closed", lambda client: client.close())):
         device = connect(b, "pump", V3, persistent=True)
         expect_event(watcher, "b/clients/pump/connected", clientid="pump", proto_ver=4,
-                     ipaddress="127.0.0.1", clean_start=False)
+                     proto_name="MQTT", ipaddress="127.0.0.1", clean_start=False)
         end(device)
         expect_event(watcher, "b/clients/pump/disconnected", reason=reason)
     watcher.disconnect()
