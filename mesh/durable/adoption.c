@@ -176,8 +176,12 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         record->is_connected ? (uint64_t)record->expiry_s * 1000 : record->expires_in_ms;
     uint64_t will_ms =
         record->is_connected ? (uint64_t)record->will_delay_s * 1000 : record->will_in_ms;
+    /* A session with a very short expiry must not end between its handover and its login. */
     if (is_handover && expires_ms < EXPIRY_LOGIN_MS)
         expires_ms = EXPIRY_LOGIN_MS;
+    /* An outdated replica can be overdue although its client has returned since. If it expired at
+     * once, it would discard the messages that it gets before a newer replica has merged with
+     * it. */
     if (host->adopted_from != 0 && record->expiry_s > 0 && expires_ms < EXPIRY_RIVAL_MS)
         expires_ms = EXPIRY_RIVAL_MS;
     host->expires_ns = now_ns + expires_ms * MS_NS;
@@ -220,7 +224,8 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     host->is_stored = true;
     host->is_substitute = record.is_substitute;
-    /* The running cluster may have emitted the will, or seen the client return. */
+    /* A cluster that kept running while this file's node was down has already emitted the will, or
+     * has seen the client return. Emitting it now would report a connected client as offline. */
     if (source == NULL && durable->sync.has_joined_established)
         session->terms->has_will = false;
     if (record.will_limit_ms != 0)
@@ -230,10 +235,12 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
         marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
-    /* This node may have started during the partition. A file's absent node may be long gone. */
+    /* A node that started during the partition has never seen the absent node, and would not wait
+     * for it. A file's absent node is not reported, because it may be long gone. */
     if (source != NULL && durable_peer_of(durable, record.absent_copy) == NULL)
         lost_nodes_report(&durable->env, record.absent_copy, record.absent_ms);
-    /* The record's goes first, because only the others can be looked up again. */
+    /* Only one absent copy is kept. The record's goes first, because the others can be looked up
+     * again. */
     named_note_absent_copy(durable, named, record.absent_copy);
     named_note_absent_copy(durable, named, host->adopted_from);
     named_note_absent_copy(durable, named,
@@ -246,6 +253,9 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     durable->hooks.opened(durable->hooks.owner, session);
     if (!session->is_durable) {
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
+        /* Publishers' nodes now repeat what they had sent to this member of a group. Only its marks
+         * show which of that it had received, so if it ended sooner, other members would get those
+         * again. */
         host->expires_ns += is_member ? ENDING_MEMBER_MS * MS_NS : 0;
     } else if (!is_handover) {
         recipient_reassign(durable->emitter, recipient, 0, REASSIGN_IF_CONNECTED);
@@ -259,7 +269,9 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     return true;
 }
 
-/* Removes the adopted keys that the client has since released on the other host. */
+/* Removes the level 2 keys that came with an older replica, and that the client has since released
+ * on the other host. The client may reuse such a key, and its new message would be dropped as a
+ * retry. */
 static void release_keys(struct durable *durable, struct recipient *recipient, struct span intents)
 {
     struct list_node *next;
@@ -332,7 +344,8 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
     if (session_id_equal(into->id, replica->id) && epoch == into->host.name.base_epoch &&
         into->host.name.base_version != 0 && replica->version > into->host.name.base_version)
         release_keys(durable, recipient, replica->replica.intents);
-    /* No epoch may recur, not even one of the other host's. */
+    /* Publishers' nodes send their pending messages again only when the epoch rises. They may have
+     * last sent them for the other copy's epoch, so this one must exceed that. */
     if (session_id_equal(into->id, replica->id) && epoch >= into->session->epoch &&
         into->session->phase == SESSION_PHASE_OPEN)
         (void)handover_reclaim(durable, into, epoch);
@@ -347,13 +360,15 @@ static void discard(struct durable *durable, struct named *named)
 {
     const struct durable_record record = state_codec_record(durable, named);
     struct inbox *inbox = &named->replica.inbox;
-    /* To other nodes it looks adopted and ended, so that they stop waiting for it. */
+    /* Publishers' nodes and logins wait for a lost node's session to be adopted. Listing it for a
+     * moment makes it look adopted and ended, so that they stop waiting. */
     (void)name_index_register(durable, named,
                               &(struct durable_name){.number = record.number,
                                                      .base_epoch = record.epoch,
                                                      .base_version = named->version});
     name_index_unregister(durable, named);
-    /* If its node returns after the new session has ended, nothing else would stop the will. */
+    /* Its former host may only be cut off, and still have the will. If it returned after the new
+     * session had ended, it would find no rival and emit that will, so it gets a notice. */
     if (named->replica.source != NULL)
         peer_stream_oust(
             durable, named->replica.source->instance,
@@ -416,7 +431,8 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
     }
     if (is_able && kind == DURABLE_MERGE && hosted != NULL &&
         !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER) {
-        /* A source that has just returned may not know of the fresh session yet. */
+        /* A source that has just returned may not know that a fresh login has discarded its copy. A
+         * merge would deliver messages that the client has asked to forget. */
         if (is_discarded_by(durable, named, hosted))
             discard(durable, named);
         else
@@ -529,7 +545,9 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     /* The receiver of a handover may have served the client before it could answer. */
     if (hosted == NULL || continues(durable, named, hosted)) {
         if (!adopt(durable, named, false)) {
-            /* The subscriptions of other orphans are in the shard of their lost source. */
+            /* It does not fit, but publishers must keep its messages. They find the subscriptions
+             * of a replica in its lost source's shard. Those from a file are in no shard, so this
+             * node lists them. */
             if (source != NULL || !is_resumable(durable, named))
                 unhosted_withdraw(durable, named);
             else if (!unhosted_list(durable, named))

@@ -36,7 +36,8 @@ enum { LATER_LOSSES_MAX = 32 };
 
 /* ---- callbacks of mesh/emit ---- */
 
-/* Of a session that is not durable, only the messages of its groups outlive it. */
+/* Records a change that mesh/emit has made. A session that is not durable is replicated only once
+ * it has joined a group, because only the messages of its groups outlive it. */
 static void on_changed(void *self, struct recipient *recipient, unsigned change)
 {
     struct durable *durable = self;
@@ -383,7 +384,8 @@ static enum error receive_acknowledgment(struct durable *durable, struct durable
     if (schema_decode(&durable_ack_schema, message->fields, &ack) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
     if (!peer_stream_acknowledged(durable, peer, &ack)) {
-        /* Unless it is full, it has adopted this node's sessions. */
+        /* A member rejects a stream if it is full, or if it has adopted this node's sessions. In
+         * the second case they must not be served here before the two copies have been compared. */
         if (!ack.is_full)
             peer_sync_begin(durable, true);
         replicator_drop_peer(durable, peer, ack.is_full ? REPLICA_FULL_MS : REPLICA_BROKEN_MS);
@@ -447,7 +449,9 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     peer->lost_ns = durable_now_ns(durable);
     survivors_register(durable, peer);
     peer->had_replicas = peer->had_replicas || peer->in.replicas > 0;
-    /* If it returns, it starts another stream, so that the messages of this one can be freed. */
+    /* The reader keeps the messages that this stream has defined, for operations that may refer to
+     * them. To free them, the stream counts as broken, so that the peer starts another if it
+     * returns. */
     peer->in.is_broken = peer->in.is_broken || peer->in.ops.defined.count > 0;
     op_stream_reader_clear(&peer->in.ops);
     replicator_drop_peer(durable, peer, 0);
@@ -483,7 +487,8 @@ void durable_held_dead(struct durable *durable)
 void durable_observe_time(struct durable *durable)
 {
     uint64_t now_ns = durable_now_ns(durable);
-    /* The tick is set while there are sessions, so a running node has input more often. */
+    /* A running node with sessions has an input at least every tick. A longer gap means that it was
+     * stalled, and other nodes may have adopted its sessions meanwhile. */
     if (now_ns - durable->sync.seen_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)
         durable_held_dead(durable);
     /* A node without sessions may just have been idle, but then no timer is overdue. */

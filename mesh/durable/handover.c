@@ -68,7 +68,8 @@ void handover_send(struct durable *durable, struct named *named, uint64_t instan
     host->taker.instance = 0;
     if (peer == NULL || !peer->is_member)
         return;
-    /* A receiver that was seen to adopt the session may have ended it since, whatever is sent now. */
+    /* When it is sent to the same member again, ADOPTED must last: that member may have ended the
+     * session since, and thawing this copy would then bring it back. */
     if (host_state_receiver(durable, named) != instance)
         host_state_set_handover(durable, named, HANDOVER_SENT);
     session_backup_preserve(durable, named);
@@ -128,6 +129,8 @@ static bool awaits_release(const struct durable *durable, const struct named *na
     return host->transfer.kind == DURABLE_HANDOVER || waited_ns < HANDOVER_MERGE_MS * MS_NS;
 }
 
+/* Continues a frozen session here. It has refused messages meanwhile, and would get later ones
+ * before them, so it keeps refusing until it has claimed a new epoch (H1). */
 static void thaw(struct durable *durable, struct named *named)
 {
     struct recipient *recipient = named_recipient(durable, named);
@@ -167,15 +170,19 @@ bool handover_refuse(struct durable *durable, struct durable_peer *peer,
 
 /* ---- conflicts ---- */
 
+/* Gives way to a session that ranks higher for the same name. This one's inbox is sent there to be
+ * merged, unless it is ending anyway or a fresh login has discarded it. */
 static enum handover_verdict lose(struct durable *durable, struct named *named,
                                   const struct name_entry *winner)
 {
     struct hosted_part *host = &named->host;
     bool is_same = session_id_equal(winner->session, named->id);
-    will_drop(durable, named); /* it would come after the winner's "online" */
+    /* The client is connected to the winner, so this copy's will would overwrite what it has
+     * published there. So would the retries of this copy's retained writes. */
+    will_drop(durable, named);
     if ((host->is_will_out || named_recipient(durable, named)->emitting > 0) &&
         winner->name.number > host->name.number)
-        window_withdraw(durable->emitter, named->id); /* so would the retries of its writes */
+        window_withdraw(durable->emitter, named->id);
     if (winner->name.number > host->name.number)
         will_oust_former_host(durable, named);
     if (host->life == HOST_CONNECTED) {
@@ -200,7 +207,8 @@ static bool is_continuation(const struct name_entry *other, const struct named *
                                               : other->name.base_epoch >= own->base_epoch);
 }
 
-/* A host that has passed a session on gives up its name first, but still lists it (H2). */
+/* Returns whether a node lists the session. A host that has passed it on gives up its name first,
+ * but still lists it (H2), so a missing name alone does not mean that the session has ended. */
 static bool is_listed_by(const struct durable *durable, const struct named *named,
                          uint64_t instance)
 {
@@ -256,13 +264,15 @@ static void stop_refusing(struct durable *durable, struct named *named)
     recipient->is_refusing = recipient->has_refused = false;
 }
 
+/* Closes a released session once no member can depend on its listing any more (H2). */
 static void review_released(struct durable *durable, struct named *named)
 {
     const struct durable_peer *peer = durable_peer_of(durable, host_state_receiver(durable, named));
     uint64_t now_ns = durable_now_ns(durable);
     bool has_ended =
         directory_locate(durable->env.directory, named->id).epoch == named->session->epoch;
-    /* Members that have never seen a lost receiver's entries must see its adopter's first. */
+    /* If the receiver is lost, members that never got its entries know only this listing. It stays
+     * until the receiver's replica has adopted the session, or they would take it for ended. */
     if (peer == NULL ||
         (!peer->is_member && now_ns - peer->lost_ns >= HANDOVER_LOST_RECEIVER_MS * MS_NS) ||
         (has_ended && peer_sync_is_current(durable, peer)) ||
@@ -331,6 +341,10 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         return lose(durable, named, winner);
     }
     thaw(durable, named);
+    /* Messages are refused while another copy is known or suspected to exist. This copy would put
+     * them ahead of the earlier ones that a merge brings, or drop those for a subscription that
+     * only the other copy has. A merge that is overdue ends the refusal, because publishers' nodes
+     * would give up. */
     if (host->arriving > 0 || host->may_have_rival || awaits_former_host(durable, named) ||
         (holders.has_same_session && now_ns - host->contested_ns < HANDOVER_RELEASE_MS * MS_NS))
         recipient->is_refusing = true;
@@ -371,6 +385,8 @@ static bool has_reached_all(const struct durable *durable, uint64_t barrier)
            !lost_nodes_any_may_return(&durable->env, now_ns > recent_ns ? now_ns - recent_ns : 0);
 }
 
+/* Sends RELEASE. If the barrier skipped a member, the former host must keep listing the session
+ * (H2), so barriers are repeated, and a second RELEASE follows the first complete one. */
 static void send_release(struct durable *durable, struct settlement settlement)
 {
     bool is_repeat = settlement.release.until_ns != 0;

@@ -73,6 +73,10 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
 }
 
+/* Returns whether an ending session may give up its name. It must first have emitted its will, or
+ * the will could follow the next connection's first message. It also outlasts a session that it has
+ * replaced, which would otherwise never learn of that, and it waits for other members of its groups
+ * to take its messages, of which it has the only replicated copy. */
 static bool has_finished(const struct durable *durable, const struct named *named)
 {
     uint64_t now_ns = durable_now_ns(durable), since_ns = named->host.expires_ns;
@@ -94,7 +98,9 @@ static void end_connection(struct durable *durable, struct named *named)
         host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
     if (named_recipient(durable, named)->holds_welcome) /* GOODBYE must not come first */
         send_queue_unblock(&session->outbound);
-    /* After any other reason, the client may have stopped reading before that WELCOME. */
+    /* A substitute session is reported as new until its client has certainly read a WELCOME. A
+     * stopping node sends that before its GOODBYE. After any other reason, the client may have
+     * stopped reading earlier, and would then rely on subscriptions that it does not have. */
     if (session->reason == CLOSE_REASON_NODE_STOPPING)
         host->is_substitute = false;
     named_recipient(durable, named)->holds_welcome = false;
@@ -102,7 +108,9 @@ static void end_connection(struct durable *durable, struct named *named)
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
 }
 
-/* If the session was still outlasting one that it had discarded, its taker discards that one. */
+/* Notifies the waiting login that the session has ended. If this session had discarded an
+ * unreachable one by a fresh login, that one can still be adopted. The login must then discard it
+ * too, instead of resuming what the client has asked to forget. */
 static void report_gone(struct durable *durable, const struct named *named)
 {
     const struct hosted_part *host = &named->host;
@@ -129,9 +137,9 @@ static void log_unreported(struct context *context, struct session_id id)
                   (struct span[3]){span_text(why)});
 }
 
-/* A copy may end, for example by expiry, while its client continues the session on a node that is
- * paused or cut off. No merge will follow, so such nodes get a controller's changes on their
- * return. */
+/* Sends a controller's changes to the nodes that may have another copy of a session that ends here.
+ * Its client may be continuing the session on a node that is paused or cut off. Since this copy is
+ * gone, no merge will follow, and a role that was removed here would stay valid there. */
 static void report_overrides(struct durable *durable, const struct named *named)
 {
     const struct hosted_part *host = &named->host;
@@ -219,7 +227,9 @@ void hosting_request(struct durable *durable, struct named *named, uint64_t inst
 
 void hosting_ousted(struct durable *durable, struct named *named, uint64_t version)
 {
-    /* The other node lacked these keys, so it has routed the client's retries as new messages. */
+    /* The client has continued on the other node, whose copy lacked the level 2 keys of these
+     * messages. That node has routed the client's retries as new messages, so routing the originals
+     * now would deliver them twice. */
     window_cancel_unrouted(durable->emitter, named_recipient(durable, named), version);
     if (named->session->phase != SESSION_PHASE_OPEN)
         return;
@@ -241,6 +251,9 @@ static bool has_waited(struct durable *durable, struct named *named, uint64_t ms
     return false;
 }
 
+/* Closes the connection of a session that a login has requested. Input that has already arrived on
+ * it is processed first, because it may hold the client's last messages, or a GOODBYE that cancels
+ * the will. */
 static void advance_connected(struct durable *durable, struct named *named)
 {
     named_recipient(durable, named)->is_being_replaced =
@@ -269,8 +282,10 @@ static void advance_ending(struct durable *durable, struct named *named)
     }
 }
 
-/* Returns whether its messages have reached other nodes, or have had the time to. What is left
- * behind then has no replica, so messages for other members of a group get their own time. */
+/* Returns whether the messages that the session has sent have reached other nodes, or have had the
+ * time to. Otherwise those of its next connection could overtake them. A message that is left
+ * behind at the handover has no replica, so those that it passes to other members of a group get
+ * the full time, however long the takeover has already waited. */
 static bool has_drained(struct durable *durable, struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);
@@ -335,13 +350,16 @@ static void advance_offline(struct durable *durable, struct named *named)
 }
 
 /* Closes the session if a controller has closed another copy of it. A frozen one is left to the
- * node that receives it, which then has the messages of its groups. */
+ * node that receives it. That node has the messages of its groups, and if both passed them on,
+ * other members would get them twice. */
 static bool enforce_tombstone(struct durable *durable, struct named *named)
 {
     return !named->session->is_retired && !host_state_is_frozen(durable, named) &&
            tombstones_enforce(&durable->env, named->session);
 }
 
+/* Returns whether the expiry of this copy could lose acknowledged messages: it has some, or may be
+ * sent some at any moment. */
 static bool may_lose_messages(const struct durable *durable, struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);
@@ -405,11 +423,13 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);
     if (holders.has_same_session && named->host.reprieves++ < EXPIRY_REPRIEVES_MAX)
         return true; /* the two are about to merge */
-    /* That can be a copy that has moved on behind the partition, or one that RELEASE missed. */
+    /* A lost node still lists the session. It may have taken the session behind the partition, or
+     * be a former host that never received its RELEASE. The client can resume either copy. */
     if (session_id_equal(holders.lost.session, named->id) &&
         lost_nodes_may_return(&durable->env, holders.lost.instance))
         named_note_absent_copy(durable, named, holders.lost.instance);
-    /* Replicas do not know each other, so any member that was away may have adopted it too. */
+    /* This copy was adopted from a replica, which does not know who else held one. Any member that
+     * was away may thus have adopted the session too, as only its directory will show. */
     if (named->host.absent_copy == 0)
         return named->host.adopted_from != 0 && awaits_returned_member(durable) &&
                named->host.reprieves++ < EXPIRY_REPRIEVES_MAX;
@@ -423,7 +443,8 @@ static bool may_be_in_use(const struct durable *durable, struct named *named)
     }
     if (named->host.contested_ns != 0 || routing_pause_is_active(durable->emitter))
         return true;
-    /* A node that lacked members adopts its older copy only now, and a client may resume that. */
+    /* With writes.min_members, a node on the minority's side adopts nothing during the partition.
+     * It adopts its older copy only after its return, and the client may resume that one. */
     uint64_t returned_ns = durable->env.lost_nodes->returned_ns;
     bool may_adopt = durable->env.context->config->min_members > 1 && peer->lost_ns != 0 &&
                      durable_now_ns(durable) - returned_ns < EXPIRY_RETURN_MS * MS_NS;
@@ -438,14 +459,18 @@ static void expire_session(struct durable *durable, struct named *named)
     bool is_at_risk = may_lose_messages(durable, named);
     bool is_probing = is_at_risk && !has_probed_replicas(durable, named);
     if (!is_probing && !(is_at_risk && may_be_in_use(durable, named))) {
-        /* A copy from a file may have a rival of which this node does not know yet.
-         * Publishers' nodes keep what it refuses until it is gone, and then find that one. */
+        /* A copy from a file may have a rival on a node whose directory has not arrived yet. If
+         * this one accepted messages while it is ending, they would be acknowledged and dropped. It
+         * refuses them instead, so their publishers' nodes keep them until they find the rival. */
         if (is_at_risk && !host->name.is_served && host->adopted_from == 0 && !host->is_will_out)
             host->may_have_rival = named_recipient(durable, named)->is_refusing = true;
         hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
         return;
     }
-    /* Only a reprieve is long enough to justify a will while the session still exists. */
+    /* The will is due when the session expires, even if its delay is longer. A reprieve can last as
+     * long as a partition, and subscribers should not see the client as online all that time, so
+     * the will keeps its original time. A probe normally takes milliseconds, so the will waits for
+     * it: a client that resumed the session meanwhile would have had a false will. */
     if (!is_probing && host->expires_ns < host->will_ns)
         host->will_ns = host->expires_ns;
     host->expires_ns =
@@ -464,6 +489,7 @@ void hosting_advance(struct durable *durable, struct named *named)
     }
     if (now_ns >= host->taker.until_ns)
         host->taker.instance = 0;
+    /* A tombstone that arrived while the session was frozen takes effect as soon as it thaws. */
     bool was_frozen = host_state_is_frozen(durable, named);
     if (enforce_tombstone(durable, named))
         return;
@@ -480,7 +506,9 @@ void hosting_advance(struct durable *durable, struct named *named)
         advance_connected(durable, named);
         return;
     }
-    /* The session may have been adopted from a node that never learned of this. */
+    /* A ban ends the sessions that a node hosts when it arrives. One that was adopted from a node
+     * that never received the ban has missed that, and must neither stay available nor emit its
+     * will. */
     if (session_terms_is_barred(durable->env.context->config, named->session)) {
         will_drop(durable, named);
         hosting_end(durable, named, CLOSE_REASON_ACCESS_DENIED);

@@ -322,7 +322,8 @@ void named_store(struct durable *durable, struct named *named)
 
 /* ---- the gauge ---- */
 
-/* An adoption that is still due counts too, so that 0 means that another node may fail. */
+/* Publishes sessions_unreplicated. An orphan that awaits its adoption counts too, because operators
+ * take 0 to mean that another node may be stopped. */
 static void publish_gauge(struct durable *durable)
 {
     durable->env.context->counters[COUNTER_sessions_unreplicated] =
@@ -378,7 +379,8 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
         list_remove(&durable->orphans, &replica->in_orphans);
         unlink_orphan(durable, named);
     }
-    /* After a restart, nothing would tell that its successor has ended it. */
+    /* An orphan that another node has continued leaves the file. After a restart nothing would show
+     * that the session has since ended there, and the file would bring it back. */
     if (seen_at != 0)
         named_drop_from_file(durable, named);
     else if (replica->seen_at != 0)

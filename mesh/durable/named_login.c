@@ -108,9 +108,11 @@ void named_login_begin(struct durable *durable, struct session *session)
 
 /* ---- completing ---- */
 
-/* Numbers follow the wall clock, so the later login wins even if it knew nothing of the earlier.
- * They follow the fastest clock seen, because a replica can bring back a name that has ended.
- * A login counts from its arrival: while it waits, its client may give up and log in elsewhere. */
+/* Returns the number by which a login ranks. Numbers follow the wall clock, so that the later login
+ * wins even if a partition hid the earlier one from it. They follow the fastest clock seen, because
+ * a replica can bring back an ended name from a node whose clock was ahead, which would then
+ * outrank the session in use. A login counts from its arrival: while it waits, its client may give
+ * up and log in elsewhere, and that later connection must not be replaced. */
 static uint64_t next_number(const struct durable *durable, const struct named_login *login,
                             uint64_t highest)
 {
@@ -175,14 +177,17 @@ static void open_new(struct durable *durable, struct named_login *login,
             .is_durable = session->is_durable,
             .is_fresh = discards(login, highest)};
     if (is_listed && name_index_register(durable, named, &named->host.name)) {
-        /* The inbox of an unreachable session with this name may merge much later. */
+        /* The inbox of an unreachable session with this name may be merged into this one much
+         * later. Its older messages would then look like repeats, unless the marks record what they
+         * have skipped. */
         if (!named->host.name.is_fresh &&
             (holders->number != 0 || lost_nodes_any_may_return(&durable->env, 0)))
             marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
         /* If the client misses this WELCOME, its next one must not report the session as present.
          * It would rely on the old session's subscriptions, and never receive anything again. */
         named->host.is_substitute = !named->host.name.is_fresh && has_unreachable;
-        /* Only this name tells the old session, or its adopter, that it has been replaced. */
+        /* The old session, or its adopter, learns only from this name that it has been replaced. If
+         * this session ended first, the old one would continue and could emit its will. */
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
             named->host.outlast_ns = durable_now_ns(durable) + LOGIN_ADOPTION_MS * MS_NS;
         named_login_destroy(durable, login);
@@ -321,7 +326,9 @@ static bool awaits_adoption(const struct durable *durable, const struct named_lo
            may_be_adopted(durable, login, lost);
 }
 
-/* A replica can arrive before its directory entry, which a partition then holds back. */
+/* Returns whether this node has a replica with the name that no directory lists. A replica can
+ * arrive before its directory entry, which a partition then holds back. The login waits for its
+ * adoption, because it would otherwise get a new session although its own is right here. */
 static bool has_unlisted_orphan(const struct durable *durable, const struct named_login *login,
                                 const struct name_holders *holders)
 {
@@ -409,7 +416,9 @@ static bool try_login(struct durable *durable, struct named_login *login)
         request_adoption(durable, login, &holders.lost);
         return false;
     }
-    /* A silent holder's entry may be outdated, and hide a durable session that it has by now. */
+    /* A silent holder's entry may be outdated: it can show a session that is not durable, although
+     * the client has since opened a durable one there. So even a login that need not wait for the
+     * holder waits while the directory is in doubt. */
     if ((is_held(login, &holders) && request_from(durable, login, &holders.live)) ||
         is_in_doubt(durable, login))
         return false;
@@ -471,7 +480,8 @@ void named_login_advance(struct durable *durable, struct named_login *login)
                "the session does not fit on this node (sessions.max or memory.inboxes); try "
                "another node");
     } else if (login->began_ns < durable->sync.stale_ns) {
-        /* It would replace the session that its client has since opened elsewhere. */
+        /* This login has waited in the kernel while the node was stalled. Its client has probably
+         * given up and connected elsewhere, and completing it would replace that connection. */
         refuse(durable, login, ERROR_NOT_READY, "this node was stalled; connect again");
     } else if (durable->sync.lacks_members) {
         refuse(durable, login, ERROR_CLUSTER_REPARTITION,
@@ -497,7 +507,8 @@ void named_login_take(struct durable *durable, uint64_t instance, const struct d
         peer_clock_left_ms(durable->env.context, TAKE_VALID_MS, op->until_ms) == 0)
         return;
     named_expedite_orphan(durable, &key);
-    /* Otherwise the sender's directory is behind, and it asks again when that has changed. */
+    /* If the name has another number by now, the sender's directory is behind, and the request
+     * could end a later connection. The sender repeats it once its directory has caught up. */
     struct named *named = named_find_key(durable, &key);
     if (named != NULL && named->host.name.number == op->number &&
         !host_state_is_released(durable, named))

@@ -77,14 +77,18 @@ static void emit_will(struct durable *durable, struct named *named)
 {
     struct context *context = durable->env.context;
     struct emit emit;
-    /* A device that picks a new name at each start is back if its will is. */
+    /* A device that picks a new name at each start cannot resume its session during the grace
+     * period. If another connection has registered the same will, that device is back, and is not
+     * reported offline. */
     if (named->host.grace_ns != 0 && name_index_has_will(durable, named)) {
         clear_will(durable, named);
     } else if (decode(named->session, &emit) &&
                publish_internal(durable->emitter, named->session, &emit,
                                 named->session->terms->will_value, named->handle) == ERROR_OK) {
         named->host.is_will_out = true;
-        if (named->host.may_have_rival) /* sessions that refuse each other's wills would not end */
+        /* It stops refusing messages now. Two ending sessions that subscribe to each other's wills
+         * would otherwise each wait for the other to accept. */
+        if (named->host.may_have_rival)
             named_wake(durable, named);
         named->host.may_have_rival = false;
         count(context, COUNTER_wills_emitted);
@@ -95,8 +99,10 @@ static void emit_will(struct durable *durable, struct named *named)
     }
 }
 
-/* A will waits until this node knows that it is not cut off. A takeover would discard it meanwhile,
- * and shows that the connection has really ended, unless that was on another node. */
+/* Returns whether this node may be cut off, in which case its clients have probably reconnected
+ * elsewhere and their wills would be false. A takeover cannot wait for that to be settled, because
+ * it would discard the will. It also shows that the old connection has really ended, unless the
+ * session was adopted, so that the connection was on another node. */
 static bool may_be_isolated(const struct durable *durable, const struct named *named)
 {
     if (named->host.taker.instance != 0 && named->host.adopted_from == 0)
@@ -141,7 +147,8 @@ void will_postpone(struct durable *durable, struct session_id id, uint64_t age_m
         return;
     struct hosted_part *host = &durable->by_slot[session->slot]->host;
     uint64_t now_ns = durable_now_ns(durable), until_ns = now_ns + WILL_POSTPONE_MS * MS_NS;
-    /* The end of a session cuts its will's delay short, so only the grace period remains. */
+    /* The end of a session cuts its will's delay short, so for an ending session only a longer
+     * grace period can postpone the will. */
     uint64_t *due_ns = host->life == HOST_ENDING || host->grace_ns >= host->will_ns
                            ? &host->grace_ns
                            : &host->will_ns;
@@ -177,7 +184,8 @@ void will_update(struct durable *durable, struct named *named)
     if (!named->session->terms->has_will || host->is_will_out)
         return;
     allow_for_connect_timeout(durable, named);
-    /* While members were lacking, the client may have had no node to return to. */
+    /* While this node lacked writes.min_members it refused logins, so the client may have had no
+     * node to return to. Its grace period starts again when the members are back. */
     uint64_t rejoin_grace_ns =
         durable->sync.rejoined_ns + durable->env.context->config->will_grace_ms * MS_NS;
     if (host->grace_ns != 0 && durable->sync.rejoined_ns != 0 && host->grace_ns < rejoin_grace_ns)

@@ -148,7 +148,8 @@ enum session_fate lost_hosts_fate(const struct emitter *emitter, struct session_
     for (int i = 0; i < 2 && fate == FATE_UNREACHABLE; i++) {
         const struct continued_sessions *continued = &emitter->lost.continued[i];
         uint32_t tick = hashmap_get(&continued->ticks, key_of(session));
-        /* An adoption before this loss happened in a partition, which the host has outlived. */
+        /* Only an adoption after this loss counts. An earlier one happened during a partition that
+         * the host has outlived, so the session may have returned to the host since. */
         if (tick != HASHMAP_NONE &&
             (uint64_t)tick + LOST_VERDICT_MS / TICK_MS >= tick_of(at->lost_ns) &&
             hashmap_get(&continued->epochs, key_of(session)) >= at->epoch)
@@ -179,7 +180,8 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
         if (get_fate(lost_hosts_find(emitter, last), interest->session) > FATE_CONTINUED)
             return false;
     }
-    /* An adopter's subscriptions may arrive later than its name. */
+    /* An adopter's subscriptions may arrive later than its name. Until they can have, the lost
+     * host's stay in use, or messages in between would find no subscriber. */
     if (emit_now_ns(emitter) - interest->shard->lost_ns < LOST_ORPHANED_MS * MS_NS)
         return fate <= FATE_CONTINUED;
     return host != NULL && !host->is_settled && fate == FATE_UNREACHABLE;
@@ -187,7 +189,8 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
 
 /* ---- offers ---- */
 
-/* After a single loss, replicas adopt all sessions, so a restarting node need not pull a shard. */
+/* Returns whether some sessions of the host may never be adopted. After a single loss, replicas
+ * adopt all of them within seconds, so a node that restarts then need not pull the shard. */
 static bool may_lack_replicas(const struct emitter *emitter, const struct lost_host *host)
 {
     const struct lost_host *other = lost_hosts_at(emitter->lost.hosts.first);

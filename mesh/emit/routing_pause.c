@@ -25,9 +25,10 @@ static void list_unreachable(struct emitter *emitter, const struct lost_host *ho
     session_listing_add_interests(emitter, listing);
 }
 
-/* A session that has left the log of a member has ended, or else the survey has found its new host.
- * If that node is lost again, though, no other may know that host. Such sessions therefore
- * get a shard of their own, and hints until they reappear or the window ends. */
+/* Keeps hints for the sessions that have left a returned host's log without appearing elsewhere.
+ * Normally such a session has ended, because the survey would have found a new host. But if the
+ * returned host is lost again, it may have been the only one to know that new host. Its sessions
+ * therefore get a shard of their own, until they reappear or the hint window ends. */
 static void keep_vanished(struct emitter *emitter)
 {
     struct session_listing *listing;
@@ -174,9 +175,13 @@ void routing_pause_review(struct emitter *emitter)
     if (emit_now_ns(emitter) >= emitter->pause.survey_ns) {
         emitter->pause.survey_ns = emit_now_ns(emitter) + PAUSE_REJOIN_MS * MS_NS;
         emitter->pause.is_overdue = true;
-        begin_survey(emitter); /* sessions may have moved on, or a witness has dropped a shard */
+        /* The answers are old by now: sessions may have moved on, or a witness may have dropped the
+         * shard that is being pulled. */
+        begin_survey(emitter);
     }
-    /* Messages stay in order, and need no hints, if the rest of that side returns in time. */
+    /* The nodes behind a cut return one by one. Routing also waits for the others, for a limited
+     * time, because messages for their sessions would otherwise become hints and lose their
+     * order. */
     bool expects_more = !emitter->pause.is_overdue &&
                         (lost_nodes_any_may_return(&emitter->env, emitter->pause.divided_ns) ||
                          !barrier_is_confirmed(emitter, emitter->pause.barrier) ||
