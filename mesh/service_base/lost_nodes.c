@@ -99,7 +99,8 @@ bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint6
         if (lost->lost_ns > lost_ns && lost->reported_until_ns == 0)
             return true;
     }
-    return env->lost_nodes->returned_ns > returned_ns;
+    /* The inputs of one loop iteration share a clock reading, so an equal time may be later. */
+    return env->lost_nodes->returned_ns != 0 && env->lost_nodes->returned_ns >= returned_ns;
 }
 
 static uint64_t left_ns(const struct service_env *env, const struct lost_node *lost)

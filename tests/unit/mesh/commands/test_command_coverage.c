@@ -26,7 +26,7 @@ static struct result result_of(uint32_t client)
 /* A command is sent while C is cut off and declared dead. C returns while the reply of B is still
  * in transit, so no node counts as silent when the result is assembled. The result must still say
  * that the sessions of C were not reached. */
-Test(command_coverage, a_node_that_returns_during_a_command_makes_it_incomplete)
+static void return_during_a_command(uint64_t after_ms)
 {
     cluster_start(C);
     cluster_wait_ms(5000);
@@ -37,7 +37,8 @@ Test(command_coverage, a_node_that_returns_during_a_command_makes_it_incomplete)
     cr_assert_eq(cluster_count(A, COUNTER_deaths), 1);
     cluster_hold(B, A, CHANNEL_FORWARD);
     send_command(asker, (struct command){.verb = COMMAND_CLOSE, .timeout_ms = 10000});
-    cluster_wait_ms(100);
+    if (after_ms > 0)
+        cluster_wait_ms(after_ms);
     cluster_heal(C);
     cluster_wait_ms(3000);
     cr_assert_null(cluster_find(asker, KIND_RESULT, COMMAND));
@@ -49,6 +50,16 @@ Test(command_coverage, a_node_that_returns_during_a_command_makes_it_incomplete)
     cr_assert(cluster_clients[reached].is_cut && !cluster_clients[missed].is_cut);
     cr_assert_eq(result.applied, 1);
     cr_assert_not(result.is_complete);
+}
+
+Test(command_coverage, a_node_that_returns_during_a_command_makes_it_incomplete)
+{
+    return_during_a_command(100);
+}
+
+Test(command_coverage, a_node_that_returns_in_the_same_instant_makes_it_incomplete)
+{
+    return_during_a_command(0);
 }
 
 /* C has joined through A, and the gossip has not reached B yet. The nodes disagree about the
