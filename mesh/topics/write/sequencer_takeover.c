@@ -298,20 +298,24 @@ static bool has_collected_half(const struct topics *topics)
 
 /* Returns whether a collection may end when its time is up. With fewer responses, this node could
  * acknowledge a write below a version that its peers have, and the write would be lost as soon as
- * their logs arrive. Members that do not serve have no such version. */
+ * their logs arrive. Members that do not serve have no such version. Nor has a joiner, so its
+ * answer must not make up the half while the only member with the last writes is silent. */
 static bool may_time_out(const struct topics *topics)
 {
     const struct sequencers *all = &topics->sequencers;
     const struct log_writer *log_writer;
-    uint32_t answered = 0;
+    uint32_t answered = 0, joiners = 0;
     if (all->is_tentative || all->count <= 1)
         return true;
     for (uint32_t number = 0; (log_writer = log_writers_next(topics, &number)) != NULL;) {
         if (log_writer->replica.have < log_writer->wanted)
             return false;
-        answered += log_writers_is_serving(log_writer) && log_writer->collect == COLLECT_ANSWERED;
+        if (log_writers_is_serving(log_writer) && log_writer->collect == COLLECT_ANSWERED) {
+            joiners += log_writer->is_joining;
+            answered += !log_writer->is_joining;
+        }
     }
-    return 2 * answered >= all->count - 1;
+    return 2 * answered + joiners >= all->count - 1;
 }
 
 /* The range begins where a takeover found a lost node's log to end, and closes after its return. */

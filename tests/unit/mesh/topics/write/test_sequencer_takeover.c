@@ -139,7 +139,7 @@ Test(sequencer_takeover, a_write_whose_only_copy_crashed_with_its_sequencer_is_n
 /* X has the only surviving copy of an acknowledged append, and its frames are delayed when the
  * sequencer restarts with an empty disk. The restarted node answers the successor's query, and
  * begins its own log. It has none of the old log, so its answer must not end the failover. */
-Test(sequencer_takeover, the_answer_of_a_joiner_does_not_replace_that_of_the_only_holder)
+static void delay_the_only_holder(uint64_t before_write_ms, uint64_t after_write_ms)
 {
     cr_assert_eq(await_code(X, append(X, "a")), ERROR_OK);
     cluster_break_forward(S, T);
@@ -156,8 +156,9 @@ Test(sequencer_takeover, the_answer_of_a_joiner_does_not_replace_that_of_the_onl
         if (log_head(&topics_at(S)->log) == 0)
             pass(S, X);
     }
+    cluster_wait_ms(before_write_ms);
     uint64_t next = append(T, "c");
-    cluster_wait_ms(3 * SET_COLLECT_HALF_MS);
+    cluster_wait_ms(after_write_ms);
     cr_assert_eq(topics_at(T)->sequencers.count, 3, "T has the joiner's first entry");
 
     pubsub_release(X, T);
@@ -166,6 +167,17 @@ Test(sequencer_takeover, the_answer_of_a_joiner_does_not_replace_that_of_the_onl
     cr_assert_eq(await_code(T, next), ERROR_OK);
     cluster_wait_ms(SECOND);
     expect_value_at(X, "abc");
+}
+
+Test(sequencer_takeover, the_answer_of_a_joiner_does_not_replace_that_of_the_only_holder)
+{
+    delay_the_only_holder(0, 3 * SET_COLLECT_HALF_MS);
+}
+
+/* The delay outlasts the collection, which may then end if half of the members have answered. */
+Test(sequencer_takeover, the_answer_of_a_joiner_does_not_let_a_failover_time_out)
+{
+    delay_the_only_holder(3000, 4500);
 }
 
 /* Leaves X without the last entry of S, which T has and will adopt. */
