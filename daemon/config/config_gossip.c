@@ -2,7 +2,7 @@
  * next, and declared dead when that suspicion times out. */
 #include "daemon/config/config_gossip.h"
 
-#include "mesh/mesh.h"
+#include "mesh/membership/suspicion.h"
 #include "mesh/session_timeouts.h"
 
 #include <inttypes.h>
@@ -13,8 +13,8 @@ void config_gossip_warn(struct config *config)
     const uint64_t period_ms = gossip->period_ms;
     /* A suspicion lasts longer in a larger cluster, whose size only `expect` indicates. */
     const uint64_t suspicion_ms =
-        mesh_suspicion_ms(gossip, config->mesh.expect > 3 ? config->mesh.expect : 3);
-    const uint64_t min_ms = period_ms + mesh_suspicion_ms(gossip, 2);
+        suspicion_min_ns(gossip, config->mesh.expect > 3 ? config->mesh.expect : 3) / 1000000;
+    const uint64_t min_ms = period_ms + suspicion_min_ns(gossip, 2) / 1000000;
     const uint64_t typical_ms = 2 * period_ms + suspicion_ms;
     const uint64_t max_ms = 2 * period_ms + suspicion_ms * gossip->suspicion_max;
     if (min_ms < DETECTION_MIN_MS)

@@ -191,6 +191,21 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         host->grace_ns = now_ns + (keeps_grace ? record->grace_ms : config->will_grace_ms) * MS_NS;
 }
 
+static void note_absent_copies(struct durable *durable, struct named *named,
+                               const struct durable_record *record, bool is_replica)
+{
+    /* A node that started during the partition has never seen the absent node, and would not wait
+     * for it. A file's absent node is not reported, because it may be long gone. */
+    if (is_replica && durable_peer_of(durable, record->absent_copy) == NULL)
+        lost_nodes_report(&durable->env, record->absent_copy, record->absent_ms);
+    /* Only one absent copy is kept. The record's goes first, because the others can be looked up
+     * again. */
+    named_note_absent_copy(durable, named, record->absent_copy);
+    named_note_absent_copy(durable, named, named->host.adopted_from);
+    named_note_absent_copy(durable, named,
+                           name_index_find(durable, &named->key, named->id).lost.instance);
+}
+
 /* Hosts a replica as an offline session, in place of one that it continues. Returns false, and
  * keeps the replica, at a limit. */
 static bool adopt(struct durable *durable, struct named *named, bool is_handover)
@@ -235,16 +250,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
         marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
-    /* A node that started during the partition has never seen the absent node, and would not wait
-     * for it. A file's absent node is not reported, because it may be long gone. */
-    if (source != NULL && durable_peer_of(durable, record.absent_copy) == NULL)
-        lost_nodes_report(&durable->env, record.absent_copy, record.absent_ms);
-    /* Only one absent copy is kept. The record's goes first, because the others can be looked up
-     * again. */
-    named_note_absent_copy(durable, named, record.absent_copy);
-    named_note_absent_copy(durable, named, host->adopted_from);
-    named_note_absent_copy(durable, named,
-                           name_index_find(durable, &named->key, named->id).lost.instance);
+    note_absent_copies(durable, named, &record, source != NULL);
     (void)name_index_register(durable, named,
                               &named->host.name); /* without memory, logins open another session */
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);

@@ -9,8 +9,8 @@
  *           |   |    a login completes
  *           |   |
  *           |   +-- it expires, or is closed or replaced --> ENDING
- *           |                                                  |  its will, and the messages that it
- *           | another node has taken it                        |  passes to its groups, are done
+ *           |                                                  |  its will, and the messages that
+ *           | another node has taken it                        |  it passes to its groups, are done
  *           v                                                  |
  *          OVER <----------------------------------------------+
  *

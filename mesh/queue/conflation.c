@@ -8,8 +8,8 @@
  * An update is open while a newer one of its topic may merge into it. An end is never open, because
  * a client that has seen it has forgotten the topic. So a topic that is repeatedly created and
  * removed fills a slow client's queue with its ends.
- * Deferrable updates skip these steps. A half-full queue defers them, which keeps the other half free
- * for responses.
+ * Deferrable updates skip these steps. A half-full queue defers them, which keeps the other half
+ * free for responses.
  *
  * (U1) while FULL, each topic with policy `conflate` has at most one open waiting update
  * (U2) ending_updates = the open waiting updates with policy `unsubscribe`
@@ -288,7 +288,7 @@ static enum error send_each(struct send_queue *queue, const struct batch *batch,
     return error;
 }
 
-/* Returns how many of the updates fit without merging. Deferrable ones may fill half of the queue. */
+/* Returns how many of the updates fit without merging. Deferrable ones get half of the queue. */
 static uint32_t count_fitting(const struct send_queue *queue, const struct batch *batch,
                               uint32_t from, uint32_t to)
 {

@@ -69,8 +69,8 @@ bool conflation_next_ended(struct send_queue *queue, uint32_t *key);
 
 /* Pops a deferrable update that was deferred because the queue was half full, or returns false. The
  * caller receives a reference to the message, and later resends each topic from its first deferred
- * update. Until all are popped, the queue defers every deferrable update, and may omit later ones of
- * the same topic from this list. */
+ * update. Until all are popped, the queue defers every deferrable update, and may omit later ones
+ * of the same topic from this list. */
 struct deferred_update {
     struct shared_message *message;
     uint32_t key;

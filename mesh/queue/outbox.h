@@ -36,7 +36,7 @@ enum error outbox_reply(struct outbox *outbox, enum channel channel, uint32_t co
 /* Returns whether the next pull has output ready, in which case the caller must not sleep. */
 bool outbox_has_more(const struct outbox *outbox);
 
-/* With this key, an update with is_deferrable is not deferred by a half-full queue but dropped, which
+/* With this key, a deferrable update is not deferred by a half-full queue but dropped, which
  * the observer learns together with the queue's owner. No topic has the key. */
 #define UPDATE_KEY_EMITTED UINT32_MAX
 struct shared_message;

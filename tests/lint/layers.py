@@ -49,6 +49,8 @@ BACKUP = "daemon/storage/backup_file.h"  # for weftctl too: both write backups
 SHARED = tuple(f"mesh/shared_config/shared_{name}.h" for name in ("acl", "text", "versions"))
 # For the daemon's JWT code too: weftd --check-token reads a login as the core does, without a node.
 TOKENS = ("mesh/sessions/auth_chain.h", "mesh/sessions/claims.h")
+# For the daemon's configuration too: it warns of settings by the core's own formula.
+SUSPICION = "mesh/membership/suspicion.h"
 
 PROGRAM_HEADERS_REFUSED = {
     "proto": None,  # ISO C only
@@ -133,7 +135,8 @@ def ours_refused(root, path, target):
         allowed = top == "proto"
     elif room == "daemon":
         allowed = (top in ("proto", "common", "daemon") or is_door(root, target)
-                   or target in SHARED or (path.startswith("daemon/auth/jwt") and target in TOKENS))
+                   or target in SHARED or (path.startswith("daemon/auth/jwt") and target in TOKENS)
+                   or (path == "daemon/config/config_gossip.c" and target == SUSPICION))
     elif room == "client":
         allowed = (top == "proto" or room_of(target) == "client"
                    or target in (*KEY_FILES, "common/list.h"))
