@@ -1,6 +1,6 @@
-/* test_substitute_session.c - a client whose session is unreachable gets a new one, the substitute.
- * Logins report that as new until the client has received a WELCOME for it, but no longer: a client
- * that is told so discards its own half of the session. */
+/* test_named_login_substitute.c - a client whose session is unreachable gets a new one, the
+ * substitute. Logins report that as new until the client has received a WELCOME for it, but no
+ * longer: a client that is told so discards its own half of the session. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(substitute_session, .init = devices_begin, .fini = cluster_end);

@@ -1,4 +1,5 @@
-/* test_moving_members.c - a group's messages while all of its members are changing nodes. */
+/* test_durable_moving_members.c - a group's messages while all of its members are changing
+ * nodes. */
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { NEAR, FROM, TO, MEMBERS = 2 };

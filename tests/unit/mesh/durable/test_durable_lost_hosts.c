@@ -1,5 +1,5 @@
-/* test_lost_hosts.c - messages for a session that moves while its publisher's node cannot see all
- * of its hosts. That node must neither take the session for ended nor address it twice. */
+/* test_durable_lost_hosts.c - messages for a session that moves while its publisher's node cannot
+ * see all of its hosts. That node must neither take the session for ended nor address it twice. */
 #include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"
 

@@ -1,5 +1,5 @@
-/* test_login_order.c - which session a client keeps when its logins on several nodes could not see
- * each other. */
+/* test_named_login_order.c - which session a client keeps when its logins on several nodes could
+ * not see each other. */
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { PARTITION_MS = 20000, RECOVERY_MS = 15000 };

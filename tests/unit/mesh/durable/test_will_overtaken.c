@@ -1,4 +1,4 @@
-/* test_late_wills.c - wills and retained values that are still pending when their client
+/* test_will_overtaken.c - wills and retained values that are still pending when their client
  * returns. */
 #include "tests/unit/mesh/durable/devices.h"
 

@@ -1,4 +1,4 @@
-/* test_moving_inboxes.c - a small inbox on a full node, while large ones change nodes. */
+/* test_durable_moving_inboxes.c - a small inbox on a full node, while large ones change nodes. */
 #include "mesh/core.h"
 #include "tests/unit/mesh/durable/devices.h"
 

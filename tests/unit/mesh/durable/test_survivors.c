@@ -1,4 +1,4 @@
-/* test_file_survivors.c - a restarted node decides whether a session in its file has continued on
+/* test_survivors.c - a restarted node decides whether a session in its file has continued on
  * a running node. It must keep the session if that node lacks it, and must not disturb it
  * otherwise. */
 #include <stdio.h>

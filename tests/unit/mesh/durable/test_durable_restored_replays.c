@@ -1,4 +1,5 @@
-/* test_restored_replays.c - subscriptions that change nodes before their replay has ended. */
+/* test_durable_restored_replays.c - subscriptions that change nodes before their replay has
+ * ended. */
 #include <stdio.h>
 
 #include "tests/unit/mesh/durable/devices.h"

@@ -1,5 +1,5 @@
-/* test_publisher_order.c - a level 0 message waits for its publisher's earlier messages, and holds
- * back the input behind it. */
+/* test_durable_publisher_order.c - a level 0 message waits for its publisher's earlier messages,
+ * and holds back the input behind it. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(publisher_order, .init = devices_begin, .fini = cluster_end);

@@ -1,4 +1,4 @@
-/* test_returning_host.c - a host returns to a cluster that has adopted its session. */
+/* test_handover_returning_host.c - a host returns to a cluster that has adopted its session. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(returning_host, .init = devices_begin, .fini = cluster_end);

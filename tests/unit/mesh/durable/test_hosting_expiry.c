@@ -1,6 +1,6 @@
-/* test_expiry_copies.c - a session's expiry passes on one node while another node has an older copy
- * of it. If the newer copy ended, the client would resume the older one, and would never learn that
- * acknowledged messages are missing. */
+/* test_hosting_expiry.c - a session's expiry passes on one node while another node has an older
+ * copy of it. If the newer copy ended, the client would resume the older one, and would never learn
+ * that acknowledged messages are missing. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(expiry_copies, .init = devices_begin, .fini = cluster_end);

@@ -1,4 +1,4 @@
-/* test_outdated_replicas.c - a host fails while its replicas, or the directory entries that belong
+/* test_orphan_review.c - a host fails while its replicas, or the directory entries that belong
  * to them, are at different stages. */
 #include "proto/durable.h"
 #include "tests/unit/mesh/durable/devices.h"
