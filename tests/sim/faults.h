@@ -71,7 +71,7 @@ bool faults_may_isolate(const struct faults *faults, const struct world *world, 
 bool faults_may_silence(const struct faults *faults, const struct world *world);
 
 /* Returns whether nodes may report members that never existed, because a frame was corrupted
- * earlier in this run. */
+ * earlier in this run, and its receiver could not detect that. */
 bool faults_can_forge(const struct faults *faults);
 
 /* As world_fail, unless such bytes may be why. */

@@ -44,6 +44,7 @@ enum option_key {
     KEY_FLAP,
     KEY_FSYNC,
     KEY_STRICT,
+    KEY_FORGE,
     KEY_SUBJECT, /* and an enum world_subject */
 };
 
@@ -119,6 +120,10 @@ static const struct argp_option options[] = {
     {"splits", KEY_SPLITS, NULL, 0, "as --mqtt, with long partitions instead of single failures",
      0},
     {"strict", KEY_STRICT, NULL, 0, "also fail on the known defects of durable sessions", 0},
+    {"forge", KEY_FORGE, NULL, 0,
+     "with devices: corrupted frames (F25) reach the decoders instead of breaking their link, and "
+     "the first one ends the checks of devices",
+     0},
     {"trace", KEY_TRACE, "FILE", 0, "write what happens, a line each, to FILE", 0},
     {"bug", KEY_BUG, "NAME", 0,
      "weftsim_bugs only: switch on this bug of tests/sim/planted_bugs.txt", 0},
@@ -256,6 +261,9 @@ static error_t parse_switch(int key, struct arguments *arguments)
     case KEY_FLAP:
         arguments->run.flaps = true;
         return 0;
+    case KEY_FORGE:
+        arguments->run.forges = true;
+        return 0;
     case KEY_BENCH:
         arguments->is_bench = true;
         return 0;
@@ -341,13 +349,30 @@ static error_t parse(int key, char *text, struct argp_state *state)
 /* What must be said when the core ends the process: a broken invariant of its own, seen by it. */
 static char last_words[512];
 
+static void print_switches(char *line, size_t bytes, const struct run_options *run)
+{
+    const struct {
+        bool is_on;
+        const char *name;
+    } switches[] = {
+        {run->has_majority, "majority"},
+        {run->flaps, "flap"},
+        {run->syncs_always, "fsync"},
+        {run->is_strict, "strict"},
+        {run->forges, "forge"},
+    };
+    size_t at = 0;
+    line[0] = '\0';
+    for (size_t i = 0; i < sizeof switches / sizeof switches[0] && at < bytes; i++)
+        if (switches[i].is_on)
+            at += (size_t)snprintf(line + at, bytes - at, " --%s", switches[i].name);
+}
+
 static void print_replay(char *line, size_t bytes, const struct arguments *arguments)
 {
     char bug[64] = "", asks[32] = "", memory[32] = "", subject[32] = "", older[32] = "";
-    const char *flap = arguments->run.flaps ? " --flap" : "";
-    const char *majority = arguments->run.has_majority ? " --majority" : "";
-    const char *syncs = arguments->run.syncs_always ? " --fsync" : "";
-    const char *strict = arguments->run.is_strict ? " --strict" : "";
+    char switches[80];
+    print_switches(switches, sizeof switches, &arguments->run);
     if (arguments->run.older != NULL)
         snprintf(older, sizeof older, " --older %s", arguments->run.older);
     if (arguments->bug != NULL)
@@ -363,9 +388,9 @@ static void print_replay(char *line, size_t bytes, const struct arguments *argum
                                                 : subject_name(arguments->run.subject));
     snprintf(line, bytes,
              "replay: weftsim --seed %" PRIu64 " --nodes %" PRIu32
-             " --minutes %g --faults %s%s%s%s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
+             " --minutes %g --faults %s%s%s%s%s%s%s   # commit " WEFT_COMMIT "\n",
              arguments->run.seed, arguments->run.nodes, (double)arguments->run.ms / 60000,
-             arguments->faults, asks, memory, subject, majority, flap, syncs, strict, older, bug);
+             arguments->faults, asks, memory, subject, switches, older, bug);
 }
 
 static void prepare_last_words(const struct arguments *arguments)

@@ -5,7 +5,11 @@
  *
  * A lost segment is sent again after one round trip when more follows it (the receiver asks for
  * it), else after 200 ms, then doubling; nothing acknowledged for 15 s breaks the link. A one-way
- * cut lets ten more frames out of the healthy direction (the window), then that stalls too. */
+ * cut lets ten more frames out of the healthy direction (the window), then that stalls too.
+ *
+ * Frames have no checksum, so a changed byte can turn one valid frame into another, after which no
+ * promise about content holds. With CURVE, such a frame fails authentication, and ZeroMQ closes the
+ * connection. A world that `detects_flips` behaves like that, and its checkers stay on. */
 
 #include <stdlib.h>
 #include <string.h>
@@ -265,11 +269,18 @@ static uint8_t *copy_of(const uint8_t *frame, size_t bytes)
     return copy;
 }
 
-static void arrive(struct world *world, uint32_t node, const struct sim_link *l, uint32_t channel,
+/* Plans a frame's arrival. Returns false if it is corrupted, and its receiver detects that. */
+static bool arrive(struct world *world, uint32_t node, const struct sim_link *l, uint32_t channel,
                    const struct sim_frame *frame, uint64_t at_ns)
 {
+    bool is_flipped = frame->bytes > 0 && draws(world, world->network.flip_per_million, 1000000);
+    if (is_flipped && world->detects_flips) {
+        world_note(world, "%s detects a corrupted frame from %s", world->nodes[l->peer].name,
+                   world->nodes[node].name);
+        return false;
+    }
     uint8_t *copy = copy_of(frame->data, frame->bytes);
-    if (frame->bytes > 0 && draws(world, world->network.flip_per_million, 1000000)) {
+    if (is_flipped) {
         copy[random_below(&world->random[STREAM_NETWORK], frame->bytes)] ^=
             (uint8_t)(1 + random_below(&world->random[STREAM_NETWORK], 255));
         world->frames_flipped++;
@@ -283,6 +294,7 @@ static void arrive(struct world *world, uint32_t node, const struct sim_link *l,
                                                                 .from = node,
                                                                 .frame = copy,
                                                                 .bytes = frame->bytes});
+    return true;
 }
 
 /* A narrow node's frames leave one after the other, each taking its time. */
@@ -302,7 +314,8 @@ static bool is_leaving(struct world *world, uint32_t node, uint32_t link, uint32
     return true;
 }
 
-static void send_head(struct world *world, uint32_t node, struct sim_link *l, uint32_t channel)
+/* Sends the first frame. Returns false if its receiver closes the connection because of it. */
+static bool send_head(struct world *world, uint32_t node, struct sim_link *l, uint32_t channel)
 {
     struct sim_frame *frame = l->first;
     l->first = frame->next;
@@ -315,16 +328,18 @@ static void send_head(struct world *world, uint32_t node, struct sim_link *l, ui
         at_ns = l->last_arrival_ns;
     l->last_arrival_ns = at_ns;
     l->unacknowledged = world_is_cut(world, l->peer, node) ? l->unacknowledged + 1 : 0;
+    bool is_accepted = true;
     if (draws(world, world->network.vanish_permille, 1000)) {
         world->frames_vanished++;
     } else {
-        arrive(world, node, l, channel, frame, at_ns);
-        if (draws(world, world->network.repeat_permille, 1000)) {
-            arrive(world, node, l, channel, frame, at_ns);
+        is_accepted = arrive(world, node, l, channel, frame, at_ns);
+        if (is_accepted && draws(world, world->network.repeat_permille, 1000)) {
+            is_accepted = arrive(world, node, l, channel, frame, at_ns);
             world->frames_repeated++;
         }
     }
     free(frame);
+    return is_accepted;
 }
 
 static bool must_wait(const struct world *world, uint32_t node, const struct sim_link *l)
@@ -408,7 +423,11 @@ static bool pump_out(struct world *world, uint32_t node, uint32_t link, uint32_t
         l->stall_ms = 0;
         if (is_leaving(world, node, link, channel))
             return true;
-        send_head(world, node, l, channel);
+        if (!send_head(world, node, l, channel)) {
+            world->links_reset++;
+            network_reset(world, node, link, (enum channel)channel);
+            return true;
+        }
     }
     return false;
 }

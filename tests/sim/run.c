@@ -211,6 +211,7 @@ static struct world *world_of(const struct run_options *options)
         (options->subject == SUBJECT_EXPIRY && options->seed % 2 == 1))
         world->disk_topics = disk_topics_new(world->nodes_count);
     world->has_splits = options->has_splits;
+    world->detects_flips = world_has_devices(world) && !options->forges;
     world->ignores_wall = options->ignores_wall;
     world->has_controllers = options->has_controllers;
     world->asks_in_a_row = options->asks;

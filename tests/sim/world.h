@@ -164,6 +164,7 @@ struct world {
     uint8_t *cuts;  /* [from * nodes + to]: how many faults cut that way */
     uint8_t *holds; /* the same: frames wait, nothing is lost */
     struct network_settings network;
+    bool detects_flips; /* a corrupted frame breaks its link instead of arriving */
     struct event_queue events;
     struct random random[STREAMS];
     uint64_t hash;                        /* of everything that happened, in order */
