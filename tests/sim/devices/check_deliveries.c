@@ -6,6 +6,7 @@
 
 #include <inttypes.h>
 
+#include "tests/sim/devices/check_bound.h"
 #include "tests/sim/devices/session_copies.h"
 
 enum {
@@ -304,6 +305,8 @@ void check_deliveries_received(struct fleet *fleet, struct device *device,
     }
     verify_intact(fleet, device, entry, delivery);
     check_access_received(fleet, device, entry, delivery);
+    if (!delivery->is_replay)
+        check_bound_received(fleet, device, entry, delivery);
     if (delivery->group != 0) {
         check_groups_received(fleet, device, entry, delivery);
         return;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/devices/check_bound.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/dialect.h"
 #include "tests/sim/devices/session_copies.h"
@@ -418,6 +419,7 @@ static void handle_accepted(struct fleet *fleet, struct device *device, bool is_
     if (is_resumed && now_ns > device->ended_ns + device->expiry_s * SECOND_NS)
         device->lapsed_ns = now_ns;
     check_wills_opened(fleet, device, is_resumed);
+    check_bound_opened(fleet, device);
     if (device->must_refresh)
         device->discarded_ns = now_ns;
     if (is_resumed && device->belief != BELIEF_HELD && device->is_discard_unsure) {

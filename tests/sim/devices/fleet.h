@@ -199,6 +199,7 @@ struct fleet {
     struct control *control; /* see check_control.h */
     struct holders *holders; /* see holders.h */
     struct session_copies *session_copies;
+    struct bound *bound; /* see check_bound.h */
     struct promises promises;
     struct device devices[DEVICES_MAX];
     uint32_t count, first_line;

@@ -15,6 +15,7 @@
     X(UNACKED, "unacked")     /* so does a level 0 delivery, without faults */                     \
     X(ORDER, "order")         /* a publisher's messages arrive in order */                         \
     X(ONCE, "once")           /* a repeat has a cause, and never happens at levels 0 and 2 */      \
+    X(BOUNDED, "bounded")     /* each cause explains a limited number of repeats */                \
     X(WANTED, "wanted")       /* a delivery is intact, unexpired, and has a subscription */        \
     X(WINDOW, "window")       /* unacknowledged deliveries stay within the window */               \
     X(GROUP, "group")         /* an acknowledged message reaches a member of each group */         \

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/devices/check_bound.h"
 #include "tests/sim/devices/check_control.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/device.h"
@@ -90,6 +91,7 @@ static void *create(struct world *world, const struct faults *faults, struct sim
                                                                   .on_due = habits_on_due});
     habits_draw(fleet);
     holders_init(fleet);
+    check_bound_init(fleet);
     check_control_init(fleet);
     world->front_ends = front_ends_new(world->nodes_count);
     if (world->subject == SUBJECT_MQTT &&
@@ -109,6 +111,7 @@ static void destroy(void *state)
     if (fleet == NULL)
         return;
     front_ends_destroy(&fleet->world->front_ends);
+    check_bound_clear(fleet);
     check_control_clear(fleet);
     holders_clear(fleet);
     ledger_clear(&fleet->ledger);
