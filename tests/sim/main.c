@@ -45,6 +45,8 @@ enum option_key {
     KEY_FSYNC,
     KEY_STRICT,
     KEY_FORGE,
+    KEY_REJECT,
+    KEY_OUTLAST,
     KEY_SUBJECT, /* and an enum world_subject */
 };
 
@@ -123,6 +125,12 @@ static const struct argp_option options[] = {
     {"forge", KEY_FORGE, NULL, 0,
      "with devices: corrupted frames (F25) reach the decoders instead of breaking their link, and "
      "the first one ends the checks of devices",
+     0},
+    {"reject", KEY_REJECT, NULL, 0,
+     "cuts refuse connections as a firewall does, and in half of the seeds reset established ones",
+     0},
+    {"outlast", KEY_OUTLAST, NULL, 0,
+     "with devices: sessions.hint_window is 60 s, and partitions, freezes and outages outlast it",
      0},
     {"trace", KEY_TRACE, "FILE", 0, "write what happens, a line each, to FILE", 0},
     {"bug", KEY_BUG, "NAME", 0,
@@ -233,6 +241,8 @@ static void check_combination(struct argp_state *state, const struct arguments *
         argp_error(state, "--alone goes with --measure");
     if (arguments->run.subject == SUBJECT_LOGINS && arguments->run.nodes < 2)
         argp_error(state, "--logins takes at least 2 nodes");
+    if (arguments->run.outlasts_hints && arguments->run.subject < SUBJECT_EMIT)
+        argp_error(state, "--outlast goes with --emit, --mqtt, --control or --splits");
     if (arguments->run.subject >= SUBJECT_EMIT && arguments->run.nodes >= INCIDENTS_NODES_MAX)
         argp_error(state, "--emit and --mqtt take at most %d nodes", INCIDENTS_NODES_MAX - 1);
 }
@@ -263,6 +273,12 @@ static error_t parse_switch(int key, struct arguments *arguments)
         return 0;
     case KEY_FORGE:
         arguments->run.forges = true;
+        return 0;
+    case KEY_REJECT:
+        arguments->run.rejects = true;
+        return 0;
+    case KEY_OUTLAST:
+        arguments->run.outlasts_hints = true;
         return 0;
     case KEY_BENCH:
         arguments->is_bench = true;
@@ -355,11 +371,9 @@ static void print_switches(char *line, size_t bytes, const struct run_options *r
         bool is_on;
         const char *name;
     } switches[] = {
-        {run->has_majority, "majority"},
-        {run->flaps, "flap"},
-        {run->syncs_always, "fsync"},
-        {run->is_strict, "strict"},
-        {run->forges, "forge"},
+        {run->has_majority, "majority"},  {run->flaps, "flap"},   {run->syncs_always, "fsync"},
+        {run->is_strict, "strict"},       {run->forges, "forge"}, {run->rejects, "reject"},
+        {run->outlasts_hints, "outlast"},
     };
     size_t at = 0;
     line[0] = '\0';

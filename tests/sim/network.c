@@ -198,11 +198,29 @@ void network_reset(struct world *world, uint32_t node, uint32_t link, enum chann
     break_link(world, node, link, channel);
 }
 
+static bool is_unplugged(const struct world *world, uint32_t node)
+{
+    return world->clients != NULL && clients_is_unplugged(world, node);
+}
+
+/* Returns whether a firewall answers what the node sends to that peer. A pulled cable does not. */
+static bool is_rejected(const struct world *world, uint32_t node, uint32_t peer)
+{
+    return world->cut_kind != CUT_DROPS && peer != UINT32_MAX && world_is_cut(world, node, peer) &&
+           !is_unplugged(world, node) && !is_unplugged(world, peer);
+}
+
 static bool is_silent(const struct world *world, uint32_t node, uint32_t peer)
 {
     return peer == UINT32_MAX || world->nodes[peer].has_vanished ||
            world_is_cut(world, node, peer) || world_is_cut(world, peer, node) ||
            world_is_held(world, node, peer) || world_is_held(world, peer, node);
+}
+
+static bool is_refused(const struct world *world, uint32_t node, uint32_t peer)
+{
+    return is_rejected(world, node, peer) ||
+           (!is_silent(world, node, peer) && world->nodes[peer].core == NULL);
 }
 
 /* SYN, greeting, READY: a round trip each. */
@@ -245,14 +263,14 @@ static void dial(struct world *world, uint32_t node, uint32_t link, uint32_t cha
 {
     struct sim_link *l = link_at(world, node, link, channel);
     l->peer = world_node_at(world, l->address);
-    if (is_silent(world, node, l->peer)) {
+    if (is_refused(world, node, l->peer)) {
+        l->has_asked_twice = false;
+        retry(world, node, link, channel);
+    } else if (is_silent(world, node, l->peer)) {
         l->retry_ms = RETRY_FIRST_MS;
         uint32_t in_ms = l->has_asked_twice ? SYN_GIVEN_UP_MS + RETRY_FIRST_MS : SYN_AGAIN_MS;
         l->has_asked_twice = !l->has_asked_twice;
         plan(world, in_ms * MS, EVENT_DIAL, node, link, channel);
-    } else if (world->nodes[l->peer].core == NULL) {
-        l->has_asked_twice = false;
-        retry(world, node, link, channel);
     } else {
         connect_now(world, node, link, channel);
     }
@@ -406,7 +424,8 @@ static bool pump_out(struct world *world, uint32_t node, uint32_t link, uint32_t
 {
     struct sim_link *l = link_at(world, node, link, channel);
     while (l->first != NULL && l->is_up) {
-        if (is_reset_by_peer(world, node, l)) {
+        if (is_reset_by_peer(world, node, l) ||
+            (world->cut_kind == CUT_RESETS && is_rejected(world, node, l->peer))) {
             break_link(world, node, link, channel);
             return true;
         }
@@ -544,7 +563,7 @@ void network_cut_connection(struct world *world, enum channel channel, uint32_t 
 void network_probe(struct world *world, uint32_t node, uint32_t link, struct span address)
 {
     uint32_t peer = world_node_at(world, addresses_host(address));
-    if (is_silent(world, node, peer) || world->nodes[peer].core != NULL)
+    if (!is_refused(world, node, peer))
         return;
     event_queue_plan(&world->events,
                      (struct event_queue_event){.at_ns = world->now_ns +

@@ -15,6 +15,14 @@
 struct world;
 struct event_queue_event;
 
+/* What a cut does to the packets that it stops. A firewall that rejects them makes a running node
+ * look like a host whose process has ended. */
+enum network_cut {
+    CUT_DROPS,   /* nothing answers */
+    CUT_REFUSES, /* an ICMP error: new connections are refused, and established ones stall */
+    CUT_RESETS,  /* a TCP reset: established ones break too, at the end that sends */
+};
+
 struct network_settings {
     uint64_t delay_ns, jitter_ns; /* one way; jitter of each frame */
     uint64_t spread_ns;           /* each directed pair is up to so much slower, always the same */

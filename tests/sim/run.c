@@ -211,6 +211,9 @@ static struct world *world_of(const struct run_options *options)
         (options->subject == SUBJECT_EXPIRY && options->seed % 2 == 1))
         world->disk_topics = disk_topics_new(world->nodes_count);
     world->has_splits = options->has_splits;
+    world->outlasts_hints = options->outlasts_hints;
+    if (options->rejects) /* the seed's lowest bits already select other settings */
+        world->cut_kind = options->seed / 4 % 2 == 0 ? CUT_REFUSES : CUT_RESETS;
     world->detects_flips = world_has_devices(world) && !options->forges;
     world->ignores_wall = options->ignores_wall;
     world->has_controllers = options->has_controllers;

@@ -25,9 +25,11 @@ struct run_options {
     bool has_controllers;
     enum world_subject subject;
     bool has_splits;
-    bool forges;       /* corrupted frames arrive although the workload has devices */
-    bool is_swarm;     /* the seed draws which are */
-    bool has_majority; /* as writes.min_members */
+    bool rejects;        /* cuts answer, as a firewall does */
+    bool outlasts_hints; /* as in struct world */
+    bool forges;         /* corrupted frames arrive although the workload has devices */
+    bool is_swarm;       /* the seed draws which are */
+    bool has_majority;   /* as writes.min_members */
     bool ignores_wall; /* wall clocks never jump: for the comparison with a run in which they do */
     const char *trace; /* a file to write, or NULL */
 };

@@ -259,6 +259,8 @@ static void configure(struct world *world, struct world_node *n)
         n->config.emit_slice = 4;
     if (world->inbox_messages > 0)
         n->config.inbox_messages = world->inbox_messages;
+    if (world->outlasts_hints)
+        n->config.hint_window_ms = WORLD_HINT_WINDOW_MS;
     if (world->topic_memory > 0)
         n->config.topic_memory_max = world->topic_memory;
     if (world->set_limits != NULL)

@@ -30,6 +30,8 @@ enum { WORLD_NODES_MAX = 10000, WORLD_WATCHERS_MAX = 24, WORLD_CHECK_BYTES = 32 
 #define WORLD_GATE "gate"
 #define WORLD_GRACE_MS 12000 /* sessions outlive their logins for so long */
 
+#define WORLD_HINT_WINDOW_MS 60000 /* with --outlast */
+
 /* One stream of randomness for each concern, so that a new fault does not change the others. */
 enum world_stream {
     STREAM_NODES = 1,
@@ -164,6 +166,7 @@ struct world {
     uint8_t *cuts;  /* [from * nodes + to]: how many faults cut that way */
     uint8_t *holds; /* the same: frames wait, nothing is lost */
     struct network_settings network;
+    enum network_cut cut_kind;
     bool detects_flips; /* a corrupted frame breaks its link instead of arriving */
     struct event_queue events;
     struct random random[STREAMS];
@@ -185,6 +188,7 @@ struct world {
     struct front_ends *front_ends;   /* NULL: no client speaks MQTT */
     uint32_t copies;                 /* replicas of each session; 0: the default */
     bool has_splits;                 /* --splits */
+    bool outlasts_hints;             /* --outlast */
     uint32_t inbox_messages;         /* of each session at most; 0: the default */
     void (*set_limits)(void *state, struct mesh_config *config); /* at each start; may be NULL */
     void *limits_state;

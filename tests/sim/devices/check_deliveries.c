@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "tests/sim/devices/check_bound.h"
+#include "tests/sim/devices/check_hint_window.h"
 #include "tests/sim/devices/session_copies.h"
 
 enum {
@@ -283,6 +284,8 @@ static void receive_live(struct fleet *fleet, struct device *device, struct entr
         if (!is_repeat)
             verify_wanted(fleet, device, entry, delivery);
     }
+    if (delivery->level > 0 && entry->will == 0 && entry->sent_ns < device->opened_ns)
+        device->backlog_ns = fleet->world->now_ns;
     receipt->count++;
     receipt->session = device->session;
     receipt->visit = device->visit;
@@ -319,14 +322,16 @@ void check_deliveries_received(struct fleet *fleet, struct device *device,
 
 /* ---- when a period ends ----------------------------------------------------------------------*/
 
-/* A node commits all its sessions in one order, so any silent member can delay a delivery. */
+/* A node commits all its sessions in one order, so any silent member can delay a delivery. After
+ * a long absence, a message can also expire behind those that have waited for the client. */
 static bool may_have_expired(const struct fleet *fleet, const struct device *device,
                              const struct entry *entry)
 {
     uint64_t since_ns = entry->sent_ns;
     return entry->ttl_ms != 0 &&
            (device->opened_ns >= since_ns || device->slow_ns >= since_ns ||
-            device->lazy_ns >= since_ns || fleet->incidents.disturbed_ns >= since_ns);
+            device->lazy_ns >= since_ns || fleet->incidents.disturbed_ns >= since_ns ||
+            device->backlog_ns + TTL_MARGIN_MS * MS_NS >= since_ns + entry->ttl_ms * MS_NS);
 }
 
 /* Returns whether the message's last copy ended with a node, or whether it never had one because
@@ -425,7 +430,10 @@ static bool settle_receipt(struct fleet *fleet, const struct device *device,
     enum promise promise = receipt->level == 0  ? PROMISE_UNACKED
                            : device->is_durable ? PROMISE_DURABLE
                                                 : PROMISE_CONNECTED;
-    fleet_verify(fleet, promise, has_it, loss_waiver(fleet, device, entry),
+    enum waiver waiver = loss_waiver(fleet, device, entry);
+    if (!has_it && waiver == WAIVER_NONE && promise == PROMISE_DURABLE)
+        waiver = check_hint_window_excuse(fleet, UINT32_C(1) << device->index, entry);
+    fleet_verify(fleet, promise, has_it, waiver,
                  "d%u lacks m%u of d%u at level %u, sent at %.3f s and acknowledged at %.3f s",
                  device->index, entry->number, entry->device, receipt->level,
                  (double)entry->sent_ns / 1e9, (double)entry->acked_ns / 1e9);
@@ -450,6 +458,7 @@ static bool settle_entry(struct fleet *fleet, struct entry *entry)
 void check_deliveries_settle(struct fleet *fleet)
 {
     struct ledger *ledger = &fleet->ledger;
+    check_hint_window_settle(fleet);
     for (uint32_t i = ledger->settled; i < ledger->count && !fleet->lacks; i++) {
         struct entry *entry = &ledger->entries[i];
         bool is_settled = settle_entry(fleet, entry);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/devices/check_hint_window.h"
 #include "tests/sim/devices/device.h"
 #include "tests/sim/devices/inspect.h"
 
@@ -267,8 +268,12 @@ bool check_groups_settle(struct fleet *fleet, struct entry *entry)
             is_settled = false;
             continue;
         }
+        enum waiver waiver = loss_waiver(fleet, slot, entry);
+        if (receipt->count == 0 && waiver == WAIVER_NONE)
+            waiver = check_hint_window_excuse(
+                fleet, receipt->assignees != 0 ? receipt->assignees : receipt->candidates, entry);
         fleet_verify(
-            fleet, PROMISE_GROUP, receipt->count > 0, loss_waiver(fleet, slot, entry),
+            fleet, PROMISE_GROUP, receipt->count > 0, waiver,
             "no member of slot %u has m%u at level %u, sent at %.3f s; assignees %#x of %#x", slot,
             entry->number, receipt->level, (double)entry->sent_ns / 1e9, receipt->assignees,
             receipt->candidates);

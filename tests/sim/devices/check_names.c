@@ -123,6 +123,8 @@ static bool may_refuse(const struct fleet *fleet, const struct device *device)
 {
     uint64_t since_ns = fleet_before(device->attempt_ns, ADOPTION_MS);
     return login_waiver(fleet, device) != WAIVER_NONE ||
+           (holders_of_session(fleet, device, device->attempt_ns) & fleet->incidents.bridged) !=
+               0 ||
            session_copies_unreachable(fleet, device->node, device->attempt_ns) != 0 ||
            incidents_any_lost(&fleet->incidents, holders_of_session(fleet, device, since_ns),
                               since_ns);

@@ -120,10 +120,11 @@ struct device {
     uint64_t former_attempt_ns; /* the one before attempt_ns */
     uint64_t stale_ns;          /* it gave up an attempt, which a node may still execute */
     uint64_t received, granted;
-    uint64_t slow_ns; /* it withheld credit */
-    uint64_t lazy_ns; /* it withheld acknowledgements */
-    uint64_t wake_ns; /* until then */
-    uint32_t will;    /* the record of this attempt; 0: none */
+    uint64_t slow_ns;    /* it withheld credit */
+    uint64_t lazy_ns;    /* it withheld acknowledgements */
+    uint64_t wake_ns;    /* until then */
+    uint64_t backlog_ns; /* it received a message from before its login */
+    uint32_t will;       /* the record of this attempt; 0: none */
 
     /* the session */
     enum session_belief belief;
@@ -199,7 +200,8 @@ struct fleet {
     struct control *control; /* see check_control.h */
     struct holders *holders; /* see holders.h */
     struct session_copies *session_copies;
-    struct bound *bound; /* see check_bound.h */
+    struct bound *bound;             /* see check_bound.h */
+    struct hint_window *hint_window; /* see check_hint_window.h */
     struct promises promises;
     struct device devices[DEVICES_MAX];
     uint32_t count, first_line;

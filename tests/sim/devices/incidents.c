@@ -94,6 +94,13 @@ static void note_partitions(struct incidents *incidents, const struct world *wor
     }
 }
 
+void incidents_note_bridged(struct incidents *incidents, uint32_t node, uint32_t other)
+{
+    incidents->bridged = NODE_BIT(node) | NODE_BIT(other);
+    incidents->apart_ns[node][other] = incidents->apart_ns[other][node] = UINT64_MAX;
+    incidents->partition_ns = incidents->divided_ns = incidents->tangled_ns = UINT64_MAX;
+}
+
 /* A node that has just returned may serve the client as one side of a partition. */
 void incidents_note_login(struct incidents *incidents, uint32_t node)
 {
@@ -183,7 +190,7 @@ void incidents_end_period(struct incidents *incidents, struct world *world)
         for (uint32_t other = 0; other < INCIDENTS_NODES_MAX; other++)
             close_record(&incidents->apart_ns[node][other], end_ns);
     }
-    incidents->impaired = incidents->unsynced = incidents->unplugged = 0;
+    incidents->impaired = incidents->unsynced = incidents->unplugged = incidents->bridged = 0;
     incidents->has_loss = incidents->has_silent_replica = false;
     incidents->period_ns = world->now_ns;
 }

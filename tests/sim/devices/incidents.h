@@ -36,6 +36,7 @@ struct incidents {
     uint32_t impaired;         /* a bit for each node, in this period */
     uint32_t unsynced;         /* nodes that joined while others were impaired */
     uint32_t unplugged;        /* the node that was cut off from its clients too, as a bit */
+    uint32_t bridged;          /* the ends of a link that is cut for long, in this period */
     bool is_scripted;          /* a round injects the failures, and stays within the promise */
     bool is_exposed;           /* replicas have not been rebuilt since the last loss */
     bool has_loss;             /* in this period */
@@ -51,6 +52,10 @@ void incidents_update(struct incidents *incidents, struct world *world);
 
 /* Records that a round impairs these nodes. */
 void incidents_impair(struct incidents *incidents, const struct world *world, uint32_t nodes);
+
+/* Records a cut between two nodes that lasts until their messages for each other become hints.
+ * That is a partition, although a third node may keep each from declaring the other dead. */
+void incidents_note_bridged(struct incidents *incidents, uint32_t node, uint32_t other);
 
 /* Records a login that reaches a node. */
 void incidents_note_login(struct incidents *incidents, uint32_t node);

@@ -16,6 +16,7 @@
     X(ORDER, "order")         /* a publisher's messages arrive in order */                         \
     X(ONCE, "once")           /* a repeat has a cause, and never happens at levels 0 and 2 */      \
     X(BOUNDED, "bounded")     /* each cause explains a limited number of repeats */                \
+    X(COUNTED, "counted")     /* the metric of dropped hints covers their log lines */             \
     X(WANTED, "wanted")       /* a delivery is intact, unexpired, and has a subscription */        \
     X(WINDOW, "window")       /* unacknowledged deliveries stay within the window */               \
     X(GROUP, "group")         /* an acknowledged message reaches a member of each group */         \
@@ -49,6 +50,7 @@
     X(NODE_LOST, "node lost meanwhile")                                                            \
     X(SLOW, "slow consumer")                                                                       \
     X(INBOX_FULL, "counted as dropped")                                                            \
+    X(HINT_WINDOW, "reported beyond the hint window")                                              \
     X(EXPIRED, "expired")                                                                          \
     X(REVOKED, "permission revoked")                                                               \
     X(MEMBER_LEFT, "member left")                                                                  \

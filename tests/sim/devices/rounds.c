@@ -22,6 +22,12 @@ static void run(struct fleet *fleet, uint32_t ms)
     fleet_update(fleet);
 }
 
+/* Returns for how long a failure lasts. With --outlast, a whole hint window is added. */
+static uint32_t prolong(const struct fleet *fleet, uint32_t ms)
+{
+    return ms + (fleet->world->outlasts_hints ? WORLD_HINT_WINDOW_MS : 0);
+}
+
 /* Returns while messages and logins are in transit. A hop takes about a millisecond. */
 static void rush(struct fleet *fleet)
 {
@@ -82,7 +88,7 @@ static void await_exit(struct fleet *fleet, uint32_t node)
 /* The node returns during the failover, after it, or not before the verdicts. */
 static void go_on_without(struct fleet *fleet, uint32_t detection_ms)
 {
-    run(fleet, fleet_draw(fleet, detection_ms));
+    run(fleet, prolong(fleet, fleet_draw(fleet, detection_ms)));
     if (fleet_chance(fleet, 50))
         start_all(fleet);
     run(fleet, detection_ms / 2);
@@ -119,16 +125,20 @@ static void cut_from(struct fleet *fleet, uint32_t node, uint32_t others, bool i
     }
 }
 
-/* Its last frames reach only some of the others. */
+/* Its last frames reach only some of the others. No firewall rejects them, because a partition
+ * before the loss would be a second failure. */
 static void fade(struct fleet *fleet, uint32_t node)
 {
     uint32_t others = fleet_draw(fleet, NODE_BIT(fleet->world->nodes_count));
+    enum network_cut cut_kind = fleet->world->cut_kind;
     incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node));
+    fleet->world->cut_kind = CUT_DROPS;
     cut_from(fleet, node, others, false, world_cut);
     rush(fleet);
     run(fleet, fleet_chance(fleet, 50) ? 0 : fleet_draw(fleet, SILENT_MS_MOST));
     world_vanish(fleet->world, node);
     cut_from(fleet, node, others, false, world_mend);
+    fleet->world->cut_kind = cut_kind;
     go_on_without(fleet, 7000);
 }
 
@@ -167,7 +177,7 @@ static void roll(struct fleet *fleet, uint32_t first)
 
 static void freeze(struct fleet *fleet, uint32_t node)
 {
-    uint32_t ms = 1 + fleet_draw(fleet, fleet_chance(fleet, 50) ? 2000 : 12000);
+    uint32_t ms = prolong(fleet, 1 + fleet_draw(fleet, fleet_chance(fleet, 50) ? 2000 : 12000));
     incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node));
     world_pause(fleet->world, node, ms, false);
     run(fleet, ms + 500);
@@ -198,13 +208,15 @@ static void cut_link(struct fleet *fleet, uint32_t node)
 {
     uint32_t other = NODE_BIT(movers_draw_node(fleet->world, node));
     incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node) | other);
-    cut_for(fleet, node, other, fleet_draw(fleet, 8000));
+    if (fleet->world->outlasts_hints)
+        incidents_note_bridged(&fleet->incidents, node, (uint32_t)__builtin_ctz(other));
+    cut_for(fleet, node, other, prolong(fleet, fleet_draw(fleet, 8000)));
 }
 
 /* With --mqtt, the node is unplugged in about half of these rounds: it loses its clients too. */
 static void isolate(struct fleet *fleet, uint32_t node)
 {
-    uint32_t ms = 3000 + fleet_draw(fleet, fleet_chance(fleet, 70) ? 8000 : 25000);
+    uint32_t ms = prolong(fleet, 3000 + fleet_draw(fleet, fleet_chance(fleet, 70) ? 8000 : 25000));
     incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node));
     if (fleet->world->subject == SUBJECT_MQTT && ms % 2 == 0 && ms <= UNPLUGGED_MS_MOST) {
         fleet->incidents.unplugged = NODE_BIT(node);
@@ -259,7 +271,7 @@ static void split(struct fleet *fleet, uint32_t node)
     world_note(world, "the smaller side is 0x%x", side);
     incidents_impair(&fleet->incidents, world, UINT32_MAX);
     cut_sides(fleet, side, world_cut);
-    run(fleet, SPLIT_MS + fleet_draw(fleet, SPLIT_MS));
+    run(fleet, prolong(fleet, SPLIT_MS + fleet_draw(fleet, SPLIT_MS)));
     uint32_t victim = draw_victim(world, side, node);
     if ((side & NODE_BIT(victim)) == 0 && running > 2 && world->copies > 0 &&
         running - running / 2 >= world->min_members) {

@@ -8,6 +8,7 @@
 #include "mesh/base/require.h"
 #include "tests/sim/devices/check_bound.h"
 #include "tests/sim/devices/check_control.h"
+#include "tests/sim/devices/check_hint_window.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/device.h"
 #include "tests/sim/devices/front_ends.h"
@@ -93,6 +94,7 @@ static void *create(struct world *world, const struct faults *faults, struct sim
     holders_init(fleet);
     check_bound_init(fleet);
     check_control_init(fleet);
+    check_hint_window_init(fleet);
     world->front_ends = front_ends_new(world->nodes_count);
     if (world->subject == SUBJECT_MQTT &&
         (fleet_chance(fleet, FILES_PERCENT) || world->syncs_always))
@@ -113,6 +115,7 @@ static void destroy(void *state)
     front_ends_destroy(&fleet->world->front_ends);
     check_bound_clear(fleet);
     check_control_clear(fleet);
+    check_hint_window_clear(fleet);
     holders_clear(fleet);
     ledger_clear(&fleet->ledger);
     free(fleet->wills);
