@@ -69,5 +69,11 @@ for older in 0.3.0 0.4.0; do
 done
 simulate --seed 1 --runs 3 --minutes 0.5 --older 0.4.0 --mqtt
 simulate --seed 1 --runs 30 --minutes 0.5 --splits
+for workload in --mqtt --splits; do
+    simulate --seed 1 --runs $((devices / 3)) --minutes 0.5 --nodes 3 --faults F25 --forge $workload
+    simulate --seed 1 --runs $((devices / 5 + 1)) --minutes 0.5 --nodes 3 --reject $workload
+    simulate --seed 1 --runs $((devices / 10 + 1)) --minutes 0.5 --nodes 3 --outlast $workload
+done
+simulate --seed 1 --runs 30 --minutes 0.5 --reject --faults F5,F6,F7,F11
 simulate --seed 1 --runs 5 --nodes 20 --minutes 1
 exit "$failed"
