@@ -5,6 +5,7 @@
 
 #include "mesh/base/require.h"
 #include "tests/sim/devices/check_bound.h"
+#include "tests/sim/devices/check_deletions.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/dialect.h"
 #include "tests/sim/devices/session_copies.h"
@@ -144,6 +145,7 @@ static void handle_answer(struct fleet *fleet, struct device *device, const stru
         entry->state = ENTRY_ACCEPTED;
         entry->acked_ns = fleet->world->now_ns;
         holders_note_answer(fleet, entry);
+        check_deletions_acknowledged(fleet, entry);
         entry->may_be_dropped = reply->may_be_dropped || entry->sends > 1;
         inflight->is_releasing = entry->level == 2;
         if (inflight->is_releasing) {

@@ -202,6 +202,7 @@ struct fleet {
     struct session_copies *session_copies;
     struct bound *bound;             /* see check_bound.h */
     struct hint_window *hint_window; /* see check_hint_window.h */
+    struct deletions *deletions;     /* see check_deletions.h */
     struct promises promises;
     struct device devices[DEVICES_MAX];
     uint32_t count, first_line;

@@ -406,6 +406,11 @@ uint32_t holders_of_session(const struct fleet *fleet, const struct device *devi
     return incidents_nodes_since(fleet->holders->held_ns[device->index], since_ns);
 }
 
+struct session_id holders_last_session(const struct fleet *fleet, const struct device *device)
+{
+    return fleet->holders->sessions[device->index];
+}
+
 bool holders_has_other_session(const struct fleet *fleet, const struct device *device)
 {
     const struct mesh *mesh = mesh_of(fleet, device->node);

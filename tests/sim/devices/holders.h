@@ -29,6 +29,9 @@ void holders_on_ending(void *state, struct world *world, uint32_t node);
 uint32_t holders_of_session(const struct fleet *fleet, const struct device *device,
                             uint64_t since_ns);
 
+/* Returns the session of the device's last connection. */
+struct session_id holders_last_session(const struct fleet *fleet, const struct device *device);
+
 /* Returns whether the device's node hosts another session for it than the one that it last used. */
 bool holders_has_other_session(const struct fleet *fleet, const struct device *device);
 

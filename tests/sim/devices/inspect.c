@@ -37,6 +37,18 @@ uint64_t inspect_group(struct span group, struct span selector)
     return interest_index_id(group, selector);
 }
 
+static struct inspect_session describe_session(const struct durable *durable, struct named *named)
+{
+    struct inspect_session session = {.id = named->id,
+                                      .key = name_key_span(&named->key),
+                                      .is_hosted = named->session != NULL,
+                                      .named = named};
+    session.is_released =
+        session.is_hosted ? host_state_is_released(durable, named) : named->replica.seen_at != 0;
+    session.is_from_file = !session.is_hosted && named->replica.source == NULL;
+    return session;
+}
+
 bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
                           struct inspect_session *session)
 {
@@ -44,17 +56,59 @@ bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
     while ((named = slots_next(&mesh->services->durable->named, cursor)) != NULL) {
         if (name_index_is_queue(&named->key))
             continue;
-        *session = (struct inspect_session){.id = named->id,
-                                            .key = name_key_span(&named->key),
-                                            .is_hosted = named->session != NULL,
-                                            .named = named};
-        session->is_released = session->is_hosted
-                                   ? host_state_is_released(mesh->services->durable, named)
-                                   : named->replica.seen_at != 0;
-        session->is_from_file = !session->is_hosted && named->replica.source == NULL;
+        *session = describe_session(mesh->services->durable, named);
         return true;
     }
     return false;
+}
+
+bool inspect_next_copy(const struct mesh *mesh, uint32_t *cursor, struct inspect_copy *copy)
+{
+    const struct durable *durable = mesh->services->durable;
+    struct named *named = slots_next(&durable->named, cursor);
+    if (named == NULL)
+        return false;
+    const struct inbox *inbox = named_inbox(durable, named);
+    *copy = (struct inspect_copy){.session = describe_session(durable, named),
+                                  .slot = named->slot,
+                                  .handle = named->handle,
+                                  .revision = named->record_count,
+                                  .first = inbox->first,
+                                  .next = inbox->next,
+                                  .entries = inbox->count - inbox->stubs,
+                                  .is_queue = name_index_is_queue(&named->key)};
+    if (named->session != NULL) { /* a faulty removal may not count as a change of the record */
+        copy->revision += (uint64_t)named_recipient(durable, named)->subscriptions.count << 32;
+    } else if (named->replica.source != NULL) {
+        copy->source = named->replica.source->instance;
+        copy->source_handle = named->replica.source_handle;
+    }
+    return true;
+}
+
+/* In a hint queue, each message follows its address; see hint_queues.c. */
+bool inspect_position(const struct mesh *mesh, const struct inspect_copy *copy, uint64_t position,
+                      struct inspect_entry *entry)
+{
+    const struct inbox *inbox = named_inbox(mesh->services->durable, copy->session.named);
+    const struct inbox_entry *at = inbox_at(inbox, position);
+    if (at == NULL || at->message == NULL)
+        return false;
+    if (entry == NULL)
+        return true;
+    *entry = (struct inspect_entry){.message = {.key = copy->session.key, .group = at->group},
+                                    .addressee = copy->session.id};
+    if (copy->is_queue) {
+        const struct inbox_entry *address = inbox_at(inbox, position - 1);
+        if (position % 2 == 1 || address == NULL)
+            return true;
+        const struct listed_name addressee = hints_decode_address(address->message);
+        *entry = (struct inspect_entry){.message = {.key = addressee.key, .group = at->tag},
+                                        .addressee = addressee.session};
+    }
+    if (!at->is_replay)
+        entry->message.payload = emit_message_value(at->message);
+    return true;
 }
 
 struct span inspect_will(const struct mesh *mesh, const struct inspect_session *session)
@@ -186,6 +240,17 @@ void inspect_left_behind(const struct mesh *mesh, inspect_message_fn *visit, voi
         const struct inspect_message message = {.payload = emit_message_value(entry->message),
                                                 .group = entry->group};
         visit(state, &message);
+    }
+}
+
+void inspect_reassigned(const struct mesh *mesh, inspect_message_fn *visit, void *state)
+{
+    struct list_node *at = mesh->services->emitter->window.entries.first;
+    for (; at != NULL; at = at->next) {
+        const struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_window);
+        if (entry->group != 0 && entry->message != NULL)
+            visit(state, &(struct inspect_message){.payload = emit_message_value(entry->message),
+                                                   .group = entry->group});
     }
 }
 

@@ -1,5 +1,6 @@
-/* inspect.h - reads what the core of a running node holds, without changing it. The results only
- * narrow waivers. Whether a promise was kept is still decided by what clients receive.
+/* inspect.h - reads what the core of a running node holds, without changing it. The results narrow
+ * waivers, and show check_deletions.c what a node has deleted. What a client is owed is still
+ * decided by what it has sent and received.
  * Memory: spans point into the core, and are valid until its next input. */
 #ifndef WEFT_TESTS_SIM_DEVICES_INSPECT_H
 #define WEFT_TESTS_SIM_DEVICES_INSPECT_H
@@ -25,6 +26,24 @@ struct inspect_message {
     uint64_t group; /* see inspect_group; 0: none */
 };
 
+/* A session, a hint queue, or a replica of either. */
+struct inspect_copy {
+    struct inspect_session session;
+    uint32_t slot;                  /* small, and unique among the node's present copies */
+    uint64_t handle;                /* tells the copies apart that have had that slot */
+    uint64_t source, source_handle; /* of a replica: the instance and the copy that it follows */
+    uint64_t revision;              /* changes whenever its subscriptions do */
+    uint64_t first, next;           /* the range of its positions */
+    uint32_t entries;               /* positions that are occupied */
+    bool is_queue;
+};
+
+/* What occupies a position of a copy. */
+struct inspect_entry {
+    struct inspect_message message; /* without a payload if it is no live delivery */
+    struct session_id addressee;
+};
+
 typedef void inspect_message_fn(void *state, const struct inspect_message *message);
 
 /* Compute the identifiers by which nodes know a name and a group. */
@@ -34,6 +53,13 @@ uint64_t inspect_group(struct span group, struct span selector);
 /* Iterates from a cursor of 0. Returns false at the end. */
 bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
                           struct inspect_session *session);
+
+/* The same for all copies. It is cheap enough to be used after each step of a node. */
+bool inspect_next_copy(const struct mesh *mesh, uint32_t *cursor, struct inspect_copy *copy);
+
+/* Returns whether the position is occupied, and then describes it unless `entry` is NULL. */
+bool inspect_position(const struct mesh *mesh, const struct inspect_copy *copy, uint64_t position,
+                      struct inspect_entry *entry);
 
 /* Returns the payload of the session's will; empty: it has none. */
 struct span inspect_will(const struct mesh *mesh, const struct inspect_session *session);
@@ -66,6 +92,9 @@ void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *
 /* Visits the messages that the node still routes for sessions that have left it. They have no key,
  * and a group only if they are being reassigned. */
 void inspect_left_behind(const struct mesh *mesh, inspect_message_fn *visit, void *state);
+
+/* Visits the messages that the node is passing from one member of a group to another. */
+void inspect_reassigned(const struct mesh *mesh, inspect_message_fn *visit, void *state);
 
 /* Returns the instance to which the node would send a write; 0: none. */
 uint64_t inspect_sequencer(const struct mesh *mesh, struct span path);

@@ -17,8 +17,18 @@ const char *promises_waiver_name(enum waiver waiver)
     return names[waiver];
 }
 
+const char *promises_defect_name(enum defect defect)
+{
+    static const char *const names[] = {DEFECT_LIST(NAME_TEXT)};
+    return names[defect];
+}
+
 void promises_add(struct promises *sum, const struct promises *promises)
 {
+    for (int defect = 0; defect < DEFECTS; defect++) {
+        sum->defects[defect] += promises->defects[defect];
+        sum->defective_runs[defect] += promises->defects[defect] > 0;
+    }
     for (int promise = 0; promise < PROMISES; promise++) {
         sum->checked[promise] += promises->checked[promise];
         sum->kept[promise] += promises->kept[promise];
@@ -44,4 +54,9 @@ void promises_report(const struct promises *promises)
                        promises->excused[promise][waiver]);
         putchar('\n');
     }
+    for (int defect = 0; defect < DEFECTS; defect++)
+        if (promises->defects[defect] > 0)
+            printf("known defect: %s: runs=%" PRIu64 " obligations=%" PRIu64 "\n",
+                   promises_defect_name((enum defect)defect), promises->defective_runs[defect],
+                   promises->defects[defect]);
 }

@@ -12,6 +12,8 @@
     X(MAJORITY, "majority")   /* the same with --majority */                                       \
     X(DURABLE, "durable")     /* an acknowledged message reaches a durable subscription */         \
     X(CONNECTED, "connected") /* and an ordinary one whose connection lasts */                     \
+    X(PROBE, "probe")         /* in a whole cluster, every confirmed subscription works */         \
+    X(DELETION, "deletion")   /* no node deletes the last copy of what a session is owed */        \
     X(UNACKED, "unacked")     /* so does a level 0 delivery, without faults */                     \
     X(ORDER, "order")         /* a publisher's messages arrive in order */                         \
     X(ONCE, "once")           /* a repeat has a cause, and never happens at levels 0 and 2 */      \
@@ -58,6 +60,17 @@
     X(RETRIED, "client retried")                                                                   \
     X(CONCURRENT, "concurrent publishers")
 
+/* Known defects: situations in which weft breaks a promise that has no exception for them. They are
+ * counted, and fail a run only with --strict. Fixing one removes it from this list.
+ * X(NAME, text) */
+#define DEFECT_LIST(X)                                                                             \
+    X(NONE, "")                                                                                    \
+    X(MERGE, "a merge drops the other copy's subscriptions")                                       \
+    X(ORPHAN, "a replica or file is discarded with its subscriptions")                             \
+    X(EXPIRY, "a copy expires while its client uses another")                                      \
+    X(OUTDATED, "an outdated copy hides a subscription from publishers")                           \
+    X(IDENTIFIER, "a copy reuses a packet identifier that the client holds")
+
 enum promise {
 #define PROMISE_ENUM(name, text) PROMISE_##name,
     PROMISE_LIST(PROMISE_ENUM)
@@ -72,14 +85,24 @@ enum waiver {
         WAIVERS
 };
 
+enum defect {
+#define DEFECT_ENUM(name, text) DEFECT_##name,
+    DEFECT_LIST(DEFECT_ENUM)
+#undef DEFECT_ENUM
+        DEFECTS
+};
+
 struct promises {
     uint64_t checked[PROMISES];          /* no waiver applied */
     uint64_t kept[PROMISES];             /* one applied, but was not needed */
     uint64_t excused[PROMISES][WAIVERS]; /* one was needed */
+    uint64_t defects[DEFECTS];           /* broken obligations that only --strict reports */
+    uint64_t defective_runs[DEFECTS];    /* of a sum: the runs that had any */
 };
 
 const char *promises_name(enum promise promise);
 const char *promises_waiver_name(enum waiver waiver);
+const char *promises_defect_name(enum defect defect);
 
 void promises_add(struct promises *sum, const struct promises *promises);
 

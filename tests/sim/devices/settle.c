@@ -1,6 +1,7 @@
 #include "tests/sim/devices/settle.h"
 
 #include "tests/sim/devices/check_control.h"
+#include "tests/sim/devices/check_subscriptions.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/device.h"
 #include "tests/sim/devices/habits.h"
@@ -28,6 +29,14 @@ static const char *wait_of(const struct fleet *fleet, const struct device *devic
     if (fleet->has_grants && !device->is_twin && device->grant_acked_ns == 0)
         return "its grant";
     return NULL;
+}
+
+static bool are_all_served(const struct fleet *fleet)
+{
+    for (uint32_t i = 0; i < fleet->count; i++)
+        if (wait_of(fleet, &fleet->devices[i]) != NULL)
+            return false;
+    return true;
 }
 
 static void verify_served(struct fleet *fleet)
@@ -76,10 +85,7 @@ static void await_calm(struct fleet *fleet, uint32_t calm_ms)
     uint32_t served_ms = 0;
     for (uint32_t ms = 0; ms < LIMIT_MS && !world_has_failed(world); ms += STEP_MS) {
         world_run_ms(world, STEP_MS);
-        served_ms += STEP_MS;
-        for (uint32_t i = 0; i < fleet->count; i++)
-            if (wait_of(fleet, &fleet->devices[i]) != NULL)
-                served_ms = 0;
+        served_ms = are_all_served(fleet) ? served_ms + STEP_MS : 0;
         if (served_ms >= calm_ms && is_complete(fleet))
             return;
     }
@@ -126,6 +132,9 @@ void settle_period(struct fleet *fleet, bool wakes_all)
     if (world_has_failed(world))
         return;
     verify_all(fleet, false);
+    /* Only these periods discard sessions. What others have damaged lasts until the last one. */
+    if (is_split || wakes_all)
+        check_subscriptions_probe(fleet, are_all_served);
     if (refresh_damaged(fleet)) {
         await_calm(fleet, CALM_MS);
         verify_all(fleet, false);

@@ -8,6 +8,7 @@
 #include "mesh/base/require.h"
 #include "tests/sim/devices/check_bound.h"
 #include "tests/sim/devices/check_control.h"
+#include "tests/sim/devices/check_deletions.h"
 #include "tests/sim/devices/check_hint_window.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/device.h"
@@ -95,6 +96,7 @@ static void *create(struct world *world, const struct faults *faults, struct sim
     check_bound_init(fleet);
     check_control_init(fleet);
     check_hint_window_init(fleet);
+    check_deletions_init(fleet);
     world->front_ends = front_ends_new(world->nodes_count);
     if (world->subject == SUBJECT_MQTT &&
         (fleet_chance(fleet, FILES_PERCENT) || world->syncs_always))
@@ -116,6 +118,7 @@ static void destroy(void *state)
     check_bound_clear(fleet);
     check_control_clear(fleet);
     check_hint_window_clear(fleet);
+    check_deletions_clear(fleet);
     holders_clear(fleet);
     ledger_clear(&fleet->ledger);
     free(fleet->wills);

@@ -1,0 +1,56 @@
+/* inventory.h - mirrors which messages and subscriptions each copy of a session holds, and reports
+ * what a step of a node has added and deleted. Hint queues count as copies of their addressees.
+ * Memory: inventory_destroy frees it. */
+#ifndef WEFT_TESTS_SIM_DEVICES_INVENTORY_H
+#define WEFT_TESTS_SIM_DEVICES_INVENTORY_H
+
+#include "tests/sim/devices/fleet.h"
+
+/* A message for a device, or one of its subscriptions. */
+struct inventory_item {
+    uint32_t number; /* of the message; 0: it is a subscription */
+    uint8_t device;
+    uint8_t slot; /* of the subscription, or of the message's group; 0 outside groups */
+};
+
+enum inventory_role { INVENTORY_HOST, INVENTORY_REPLICA, INVENTORY_FILE, INVENTORY_HINTS };
+
+#define INVENTORY_NO_COPY UINT64_MAX /* an instance that no replica follows */
+
+/* An item in one copy. */
+struct inventory_holding {
+    struct inventory_item item;
+    uint32_t node;
+    enum inventory_role role;
+    struct session_id session;
+    uint64_t instance, handle; /* identify the copy */
+    uint64_t since_ns;         /* when the copy got the item, or its present role */
+};
+
+typedef void inventory_fn(struct fleet *fleet, const struct inventory_holding *holding);
+
+struct inventory *inventory_new(struct fleet *fleet);
+void inventory_destroy(struct inventory **inventory);
+
+/* Compares a node's copies with the mirror. on_deleted runs once all of them are up to date. */
+void inventory_update(struct inventory *inventory, uint32_t node, inventory_fn *on_added,
+                      inventory_fn *on_deleted);
+
+/* Forgets the copies of a node that ends, and then reports what they held. */
+void inventory_forget(struct inventory *inventory, uint32_t node, inventory_fn *on_lost);
+
+/* Returns the nodes that hold the item, apart from the replicas of the holding's own copy, which
+ * will repeat its deletions. A group's message counts in the inbox of any member, and a
+ * subscription only in the holding's session or the one that its client has used last. */
+uint32_t inventory_find(const struct inventory *inventory, const struct inventory_holding *holding);
+
+/* The sessions that are hosted under a device's name. */
+struct inventory_hosts {
+    uint32_t nodes;
+    uint32_t lacking;       /* the slots that some of them lack, as bits */
+    bool has_other_session; /* than the one that the device has used last */
+};
+
+struct inventory_hosts inventory_find_hosts(const struct inventory *inventory, uint32_t device);
+
+#endif
