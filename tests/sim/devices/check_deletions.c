@@ -155,6 +155,15 @@ static enum waiver ending_waiver(const struct fleet *fleet, struct inventory_ite
     return check_access_may_deny(fleet, device, entry) ? WAIVER_REVOKED : WAIVER_NONE;
 }
 
+/* Returns whether the node may have lacked a member for all of sessions.hint_window. It then keeps
+ * nothing for that member's sessions, and check_hint_window.c requires that it reports the loss. */
+static bool is_beyond_hint_window(const struct fleet *fleet, uint32_t node)
+{
+    uint64_t window_ms = fleet->world->nodes[node].config.hint_window_ms;
+    return fleet->incidents.disturbed_ns == UINT64_MAX &&
+           fleet->world->now_ns >= fleet->incidents.period_ns + window_ms * MS_NS;
+}
+
 /* ---- other copies ----------------------------------------------------------------------------*/
 
 struct search {
@@ -317,6 +326,8 @@ static void on_deleted(struct fleet *fleet, const struct inventory_holding *hold
     fate->gone_ns = UINT64_MAX;
     fate->loss = (struct loss){ending_waiver(fleet, item, holding->node, fleet->world->now_ns),
                                defect_of_deletion(fleet, holding)};
+    if (holding->role == INVENTORY_HINTS && is_beyond_hint_window(fleet, holding->node))
+        fate->loss.waiver = WAIVER_HINT_WINDOW;
     /* The node cannot know that the copy to which it has passed the item on has ended since. */
     if (fate->loss.waiver == WAIVER_NONE && fate->passed_ns > holding->since_ns)
         fate->loss.waiver = WAIVER_BEYOND;
@@ -338,15 +349,6 @@ static void on_lost(struct fleet *fleet, const struct inventory_holding *holding
         return;
     fate->gone_ns = UINT64_MAX;
     fate->loss = (struct loss){.waiver = WAIVER_BEYOND};
-}
-
-/* Returns whether the node may have lacked a member for all of sessions.hint_window. It then keeps
- * nothing more for that member's sessions, and check_hint_window.c requires a log line for them. */
-static bool is_beyond_hint_window(const struct fleet *fleet, uint32_t node)
-{
-    uint64_t window_ms = fleet->world->nodes[node].config.hint_window_ms;
-    return fleet->incidents.disturbed_ns == UINT64_MAX &&
-           fleet->world->now_ns >= fleet->incidents.period_ns + window_ms * MS_NS;
 }
 
 /* Returns why a message that has just been acknowledged may be in no inbox or hint. */
