@@ -45,7 +45,7 @@ class Obligations:
     """The obligations of one kind (tests/sim/devices/promises.h)."""
 
     checked: int = 0  # no waiver applied
-    kept: int = 0  # one applied, but the obligation was met anyway
+    kept: Counter[str] = field(default_factory=Counter)  # by the waiver that was not needed
     excused: Counter[str] = field(default_factory=Counter)  # by the waiver that was needed
 
     def add(self, other: Obligations) -> None:
@@ -69,12 +69,13 @@ def parse_obligations(output: str) -> dict[str, Obligations]:
     """Returns the obligations in weftsim's output by kind. Raises ValueError at a line that it
     cannot account for, because skipping it would make the waived share look smaller."""
     kinds = {}
-    for line in re.findall(r"^obligations:.*\n", output, re.MULTILINE):
+    for line in re.findall(r"^obligations:.*\n(?: +kept:.*\n)?", output, re.MULTILINE):
         match = OBLIGATIONS.match(line)
-        excused = Counter({name: int(count) for name, count in WAIVER.findall(line)})
-        if not match or sum(excused.values()) != int(match[4]):
+        excused, kept = (Counter({name: int(count) for name, count in WAIVER.findall(part)})
+                         for part in line.split("\n")[:2])
+        if not match or (kept.total(), excused.total()) != (int(match[3]), int(match[4])):
             raise ValueError(f"cannot parse the output of weftsim: {line.strip()}")
-        kinds[match[1]] = Obligations(int(match[2]), int(match[3]), excused)
+        kinds[match[1]] = Obligations(int(match[2]), kept, excused)
     return kinds
 
 
@@ -158,12 +159,12 @@ class Report:
         if not self.obligations:
             yield "These workloads count no obligations."
             return
-        yield f"{'Obligation':44} {'count':>12} {'waived':>8}"
+        yield f"{'Obligation and waiver':44} {'count':>12} {'waived':>8} {'excused':>8}"
         for kind, counts in sorted(self.obligations.items()):
-            waived = counts.kept + sum(counts.excused.values())
-            total = counts.checked + waived
-            yield f"{kind:44} {total:12} {share(waived, total):>8}"
-            parts = [(f"excused: {name}", count) for name, count in counts.excused.most_common()]
-            for name, count in [("met anyway", counts.kept), *parts]:
-                if count > 0:
-                    yield f"  {name:42} {count:12} {share(count, total):>8}"
+            waived = counts.kept + counts.excused
+            total = counts.checked + waived.total()
+            yield (f"{kind:44} {total:12} {share(waived.total(), total):>8} "
+                   f"{share(counts.excused.total(), total):>8}")
+            for name, count in waived.most_common():
+                yield (f"  {name:42} {count:12} {share(count, total):>8} "
+                       f"{share(counts.excused[name], total):>8}")

@@ -456,7 +456,7 @@ void durability_count(const struct world *world, enum waiver waiver, bool is_kep
     if (waiver == WAIVER_NONE)
         counts->checked[promise]++;
     else if (is_kept)
-        counts->kept[promise]++;
+        counts->kept[promise][waiver]++;
     else
         counts->excused[promise][waiver]++;
 }

@@ -61,13 +61,15 @@ class Parsing(unittest.TestCase):
         self.assertEqual(
             _seed_report.parse_obligations(
                 PASS + "obligations: will      checked=8 waived_but_kept=2 excused=5 "
-                "(several failures: 4) (partition: 1)\n"
+                "(several failures: 4) (partition: 1)\n       kept: will      (expired: 2)\n"
                 "obligations: connected checked=3 waived_but_kept=0 excused=0\n"),
-            {"will": Obligations(8, 2, Counter({"several failures": 4, "partition": 1})),
-             "connected": Obligations(3, 0)})
+            {"will": Obligations(8, Counter(expired=2),
+                                 Counter({"several failures": 4, "partition": 1})),
+             "connected": Obligations(3)})
 
     def test_obligations_that_do_not_add_up_are_an_error(self) -> None:
-        for line in "checked=8 waived_but_kept=2 excused=5 (partition: 4)", "checked=8 kept=2":
+        for line in ("checked=8 waived_but_kept=0 excused=5 (partition: 4)",
+                     "checked=8 waived_but_kept=2 excused=0", "checked=8 kept=2"):
             with self.assertRaises(ValueError):
                 _seed_report.parse_obligations(f"obligations: will {line}\n")
 
@@ -75,12 +77,12 @@ class Parsing(unittest.TestCase):
 class Arithmetic(unittest.TestCase):
     def test_rates_and_shares(self) -> None:
         report = Report(first_seed=1)
-        counts = {"will": Obligations(6, 1, Counter({"partition": 2, "expired": 1}))}
+        counts = {"will": Obligations(6, Counter(partition=1), Counter(partition=2, expired=1))}
         for seed in range(300):
             report.add(Run("a", f"a{seed}", Failure("ties", "lost") if seed < 7 else None, counts))
         for seed in range(100):
             report.add(Run("b", f"b{seed}", Failure("will", "twice") if seed == 9 else None, {}))
-        report.add(Run("c", "c0", None, {"order": Obligations(99999, 0, Counter({"x": 1}))}))
+        report.add(Run("c", "c0", None, {"order": Obligations(99999, excused=Counter(x=1))}))
         self.assertEqual([row for row in rows("\n".join(report.lines())) if row], [
             "Simulator report: 8 of 401 seeds failed, 199.5 per 10,000 (--first 1)",
             "Workload seeds failed per 10,000", "a 300 7 233.3", "b 100 1 100.0", "c 1 0 0.0",
@@ -88,9 +90,9 @@ class Arithmetic(unittest.TestCase):
             "ties 401 7 174.6 I45", "will 401 1 24.9 I70",
             "Replay a, ties:", *(f"a{seed} # lost" for seed in range(5)),
             "# and 2 more, in the lines before this report", "Replay b, will:", "b9 # twice",
-            "Obligation count waived", "order 100000 <0.01%", "excused: x 1 <0.01%",
-            "will 3000 40.00%", "met anyway 300 10.00%", "excused: partition 600 20.00%",
-            "excused: expired 300 10.00%"])
+            "Obligation and waiver count waived excused",
+            "order 100000 <0.01% <0.01%", "x 1 <0.01% <0.01%",
+            "will 3000 40.00% 30.00%", "partition 900 30.00% 20.00%", "expired 300 10.00% 10.00%"])
 
     def test_seeds_are_divided_exactly_and_reach_every_workload(self) -> None:
         workloads = [Workload("a", 900, ()), Workload("b", 99, ()), Workload("c", 1, ())]
@@ -170,7 +172,8 @@ class Series(unittest.TestCase):
         [counts] = re.findall(r"write +checked=(\d+) waived_but_kept=(\d+) excused=(\d+)", own)
         checked, kept, excused = map(int, counts)
         total = checked + kept + excused
-        self.assertIn(f"write {total} {(kept + excused) / total:.2%}", rows(output))
+        self.assertIn(f"write {total} {(kept + excused) / total:.2%} {excused / total:.2%}",
+                      rows(output))
 
     def test_a_planted_bug_fails_the_series_and_replays(self) -> None:
         code, output = self.run_series("--workloads", "sound,planted", "--jobs", "1")

@@ -34,7 +34,10 @@ void fleet_verify(struct fleet *fleet, enum promise promise, bool is_kept, enum 
         return;
     }
     if (is_kept) {
-        (waiver == WAIVER_NONE ? fleet->promises.checked : fleet->promises.kept)[promise]++;
+        if (waiver == WAIVER_NONE)
+            fleet->promises.checked[promise]++;
+        else
+            fleet->promises.kept[promise][waiver]++;
         return;
     }
     va_start(arguments, format);

@@ -31,28 +31,44 @@ void promises_add(struct promises *sum, const struct promises *promises)
     }
     for (int promise = 0; promise < PROMISES; promise++) {
         sum->checked[promise] += promises->checked[promise];
-        sum->kept[promise] += promises->kept[promise];
-        for (int waiver = 0; waiver < WAIVERS; waiver++)
+        for (int waiver = 0; waiver < WAIVERS; waiver++) {
+            sum->kept[promise][waiver] += promises->kept[promise][waiver];
             sum->excused[promise][waiver] += promises->excused[promise][waiver];
+        }
     }
+}
+
+static uint64_t sum_waivers(const uint64_t counts[WAIVERS])
+{
+    uint64_t sum = 0;
+    for (int waiver = 0; waiver < WAIVERS; waiver++)
+        sum += counts[waiver];
+    return sum;
+}
+
+static void print_waivers(const uint64_t counts[WAIVERS])
+{
+    for (int waiver = 0; waiver < WAIVERS; waiver++)
+        if (counts[waiver] > 0)
+            printf(" (%s: %" PRIu64 ")", promises_waiver_name((enum waiver)waiver), counts[waiver]);
+    putchar('\n');
 }
 
 void promises_report(const struct promises *promises)
 {
     for (int promise = 0; promise < PROMISES; promise++) {
-        uint64_t excused = 0;
-        for (int waiver = 0; waiver < WAIVERS; waiver++)
-            excused += promises->excused[promise][waiver];
-        if (promises->checked[promise] + promises->kept[promise] + excused == 0)
+        const char *name = promises_name((enum promise)promise);
+        uint64_t kept = sum_waivers(promises->kept[promise]);
+        uint64_t excused = sum_waivers(promises->excused[promise]);
+        if (promises->checked[promise] + kept + excused == 0)
             continue;
         printf("obligations: %-9s checked=%" PRIu64 " waived_but_kept=%" PRIu64 " excused=%" PRIu64,
-               promises_name((enum promise)promise), promises->checked[promise],
-               promises->kept[promise], excused);
-        for (int waiver = 0; waiver < WAIVERS; waiver++)
-            if (promises->excused[promise][waiver] > 0)
-                printf(" (%s: %" PRIu64 ")", promises_waiver_name((enum waiver)waiver),
-                       promises->excused[promise][waiver]);
-        putchar('\n');
+               name, promises->checked[promise], kept, excused);
+        print_waivers(promises->excused[promise]);
+        if (kept == 0)
+            continue;
+        printf("       kept: %-9s", name);
+        print_waivers(promises->kept[promise]);
     }
     for (int defect = 0; defect < DEFECTS; defect++)
         if (promises->defects[defect] > 0)

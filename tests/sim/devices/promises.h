@@ -94,7 +94,7 @@ enum defect {
 
 struct promises {
     uint64_t checked[PROMISES];          /* no waiver applied */
-    uint64_t kept[PROMISES];             /* one applied, but was not needed */
+    uint64_t kept[PROMISES][WAIVERS];    /* one applied, but was not needed */
     uint64_t excused[PROMISES][WAIVERS]; /* one was needed */
     uint64_t defects[DEFECTS];           /* broken obligations that only --strict reports */
     uint64_t defective_runs[DEFECTS];    /* of a sum: the runs that had any */
@@ -106,7 +106,8 @@ const char *promises_defect_name(enum defect defect);
 
 void promises_add(struct promises *sum, const struct promises *promises);
 
-/* Prints a line for each promise that had obligations. */
+/* Prints a line for each promise that had obligations, and one that divides those that were waived
+ * but kept by waiver. */
 void promises_report(const struct promises *promises);
 
 #endif
