@@ -31,10 +31,11 @@ MANUAL = {"mkdocs.yml": "nav:\n  - Home: README.md\n  - a/b.md\n",
           "docs/README.md": "[b](a/b.md)\n", "docs/a/b.md": f"# B\n\n{TERMS}\n"}
 
 
-def bug_table(*lines):
-    """A table of planted bugs with one place in a.c, and that file."""
+def bug_table(*lines, invariants="| I1 S | It holds | `check_a` |"):
+    """A table of planted bugs with one place in a.c, that file, and the manual's invariants."""
     block = ["bug b: wrong", "breaks I1", "in mesh/a.c", *lines]
-    return {"tests/sim/planted_bugs.txt": "\n".join(block) + "\n", "mesh/a.c": "a;\nb;\na;\nc;\n"}
+    return {"tests/sim/planted_bugs.txt": "\n".join(block) + "\n", "mesh/a.c": "a;\nb;\na;\nc;\n",
+            "docs/internals/testing.md": invariants + "\n"}
 
 
 def calls(*paths):
@@ -177,6 +178,9 @@ TEXT_CASES = [
     (_plant, bug_table("-b;", "in mesh/a.h", "-b;"), "txt:5: this line has no meaning"),
     (_plant, bug_table("-b;", "bug b: again"), "txt:5: this line has no meaning"),
     (_plant, bug_table("-b;", "bug c: unfinished"), "c needs a place and the invariant"),
+    (_plant, bug_table("-b;", invariants="| I1 S | It holds | |"), "lists no checker"),
+    (_plant, bug_table("-b;", invariants="| I1, I2 S | They hold | `check_a` |"),
+     "I2 has a checker, but no bug"),
 ]
 
 # As above, compiled to objects first.
