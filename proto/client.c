@@ -84,6 +84,7 @@ FIELDS(client_goodbye) = {
     FIELD(client_goodbye, 5, fire_will, BOOL, OPTIONAL, 0),
     FIELD(client_goodbye, 6, expiry_s, UINT, OPTIONAL, UINT32_MAX),
     FIELD(client_goodbye, 7, cause, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(client_goodbye, 8, is_drained, BOOL, OPTIONAL, 0),
 };
 SCHEMA(client_goodbye);
 

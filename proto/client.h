@@ -114,6 +114,7 @@ struct client_goodbye {
     struct span text;
     uint64_t received_seq; /* NODE_STOPPING: as in GRANT, but exact; 0: not reported */
     uint8_t cause;         /* NODE_STOPPING: enum goodbye_cause */
+    bool is_drained;       /* MOVED: the client has acknowledged what the new node may lack */
     /* from a client: */
     bool detach;    /* a durable session stays, without a connection */
     bool fire_will; /* the will is performed as if the connection were lost; otherwise discarded */

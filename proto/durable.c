@@ -81,6 +81,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 31, is_substitute, BOOL, OPTIONAL, 0),
     FIELD(durable_record, 32, absent_ms, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 33, fresh_number, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_record, 34, pushed, BYTES, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(durable_record);
 

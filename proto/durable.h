@@ -138,6 +138,9 @@ struct durable_record {
     /* what controllers have changed: stamp u64, kind u8, is_removed u8, is_granted u8, length u8,
      * and a key of that length */
     struct span overrides;
+    /* the subscriptions that controllers have made or ended, sorted by selector: stamp u64,
+     * is_removed u8, length u16, and a selector of that length */
+    struct span pushed;
 };
 
 enum durable_override {

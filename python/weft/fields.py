@@ -79,7 +79,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (4, "detach", "bool", False, False, 0),
         (5, "fire_will", "bool", False, False, 0),
         (6, "expiry_s", "uint", False, False, 4294967295),
-        (7, "cause", "uint", False, False, 255)],
+        (7, "cause", "uint", False, False, 255),
+        (8, "is_drained", "bool", False, False, 0)],
     "client_error": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024),

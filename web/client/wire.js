@@ -136,6 +136,7 @@ export const TABLES = {
         '5 fire_will bool',
         '6 expiry_s uint 4294967295',
         '7 cause uint 255',
+        '8 is_drained bool',
     ],
     client_error: [
         '1 code! uint 65535',
