@@ -8,6 +8,7 @@
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 #include "mesh/topics/topics.h"
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -107,7 +108,8 @@ static enum error unsubscribe_session(struct commands *commands, struct session 
                                       struct span selector)
 {
     size_t bytes = emit_subscriptions_measure(commands->emitter, session);
-    if (bytes == 0 || topics_is_subscribed(commands->env.topics, session, selector))
+    if (bytes == 0 || topics_is_subscribed(commands->env.topics, session, selector) ||
+        pushed_subscriptions_has(session, selector))
         return topics_unsubscribe(commands->env.topics, session, selector);
     void *groups = arena_new(&commands->env.context->scratch, bytes);
     struct subscription subscription;
@@ -180,6 +182,8 @@ enum error command_apply(struct commands *commands, const struct command_effect 
 
 size_t command_apply_weight(const struct command_effect *effect, const struct session *session)
 {
+    if (is_subscription_verb(effect->verb))
+        return session->pushed.bytes;
     return effect->verb == COMMAND_SET_PROPERTIES ? session->properties.bytes : 0;
 }
 

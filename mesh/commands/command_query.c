@@ -15,6 +15,7 @@
 #include "mesh/requests/requests.h"
 #include "mesh/service_base/session_match.h"
 #include "mesh/topics/index/subscription_index.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 #include "mesh/topics/topics.h"
 #include "proto/room.h"
 #include "proto/topic.h"
@@ -94,15 +95,35 @@ static void pick_emitted(struct span groups, uint32_t picked, uint32_t limit,
     }
 }
 
+struct selector_cursor {
+    const struct subscription_entry *at;
+    bool is_in_record;
+    struct span pushed;
+};
+
+/* Iterates over the session's selectors, including the pushed ones that await its next login. */
+static bool next_selector(const struct topics *topics, const struct session *session,
+                          struct selector_cursor *cursor, struct span *selector)
+{
+    if (!cursor->is_in_record && topics_next_selector(topics, session, &cursor->at, selector))
+        return true;
+    cursor->is_in_record = true;
+    while (pushed_subscriptions_next(&cursor->pushed, selector)) {
+        if (!topics_is_subscribed(topics, session, *selector))
+            return true;
+    }
+    return false;
+}
+
 /* Writes the first selectors of the session, at most `limit`, into the row, and counts all. */
 static void pick_selectors(struct commands *commands, const struct session *session, uint32_t limit,
                            struct session_row *row)
 {
     struct subscription subscription = {.selector = {0}};
-    const struct subscription_entry *at = NULL;
+    struct selector_cursor at = {.pushed = session->pushed};
     uint32_t picked = 0;
     size_t bytes = 0;
-    while (topics_next_selector(commands->env.topics, session, &at, &subscription.selector)) {
+    while (next_selector(commands->env.topics, session, &at, &subscription.selector)) {
         size_t more = 4 + schema_measure(&subscription_schema, &subscription);
         bool is_picked = picked == row->selectors_total && picked < limit;
         if (is_picked && bytes + more <= SELECTORS_BYTES_MAX) {
@@ -117,9 +138,9 @@ static void pick_selectors(struct commands *commands, const struct session *sess
         return;
     struct writer writer;
     writer_init(&writer, memory, bytes + emitted_bytes);
-    at = NULL;
-    for (uint32_t i = 0; i < picked && topics_next_selector(commands->env.topics, session, &at,
-                                                            &subscription.selector);
+    at = (struct selector_cursor){.pushed = session->pushed};
+    for (uint32_t i = 0;
+         i < picked && next_selector(commands->env.topics, session, &at, &subscription.selector);
          i++)
         schema_group_encode(&subscription_schema, &subscription, &writer);
     row->selectors = span_of(memory, bytes);

@@ -23,6 +23,7 @@
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_named.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 
 enum {
     REVIEW_MS = 100,
@@ -71,6 +72,7 @@ static struct session *restore_session(struct durable *durable, const struct dur
         return NULL;
     struct recipient *recipient = recipient_get(durable->emitter, session);
     session->is_announced = true;
+    pushed_subscriptions_merge(durable->env.topics, session, record->pushed);
     bool is_restored = recipient != NULL &&
                        restore_subscriptions(durable, session, record->subscriptions) &&
                        handover_claim(durable, session, record->epoch);
@@ -100,6 +102,7 @@ static struct session *reuse_session(struct durable *durable, struct named *froz
     if (!handover_claim(durable, session, record->epoch) ||
         !session_named_update(durable->env.sessions, session, record, &terms))
         return NULL;
+    pushed_subscriptions_merge(durable->env.topics, session, record->pushed);
     replicator_forget(durable, frozen);
     named_destroy(durable, frozen);
     emit_subscriptions_reset(emitter, recipient,
@@ -345,8 +348,10 @@ static void merge(struct durable *durable, struct named *into, struct named *rep
     }
     marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
     uint32_t epoch = record.epoch;
-    if (session_id_equal(into->id, replica->id))
+    if (session_id_equal(into->id, replica->id)) {
+        pushed_subscriptions_merge(durable->env.topics, into->session, record.pushed);
         session_named_merge(durable->env.sessions, into->session, &record);
+    }
     if (session_id_equal(into->id, replica->id) && epoch == into->host.name.base_epoch &&
         into->host.name.base_version != 0 && replica->version > into->host.name.base_version)
         release_keys(durable, recipient, replica->replica.intents);

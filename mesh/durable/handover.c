@@ -21,6 +21,7 @@
 #include "mesh/emit/routing_pause.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 
 void handover_replace(struct durable *durable, struct named *named)
 {
@@ -453,6 +454,7 @@ void handover_settled(struct durable *durable, const struct settlement *settleme
         recipient_wake(durable->emitter, recipient);
         replay_wake(durable->emitter, recipient);
         following_update(durable->emitter, recipient);
+        pushed_subscriptions_restore(durable->env.topics, named->session);
     }
     named_wake(durable, named);
 }

@@ -19,6 +19,7 @@
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
+#include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
@@ -145,7 +146,7 @@ static void report_overrides(struct durable *durable, const struct named *named)
     const struct hosted_part *host = &named->host;
     const struct durable_peer *peer;
     struct oust oust = {.key = named->key};
-    if (named->session->overrides.bytes == 0 || !host->is_stored ||
+    if (!session_overrides_exist(named->session) || !host->is_stored ||
         !host_state_ends_here(durable, named) || named->session->is_retired)
         return;
     const struct name_holders holders = name_index_find(durable, &named->key, named->id);

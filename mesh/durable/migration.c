@@ -6,6 +6,7 @@
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/named.h"
 #include "mesh/sessions/session_capacity.h"
+#include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
@@ -94,7 +95,7 @@ static struct durable_peer *choose_receiver(const struct durable *durable,
     for (uint32_t i = 0; i < named->host.holder_count; i++) {
         struct durable_peer *peer = named->host.holders[i].peer;
         if (can_receive(durable, peer, reason) && load_of(durable, peer) < HIGH_PPM &&
-            (peer->status.state == STATUS_SERVING || named->session->overrides.bytes == 0))
+            (peer->status.state == STATUS_SERVING || !session_overrides_exist(named->session)))
             return peer;
     }
     return find_emptiest(durable, reason);

@@ -17,6 +17,7 @@
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
 #include "mesh/sessions/session_named.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 
 /* Refuses a session for lack of memory. `named` is its incomplete replica, or NULL. */
 static void refuse_state(struct durable *durable, struct durable_peer *peer, struct named *named,
@@ -95,6 +96,7 @@ static void apply_overrides(struct durable *durable, const struct durable_op *op
     const struct named *named = named_find_key(durable, &key);
     uint64_t next = holders.has_same_session ? holders.live.instance : 0;
     if (named != NULL && session_id_equal(named->id, record.session)) {
+        pushed_subscriptions_merge(durable->env.topics, named->session, record.pushed);
         session_named_merge(durable->env.sessions, named->session, &record);
         next = host_state_receiver(durable, named);
     }

@@ -79,6 +79,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .absent_ms = lost_nodes_left_ms(&durable->env, host->absent_copy),
         .is_substitute = host->is_substitute,
         .overrides = named->session->overrides,
+        .pushed = named->session->pushed,
     };
 }
 
@@ -92,8 +93,8 @@ static size_t measure_record(const struct durable *durable, const struct named *
     size_t nested = properties_measure(&session->properties, &all_keys) +
                     emit_subscriptions_measure_from(durable->emitter, session, kept_bytes) +
                     DURABLE_NODES_MAX * sizeof(uint64_t);
-    return 2 * nested + session->overrides.bytes + session->terms->will.bytes +
-           session->terms->will_value.bytes + 256;
+    return 2 * nested + session->overrides.bytes + session->pushed.bytes +
+           session->terms->will.bytes + session->terms->will_value.bytes + 256;
 }
 
 static struct span write_record(const struct durable *durable, const struct named *named,

@@ -11,6 +11,12 @@
 
 #include "mesh/sessions/sessions.h"
 
+/* Returns whether a controller has changed the session, or a named one's subscriptions. */
+static inline bool session_overrides_exist(const struct session *session)
+{
+    return session->overrides.bytes > 0 || session->pushed.bytes > 0;
+}
+
 /* Like the functions of sessions.h with these names, and record the change. An error changes
  * nothing. */
 enum error session_overrides_change_properties(struct sessions *sessions, struct session *session,

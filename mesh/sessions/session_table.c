@@ -132,6 +132,13 @@ void session_table_free_overrides(struct sessions *sessions, struct span *overri
     *overrides = (struct span){0};
 }
 
+void session_table_free_pushed(struct sessions *sessions, struct session *session)
+{
+    memory_free(&sessions->context->memory, MEMORY_SUBSCRIPTIONS,
+                (void *)(uintptr_t)session->pushed.data, session->pushed.bytes);
+    session->pushed = (struct span){0};
+}
+
 void session_table_release(struct sessions *sessions, struct session *session, bool is_closing)
 {
     uint32_t connection = session->connection;
@@ -144,6 +151,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
     session_table_free_terms(sessions, session->terms);
     session->terms = NULL;
     session_table_free_overrides(sessions, &session->overrides);
+    session_table_free_pushed(sessions, session);
     if (!session->is_connection_lost)
         hashmap_remove(&sessions->by_connection, connection_key(connection));
     if (!session_id_is_none(session->id))

@@ -98,6 +98,7 @@ void session_table_mark_closing(struct sessions *sessions, uint32_t connection);
 /* Frees a renewal and cancels its timer; accepts NULL. */
 void session_table_free_renewal(struct sessions *sessions, struct renewal **renewal);
 void session_table_free_overrides(struct sessions *sessions, struct span *overrides);
+void session_table_free_pushed(struct sessions *sessions, struct session *session);
 void session_table_free_terms(struct sessions *sessions, struct session_terms *terms);
 
 /* Frees the slot. With is_closing, late frames from its connection are tolerated. */

@@ -141,6 +141,7 @@ struct session {
     struct send_queue outbound; /* to its client; use sessions_send */
     struct properties properties;
     struct span overrides; /* owned; see session_overrides.h */
+    struct span pushed;    /* owned; see mesh/topics/read/pushed_subscriptions.h */
     uint64_t arrived;      /* its number among the arrivals from other nodes; 0: it opened here */
     /* when its properties last changed, and the bytes rewritten at that timestamp */
     uint64_t rewritten_ns, rewritten_bytes;
@@ -187,6 +188,7 @@ struct session {
         bool had_backlog;  /* .. and whether more were waiting for credit */
         uint8_t cause;     /* ENDED: enum goodbye_cause; see session_lifecycle_disconnect */
         bool withholds_will;
+        bool is_drained; /* MOVED_UNLISTED: see emitter_drain_inbox */
     } leaving;
     /* Used by mesh/failover: */
     uint32_t arrival; /* ARRIVING, and some seconds longer: slot of its arrival + 1; 0: none */

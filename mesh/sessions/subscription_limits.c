@@ -5,8 +5,6 @@
 #include "mesh/sessions/session_table.h"
 
 enum {
-    OF_SESSION_MAX = 10000,
-    BYTES_OF_SESSION_MAX = 1 << 20,
     RESERVE_SHARE = 4, /* a quarter of the limit .. */
     SMALL_SHARE = 64,  /* .. for tenants below this part of it, so at least 16 of them fit */
     /* Tenants share trie nodes and hash tables, so each one's part of the memory is an estimate. */
@@ -67,7 +65,8 @@ const char *subscription_limits_admit(const struct subscription_limits *limits,
     struct context *context = limits->sessions->context;
     const struct quota_account *account = session->quota.account;
     uint64_t of_tenant = account->used[QUOTA_SUBSCRIPTIONS];
-    if (held >= OF_SESSION_MAX || held_bytes + selector.bytes > BYTES_OF_SESSION_MAX)
+    if (held >= SELECTORS_OF_SESSION_MAX ||
+        held_bytes + selector.bytes > SELECTOR_BYTES_OF_SESSION_MAX)
         return "too many selectors: the limits are 10,000 and 1 MiB per session";
     if (account->limits.subscriptions != 0 && of_tenant >= account->limits.subscriptions) {
         count(context, COUNTER_quota_refusals);

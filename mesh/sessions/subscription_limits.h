@@ -11,6 +11,8 @@
 #include "mesh/sessions/sessions.h"
 
 /* The state for one kind of subscription. */
+enum { SELECTORS_OF_SESSION_MAX = 10000, SELECTOR_BYTES_OF_SESSION_MAX = 1 << 20 };
+
 struct subscription_limits {
     struct sessions *sessions;
     uint32_t count, count_max; /* of the node */

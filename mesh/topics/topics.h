@@ -99,6 +99,9 @@ struct topics_missing {
 };
 bool topics_next_missing(struct topics *topics, struct topics_missing *missing);
 
+/* Returns whether a topic would be removed with the session. O(1). */
+bool topics_has_owned(const struct topics *topics, const struct session *session);
+
 /* Iterates over the sessions that own topics (remove_with_session), from *cursor == 0. The caller
  * looks each up in the directory and reports the result to topics_update_owner. */
 bool topics_next_owner(const struct topics *topics, uint32_t *cursor, struct session_id *session);

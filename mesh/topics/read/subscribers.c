@@ -6,6 +6,7 @@
 #include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/read/permission_recheck.h"
 #include "mesh/topics/read/snapshot_delivery.h"
+#include "proto/kind.h"
 
 /* Dropped topics per session; the list is searched linearly. */
 enum { DROPPED_MAX = 1024 };
@@ -225,6 +226,14 @@ bool subscribers_remove(struct topics *topics, struct session *session, struct s
     subscriber_state_follow(topics, subscriber_state_of(topics, session->slot), session);
     sessions_changed(topics->sessions, session, SESSION_CHANGED_RECORD);
     return true;
+}
+
+void subscribers_send_ended(struct topics *topics, struct session *session, struct span selector)
+{
+    struct unsubscribed fields = {.selector = selector, .reason = UNSUBSCRIBED_REQUESTED};
+    struct outgoing message = {
+        .kind = KIND_UNSUBSCRIBED, .schema = &unsubscribed_schema, .fields = &fields};
+    sessions_send(topics->sessions, session, &message);
 }
 
 void subscribers_check(const struct topics *topics)

@@ -17,6 +17,9 @@ enum error subscribers_add(struct topics *topics, struct session *session, struc
                            uint32_t last);
 bool subscribers_remove(struct topics *topics, struct session *session, struct span selector);
 
+/* Sends UNSUBSCRIBED for a selector that the client has not ended itself. */
+void subscribers_send_ended(struct topics *topics, struct session *session, struct span selector);
+
 /* Returns the session's subscription to a normalized selector, or NULL. */
 struct subscription_entry *subscribers_find(const struct topics *topics,
                                             const struct session *session, struct span selector);

@@ -103,6 +103,22 @@ Test(session_file, restores_subscriptions_messages_and_keys)
     EXPECT(device, "jobs/a=4/1@4");
 }
 
+Test(session_file, restores_the_subscriptions_of_controllers)
+{
+    devices_start(1);
+    const struct command command = {.verb = COMMAND_SUBSCRIBE,
+                                    .session = cluster_clients[devices_open(0, DURABLE())].session,
+                                    .selector = span_text("news")};
+    save(0);
+    cr_assert_eq(cluster_command(emitters_open(0), &command, 1).code, ERROR_OK);
+    save(0);
+    restart_alone(0);
+    uint32_t device = devices_resume(0, DURABLE());
+    (void)pubsub_set(emitters_open(0), "news", "1");
+    cluster_wait_ms(100);
+    EXPECT(device, "news:=1");
+}
+
 static void sync_file(void)
 {
     struct mesh *mesh = cluster_nodes[0].mesh;

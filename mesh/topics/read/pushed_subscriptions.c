@@ -1,0 +1,192 @@
+/* pushed_subscriptions.c - the list is sorted by selector, so a merge takes linear time. A single
+ * change is a merge with a list of one row. */
+#include "mesh/topics/read/pushed_subscriptions.h"
+
+#include "mesh/sessions/session_table.h"
+#include "mesh/sessions/subscription_limits.h"
+#include "mesh/topics/internal.h"
+#include "mesh/topics/read/snapshot_delivery.h"
+#include "mesh/topics/read/subscribers.h"
+#include "proto/selector.h"
+
+enum {
+    HEAD_BYTES = 11,
+    /* An ended subscription is listed so that a merge with an older copy does not revive it. Beyond
+     * this many, the oldest is forgotten. */
+    REMOVALS_MAX = 256,
+};
+
+struct row {
+    struct span selector;
+    uint64_t stamp; /* Unix time in ms, and above that of the row that it replaced */
+    bool is_removed;
+};
+
+static bool read_row(struct span *rest, struct row *row)
+{
+    struct reader reader;
+    reader_init(&reader, *rest);
+    row->stamp = reader_u64(&reader);
+    row->is_removed = reader_u8(&reader) != 0;
+    row->selector = reader_span(&reader, reader_u16(&reader));
+    if (!reader.is_bad)
+        *rest = reader_span(&reader, reader.left);
+    return !reader.is_bad;
+}
+
+/* Reads the row that follows *row in a list from another node or a file, and skips invalid ones. */
+static bool read_foreign_row(struct span *rest, struct row *row)
+{
+    struct span previous = row->selector, normal;
+    while (read_row(rest, row)) {
+        if (span_compare(row->selector, previous) > 0 && span_is_text(row->selector) &&
+            selector_parse(row->selector, &normal) == ERROR_OK && span_equal(normal, row->selector))
+            return true;
+    }
+    return false;
+}
+
+static void write_row(struct writer *writer, const struct row *row)
+{
+    writer_u64(writer, row->stamp);
+    writer_u8(writer, row->is_removed);
+    writer_u16(writer, (uint16_t)row->selector.bytes);
+    writer_span(writer, row->selector);
+}
+
+static bool find_row(const struct session *session, struct span selector, struct row *row)
+{
+    for (struct span rest = session->pushed; read_row(&rest, row);) {
+        if (span_equal(row->selector, selector))
+            return true;
+    }
+    return false;
+}
+
+bool pushed_subscriptions_has(const struct session *session, struct span selector)
+{
+    struct row row;
+    return find_row(session, selector, &row) && !row.is_removed;
+}
+
+bool pushed_subscriptions_next(struct span *rest, struct span *selector)
+{
+    struct row row;
+    while (read_row(rest, &row)) {
+        *selector = row.selector;
+        if (!row.is_removed)
+            return true;
+    }
+    return false;
+}
+
+bool pushed_subscriptions_admit(const struct session *session, struct span selector)
+{
+    struct span rest = session->pushed, known;
+    size_t count = 1, bytes = selector.bytes;
+    for (; pushed_subscriptions_next(&rest, &known); count++, bytes += known.bytes) {
+        if (span_equal(known, selector))
+            return true;
+    }
+    return count <= SELECTORS_OF_SESSION_MAX && bytes <= SELECTOR_BYTES_OF_SESSION_MAX;
+}
+
+/* Deletes the oldest removals beyond REMOVALS_MAX. Returns the new size of the list. */
+static size_t trim_removals(uint8_t *list, size_t bytes)
+{
+    for (;;) {
+        struct row row, oldest = {.stamp = UINT64_MAX};
+        size_t removals = 0, end = 0;
+        for (struct span rest = span_of(list, bytes); read_row(&rest, &row);) {
+            removals += row.is_removed;
+            if (row.is_removed && row.stamp <= oldest.stamp) {
+                oldest = row;
+                end = bytes - rest.bytes;
+            }
+        }
+        if (removals <= REMOVALS_MAX)
+            return bytes;
+        size_t row_bytes = HEAD_BYTES + oldest.selector.bytes;
+        memmove(list + end - row_bytes, list + end, bytes - end);
+        bytes -= row_bytes;
+    }
+}
+
+/* Makes the session's subscriptions agree with a row. If the node has no memory for one, the client
+ * receives UNSUBSCRIBED, and the next login tries again. */
+static void apply_row(struct topics *topics, struct session *session, const struct row *row)
+{
+    if (row->is_removed) {
+        if (subscribers_remove(topics, session, row->selector))
+            subscribers_send_ended(topics, session, row->selector);
+        return;
+    }
+    if (session->is_connection_lost || subscribers_find(topics, session, row->selector) != NULL)
+        return;
+    if (subscribers_add(topics, session, row->selector, 0) == ERROR_OK)
+        snapshot_delivery_begin(topics, session);
+    else
+        subscribers_send_ended(topics, session, row->selector);
+}
+
+static void merge_rows(struct topics *topics, struct session *session, struct span others,
+                       bool applies)
+{
+    struct memory *memory = &topics->context->memory;
+    struct span owns = session->pushed;
+    size_t capacity = owns.bytes + others.bytes;
+    uint8_t *list = memory_new(memory, MEMORY_SUBSCRIPTIONS, capacity);
+    struct row own, other = {.stamp = 0};
+    struct writer writer;
+    require_memory(list);
+    writer_init(&writer, list, capacity);
+    bool has_own = read_row(&owns, &own), has_other = read_foreign_row(&others, &other);
+    while (has_own || has_other) {
+        int order = !has_other ? -1 : !has_own ? 1 : span_compare(own.selector, other.selector);
+        bool is_taken = order > 0 || (order == 0 && other.stamp > own.stamp);
+        write_row(&writer, is_taken ? &other : &own);
+        if (is_taken && applies)
+            apply_row(topics, session, &other);
+        if (order <= 0)
+            has_own = read_row(&owns, &own);
+        if (order >= 0)
+            has_other = read_foreign_row(&others, &other);
+    }
+    struct span merged = span_of(list, trim_removals(list, capacity - writer.left));
+    if (!span_equal(merged, session->pushed)) {
+        void *block = memory_new(memory, MEMORY_SUBSCRIPTIONS, merged.bytes);
+        require_memory(block);
+        session_table_free_pushed(topics->sessions, session);
+        session->pushed = span_of(memcpy(block, list, merged.bytes), merged.bytes);
+        sessions_changed(topics->sessions, session, SESSION_CHANGED_RECORD);
+    }
+    memory_free(memory, MEMORY_SUBSCRIPTIONS, list, capacity);
+}
+
+void pushed_subscriptions_merge(struct topics *topics, struct session *session, struct span packed)
+{
+    if (packed.bytes > 0)
+        merge_rows(topics, session, packed, true);
+}
+
+void pushed_subscriptions_note(struct topics *topics, struct session *session, struct span selector,
+                               bool is_removed)
+{
+    uint8_t bytes[HEAD_BYTES + PATH_BYTES_MAX];
+    struct row known, row = {selector, topics->context->wall_ms, is_removed};
+    struct writer writer;
+    if (session->terms == NULL)
+        return;
+    if (find_row(session, selector, &known) && known.stamp >= row.stamp)
+        row.stamp = known.stamp + 1;
+    writer_init(&writer, bytes, sizeof bytes);
+    write_row(&writer, &row);
+    merge_rows(topics, session, span_of(bytes, sizeof bytes - writer.left), false);
+}
+
+void pushed_subscriptions_restore(struct topics *topics, struct session *session)
+{
+    struct row row = {.is_removed = false};
+    for (struct span rest = session->pushed; pushed_subscriptions_next(&rest, &row.selector);)
+        apply_row(topics, session, &row);
+}
