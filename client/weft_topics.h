@@ -453,8 +453,9 @@ typedef void weft_missed_fn(struct weft_client *client, struct weft_text path, u
 WEFT_EXPORT void weft_watch_missed(struct weft_client *client, weft_missed_fn *callback,
                                    void *user);
 
-/* Returns whether `count` is only a guess, because the cluster lost the end of the path's history.
- * Call it in the callback of weft_watch_missed. */
+/* Returns whether `count` is only an estimate, because the cluster lost the end of the path's
+ * history, or a subscriber's inbox (weft_subscribe_emitted). Call it in the callback of
+ * weft_watch_missed. */
 WEFT_EXPORT bool weft_missed_is_unknown(const struct weft_client *client);
 
 /* ---- blocking variants ---- */

@@ -460,7 +460,9 @@ void lifecycle_advance_move(struct mesh *mesh, struct session *session)
                                          span_text("the cluster is rebalancing; connect again"));
     } else if (state == SESSION_MOVE_SENT || state == SESSION_MOVED) {
         unlist_handlers(mesh, session);
-    } else if (has_finished_calls(mesh, session)) {
+    } else if ((state != SESSION_MOVED_UNLISTED ||
+                emitter_drain_inbox(mesh->services->emitter, session)) &&
+               has_finished_calls(mesh, session)) {
         close_drained_session(mesh, session);
     }
 }

@@ -471,6 +471,36 @@ uint32_t emitter_in_flight(const struct emitter *emitter, const struct session *
     return recipient->emitting;
 }
 
+bool emitter_needs_inbox(const struct emitter *emitter, const struct session *session)
+{
+    const struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient == NULL)
+        return false;
+    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next) {
+        if (CONTAINER_OF(at, struct emit_subscription, of_recipient)->level > 0)
+            return true;
+    }
+    return recipient->inbox.count > 0;
+}
+
+bool emitter_drain_inbox(struct emitter *emitter, struct session *session)
+{
+    enum { STALLED_MS = 5000 }; /* a callback that keeps failing must not hold up the drain */
+    struct recipient *recipient = recipient_find(emitter, session);
+    if (recipient == NULL)
+        return session->leaving.is_drained = true;
+    const struct inbox *inbox = &recipient->inbox;
+    if (recipient->drain.end == 0)
+        recipient->drain.end = inbox->next;
+    if (recipient->drain.first != inbox->first) {
+        recipient->drain.first = inbox->first;
+        recipient->drain.since_ns = emit_now_ns(emitter);
+    }
+    session->leaving.is_drained = inbox->count == 0 || inbox->first >= recipient->drain.end;
+    return session->leaving.is_drained ||
+           emit_now_ns(emitter) - recipient->drain.since_ns >= STALLED_MS * MS_NS;
+}
+
 void emitter_report(const struct emitter *emitter)
 {
     uint64_t *counters = emitter->env.context->counters;

@@ -140,6 +140,10 @@ struct recipient {
     uint64_t admitted;      /* its replicas count the entries below this position as in flight */
     uint32_t reassigning;   /* entries that stay until another member has acknowledged them */
     uint32_t link_breaks;   /* of the emitter, when its marks last took them into account */
+    struct {
+        uint64_t end;             /* the next position when emitter_drain_inbox began; 0: not yet */
+        uint64_t first, since_ns; /* the oldest entry, and since when it has been that */
+    } drain;
 
     /* As a publisher: */
     struct list keys;

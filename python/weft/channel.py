@@ -27,6 +27,7 @@ class Channel:
         self.streams: dict[int, Callable[[Message], None]] = {}  # calls with many answers
         self.node = self.address = ""
         self.is_open = False
+        self.is_drained = False  # as in the GOODBYE of a node that the session has left
         self.heard = 0.0  # when the last frame came
         self.greeting: asyncio.Future[None] | None = None  # HELLO has no answer yet
         self._receive, self._lost = receive, lost

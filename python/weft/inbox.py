@@ -110,7 +110,9 @@ class _Consumer:
                                  entry.key.selector)
         self.standing.is_ended_by_owner = True
         self.feed: Feed[Update | _Job] = Feed(session, self._call, str(self.standing))
+        self.standing.when_restored = self.report_gap
         self.jobs: dict[_Job, None] = {}
+        self.has_gap = False  # it may have missed messages, and has not received `missed` yet
         self._loop, self._callback, self._give_back = session.loop, callback, give_back
 
     def put(self, job: _Job) -> None:
@@ -118,6 +120,14 @@ class _Consumer:
         self.jobs[job] = None
         if not self.feed.stopped.done():
             self.feed.put(job, len(job.delivery.body))
+
+    def report_gap(self) -> None:
+        """Reports a gap once the subscription is in effect, so that a program that reloads its
+        state then misses nothing in between."""
+        if self.has_gap and self.standing.is_answered:
+            self.has_gap = False
+            self.feed.put(Update(self.entry.key.selector, missed=1, is_unknown=True,
+                                 is_emitted=True), 0)
 
     def stop(self) -> list[_Job]:
         """Returns the jobs that it will not finish."""
@@ -344,6 +354,8 @@ class Inbox:
             self._overlap.begin()
         else:
             self._versions = Places()
+        if not self._is_continuous:
+            self._note_gap()
         if not session.is_resumed_by_name:
             if session.here in self._acks:
                 self._acks.pop(session.here).end()
@@ -355,6 +367,18 @@ class Inbox:
             self._overlap.finish()
             if channel in self._acks:
                 self._acks.pop(channel).end()
+            if not channel.is_drained and not self._is_leaving:
+                for consumer in self._note_gap():
+                    consumer.report_gap()
+
+    def _note_gap(self) -> list[_Consumer]:
+        """Notes that an inbox is gone, and acknowledged messages may have gone with it. Returns the
+        consumers that are affected."""
+        affected = [each for entry in self._entries.values() for each in entry.consumers
+                    if each.wanted.delivery > 0 and each.standing.first.done()]
+        for consumer in affected:
+            consumer.has_gap = True
+        return affected
 
     def _subscribe_again(self) -> None:
         self._is_continuous = False

@@ -551,6 +551,7 @@ class Session:
         fields = wire.decode("client_goodbye", message.fields)
         reason, text = fields["reason"], fields.get("text", "")
         if channel is not self.here:
+            channel.is_drained = fields.get("is_drained", False)
             self._break(channel, text)
         elif reason == Reason.NODE_STOPPING:
             if "received_seq" in fields:

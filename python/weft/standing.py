@@ -37,6 +37,7 @@ class Standing:
         self.first: asyncio.Future[Message] = asyncio.get_running_loop().create_future()
         self.says: Callable[[], tuple[bytes, bytes]] = lambda: (fields, b"")  # fields and body
         self.when_withdrawn: Callable[[Error | None], object] = lambda _: None
+        self.when_restored: Callable[[], object] = lambda: None
 
     def __str__(self) -> str:
         return f"the {self.what} {self.path}"
@@ -118,6 +119,8 @@ class Standings:
             standing.first.set_result(message)
         elif message.kind == Kind.ERROR:
             self.withdrawn(standing, error_of(message))
+        else:
+            standing.when_restored()
 
     def withdrawn(self, standing: Standing, error: Error | None = None) -> None:
         """The node has ended it."""

@@ -67,5 +67,6 @@ class ClientTest(VirtualTimeTest):
             "node_address", [{"node": "b", "address": self.nodes[1].address}]))
         await until(lambda: len(self.opened) == 2)
 
-    def end_former(self):
-        self.nodes[0].say(Kind.GOODBYE, "client_goodbye", reason=weft.Reason.MOVED)
+    def end_former(self, is_drained=True):
+        self.nodes[0].say(Kind.GOODBYE, "client_goodbye", reason=weft.Reason.MOVED,
+                          is_drained=is_drained)

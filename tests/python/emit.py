@@ -239,7 +239,7 @@ class Receiving(EmitTest):
         b = await self.fail_over()
         self.assertNotIn("replay", (await self.fields(b, Kind.SUBSCRIBE, "subscription"))[0])
         job(b, 1)
-        for expected in ([], ["1"]):
+        for expected in ([], [], ["1"]):  # the first job, `missed`, and the second job
             gates.release()
             self.assertEqual(await self.acks(b), expected)
 
@@ -257,6 +257,16 @@ class Receiving(EmitTest):
         deliver(b, "m3", seq=3)
         self.assertEqual((self.values(), await self.acks(b)),
                          (["m1", "m2", "m3", "j8", "m5"], ["1"]))
+
+    async def test_a_drain_that_leaves_messages_behind_is_reported_at_levels_1_and_2(self):
+        await self.subscribe("jobs/+", delivery=1)
+        await self.subscribe("ticks")
+        await self.drain()
+        self.end_former(is_drained=False)
+        await until(lambda: self.seen)
+        await self.acks(self.nodes[1])
+        self.assertEqual(self.seen,
+                         [weft.Update("jobs/+", missed=1, is_unknown=True, is_emitted=True)])
 
     async def test_a_member_unsubscribes_before_it_gives_up_its_messages(self):
         a, got = self.nodes[0], []

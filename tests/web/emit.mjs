@@ -253,11 +253,28 @@ test('during a drain each message arrives once and in order', async context => {
     mesh.say(live(2), live(4), job(1, { seq: 5 }), live(6));
     mesh.sayTo(former, live(3), live(4), job(8, { seq: 5 }), live(7));
     await sleep(1);
-    mesh.sayTo(former, { kind: 'GOODBYE', fields: { reason: 11 } });
+    mesh.sayTo(former, { kind: 'GOODBYE', fields: { reason: 11, is_drained: true } });
     mesh.say(live(7), live(8));
     assert.deepEqual(values(), ['m1', 'm2', 'm3', 'm4', 'j8', 'm7', 'm6', 'm8']);
     assert.deepEqual((await mesh.all('ACK')).map(({ socket, fields }) =>
         [socket === former, fields.position]), [[true, 8], [false, 1]]);
+});
+
+test('a drain that leaves messages behind is reported after the resubscription', async context => {
+    const { mesh, subscribe, seen } = await start(context);
+    await subscribe('jobs/+', { delivery: 1 });
+    await subscribe('ticks');
+    const former = mesh.socket;
+    Object.assign(mesh.welcome, { epoch: 1, node: 'b' });
+    mesh.say({ kind: 'MOVE' });
+    await until(() => mesh.socket !== former, 'the second connection');
+    await sleep(1);
+    mesh.sayTo(former, { kind: 'GOODBYE', fields: { reason: 11 } });
+    assert.deepEqual(seen, []);
+    await mesh.done('SUBSCRIBE');
+    await mesh.done('SUBSCRIBE');
+    await until(() => seen.length > 0, 'the report');
+    assert.deepEqual(seen, [{ path: 'jobs/+', missed: 1, isUnknown: true, isEmitted: true }]);
 });
 
 test('a stale subscription holds its deliveries until it is claimed or dropped', async context => {

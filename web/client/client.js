@@ -109,9 +109,9 @@ export class Client {
             isWaiting: () => this.#calls.size > 0,
             patience: () => this.#retries?.patience() ?? Infinity,
             leave: (connection, isOver) => this.#leave(connection, isOver),
-            parted: connection => {
+            parted: (connection, isDrained) => {
                 this.#merging?.finish();
-                this.#inbox.parted();
+                this.#inbox.parted(isDrained);
                 return this.#leave(connection, true);
             },
             opened: opened => this.#opened(opened),

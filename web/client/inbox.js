@@ -30,11 +30,11 @@ const WINDOW = 1024; // unacknowledged deliveries after which the node stops sen
  *     pending: consumers and stale entries that have not finished with it
  * @typedef {{ delivery: Delivery, failures: number }} Job a delivery for one consumer
  * @typedef {{ then: import('./weft.js').Watcher, delivery: number, skipOwn: boolean,
- *             replay: number, isReady: boolean,
+ *             replay: number, isReady: boolean, hasGap?: boolean,
  *             failed: Map<Job, ReturnType<typeof setTimeout>> }} Consumer
  * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
  *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
- *             mayExist: boolean }} Entry
+ *             mayExist: boolean, isRenewing?: boolean }} Entry
  *     tags: its own, and that of another program which made it. mayExist: at the node
  */
 
@@ -194,6 +194,7 @@ export class Inbox {
         if (isMoved) this.#overlap.begin();
         else this.#versions = new Places();
         if (!isSameNode && !isResumedByName) {
+            if (!isMoved) this.#noteGap();
             this.#acks.get(here)?.end();
             this.#acks.delete(here);
         }
@@ -203,8 +204,9 @@ export class Inbox {
             if (ready.length === 0) continue;
             const replay = Math.min(...ready.map(consumer => consumer.replay));
             const isContinuous = isMoved || isResumedByName;
+            entry.isRenewing = true;
             this.#request(entry, isContinuous ? Math.max(replay, IF_NEW) : replay,
-                { timeout: Infinity }).catch(error => {
+                { timeout: Infinity }).then(() => this.#reportGap(entry), error => {
                 if (this.#session.state === 'closed') return;
                 for (const consumer of ready)
                     this.#remove(entry, consumer, this.#session.isDurable).catch(() => {});
@@ -213,9 +215,30 @@ export class Inbox {
         }
     }
 
-    /** The former connection has ended. */
-    parted() {
+    /** The former connection has ended. @param {boolean} isDrained its inbox was delivered */
+    parted(isDrained) {
         this.#overlap.finish();
+        if (isDrained) return;
+        this.#noteGap();
+        for (const entry of [...this.#entries.values()])
+            if (!entry.isRenewing) this.#reportGap(entry);
+    }
+
+    /** Notes that an inbox is gone, and acknowledged messages may have gone with it. */
+    #noteGap() {
+        for (const { consumers } of this.#entries.values())
+            for (const each of consumers) each.hasGap = each.isReady && each.delivery > 0;
+    }
+
+    /** Reports that once the subscription is in effect, so that a program that reloads its state
+     *  then misses nothing in between. @param {Entry} entry */
+    #reportGap(entry) {
+        entry.isRenewing = false;
+        for (const consumer of entry.consumers.filter(({ hasGap }) => hasGap)) {
+            consumer.hasGap = false;
+            this.#wire.tell(consumer.then, undefined,
+                { path: entry.selector, missed: 1, isUnknown: true, isEmitted: true });
+        }
     }
 
     /** Sends the acknowledgements that wait. */

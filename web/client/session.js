@@ -61,7 +61,8 @@ const DETACHING = new Set(['connection_lost', 'queue_limit_reached']);
  * @property {(connection: Connection, isOver: boolean) => Held[]} leave the session goes to another
  *     node; returns what that one is told first
  * @property {(opened: Opened) => void} opened
- * @property {(connection: Connection) => Held[]} parted a former connection has ended
+ * @property {(connection: Connection, isDrained: boolean) => Held[]} parted a former connection has
+ *     ended
  * @property {(state: State) => void} changed
  * @property {(error: WeftError) => void} closed the session is over; before `changed`
  */
@@ -342,7 +343,7 @@ export class Session {
         if (kind === 'PONG' || kind === 'WELCOME') return;
         if (kind === 'GRANT') return connection.outbox.acknowledge(fields.received_seq ?? 0);
         if (kind === 'REFUSED' || kind === 'GOODBYE') {
-            if (!isHere) return this.#part();
+            if (!isHere) return this.#part(!!fields.is_drained);
             return kind === 'REFUSED' ? this.#refused(fields) : this.#goodbye(fields);
         }
         connection.credit.note(message.bytes);
@@ -492,13 +493,13 @@ export class Session {
         this.#begin({ isResumed: true, isSameNode: false, isRecovered: true, isMoved: true });
     }
 
-    /** The former connection is over. */
-    #part() {
+    /** The former connection is over. @param {boolean} [isDrained] as in its GOODBYE */
+    #part(isDrained = false) {
         const former = this.#former;
         if (!former) return;
         this.#former = null;
         former.link?.close();
-        for (const held of this.#owner.parted(former)) this.here.outbox.addHeld(held);
+        for (const held of this.#owner.parted(former, isDrained)) this.here.outbox.addHeld(held);
         this.#flush();
         if (this.#isDraining && this.state === 'open') this.#move();
     }

@@ -396,9 +396,10 @@ export interface Update {
     principal?: string;
     session?: SessionId;
     /** The number of messages that were lost before the next one; the value is undefined. Reported
-     *  only with `last`, or with `isEmitted` for level 0 messages. */
+     *  only with `last`, or with `isEmitted` for level 0 messages and with `isUnknown`. */
     missed?: number;
-    /** `missed` is a guess, because the cluster lost the end of the path's history. */
+    /** `missed` is an estimate, because the cluster lost the end of the path's history. With
+     *  `isEmitted`, the session lost its inbox with its node, and `path` is the selector. */
     isUnknown?: boolean;
     /** A message from the other side of a partition, older than one that was already delivered.
      *  Sent only if the subscription has `late`. */

@@ -15,6 +15,7 @@
 
 #include "client/lib/api/emit.h"
 #include "client/lib/api/inbox.h"
+#include "client/lib/api/subscriptions.h"
 #include "client/lib/client.h"
 #include "client/lib/core/arguments.h"
 #include "client/lib/core/last_error.h"
@@ -128,11 +129,36 @@ void emit_subscriptions_clear(struct emit_subscriptions *all)
 
 /* ---- subscribing ---- */
 
+void emit_subscriptions_note_gap(struct emit_subscriptions *all)
+{
+    for (uint32_t i = 0; i < all->count; i++)
+        all->entries[i].has_gap = all->entries[i].has_begun && all->entries[i].fields.delivery > 0;
+}
+
+/* The callback may destroy the client, or move the entry by subscribing. */
+static void report_gap(struct weft_client *client, struct emit_subscription *entry)
+{
+    char selector[PATH_BYTES_MAX + 1];
+    if (!entry->has_gap || !entry->is_answered || entry->answer != WEFT_OK ||
+        entry->callback == NULL)
+        return;
+    entry->has_gap = false;
+    (void)snprintf(selector, sizeof selector, "%s", entry->memory);
+    subscriptions_report_missed(client, span_text(selector), 1, true);
+}
+
+void emit_subscriptions_report_gaps(struct weft_client *client)
+{
+    for (uint32_t i = 0; !client->is_destroyed && i < client->emit_subscriptions.count; i++)
+        report_gap(client, &client->emit_subscriptions.entries[i]);
+}
+
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
     struct weft_client *client = slot->client;
     struct emit_subscriptions *all = &client->emit_subscriptions;
-    struct emit_subscription *entry = find_tagged(all, slot->of.subscription);
+    uint64_t tag = slot->of.subscription;
+    struct emit_subscription *entry = find_tagged(all, tag);
     bool is_latest = entry != NULL && entry->slot == slot_table_number(slot);
     slot_table_release(&client->slots, slot);
     if (!is_latest)
@@ -151,6 +177,8 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
         if (entry->subscribed != NULL)
             entry->subscribed(client, client_text(span_text(selector)), entry->answer,
                               emit_error_text(client, reply), entry->user);
+        if (!client->is_destroyed && (entry = find_tagged(all, tag)) != NULL)
+            report_gap(client, entry);
     }
     inbox_release(client);
 }
@@ -291,6 +319,7 @@ enum weft_error weft_unsubscribe_emitted(struct weft_client *client, const char 
     if (client_is_in_session(client) && !send_unsubscribe(client, entry))
         return WEFT_LIMIT_REACHED;
     set_state(&client->emit_subscriptions, entry, 0, true);
+    entry->has_gap = false;
     entry->callback = NULL;
     return WEFT_OK;
 }

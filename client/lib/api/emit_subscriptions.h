@@ -19,6 +19,7 @@ struct emit_subscription {
     bool is_pattern;
     bool is_ending; /* until the node has answered UNSUBSCRIBE */
     bool has_begun; /* a node has accepted it */
+    bool has_gap;   /* it may have missed messages, which the next reply reports */
     bool is_answered;
     enum weft_error answer;
 };
@@ -51,6 +52,12 @@ enum emit_renewal {
 
 /* Sends all subscriptions, and all unconfirmed ends, again. Runs no callback. */
 void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal renewal);
+
+/* Notes that the inbox is gone, and acknowledged messages may have gone with it. Each subscription
+ * of level 1 or 2 reports that once it is in effect, so that a program that reloads its state then
+ * misses nothing in between. Only emit_subscriptions_report_gaps runs callbacks. */
+void emit_subscriptions_note_gap(struct emit_subscriptions *all);
+void emit_subscriptions_report_gaps(struct weft_client *client);
 
 /* Handles SUBSCRIPTIONS: adds those that the program has not made as unclaimed. */
 void emit_subscriptions_on_list(struct weft_client *client, struct span groups);

@@ -463,8 +463,8 @@ bool weft_missed_is_unknown(const struct weft_client *client)
     return client->subscriptions.is_unknown;
 }
 
-static void report_missed(struct weft_client *client, struct span path, uint64_t count,
-                          bool is_unknown)
+void subscriptions_report_missed(struct weft_client *client, struct span path, uint64_t count,
+                                 bool is_unknown)
 {
     struct subscriptions *all = &client->subscriptions;
     all->is_unknown = is_unknown;
@@ -490,7 +490,7 @@ static void report_gap(struct weft_client *client, const struct topic_update *fi
         uint64_t lost = cursors_lost_before(&subscriber->cursors, fields);
         count = lost > count ? lost : count;
     }
-    report_missed(client, fields->path, count, false);
+    subscriptions_report_missed(client, fields->path, count, false);
 }
 
 /* Returns the flags that a subscription needs to receive this update, apart from its lateness. */
@@ -542,7 +542,7 @@ static void deliver_late(struct weft_client *client, const struct topic_update *
     }
     search.flags = flags_needed(fields);
     if (!client->is_destroyed && next_subscriber(all, &search) != NULL)
-        report_missed(client, fields->path, 1, false);
+        subscriptions_report_missed(client, fields->path, 1, false);
 }
 
 void subscriptions_on_update(struct weft_client *client, const struct topic_update *fields,
@@ -640,7 +640,8 @@ static void on_missed(struct weft_client *client, const struct message *message,
     if (schema_decode(&topic_missed_schema, message->fields, &decoded) != ERROR_OK)
         return;
     if (decoded.term == 0 && decoded.number == 0 && client->emit_subscriptions.count > 0) {
-        report_missed(client, decoded.path, decoded.count, decoded.is_unknown); /* emitted ones */
+        subscriptions_report_missed(client, decoded.path, decoded.count,
+                                    decoded.is_unknown); /* emitted ones */
         return;
     }
     struct search search = search_begin(all, decoded.path, seq, true);
@@ -655,7 +656,7 @@ static void on_missed(struct weft_client *client, const struct message *message,
             cursors_on_missed(&subscriber->cursors, &decoded, is_of_former(client, seq));
         count = lost > count ? lost : count;
     }
-    report_missed(client, decoded.path, count, decoded.is_unknown);
+    subscriptions_report_missed(client, decoded.path, count, decoded.is_unknown);
 }
 
 static void deliver_removal(struct weft_client *client, const struct unsubscribed *fields)

@@ -88,4 +88,8 @@ bool subscriptions_is_lagging(struct weft_client *client, struct span path,
 /* Records that a topic still exists, without delivering anything. */
 void subscriptions_mark_seen(struct weft_client *client, struct span path);
 
+/* Calls the callback of weft_watch_missed, unless the count is 0. */
+void subscriptions_report_missed(struct weft_client *client, struct span path, uint64_t count,
+                                 bool is_unknown);
+
 #endif

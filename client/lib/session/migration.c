@@ -401,6 +401,10 @@ void migration_on_former_message(struct weft_client *client, const struct messag
 {
     struct migration *migration = client->migration;
     struct client_grant grant;
+    struct client_goodbye goodbye;
+    if (message->kind == KIND_GOODBYE &&
+        schema_decode(&client_goodbye_schema, message->fields, &goodbye) == ERROR_OK)
+        migration->is_drained = goodbye.is_drained;
     if (message->kind == KIND_PING)
         (void)send_buffer_put(&migration->former.buffer, NULL, NULL, KIND_PONG,
                               message->correlation, (struct span){0});
@@ -422,12 +426,15 @@ void migration_end_former(struct weft_client *client)
             slot->route = SLOT_LOST;
     }
     bool must_move_again = client->migration->must_move_again;
+    if (!client->migration->is_drained)
+        emit_subscriptions_note_gap(&client->emit_subscriptions);
     send_buffer_append(&client->connection.buffer, &client->migration->held);
     migration_clear(client);
     handlers_on_former_end(client);
     bases_clear(&client->deltas.former);
     reactor_make_ready(client->context, client);
     inbox_release(client);
+    emit_subscriptions_report_gaps(client);
     if (!client->is_destroyed)
         session_end_calls(client, WEFT_SESSION_CLOSED, true);
     if (must_move_again && !client->is_destroyed && client->state == CLIENT_OPEN)

@@ -64,6 +64,7 @@ struct migration {
     struct weft_client *scout; /* NULL: the session has moved */
     struct connection former;
     bool is_over;            /* the former connection is to be closed */
+    bool is_drained;         /* as in the former node's GOODBYE */
     bool must_move_again;    /* the new node drains, too */
     uint64_t last_seen_ns;   /* last frame from the former node */
     uint32_t pending_writes; /* SETs and REMOVEs that the former node has not answered */

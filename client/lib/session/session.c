@@ -412,6 +412,8 @@ static void restore_state(struct weft_client *client, const struct client_welcom
     }
     deltas_on_open(client, welcome->takes_deltas, has_moved, has_gap);
     inbox_on_open(&client->inbox, is_same_node, is_same_node || welcome->is_resumed);
+    if (!has_moved && !is_same_node && !welcome->is_resumed)
+        emit_subscriptions_note_gap(&client->emit_subscriptions);
     if (has_moved || has_gap) {
         subscriptions_renew(client);
         emit_subscriptions_renew(client, has_moved             ? EMIT_RENEW_MOVED

@@ -53,6 +53,8 @@ class NativeDevice:
         self.clients, self.name, self.client, self.session = clients, f"native{index}", None, None
 
     def record(self, update):
+        if update.missed:  # check_session records the lost session
+            return
         value = update.value if isinstance(update.value, str) else bytes(update.value).decode()
         with self.clients.lock:
             self.clients.history.arrivals[self.name].append((self.clients.now(), value))

@@ -89,9 +89,9 @@ Test(inbox, updates_are_divided_between_both_kinds_of_subscription)
 
 static void on_missed(struct weft_client *client, struct weft_text path, uint64_t count, void *user)
 {
-    (void)client;
     (void)user;
-    scene_log("missed %.*s %" PRIu64 ";", (int)path.bytes, path.data, count);
+    scene_log("missed %.*s %" PRIu64 "%s;", (int)path.bytes, path.data, count,
+              weft_missed_is_unknown(client) ? " unknown" : "");
 }
 
 Test(inbox, each_loss_is_reported)
@@ -176,6 +176,20 @@ Test(inbox, a_drain_delivers_each_message_once_and_in_order)
     DELIVER(second, "a", "4", .origin = 1, .seq = 4);
     scene_expect(scene.log, "s a 3;s a 4;");
     scene_expect(scene.second.emit.log, "ACK 2;");
+}
+
+Test(inbox, a_drain_that_leaves_messages_behind_is_reported_at_levels_1_and_2)
+{
+    const struct weft_emitted_options options = {.delivery = 1};
+    weft_watch_missed(scene.client, on_missed, NULL);
+    cr_assert_eq(
+        weft_subscribe_emitted(scene.client, "jobs/+", &options, scene_on_emitted, NULL, NULL),
+        WEFT_OK);
+    subscribe("s", "ticks", NULL);
+    scene_move();
+    scene_expect(scene.log, "");
+    scene_end_move();
+    scene_expect(scene.log, "missed jobs/+ 1 unknown;");
 }
 
 Test(inbox, a_drain_holds_a_bounded_amount)
