@@ -3,7 +3,10 @@
 #include "mesh/client_moves.h"
 
 #include "mesh/core.h"
+#include "mesh/emit/emitter.h"
 #include "mesh/filter/filter.h"
+#include "mesh/sessions/session_overrides.h"
+#include "mesh/sessions/session_terms.h"
 
 enum {
     POLL_MS = 50,
@@ -32,16 +35,30 @@ static bool has_handlers(const struct mesh *mesh, const struct session *session)
     return false;
 }
 
-/* Returns whether the client would lose nothing but level 0 messages. */
+/* Returns whether a move would cost the session more than level 0 messages.
+ *
+ * Handlers are placed on purpose, for redundancy and for local requests, and a round would gather
+ * them on the new node. An unnamed session moves with all but its inbox. A named one without an
+ * expiry ends with its connection, so it keeps only what its client repeats. */
+static bool would_lose_something(const struct mesh *mesh, const struct session *session)
+{
+    if (has_handlers(mesh, session))
+        return true;
+    if (session->is_durable && session->terms->expiry_s > 0)
+        return false;
+    return emitter_needs_inbox(mesh->services->emitter, session) ||
+           (session->terms != NULL &&
+            (session_overrides_exist(session) || topics_has_owned(mesh->topics, session)));
+}
+
 static bool can_move(const struct mesh *mesh, const struct session *session)
 {
-    if (session->phase != SESSION_PHASE_OPEN || session->is_connection_lost ||
-        session->leaving.state != SESSION_STAYS || session->transport == MESH_TRANSPORT_HTTP ||
-        session->arrived > mesh->moves.arrivals ||
-        !rebalance_may_evict(mesh->services->durable, session))
-        return false;
-    return session->terms != NULL ? !has_handlers(mesh, session)
-                                  : session->can_move && session->reconnect_ms > 0;
+    return session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost &&
+           session->leaving.state == SESSION_STAYS && session->transport != MESH_TRANSPORT_HTTP &&
+           session->arrived <= mesh->moves.arrivals &&
+           (session->terms != NULL || (session->can_move && session->reconnect_ms > 0)) &&
+           rebalance_may_evict(mesh->services->durable, session) &&
+           !would_lose_something(mesh, session);
 }
 
 /* Returns the addresses of the members below the mean, in scratch memory. */
@@ -79,7 +96,8 @@ static void begin_move(struct mesh *mesh, struct session *session, struct span r
     session->leaving.since_ns = mesh->context.now_ns;
     if (transport_traits_of(session->transport)->receives_addresses)
         message.body = receivers;
-    if (session->terms == NULL)
+    /* A named client does not act on MOVE, but tries its addresses first after GOODBYE. */
+    if (session->can_move)
         sessions_send(mesh->sessions, session, &message);
 }
 
@@ -126,7 +144,9 @@ static bool advance_move(struct mesh *mesh, const struct client_move *move)
         mesh->moves.moving[LOAD_OFFLINE] += is_away;
         return is_away;
     }
-    if (session->leaving.state == SESSION_UNLISTED && passed_ms >= FINISH_MS)
+    /* A named client is still connected, and may have gained something since it was chosen. */
+    if (session->leaving.state == SESSION_UNLISTED &&
+        (passed_ms >= FINISH_MS || would_lose_something(mesh, session)))
         session->leaving.state = SESSION_STAYS;
     if (session->leaving.state == SESSION_STAYS)
         return false;

@@ -4,7 +4,6 @@
 #include "mesh/durable/rebalance.h"
 
 #include "mesh/durable/durable_state.h"
-#include "mesh/sessions/session_terms.h"
 
 enum {
     STABLE_MS = 30000,
@@ -351,15 +350,6 @@ bool rebalance_is_receiver(const struct durable *durable, uint64_t instance)
 bool rebalance_may_evict(const struct durable *durable, const struct session *session)
 {
     const struct named *named = durable->by_slot[session->slot];
-    const struct recipient *recipient = durable->emitter->recipients[session->slot];
-    if (named != NULL && (named->host.connected_ns >= durable->rebalance.began_ns ||
-                          named->host.settling > 0 || named->host.taker.instance != 0))
-        return false;
-    if (recipient == NULL || (named != NULL && session->is_durable && session->terms->expiry_s > 0))
-        return true;
-    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next) {
-        if (CONTAINER_OF(at, struct emit_subscription, of_recipient)->level > 0)
-            return false;
-    }
-    return true;
+    return named == NULL || (named->host.connected_ns < durable->rebalance.began_ns &&
+                             named->host.settling == 0 && named->host.taker.instance == 0);
 }

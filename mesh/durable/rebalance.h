@@ -45,8 +45,7 @@ void rebalance_update(struct durable *durable);
 /* Returns whether a member has fewer clients than the mean, and room for more. */
 bool rebalance_is_receiver(const struct durable *durable, uint64_t instance);
 
-/* Returns whether a session's emitted messages survive an eviction, and, if it has a name, whether
- * its connection is older than the round. */
+/* Returns false for a named session that has connected during the round, or is changing hosts. */
 bool rebalance_may_evict(const struct durable *durable, const struct session *session);
 
 #endif
