@@ -5,6 +5,7 @@
 #include "mesh/emit/window.h"
 #include "mesh/report.h"
 #include "mesh/requests/missing_topics.h"
+#include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/session_import.h"
@@ -157,6 +158,7 @@ static void end_session(struct mesh *mesh, struct session *session)
     lost_handlers_session_ending(&mesh->services->auth.lost, session);
     bool continues =
         session->terms != NULL && durable_session_ended(mesh->services->durable, session);
+    const struct session_holdings holdings = restoration_holdings(session);
     if (continues) {
         remove_registrations(mesh->directory, session->id);
         services_connection_ended(mesh->services, session);
@@ -169,10 +171,12 @@ static void end_session(struct mesh *mesh, struct session *session)
     }
     topics_session_ended(mesh->topics, session);
     shared_push_session_ended(mesh->shared, session);
-    if (continues)
+    if (continues) {
+        restoration_reserve(mesh->sessions, session, holdings);
         session_named_park(mesh->sessions, session);
-    else
+    } else {
         sessions_free(mesh->sessions, session);
+    }
 }
 
 /* Updates the directory first, so that no request is routed to a session that has just ended. */

@@ -138,9 +138,11 @@ static enum error handle_service_message(struct mesh *mesh, struct session *sess
         return handle_command(mesh, session, message);
     if (message->kind == KIND_DECISION || message->kind == KIND_REAUTHENTICATE)
         return handle_login(mesh, session, message);
-    if (message->kind == KIND_REGISTER || message->kind == KIND_UNREGISTER)
-        return handle_registration(mesh, session, message);
-    return handle_listen(mesh, session, message);
+    enum error error = message->kind == KIND_REGISTER || message->kind == KIND_UNREGISTER
+                           ? handle_registration(mesh, session, message)
+                           : handle_listen(mesh, session, message);
+    services_count_registrations(mesh->services, session);
+    return error;
 }
 
 /* Handles CANCEL and session control. receive_client_held has applied a queued frame's credit. */

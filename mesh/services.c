@@ -22,6 +22,7 @@
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
 #include "mesh/service_base/peers.h"
+#include "mesh/sessions/restoration.h"
 
 static void distribute_env(struct services *services)
 {
@@ -212,6 +213,16 @@ void services_session_moved(struct services *services, struct session *session)
     room_watchers_session_ended(&services->presence, session);
     event_sender_session_ended(&services->events, session);
     session_replicator_ended(&services->failover, session);
+}
+
+void services_count_registrations(struct services *services, struct session *session)
+{
+    restoration_set_registrations(
+        services->env.sessions, session,
+        local_handlers_count_of(services->requests.local_handlers, session->slot) +
+            listeners_count_of(&services->events, session) +
+            room_members_count_of(&services->presence, session) +
+            room_watchers_count_of(&services->presence, session));
 }
 
 uint32_t services_in_flight(const struct services *services, const struct session *session)

@@ -69,6 +69,10 @@ void services_session_changed(struct services *services, struct session *session
 /* Hides a session that has moved to another node and stays here for its old connection. */
 void services_session_moved(struct services *services, struct session *session);
 
+/* Counts the session's handlers, listeners, rooms and watched rooms after its client has changed
+ * them; see restoration.h. */
+void services_count_registrations(struct services *services, struct session *session);
+
 /* Returns how many requests, commands and updates of a session are in flight, in both
  * directions. */
 uint32_t services_in_flight(const struct services *services, const struct session *session);

@@ -83,6 +83,9 @@ enum {
     ISOLATION_REJOIN_MS = 5000, /* clients may return this long before the members do */
     ISOLATION_ANSWER_MS = 8000, /* TCP may resume a member's link this late */
 
+    /* A node reserves what a session held, until its client restores it (restoration.c): */
+    RESTORATION_MS = 60000, /* above the longest pause of a reconnecting library */
+
     /* A will waits (will.c): */
     WILL_CROSSING_MS = 2000,   /* for the grace period, if a slow login ends this soon after it */
     WILL_WITHHELD_MS = 120000, /* for an evicted client; MQTT libraries back off that far */

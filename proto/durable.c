@@ -82,6 +82,9 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 32, absent_ms, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 33, fresh_number, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 34, pushed, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 40, held_subscriptions, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 41, held_registrations, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 42, restored_ms, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_record);
 

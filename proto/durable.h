@@ -141,6 +141,8 @@ struct durable_record {
     /* the subscriptions that controllers have made or ended, sorted by selector: stamp u64,
      * is_removed u8, length u16, and a selector of that length */
     struct span pushed;
+    uint32_t held_subscriptions, held_registrations; /* as in struct session_record */
+    uint64_t restored_ms;
 };
 
 enum durable_override {

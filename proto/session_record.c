@@ -21,6 +21,9 @@ FIELDS(session_record) = {
     FIELD(session_record, 14, credential, UINT, OPTIONAL, UINT64_MAX),
     FIELD(session_record, 15, emitted, GROUPS, OPTIONAL, RECORD_SELECTORS_BYTES_MAX),
     FIELD(session_record, 16, overrides, BYTES, OPTIONAL, UINT16_MAX),
+    FIELD(session_record, 20, held_subscriptions, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(session_record, 21, held_registrations, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(session_record, 22, restored_ms, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(session_record);
 

@@ -44,6 +44,10 @@ struct session_record {
      * password hash. For a JWT key: the first 8 bytes of BLAKE2b-128 of its DER form or of the
      * secret. Both are little-endian */
     uint64_t credential;
+    /* Of a session with a rate limit or quota: how much its client may restore outside of them.
+     * Registrations are handlers, listeners, rooms and watched rooms. */
+    uint32_t held_subscriptions, held_registrations;
+    uint64_t restored_ms; /* Unix time; each such restoration advances it by a minute */
 };
 
 /* KIND_TAKE: a client wants to resume this session at the sender. KIND_RECORD answers. */

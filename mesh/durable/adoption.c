@@ -21,6 +21,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_named.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
@@ -220,6 +221,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     if (session == NULL)
         return false;
     outbox_charge(durable->env.context->outbox, MOVE_WORK);
+    restoration_reserve(durable->env.sessions, session, RESTORATION_HOLDINGS_OF(record));
     session->window = record.window;
     session->is_retired = false;
     sessions_note_arrival(durable->env.sessions, session);

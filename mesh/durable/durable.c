@@ -25,6 +25,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/routing_pause.h"
 #include "mesh/service_base/tombstones.h"
+#include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_terms.h"
 #include "mesh/topics/topics.h"
 
@@ -261,6 +262,9 @@ void durable_session_changed(struct durable *durable, struct session *session, u
     if ((changes & (SESSION_CHANGED_PROPERTIES | SESSION_CHANGED_ROLES)) != 0 ||
         ((changes & SESSION_CHANGED_RECORD) != 0 && session->pushed.bytes > 0))
         named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
+    else if ((changes & SESSION_CHANGED_RECORD) != 0 && !session->is_connection_lost &&
+             restoration_applies(session))
+        named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
 }
 
 bool durable_holds_input(const struct durable *durable)

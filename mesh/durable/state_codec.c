@@ -8,6 +8,7 @@
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/large_messages.h"
+#include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_terms.h"
 
 enum {
@@ -55,6 +56,7 @@ static struct durable_record describe(const struct durable *durable, const struc
 {
     const struct hosted_part *host = &named->host;
     const struct session_terms *terms = named->session->terms;
+    const struct session_holdings holdings = restoration_holdings(named->session);
     return (struct durable_record){
         .session = named->id,
         .epoch = named->session->epoch,
@@ -80,6 +82,9 @@ static struct durable_record describe(const struct durable *durable, const struc
         .is_substitute = host->is_substitute,
         .overrides = named->session->overrides,
         .pushed = named->session->pushed,
+        .held_subscriptions = holdings.subscriptions,
+        .held_registrations = holdings.registrations,
+        .restored_ms = holdings.tat_ms,
     };
 }
 
@@ -94,7 +99,7 @@ static size_t measure_record(const struct durable *durable, const struct named *
                     emit_subscriptions_measure_from(durable->emitter, session, kept_bytes) +
                     DURABLE_NODES_MAX * sizeof(uint64_t);
     return 2 * nested + session->overrides.bytes + session->pushed.bytes +
-           session->terms->will.bytes + session->terms->will_value.bytes + 256;
+           session->terms->will.bytes + session->terms->will_value.bytes + 320;
 }
 
 static struct span write_record(const struct durable *durable, const struct named *named,

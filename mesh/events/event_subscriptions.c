@@ -293,3 +293,13 @@ void event_subscriptions_check(const struct event_service *events)
     require(retained_bytes == events->subscriptions->retained_bytes);
     records_check(events->subscriptions->records);
 }
+
+bool event_subscriptions_has(struct event_service *events, const struct session *session)
+{
+    struct event_subscription *subscription = NULL;
+    while ((subscription = subscription_next(events, subscription)) != NULL) {
+        if (subscription->session == session->slot && !subscription->is_over)
+            return true;
+    }
+    return false;
+}

@@ -67,4 +67,7 @@ void event_subscriptions_node_gone(struct event_service *events, uint64_t instan
 
 void event_subscriptions_check(const struct event_service *events);
 
+/* Returns whether the session listens to sessions. */
+bool event_subscriptions_has(struct event_service *events, const struct session *session);
+
 #endif

@@ -198,3 +198,9 @@ enum error listeners_from_node(struct event_service *events, uint64_t instance,
         event_sender_listen(events, instance, &listen);
     return error;
 }
+
+uint32_t listeners_count_of(struct event_service *events, const struct session *session)
+{
+    return (uint32_t)events->listeners[session->slot].is_listening +
+           (uint32_t)event_subscriptions_has(events, session);
+}

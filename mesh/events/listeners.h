@@ -28,4 +28,7 @@ void listeners_session_ended(struct event_service *events, const struct session 
 /* Ends each LISTEN that the session is no longer permitted, with ERROR and no further events. */
 void listeners_permissions_changed(struct event_service *events, struct session *session);
 
+/* Returns how many listeners the session has: to members, and to sessions. */
+uint32_t listeners_count_of(struct event_service *events, const struct session *session);
+
 #endif

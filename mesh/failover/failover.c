@@ -19,6 +19,7 @@
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/reauth.h"
+#include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_import.h"
 
 enum {
@@ -434,6 +435,8 @@ bool failover_open(struct failover *failover, struct session *session)
     arrival->state = ARRIVAL_OPEN;
     wait_for(failover, arrival, FOLLOW_NS);
     session_snapshot_subscribe(failover, session, &record);
+    restoration_reserve(failover->env.sessions, session, RESTORATION_HOLDINGS_OF(record));
+    restoration_begin(failover->env.sessions, session);
     return true;
 }
 

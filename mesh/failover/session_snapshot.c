@@ -3,6 +3,7 @@
 
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/sessions/reauth.h"
+#include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_resume.h"
 #include "mesh/topics/index/subscription_index.h"
@@ -70,6 +71,7 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
     write_selectors(failover, session, &writer);
     if (emitted_bytes > 0)
         emit_subscriptions_encode(failover->emitter, session, &writer);
+    const struct session_holdings holdings = restoration_holdings(session);
     struct session_record record = {
         .session = session->id,
         .epoch = session->epoch,
@@ -84,6 +86,9 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
         .emitted = span_of(parts + properties_bytes + selectors_bytes, emitted_bytes),
         .overrides = session->overrides,
         .granted = write_granted(session, bits),
+        .held_subscriptions = holdings.subscriptions,
+        .held_registrations = holdings.registrations,
+        .restored_ms = holdings.tat_ms,
     };
     reauth_write(failover->env.sessions, session, &record, hashes);
     size_t bytes = 4 + schema_measure(&session_record_schema, &record);

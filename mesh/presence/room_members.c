@@ -408,3 +408,12 @@ void room_members_session_ended(struct presence *presence, const struct session 
     timer_wheel_cancel(presence->env.context->deadlines, &attendance->poll);
     *attendance = (struct attendance){0};
 }
+
+uint32_t room_members_count_of(struct presence *presence, const struct session *session)
+{
+    struct room_entry entry;
+    uint32_t cursor = 0, rooms = 0;
+    while (next_entry(presence, session, &cursor, &entry))
+        rooms++;
+    return rooms - (rooms > 0 && attendance_of(presence, session)->is_automatic);
+}

@@ -43,4 +43,7 @@ void room_members_reconfigured(struct presence *presence);
 
 void room_members_session_ended(struct presence *presence, const struct session *session);
 
+/* Returns how many rooms the session's client has entered. */
+uint32_t room_members_count_of(struct presence *presence, const struct session *session);
+
 #endif

@@ -593,3 +593,10 @@ void room_watchers_check(const struct presence *presence)
     }
     require(watchers == presence->watchers->count);
 }
+
+uint32_t room_watchers_count_of(const struct presence *presence, const struct session *session)
+{
+    uint32_t rooms;
+    (void)watcher_find(presence, session, (struct span){0}, &rooms); /* no room has that path */
+    return rooms;
+}

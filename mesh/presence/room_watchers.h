@@ -40,4 +40,7 @@ void room_watchers_session_lossy(struct presence *presence, const struct session
 void room_watchers_session_ended(struct presence *presence, const struct session *session);
 void room_watchers_check(const struct presence *presence);
 
+/* Returns how many rooms the session watches. */
+uint32_t room_watchers_count_of(const struct presence *presence, const struct session *session);
+
 #endif

@@ -364,6 +364,11 @@ const struct local_handler *local_handlers_next(const struct local_handlers *tab
     return NULL;
 }
 
+uint32_t local_handlers_count_of(const struct local_handlers *table, uint32_t session)
+{
+    return table->of_session[session].count;
+}
+
 uint32_t local_handlers_count(const struct local_handlers *table)
 {
     return table->count;

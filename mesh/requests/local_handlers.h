@@ -94,6 +94,7 @@ const struct local_handler *local_handlers_next(const struct local_handlers *tab
                                                 const struct local_handler *after);
 
 uint32_t local_handlers_count(const struct local_handlers *table);
+uint32_t local_handlers_count_of(const struct local_handlers *table, uint32_t session);
 void local_handlers_check(const struct local_handlers *table);
 
 #endif

@@ -169,7 +169,13 @@ bool quotas_take_share(struct context *context, const struct session *session,
 {
     struct quota_account *account = session->quota.account;
     uint32_t *allowance = &account->allowance[share->table];
-    if (!account->has_quota || share->used < share->max / 2)
+    if (!account->has_quota)
+        return true;
+    bool is_restorable =
+        share->table == QUOTA_TABLE_REGISTRATIONS || share->table == QUOTA_TABLE_WATCHERS;
+    uint64_t reserved = is_restorable ? account->used[QUOTA_RESERVED_REGISTRATIONS] : 0;
+    if (share->used + reserved < share->max / 2 ||
+        (is_restorable && session->quota.used[QUOTA_RESERVED_REGISTRATIONS] > 0))
         return true;
     if (*allowance >= entries) {
         *allowance -= entries;
@@ -179,7 +185,7 @@ bool quotas_take_share(struct context *context, const struct session *session,
         uint64_t held = 0;
         for (struct list_node *at = account->sessions.first; at != NULL; at = at->next)
             held += share->count_held(share->owner, CONTAINER_OF(at, struct session, quota.link));
-        if (share->used + held < share->max) {
+        if (share->used + reserved + held + reserved < share->max) {
             *allowance = (share->max - share->used) / ALLOWANCE_SHARE;
             return true;
         }

@@ -5,7 +5,7 @@
  * it then only decides who loses first when a limit of the whole node is reached.
  *
  * Quotas refuse what is new. A session that arrives from another node, and whatever exceeds a
- * lowered quota, is counted and stays.
+ * lowered quota, is counted and stays. So does what its client restores (restoration.h).
  * Memory: an account per tenant in MEMORY_TABLES. */
 #ifndef WEFT_MESH_SESSIONS_QUOTAS_H
 #define WEFT_MESH_SESSIONS_QUOTAS_H
@@ -75,6 +75,14 @@ static inline void quotas_set_usage(struct quotas *quotas, struct session *sessi
     session->quota.used[resource] = amount;
     session->quota.account->used[resource] += change;
     quotas->used[resource] += change;
+}
+
+/* Lowers a reservation by one, if there is any, because the session has restored that much. */
+static inline void quotas_use_reserved(struct quotas *quotas, struct session *session,
+                                       enum quota_resource reserved)
+{
+    if (session->quota.used[reserved] > 0)
+        quotas_set_usage(quotas, session, reserved, session->quota.used[reserved] - 1);
 }
 
 /* Returns whether quotas_take_share could refuse, for callers on a hot path. */

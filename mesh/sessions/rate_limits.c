@@ -3,7 +3,8 @@
  * Each call advances the theoretical arrival time, tat_ns, by its share of a second. A call
  * conforms if that time is then at most one burst ahead of now.
  *
- * (L1) a session makes at most twice its limit of calls in any second, and its limit on average
+ * (L1) a session makes at most twice its limit of calls in any second, and its limit on average,
+ *      apart from those that restore what it held (restoration.h)
  * (L2) a rejected call is neither charged nor executed */
 #include "mesh/sessions/rate_limits.h"
 
@@ -74,11 +75,13 @@ static uint64_t calls_ready_ns(const struct session_rate *rate, const struct dem
     return end_ns > tolerance_ns ? end_ns - tolerance_ns : 0;
 }
 
-/* Returns when any byte allowance is available. */
-static uint64_t bytes_ready_ns(const struct session_rate *rate)
+/* Returns when any byte allowance is available. Setups keep the burst that an import takes from
+ * calls, because a record may count too few of them: it can lag, or come from an older release. */
+static uint64_t bytes_ready_ns(const struct session_rate *rate, const struct demand *demand)
 {
     uint64_t tat_ns = rate->limit.bytes == 0 ? 0 : rate->tat_ns[RATE_BYTES];
-    return tat_ns >= SECOND_NS ? tat_ns - SECOND_NS + 1 : 0;
+    uint64_t tolerance_ns = demand->count == RATE_SETUPS ? 2 * SECOND_NS : SECOND_NS;
+    return tat_ns >= tolerance_ns ? tat_ns - tolerance_ns + 1 : 0;
 }
 
 static void charge_rate(struct session_rate *rate, enum rate_count count, uint64_t amount,
@@ -96,8 +99,9 @@ static const struct session_rate *find_stricter(const struct session *session,
     if (shared->limit.calls == 0)
         return own;
     uint64_t shared_ns = calls_ready_ns(shared, demand);
-    return shared_ns > calls_ready_ns(own, demand) && shared_ns > bytes_ready_ns(own) ? shared
-                                                                                      : own;
+    return shared_ns > calls_ready_ns(own, demand) && shared_ns > bytes_ready_ns(own, demand)
+               ? shared
+               : own;
 }
 
 /* Formats "more than 100 calls a second". */
@@ -138,9 +142,14 @@ enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *s
     uint64_t now_ns = context->now_ns;
     if (demand.calls == 0)
         return RATE_ACCEPT;
+    if (demand.count == RATE_SETUPS && session->restoration.exempt_calls > 0) {
+        session->restoration.exempt_calls--;
+        return RATE_ACCEPT;
+    }
     struct session_rate *shared = &session->quota.account->rate;
     const struct session_rate *stricter = find_stricter(session, &demand);
-    uint64_t calls_ns = calls_ready_ns(stricter, &demand), bytes_ns = bytes_ready_ns(stricter);
+    uint64_t calls_ns = calls_ready_ns(stricter, &demand),
+             bytes_ns = bytes_ready_ns(stricter, &demand);
     uint64_t ready_ns = calls_ns > bytes_ns ? calls_ns : bytes_ns;
     bool is_over = ready_ns > now_ns, is_limited = !context->config->only_counts_rates;
     if (is_over)

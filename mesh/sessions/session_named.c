@@ -2,6 +2,7 @@
 #include "mesh/sessions/session_named.h"
 
 #include "mesh/sessions/reauth.h"
+#include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
@@ -104,6 +105,7 @@ bool session_named_resume(struct sessions *sessions, struct session *session, st
     send_queue_unblock(&session->outbound);
     count(sessions->context, COUNTER_sessions_resumed);
     session_lifecycle_start(sessions, session);
+    restoration_begin(sessions, session);
     session_lifecycle_send_welcome(sessions, session, is_present);
     sessions_changed(sessions, session,
                      SESSION_CHANGED_STATE | SESSION_CHANGED_BACK | SESSION_CHANGED_PROPERTIES |

@@ -20,6 +20,7 @@
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/keepalive.h"
+#include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/session_table.h"
 
@@ -113,6 +114,8 @@ static void send_resume_welcome(struct sessions *sessions, struct session *sessi
         count(sessions->context, COUNTER_sessions_unrecovered);
         sessions_changed(sessions, session, SESSION_CHANGED_LOSSY);
     }
+    if (!welcome.recovered) /* the client subscribes again */
+        restoration_begin(sessions, session);
     session->has_missed = false;
     session->acknowledged_seq = session->received_seq;
     session->unacknowledged_bytes = 0;

@@ -143,6 +143,7 @@ void session_table_release(struct sessions *sessions, struct session *session, b
 {
     uint32_t connection = session->connection;
     timer_wheel_cancel(sessions->context->deadlines, &session->deadline);
+    timer_wheel_cancel(sessions->context->deadlines, &session->restoration.deadline);
     send_queue_clear(&session->outbound);
     quotas_release(&sessions->quotas, session);
     properties_clear(&session->properties, &sessions->context->memory);

@@ -45,7 +45,7 @@ enum session_change {
     SESSION_CHANGED_STATE = 4,    /* disconnected, or connected again */
     SESSION_CHANGED_AWAY = 8,     /* it has handlers, and is still disconnected */
     SESSION_CHANGED_BACK = 16,    /* resumed: unacknowledged messages are queued again */
-    SESSION_CHANGED_RECORD = 32,  /* its conflation switch or its subscriptions */
+    SESSION_CHANGED_RECORD = 32,  /* its conflation switch, subscriptions or registrations */
     SESSION_CHANGED_LOSSY = 64,   /* resumed, but messages to it were lost */
     SESSION_CHANGED_GRANTS = 128, /* the grant record of its principal */
 };
@@ -90,6 +90,8 @@ enum quota_resource {
     QUOTA_SUBSCRIPTIONS,
     QUOTA_SUBSCRIPTION_BYTES,
     QUOTA_INBOX_BYTES,
+    QUOTA_RESERVED_SUBSCRIPTIONS, /* what it has yet to restore; see restoration.h */
+    QUOTA_RESERVED_REGISTRATIONS,
     QUOTA_RESOURCES
 };
 
@@ -97,6 +99,19 @@ struct session_quota {
     struct quota_account *account; /* of its tenant; NULL until it opens */
     struct list_node link;
     uint64_t used[QUOTA_RESOURCES];
+};
+
+/* What a session held before a move, as in its record; see restoration.h. */
+struct session_holdings {
+    uint32_t subscriptions, registrations;
+    uint64_t tat_ms;
+};
+
+struct session_restoration {
+    uint32_t registrations;   /* its handlers, listeners, rooms and watched rooms */
+    uint64_t exempt_calls;    /* messages that the rate limits will not charge */
+    uint64_t tat_ms;          /* wall clock; each exempt restoration adds RESTORATION_MS */
+    struct deadline deadline; /* ends the exemption and the reservations */
 };
 
 /* What has happened to a session on this node; see client_events.h. */
@@ -164,6 +179,7 @@ struct session {
     struct session_rate rate;
     struct session_stats stats;
     struct session_quota quota;
+    struct session_restoration restoration;
     uint64_t invalid_ns[2]; /* times of its last two invalid messages, newest first; 0: none */
     struct list_node link;  /* among the open sessions */
     struct list_node unparked;

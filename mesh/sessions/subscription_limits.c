@@ -68,7 +68,9 @@ const char *subscription_limits_admit(const struct subscription_limits *limits,
     if (held >= SELECTORS_OF_SESSION_MAX ||
         held_bytes + selector.bytes > SELECTOR_BYTES_OF_SESSION_MAX)
         return "too many selectors: the limits are 10,000 and 1 MiB per session";
-    if (account->limits.subscriptions != 0 && of_tenant >= account->limits.subscriptions) {
+    if (account->limits.subscriptions != 0 &&
+        session->quota.used[QUOTA_RESERVED_SUBSCRIPTIONS] == 0 &&
+        of_tenant + account->used[QUOTA_RESERVED_SUBSCRIPTIONS] >= account->limits.subscriptions) {
         count(context, COUNTER_quota_refusals);
         return "the quota of subscriptions is used up on this node (quotas)";
     }
@@ -95,6 +97,7 @@ bool subscription_limits_add(struct subscription_limits *limits, struct session 
     if (!shapes_add(&limits->shapes, &quotas->context->memory, owner_of(session), selector))
         return false;
     limits->count++;
+    quotas_use_reserved(quotas, session, QUOTA_RESERVED_SUBSCRIPTIONS);
     update_reserve(quotas, session, estimate_bytes(selector), 0);
     quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTIONS, used[QUOTA_SUBSCRIPTIONS] + 1);
     quotas_set_usage(quotas, session, QUOTA_SUBSCRIPTION_BYTES,
