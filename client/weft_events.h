@@ -35,7 +35,8 @@ typedef void weft_member_event_fn(struct weft_client *client, const struct weft_
                                   void *user);
 
 /* Whether the node accepted a listener. After an error, such as WEFT_INVALID_FILTER,
- * WEFT_ACCESS_DENIED or WEFT_LIMIT_REACHED, no events are delivered in this session. */
+ * WEFT_ACCESS_DENIED or WEFT_LIMIT_REACHED, no events are delivered in this session. A listener
+ * that an earlier node accepted is retried after a temporary error, such as the last of these. */
 struct weft_listening {
     enum weft_error error;
     struct weft_text text; /* human-readable; may be empty */
@@ -85,7 +86,7 @@ struct weft_session_event {
     struct weft_session_id session;
     struct weft_text node, zone;   /* that hosts it */
     uint64_t instance;             /* of that node */
-    uint64_t sequence;             /* counts from 1. At 1 again, discard all sessions */
+    uint64_t sequence;             /* from 1, also at each new node; 0: see below */
     uint8_t state;                 /* enum weft_session_state; 3: closed */
     enum weft_close_reason reason; /* of ENDED; 0: not known */
     bool is_resync;                /* events of this session before this one may be missing */
@@ -98,7 +99,8 @@ typedef void weft_session_event_fn(struct weft_client *client,
 
 /* Listens to the sessions of the whole mesh that match a filter, until weft_unlisten_sessions. The
  * library restores the listener at each new node. It starts with WEFT_SESSION_OPENED for each
- * matching session.
+ * matching session. For one that ended or stopped matching while the listener was away, it then
+ * reports WEFT_SESSION_ENDED or WEFT_SESSION_LEFT, with sequence 0 and no node.
  *   filter     `all` for all sessions
  *   keys       the properties that events have, as in weft_get_properties; NULL: all
  *   listening  reports whether the node accepts the filter; may be NULL

@@ -17,6 +17,7 @@
 #include "client/lib/api/handlers.h"
 #include "client/lib/api/hints.h"
 #include "client/lib/api/inbox.h"
+#include "client/lib/api/known_sessions.h"
 #include "client/lib/api/rooms.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/core/connection.h"
@@ -95,6 +96,7 @@ struct weft_client {
     struct write_retry *write_retry; /* NULL: weft_set_retry was never on */
     struct handlers handlers;
     struct listening listening[LISTENINGS];
+    struct known_sessions known_sessions;
     struct subscriptions subscriptions;
     struct deltas deltas;
     struct emit_subscriptions emit_subscriptions;

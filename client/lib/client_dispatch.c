@@ -9,6 +9,7 @@
 #include "client/lib/api/emit.h"
 #include "client/lib/api/events.h"
 #include "client/lib/api/handlers.h"
+#include "client/lib/api/missing_topics.h"
 #include "client/lib/api/subscriptions.h"
 #include "client/lib/api/topics.h"
 #include "client/lib/client.h"
@@ -147,7 +148,7 @@ static void dispatch_numbered(struct weft_client *client, const struct message *
         handlers_on_authenticate(client, message);
         break;
     case KIND_MISSING_TOPIC:
-        handlers_on_missing_topic(client, message);
+        missing_topics_on_notice(client, message);
         break;
     case KIND_RENEW:
         if (client->reading_from == SLOT_CURRENT)

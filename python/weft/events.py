@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
 from . import wire
 from .callbacks import Stop
 from .channel import Channel
+from .control import Control
 from .errors import Error
 from .feed import Feed
 from .numbers import (Code, Kind, MemberEvent, Reason, SessionEvent, SessionState,
@@ -19,6 +21,9 @@ from .standing import Standing
 from .wire import Message, SessionId
 
 SESSIONS, MEMBERS = 1, 2  # what LISTEN can listen to
+_ENDS = frozenset({SessionEvent.CLOSED, SessionEvent.LEFT, SessionEvent.GONE})
+ASK_S, ASK_MAX_S = 0.5, 10.0  # nodes report the sessions that they have within milliseconds
+ASKED_AT_ONCE = 100
 
 
 @dataclass(frozen=True)
@@ -27,7 +32,7 @@ class SessionHappened:
 
     event: SessionEvent | int
     session: SessionId
-    sequence: int  # from 1; restarting at 1 invalidates all earlier events
+    sequence: int  # from 1, also at each new node; 0: it ended while the listener was away
     node: str = ""  # the hosting node
     zone: str = ""
     state: SessionState | int = 0
@@ -47,6 +52,65 @@ class MemberHappened:
     instance: int = 0  # changes at each restart
 
 
+class _KnownSessions:
+    """The sessions that a listener's callback knows of. A new node reports those that exist, but
+    not those that ended meanwhile, so this asks for each one that the node has not named."""
+
+    def __init__(self, control: Control, feed: Feed[Any], matching: str) -> None:
+        self._control, self._feed, self._matching = control, feed, matching
+        self._named: dict[SessionId, SessionHappened] = {}  # with their last events
+        self._unnamed: dict[SessionId, SessionHappened] = {}
+        self._task: asyncio.Task[None] | None = None
+        feed.stopped.add_done_callback(lambda _: self._stop())
+
+    def take(self, event: SessionHappened) -> None:
+        """Records an event of the present node."""
+        self._unnamed.pop(event.session, None)
+        if event.event in _ENDS:
+            self._named.pop(event.session, None)
+        else:
+            self._named[event.session] = event
+
+    def restart(self) -> None:
+        """The stream of events begins again."""
+        self._stop()
+        self._unnamed.update(self._named)
+        self._named.clear()
+        if self._unnamed and not self._feed.stopped.done():
+            self._task = asyncio.create_task(self._reconcile())
+
+    def _stop(self) -> None:
+        if self._task is not None:
+            self._task.cancel()
+
+    async def _reconcile(self) -> None:
+        pause = ASK_S
+        while before := len(self._unnamed):
+            await asyncio.sleep(pause)
+            await asyncio.gather(*map(self._ask, list(self._unnamed)[:ASKED_AT_ONCE]))
+            pause = ASK_S if len(self._unnamed) < before else min(2 * pause, ASK_MAX_S)
+
+    async def _ask(self, session: SessionId) -> None:
+        """A session may have ended, may no longer match, or its node may be lost for now."""
+        end = None
+        try:
+            await self._control.get_session(session, keys="$SessionId")
+            found = await self._control.list_sessions(
+                f"({self._matching}) and $SessionId is '{session}'", keys="$SessionId")
+            end = SessionEvent.LEFT if found.is_complete and not found.rows else None
+        except Error as why:
+            end = SessionEvent.CLOSED if why.code == Code.NO_SUCH_SESSION else None
+        last = self._unnamed.pop(session, None)
+        if last is None:
+            return
+        if end is None:
+            self._unnamed[session] = last  # behind the others, so that each gets its turn
+        else:
+            state = SessionState.CLOSED if end == SessionEvent.CLOSED else last.state
+            self._feed.put(SessionHappened(end, session, 0, last.node, last.zone, state,
+                                           is_resync=True), 0)
+
+
 class Events:
     """Session and membership events."""
 
@@ -57,6 +121,20 @@ class Events:
         # What takes the events of each `what`: their fields, and the message.
         self._tellers = {SESSIONS: self._tell_listener, MEMBERS: self._tell_listener}
         self._session.receivers[Kind.EVENT] = self._happened
+        self._known: _KnownSessions | None = None  # of the session listener
+        self._session.begun.append(lambda _: self._restart_known())
+        self._session.resumed.append(self._listen_again)
+
+    def _restart_known(self) -> None:
+        if self._known is not None:
+            self._known.restart()
+
+    def _listen_again(self) -> None:
+        """Restarts the streams, because events may have been lost with the connection."""
+        self._restart_known()
+        for _, standing in self._listeners.values():
+            if standing.first.done() and not standing.is_withdrawn:
+                self._session.standings.repeat(standing)
 
     async def listen_sessions(self, callback: Callable[[SessionHappened], Any], *,
                               matching: str = "all", filter: str = "", keys: str = "",
@@ -93,6 +171,8 @@ class Events:
             former[0].stop()
             self._session.standings.forget(former[1])
         self._listeners[what] = listener
+        if what == SESSIONS:
+            self._known = _KnownSessions(cast(Control, self), listener[0], fields["filter"])
         try:
             await self._session.standings.begin(standing)
         except BaseException:
@@ -111,6 +191,8 @@ class Events:
         if what not in self._listeners:
             raise Error(Code.INVALID_ARGUMENT, "this client does not listen")
         feed, standing = self._listeners.pop(what)
+        if what == SESSIONS:
+            self._known = None
         feed.stop()
         await self._session.standings.end(standing)
 
@@ -132,6 +214,8 @@ class Events:
                 named(SessionState, fields.get("state", 0)),
                 named(Reason, reason) if reason else None, fields.get("is_resync", False),
                 wire.properties_decode(message.body))
+            if self._known is not None:
+                self._known.take(event)
         else:
             event = MemberHappened(named(MemberEvent, number), fields.get("node", ""),
                                    fields.get("sequence", 0), fields.get("zone", ""),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import random
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
@@ -22,6 +23,9 @@ if TYPE_CHECKING:
 _WHAT = {Kind.REGISTER: "handler", Kind.SUBSCRIBE: "subscription", Kind.LISTEN: "listener"}
 _ENDS = {Kind.REGISTER: Kind.UNREGISTER, Kind.SUBSCRIBE: Kind.UNSUBSCRIBE,
          Kind.LISTEN: Kind.UNLISTEN}
+# A repetition that is refused with one of these is retried, with exponential backoff.
+_TEMPORARY = frozenset({Code.LIMIT_REACHED, Code.NOT_READY, Code.OVERLOADED})
+RETRY_S, RETRY_MAX_S = 0.1, 5.0
 
 
 class Standing:
@@ -32,6 +36,7 @@ class Standing:
         self.what = what or _WHAT[kind]
         self.number = 0  # the correlation it was said with last
         self.is_answered = False
+        self.retry: asyncio.TimerHandle | None = None  # after a temporary refusal
         self.is_withdrawn = False  # the node has ended it; the next one may take it
         self.is_ended_by_owner = False  # give_up() does not end it at the node
         self.first: asyncio.Future[Message] = asyncio.get_running_loop().create_future()
@@ -103,17 +108,34 @@ class Standings:
         """Whether the same stands for another part of the program."""
         return self._said[standing.kind, standing.fields] > 0
 
-    def repeat(self, standing: Standing) -> None:
-        """Says it again."""
+    def repeat(self, standing: Standing, pause: float = RETRY_S) -> None:
+        """Says it again. pause: the least delay until a retry, if it is refused temporarily"""
+        if standing.retry is not None:
+            standing.retry.cancel()
+            standing.retry = None
         streams = self._session.here.streams
         streams.pop(standing.number, None)
         standing.number = self._session.number()
         standing.is_answered = standing.is_withdrawn = False
-        streams[standing.number] = partial(self._answered, standing)
+        streams[standing.number] = partial(self._answered, standing, pause)
         self._session.here.say(standing.kind, *standing.says(), standing.number, wire.WANTS_ANSWER)
 
-    def _answered(self, standing: Standing, message: Message) -> None:
+    def _retry(self, standing: Standing, pause: float) -> None:
+        if standing in self.all and not self._session.closed.done():
+            self.repeat(standing, pause)
+
+    def _answered(self, standing: Standing, pause: float, message: Message) -> None:
         """Takes the node's answer. The first one is for the call that waits."""
+        is_repetition = standing.first.done() and not standing.is_answered
+        if is_repetition and message.kind == Kind.ERROR:
+            error = error_of(message)
+            if error.code in _TEMPORARY:
+                if pause == RETRY_S and error.retry_after is None:
+                    LOG.warning("%s is not restored yet: %s", standing, error)
+                standing.retry = self._session.loop.call_later(
+                    max(pause, error.retry_after or 0) * random.uniform(1, 1.5),
+                    self._retry, standing, min(2 * pause, RETRY_MAX_S))
+                return
         standing.is_answered = True
         if not standing.first.done():
             standing.first.set_result(message)

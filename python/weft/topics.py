@@ -729,11 +729,14 @@ class Topics:
         if not self._is_comparing or channel is not self._session.here:
             return
         # Answers come in order, so searching from the newest takes constant time during a burst.
-        if not all(each.standing.is_answered
+        if not all(each.standing.is_answered or each.standing.retry is not None
                    for sharing in reversed(self._subscriptions.values()) for each in sharing):
             return  # it comes again behind the others
         self._is_comparing = self._has_moved = False
         for subscription in self._all():
+            if not subscription.standing.is_answered:  # it comes again behind the retry
+                self._is_comparing = True
+                continue
             gone, subscription.unseen = subscription.unseen or (), None
             for path in gone:
                 subscription.put(Update(path, ended=Ended.REMOVED), 0,

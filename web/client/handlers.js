@@ -2,7 +2,7 @@
 import { readPack } from './codec.js';
 import { mistake, WeftError } from './errors.js';
 import { keysOf, readProperties } from './properties.js';
-import { stand } from './standing.js';
+import { restore, stand } from './standing.js';
 import { trimmed } from './updates.js';
 import { fromWire, toWire, typeName } from './values.js';
 
@@ -121,7 +121,8 @@ export class Handlers {
     renew() {
         for (const [key, handler] of this.#handlers)
             if (handler.isReady)
-                this.#register(handler).catch(error => {
+                restore(handler, () => this.#handlers.get(key) === handler,
+                    () => this.#register(handler)).catch(error => {
                     if (this.#handlers.get(key) === handler) this.#handlers.delete(key);
                     this.#wire.ended('handler', handler.fields.path, error);
                 });

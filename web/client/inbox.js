@@ -15,6 +15,7 @@ import { mistake } from './errors.js';
 import { hint } from './hints.js';
 import { Overlap } from './overlap.js';
 import { Places } from './places.js';
+import { restore } from './standing.js';
 import { selectorPattern } from './subscriptions.js';
 import { emittedUpdateOf, NOT_TAKEN, trimmed, updateOf } from './updates.js';
 
@@ -205,8 +206,10 @@ export class Inbox {
             const replay = Math.min(...ready.map(consumer => consumer.replay));
             const isContinuous = isMoved || isResumedByName;
             entry.isRenewing = true;
-            this.#request(entry, isContinuous ? Math.max(replay, IF_NEW) : replay,
-                { timeout: Infinity }).then(() => this.#reportGap(entry), error => {
+            const send = () => this.#request(entry,
+                isContinuous ? Math.max(replay, IF_NEW) : replay, { timeout: Infinity })
+                .then(() => this.#reportGap(entry));
+            restore(entry, () => entry.consumers.length > 0, send).catch(error => {
                 if (this.#session.state === 'closed') return;
                 for (const consumer of ready)
                     this.#remove(entry, consumer, this.#session.isDurable).catch(() => {});

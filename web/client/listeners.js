@@ -5,7 +5,7 @@
 // ended.
 import { errorName, WeftError } from './errors.js';
 import { readProperties } from './properties.js';
-import { stand } from './standing.js';
+import { restore, stand } from './standing.js';
 import { REASONS } from './wire.js';
 
 const SESSIONS = 1, MEMBERS = 2;
@@ -92,7 +92,9 @@ export class Listeners {
         for (const listener of this.#listeners.values()) {
             if (!listener.isReady) continue;
             listener.round++;
-            this.#say(listener).then(() => this.#askLater(listener, ASK_MS), error => {
+            restore(listener, () => this.#isThere(listener), () => this.#say(listener)).then(() => {
+                this.#askLater(listener, ASK_MS);
+            }, error => {
                 if (this.#forget(listener))
                     this.#wire.ended('listener', listener.fields.filter ?? '', error);
             });

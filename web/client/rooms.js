@@ -4,7 +4,7 @@
 // is given up. It says no GOODBYE: what it has asked for is still carried out. If the browser shows
 // the page again, as it was, the session is back in its rooms.
 import { mistake } from './errors.js';
-import { stand } from './standing.js';
+import { restore, stand } from './standing.js';
 import { toWire } from './values.js';
 
 const IN_ROOM = 5; // a kind of registration
@@ -84,7 +84,8 @@ export class Rooms {
     renew() {
         for (const [path, entry] of this.#entries)
             if (entry.known)
-                this.#say(path, entry).catch(error => {
+                restore(entry, () => this.#entries.get(path) === entry,
+                    () => this.#say(path, entry)).catch(error => {
                     if (this.#entries.get(path) !== entry) return;
                     if (!isOldNode(error)) this.#entries.delete(path); // else the next one is asked
                     this.#wire.ended('room', path, error);

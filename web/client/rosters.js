@@ -11,7 +11,7 @@ import { Differences } from './differences.js';
 import { milliseconds } from './durations.js';
 import { errorName, mistake, WeftError } from './errors.js';
 import { isOldNode } from './rooms.js';
-import { stand } from './standing.js';
+import { restore, stand } from './standing.js';
 
 const ROOM = 4; // what LISTEN is to
 const LIST = 1, CHANGED = 2, COUNTED = 3;
@@ -99,7 +99,8 @@ export class Rosters {
         for (const [room, roster] of this.#rosters) {
             roster.next = null;
             if (roster.number !== 0)
-                this.#say(room, roster).catch(error => this.#end(room, roster, error));
+                restore(roster, () => this.#rosters.get(room) === roster,
+                    () => this.#say(room, roster)).catch(error => this.#end(room, roster, error));
         }
     }
 

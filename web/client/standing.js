@@ -26,3 +26,37 @@ export async function stand({ begin, forget, end }, signal) {
     signal?.addEventListener('abort', abort);
     return stop;
 }
+
+// A restoration that fails with one of these is retried, with exponential backoff.
+const TEMPORARY = new Set(['LIMIT_REACHED', 'NOT_READY', 'OVERLOADED', 'TIMEOUT']);
+const RETRY_MS = 100, RETRY_MAX_MS = 5000;
+
+/** The latest restoration of each thing. @type {WeakMap<object, object>} */
+const restorations = new WeakMap();
+
+/** Sends something that a node has confirmed before, until this node accepts it or refuses it for
+ *  good. Returns false if the program has ended it meanwhile, or a later restoration took over.
+ *  @param {object} thing @param {() => boolean} isWanted
+ *  @param {(isRetry: boolean) => Promise<unknown>} send */
+export async function restore(thing, isWanted, send) {
+    const mine = {};
+    restorations.set(thing, mine);
+    for (let pause = RETRY_MS; ; pause = Math.min(2 * pause, RETRY_MAX_MS)) {
+        try {
+            await send(pause > RETRY_MS);
+            return true;
+        } catch (error) {
+            const { code, retryAfter } = /** @type {import('./errors.js').WeftError} */ (error);
+            if (!TEMPORARY.has(code)) throw error;
+            if (pause === RETRY_MS && retryAfter === undefined)
+                console.warn('weft: a registration or subscription is not restored yet:', error);
+            await sleep(Math.max(pause, retryAfter ?? 0) * (1 + Math.random() / 2));
+        }
+        if (restorations.get(thing) !== mine || !isWanted()) return false;
+    }
+}
+
+/** Waits without keeping Node.js running after the client has closed. @param {number} ms */
+export function sleep(ms) {
+    return new Promise(resolve => void /** @type {any} */ (setTimeout(resolve, ms)).unref?.());
+}

@@ -10,7 +10,7 @@
 // places.js. For the others a gap is a resync.
 import { mistake } from './errors.js';
 import { isNewer, Places } from './places.js';
-import { stand } from './standing.js';
+import { restore, sleep, stand } from './standing.js';
 import { Texts, Whole } from './texts.js';
 import { trimmed, updateOf } from './updates.js';
 import { versionOf } from './versions.js';
@@ -68,7 +68,11 @@ function compact(body) {
     return body.buffer.byteLength > 2 * body.length + 512 ? body.slice() : body;
 }
 
+const MERGE_POLL_MS = 50;
+
 export class Subscriptions {
+    /** What the present node has not accepted yet. @type {WeakSet<Set<Subscription>>} */
+    #unrestored = new WeakSet();
     /** By selector. @type {Map<string, Set<Subscription>>} */ #subscriptions = new Map();
     /** Those with wildcards. @type {Set<Subscription>} */ #patterns = new Set();
     /** Those that the node still sends for. @type {Set<Subscription>} */ #leaving = new Set();
@@ -136,9 +140,10 @@ export class Subscriptions {
      *  @param {import('./calls.js').CallOptions & { body?: Uint8Array }} [options] */
     #say(selector, behind, fields, options) {
         for (const subscription of behind) subscription.isBehind = true;
-        const done = () => behind.forEach(subscription => {
-            subscription.isBehind = false;
-        });
+        const done = (/** @type {import('./calls.js').Answer} */ answer) => {
+            for (const subscription of behind) subscription.isBehind = false;
+            options?.done?.(answer);
+        };
         return this.#wire.stand('SUBSCRIBE', { selector, ...fields },
             behind.length > 0 ? { ...options, done } : options);
     }
@@ -208,13 +213,22 @@ export class Subscriptions {
         for (const [selector, sharing] of ready) {
             const wantsEnd = selector === ready.at(-1)?.[0];
             const behind = [...sharing].filter(each => each.isReady && each.last !== undefined);
-            const body = Places.write(behind.map(({ places }) => places), room);
             const last = behind.length > 0 ? ALL : undefined;
             const fields = {
-                wants_end: wantsEnd, last, late: [...sharing].some(one => one.late),
+                last, late: [...sharing].some(one => one.late),
                 amendments: [...sharing].some(one => one.amendments),
             };
-            this.#say(selector, behind, fields, { body }).catch(error => {
+            const done = () => this.#unrestored.delete(sharing);
+            const isWanted = () => this.#subscriptions.get(selector) === sharing;
+            this.#unrestored.add(sharing);
+            restore(sharing, isWanted, async isRetry => {
+                // A merge holds an earlier SNAPSHOTS_SENT, which would seem to cover this selector.
+                while (isRetry && this.isMerging) await sleep(MERGE_POLL_MS);
+                if (!isWanted()) return;
+                const body = Places.write(behind.map(({ places }) => places), room);
+                await this.#say(selector, behind, { ...fields, wants_end: wantsEnd || isRetry },
+                    { body, done });
+            }).catch(error => {
                 sharing.forEach(subscription => this.#drop(subscription));
                 this.#wire.ended('subscription', selector, error);
             });
@@ -388,8 +402,11 @@ export class Subscriptions {
     /** The node has sent all values again. What did not come is gone. */
     #snapshotsSent() {
         this.#hasMoved = false;
-        for (const subscription of this.#all())
+        for (const subscription of this.#all()) {
+            const sharing = this.#subscriptions.get(subscription.selector);
+            if (sharing && this.#unrestored.has(sharing)) continue; // its retry asks for another
             for (const [path, { round }] of subscription.told)
                 if (round < this.#round) this.#forget(subscription, path, 'removed');
+        }
     }
 }

@@ -153,6 +153,25 @@ void emit_subscriptions_report_gaps(struct weft_client *client)
         report_gap(client, &client->emit_subscriptions.entries[i]);
 }
 
+static bool send_subscribe(struct weft_client *client, struct emit_subscription *entry,
+                           struct subscription fields);
+
+static void on_retry(struct timer *timer, uint64_t now_ns)
+{
+    struct slot *slot = (struct slot *)timer;
+    struct weft_client *client = slot->client;
+    struct emit_subscription *entry =
+        find_tagged(&client->emit_subscriptions, slot->of.subscription);
+    bool is_latest = entry != NULL && entry->slot == slot_table_number(slot);
+    (void)now_ns;
+    if (!restoration_is_due(slot, false) || !is_latest)
+        return;
+    struct subscription fields = entry->fields;
+    if (fields.replay == TOPIC_REPLAY_ALWAYS) /* the node may have kept the subscription */
+        fields.replay = TOPIC_REPLAY_IF_NEW;
+    (void)send_subscribe(client, entry, fields);
+}
+
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
     struct weft_client *client = slot->client;
@@ -160,8 +179,12 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
     uint64_t tag = slot->of.subscription;
     struct emit_subscription *entry = find_tagged(all, tag);
     bool is_latest = entry != NULL && entry->slot == slot_table_number(slot);
-    slot_table_release(&client->slots, slot);
-    if (!is_latest)
+    enum restoration_outcome outcome = RESTORATION_FINAL;
+    if (is_latest && !entry->is_ending)
+        outcome = restoration_on_reply(&entry->restoration, slot, reply, on_retry);
+    if (outcome == RESTORATION_FINAL)
+        slot_table_release(&client->slots, slot);
+    if (!is_latest || outcome == RESTORATION_RETRYING)
         return;
     client->inbox.is_releasing = client->inbox.first != NULL; /* even if a callback throws */
     if (entry->is_ending) {
@@ -223,6 +246,7 @@ void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal rene
         struct subscription fields = entry->fields;
         if (entry->has_begun && renewal != EMIT_RENEW_AFTER_GAP)
             fields.replay = TOPIC_REPLAY_NEVER;
+        restoration_begin(&entry->restoration);
         entry->is_answered = false;
         (void)(entry->is_ending ? send_unsubscribe(client, entry)
                                 : send_subscribe(client, entry, fields));
@@ -290,6 +314,7 @@ enum weft_error weft_subscribe_emitted(struct weft_client *client, const char *s
     entry->subscribed = subscribed;
     entry->user = user;
     entry->is_answered = entry->has_begun = false;
+    entry->restoration = (struct restoration){0};
     if (entry->is_ending) /* an unclaimed one waits for the reply, which releases its messages */
         set_state(all, entry, ++all->claims, false);
     return WEFT_OK;

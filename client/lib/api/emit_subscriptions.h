@@ -5,6 +5,7 @@
 #define WEFT_CLIENT_LIB_API_EMIT_SUBSCRIPTIONS_H
 
 #include "client/lib/core/path_map.h"
+#include "client/lib/core/restoration.h"
 #include "client/weft_emit.h"
 #include "proto/topic.h"
 
@@ -20,6 +21,7 @@ struct emit_subscription {
     bool is_ending; /* until the node has answered UNSUBSCRIBE */
     bool has_begun; /* a node has accepted it */
     bool has_gap;   /* it may have missed messages, which the next reply reports */
+    struct restoration restoration;
     bool is_answered;
     enum weft_error answer;
 };

@@ -57,6 +57,20 @@ static struct listening *listening_of(struct weft_client *client, uint64_t numbe
     return NULL;
 }
 
+static uint64_t send_listen(struct weft_client *client, size_t which,
+                            const struct listening *listening, enum kind kind);
+
+static void on_retry(struct timer *timer, uint64_t now_ns)
+{
+    struct slot *slot = (struct slot *)timer;
+    struct weft_client *client = slot->client;
+    struct listening *listening = listening_of(client, slot_table_number(slot));
+    (void)now_ns;
+    if (restoration_is_due(slot, false) && listening != NULL)
+        listening->number =
+            send_listen(client, (size_t)(listening - client->listening), listening, KIND_LISTEN);
+}
+
 /* Handles the node's answer to LISTEN or UNLISTEN, or its later end of a LISTEN. */
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
@@ -66,8 +80,17 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
         slot_table_release(&client->slots, slot);
         return;
     }
-    if (reply->code != ERROR_OK)
+    enum restoration_outcome outcome =
+        restoration_on_reply(&listening->restoration, slot, reply, on_retry);
+    if (outcome == RESTORATION_RETRYING)
+        return;
+    if (outcome == RESTORATION_FINAL && reply->code != ERROR_OK)
         slot_end(client, listening);
+    if (listening->sessions != NULL) {
+        known_sessions_restart(&client->known_sessions);
+        if (reply->code == ERROR_OK)
+            known_sessions_reconcile(client);
+    }
     const struct weft_listening changed = {
         .error = (enum weft_error)reply->code,
         .text = client_text(reply->text),
@@ -92,12 +115,29 @@ static uint64_t send_listen(struct weft_client *client, size_t which,
     return slot == NULL ? 0 : slot_table_number(slot);
 }
 
+static void listen_again(struct weft_client *client, size_t which)
+{
+    struct listening *listening = &client->listening[which];
+    restoration_begin(&listening->restoration);
+    listening->number = send_listen(client, which, listening, KIND_LISTEN);
+}
+
+void events_restart(struct weft_client *client)
+{
+    for (size_t i = 0; i < LISTENINGS; i++) {
+        if (client->listening[i].number != 0 &&
+            client->listening[i].restoration.state != RESTORATION_UNCONFIRMED) {
+            slot_end(client, &client->listening[i]);
+            listen_again(client, i);
+        }
+    }
+}
+
 void events_resubscribe(struct weft_client *client)
 {
     for (size_t i = 0; i < LISTENINGS; i++) {
-        struct listening *listening = &client->listening[i];
-        if (listening->is_wanted)
-            listening->number = send_listen(client, i, listening, KIND_LISTEN);
+        if (client->listening[i].is_wanted)
+            listen_again(client, i);
     }
     rooms_resubscribe(client);
 }
@@ -130,6 +170,7 @@ static void deliver_session_event(struct weft_client *client, const struct liste
         .is_resync = fields->is_resync,
         .properties = {.data = properties.data, .bytes = properties.bytes},
     };
+    known_sessions_note(&client->known_sessions, &event);
     listening->sessions(client, &event, listening->user);
 }
 
@@ -162,6 +203,7 @@ void events_clear(struct weft_client *client)
 {
     for (size_t i = 0; i < LISTENINGS; i++)
         clear_listening(&client->listening[i]);
+    known_sessions_clear(&client->known_sessions);
 }
 
 /* Begins to listen. After an error the copies in `wanted` are freed. */
@@ -195,6 +237,8 @@ static enum weft_error end_listening(struct weft_client *client, size_t which)
         return WEFT_LIMIT_REACHED;
     slot_end(client, listening);
     clear_listening(listening);
+    if (which == LISTENING_SESSIONS)
+        known_sessions_clear(&client->known_sessions);
     return WEFT_OK;
 }
 

@@ -3,6 +3,7 @@
 #ifndef WEFT_CLIENT_LIB_API_EVENTS_H
 #define WEFT_CLIENT_LIB_API_EVENTS_H
 
+#include "client/lib/core/restoration.h"
 #include "client/weft_events.h"
 #include "proto/envelope.h"
 
@@ -16,10 +17,14 @@ struct listening {
     void *user;
     char *filter, *keys; /* of sessions */
     uint64_t number;     /* of the slot of its LISTEN; 0: none was sent in this session */
+    struct restoration restoration;
 };
 
 /* Sends LISTEN for every listener and watched room to a new node. */
 void events_resubscribe(struct weft_client *client);
+
+/* Restarts the listeners at the same node, after events were lost with the connection. */
+void events_restart(struct weft_client *client);
 
 /* Delivers an EVENT to its callback, unless that listener has ended. */
 void events_on_event(struct weft_client *client, const struct message *message);

@@ -16,7 +16,6 @@
 #include "client/lib/core/send_buffer.h"
 #include "client/lib/net/comma_list.h"
 #include "proto/authentication.h"
-#include "proto/missing.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -116,12 +115,29 @@ static bool stop_at_current(struct weft_client *client, struct handler *handler)
     return !client_is_in_session(client) || send_registration(client, KIND_UNREGISTER, handler);
 }
 
+static void on_retry(struct timer *timer, uint64_t now_ns)
+{
+    struct slot *slot = (struct slot *)timer;
+    struct weft_client *client = slot->client;
+    struct handler *handler = handler_numbered(&client->handlers, slot->of.handler);
+    (void)now_ns;
+    if (restoration_is_due(slot, false) && handler != NULL && !handler->is_stopping &&
+        handler->restoration.state == RESTORATION_PENDING)
+        (void)send_registration(client, KIND_REGISTER, handler);
+}
+
 /* Handles the reply to REGISTER or UNREGISTER. */
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
     struct weft_client *client = slot->client;
     struct handler *handler = handler_numbered(&client->handlers, slot->of.handler);
-    slot_table_release(&client->slots, slot);
+    enum restoration_outcome outcome = RESTORATION_FINAL;
+    if (handler != NULL && !handler->is_stopping)
+        outcome = restoration_on_reply(&handler->restoration, slot, reply, on_retry);
+    if (outcome == RESTORATION_RETRYING)
+        return;
+    if (outcome == RESTORATION_FINAL)
+        slot_table_release(&client->slots, slot);
     if (handler == NULL || (handler->is_at_former && stop_at_current(client, handler)))
         return;
     if (handler->is_stopping) { /* an error means that the node did not have it */
@@ -163,6 +179,7 @@ void handlers_register_all(struct weft_client *client)
 {
     for (uint32_t i = 0; i < client->handlers.count; i++) {
         struct handler *handler = &client->handlers.items[i];
+        restoration_begin(&handler->restoration);
         (void)send_registration(client, handler->is_stopping ? KIND_UNREGISTER : KIND_REGISTER,
                                 handler);
     }
@@ -817,46 +834,6 @@ enum weft_error weft_authenticate_handler(struct weft_client *client, const char
 enum weft_error weft_authenticate_unhandle(struct weft_client *client, const char *name)
 {
     return handlers_remove(client, HANDLER_AUTHENTICATION, name);
-}
-
-enum weft_error weft_missing_handler(struct weft_client *client, const char *path,
-                                     weft_missing_fn *callback, weft_registered_fn *registered,
-                                     void *user)
-{
-    const struct handler handler = {
-        .kind = HANDLER_MISSING_TOPIC,
-        .of.missing = callback,
-        .registered = registered,
-        .user = user,
-    };
-    return callback == NULL ? last_error_callback(client)
-                            : handlers_add(client, path, NULL, handler);
-}
-
-enum weft_error weft_missing_unhandle(struct weft_client *client, const char *path)
-{
-    return handlers_remove(client, HANDLER_MISSING_TOPIC, path);
-}
-
-void handlers_on_missing_topic(struct weft_client *client, const struct message *message)
-{
-    struct missing_topic decoded;
-    if (schema_decode(&missing_topic_schema, message->fields, &decoded) != ERROR_OK)
-        return;
-    const struct handler *handler = NULL;
-    struct span path = selector_prefix(decoded.selector);
-    for (; handler == NULL && path.bytes > 0; path = path_parent(path))
-        handler = handlers_find(&client->handlers, HANDLER_MISSING_TOPIC, path);
-    if (handler == NULL)
-        return; /* the handler has just gone */
-    const struct weft_missing missing = {
-        .selector = client_text(decoded.selector),
-        .session = client_id(decoded.session),
-        .properties = {message->body.data, message->body.bytes},
-        .nodes = client_text(decoded.nodes),
-        .coalesced = decoded.coalesced,
-    };
-    handler->of.missing(client, &missing, handler->user);
 }
 
 /* ---- reauthentication ---- */

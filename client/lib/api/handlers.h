@@ -4,6 +4,7 @@
 #ifndef WEFT_CLIENT_LIB_API_HANDLERS_H
 #define WEFT_CLIENT_LIB_API_HANDLERS_H
 
+#include "client/lib/core/restoration.h"
 #include "client/lib/core/slot_table.h"
 #include "client/lib/core/timer_heap.h"
 #include "client/weft.h"
@@ -39,6 +40,7 @@ struct handler {
     bool is_at_former; /* during a move, it stops at the former node first */
     bool is_answered;  /* the current node has answered the registration */
     enum weft_error answer;
+    struct restoration restoration;
 };
 
 struct handlers {
@@ -101,8 +103,5 @@ struct slot *handlers_slot(const struct weft_client *client, uint64_t responder,
 
 /* Dispatches AUTHENTICATE. Denies the login if there is no handler or no free slot. */
 void handlers_on_authenticate(struct weft_client *client, const struct message *message);
-
-/* Dispatches MISSING_TOPIC to the handler with the longest matching path, if any. */
-void handlers_on_missing_topic(struct weft_client *client, const struct message *message);
 
 #endif

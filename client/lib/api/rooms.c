@@ -267,18 +267,42 @@ void rooms_on_event(struct weft_client *client, const struct event *event, struc
 
 /* ---- LISTEN ---- */
 
+static uint64_t send_listen(struct weft_client *client, const char *path, enum kind kind);
+
+static struct watched_room *watched_by(const struct slot *slot)
+{
+    struct watched_room *watched = slot->client->rooms.first;
+    while (watched != NULL && watched->number != slot_table_number(slot))
+        watched = watched->next;
+    return watched;
+}
+
+static void on_retry(struct timer *timer, uint64_t now_ns)
+{
+    struct slot *slot = (struct slot *)timer;
+    struct weft_client *client = slot->client;
+    struct watched_room *watched = watched_by(slot);
+    (void)now_ns;
+    if (restoration_is_due(slot, false) && watched != NULL)
+        watched->number = send_listen(client, watched->path, KIND_LISTEN);
+}
+
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
     struct weft_client *client = slot->client;
-    struct watched_room *watched = client->rooms.first;
-    while (watched != NULL && watched->number != slot_table_number(slot))
-        watched = watched->next;
-    if (watched == NULL || reply->code != ERROR_OK)
+    struct watched_room *watched = watched_by(slot);
+    if (watched == NULL) {
         slot_table_release(&client->slots, slot);
-    if (watched == NULL)
         return;
-    if (reply->code != ERROR_OK)
+    }
+    enum restoration_outcome outcome =
+        restoration_on_reply(&watched->restoration, slot, reply, on_retry);
+    if (outcome == RESTORATION_RETRYING)
+        return;
+    if (outcome == RESTORATION_FINAL && reply->code != ERROR_OK) {
+        slot_table_release(&client->slots, slot);
         watched->number = 0;
+    }
     const struct weft_listening answer = {.error = (enum weft_error)reply->code,
                                           .text = client_text(reply->text)};
     if (watched->listening != NULL)
@@ -298,6 +322,7 @@ void rooms_resubscribe(struct weft_client *client)
 {
     for (struct watched_room *watched = client->rooms.first; watched != NULL;
          watched = watched->next) {
+        restoration_begin(&watched->restoration);
         watched->is_building = false;
         watched->number = send_listen(client, watched->path, KIND_LISTEN);
     }

@@ -9,6 +9,7 @@
 #define WEFT_CLIENT_LIB_API_ROOMS_H
 
 #include "client/lib/core/path_map.h"
+#include "client/lib/core/restoration.h"
 #include "client/lib/core/timer_heap.h"
 #include "client/weft_events.h"
 #include "client/weft_rooms.h"
@@ -39,6 +40,7 @@ struct watched_room {
     weft_listening_fn *listening;
     void *user;
     uint64_t number; /* of the slot of its LISTEN; 0: none was sent in this session */
+    struct restoration restoration;
 
     struct path_map names; /* each value is an index into users, from 1 */
     struct watched_user *users;

@@ -206,15 +206,34 @@ static void remove_entry(struct subscriptions *subscriptions, struct subscriptio
 
 /* ---- subscribing ---- */
 
+static bool send_subscribe(struct weft_client *client, struct subscription_entry *entry);
+
+/* A merge may hold an earlier SNAPSHOTS_SENT, which would seem to cover this selector too. */
+static void on_retry(struct timer *timer, uint64_t now_ns)
+{
+    struct slot *slot = (struct slot *)timer;
+    struct weft_client *client = slot->client;
+    struct subscription_entry *entry = find_numbered(&client->subscriptions, slot->of.subscription);
+    bool is_merging = client->migration != NULL && !client->migration->merge.is_done;
+    (void)now_ns;
+    if (restoration_is_due(slot, is_merging) && entry != NULL &&
+        entry->restoration.state == RESTORATION_PENDING)
+        (void)send_subscribe(client, entry);
+}
+
 /* Handles the reply to SUBSCRIBE, or to UNSUBSCRIBE, which has no entry. */
 static void on_reply(struct slot *slot, const struct client_error *reply)
 {
     struct weft_client *client = slot->client;
     struct subscription_entry *entry = find_numbered(&client->subscriptions, slot->of.subscription);
-    slot_table_release(&client->slots, slot);
-    if (entry == NULL)
+    enum restoration_outcome outcome =
+        entry == NULL ? RESTORATION_FINAL
+                      : restoration_on_reply(&entry->restoration, slot, reply, on_retry);
+    if (outcome == RESTORATION_FINAL)
+        slot_table_release(&client->slots, slot);
+    if (entry == NULL || outcome == RESTORATION_RETRYING)
         return;
-    entry->is_answered = true;
+    entry->is_answered = outcome == RESTORATION_FINAL;
     entry->answered_seq = client->connection.credit.received_seq;
     entry->answer = (enum weft_error)reply->code;
     entry->has_begun = entry->has_begun || entry->answer == WEFT_OK;
@@ -269,8 +288,10 @@ void subscriptions_renew(struct weft_client *client)
     subscriptions->round++;
     if (!wants_removed(subscriptions) || subscriptions->known.count == 0)
         subscriptions->compared = subscriptions->round; /* no removals to report */
-    for (uint32_t i = 0; i < subscriptions->count; i++)
+    for (uint32_t i = 0; i < subscriptions->count; i++) {
+        restoration_begin(&subscriptions->entries[i].restoration);
         (void)send_subscribe(client, &subscriptions->entries[i]);
+    }
 }
 
 void subscriptions_mark_former(struct subscriptions *subscriptions)

@@ -5,6 +5,7 @@
 
 #include "client/lib/api/cursors.h"
 #include "client/lib/core/path_map.h"
+#include "client/lib/core/restoration.h"
 #include "client/weft.h"
 #include "client/weft_topics.h"
 #include "proto/envelope.h"
@@ -33,6 +34,7 @@ struct subscription_entry {
     bool is_at_former;      /* the session's former node has accepted it */
     bool is_answered;       /* by the node, since it was sent last */
     enum weft_error answer;
+    struct restoration restoration;
     uint64_t answered_seq; /* the answer's number among the messages of the connection */
 };
 

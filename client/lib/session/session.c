@@ -409,6 +409,8 @@ static void restore_state(struct weft_client *client, const struct client_welcom
     if (!is_same_node) {
         handlers_register_all(client);
         events_resubscribe(client);
+    } else if (has_gap) {
+        events_restart(client);
     }
     deltas_on_open(client, welcome->takes_deltas, has_moved, has_gap);
     inbox_on_open(&client->inbox, is_same_node, is_same_node || welcome->is_resumed);

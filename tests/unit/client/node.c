@@ -499,6 +499,12 @@ static void hear(struct node *node, int session, const struct message *message)
     }
     if (message->kind == KIND_HELLO) {
         receive_hello(node, session, message);
+    } else if (node->setups_refused > 0 &&
+               (message->kind == KIND_REGISTER || message->kind == KIND_LISTEN ||
+                message->kind == KIND_SUBSCRIBE)) {
+        node->setups_refused--;
+        node_say(node, session, &client_error_schema, &node->setup_error, KIND_ERROR,
+                 message->correlation, nothing());
     } else if (!node->sessions[session].is_open || node_emit_receive(node, session, message) ||
                node_topics_hear(node, session, message)) {
         return;

@@ -55,6 +55,8 @@ struct node {
     int listens;     /* LISTEN messages received */
     uint64_t listen; /* correlation of the last one to sessions */
     char filter[64], keys[64];
+    int setups_refused; /* so many REGISTER, LISTEN and SUBSCRIBE get setup_error */
+    struct client_error setup_error;
     bool is_mute;           /* receives, but sends nothing */
     bool is_link_failed;    /* it reports so in its list of members */
     bool can_resume;        /* HELLO with a session and its token resumes it */
