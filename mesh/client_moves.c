@@ -44,7 +44,7 @@ static bool would_lose_something(const struct mesh *mesh, const struct session *
 {
     if (has_handlers(mesh, session))
         return true;
-    if (session->is_durable && session->terms->expiry_s > 0)
+    if (session->terms != NULL && session->is_durable && session->terms->expiry_s > 0)
         return false;
     return emitter_needs_inbox(mesh->services->emitter, session) ||
            (session->terms != NULL &&

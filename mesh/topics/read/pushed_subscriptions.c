@@ -136,7 +136,7 @@ static void merge_rows(struct topics *topics, struct session *session, struct sp
     struct span owns = session->pushed;
     size_t capacity = owns.bytes + others.bytes;
     uint8_t *list = memory_new(memory, MEMORY_SUBSCRIPTIONS, capacity);
-    struct row own, other = {.stamp = 0};
+    struct row own, other = {.selector = span_text("")};
     struct writer writer;
     require_memory(list);
     writer_init(&writer, list, capacity);
