@@ -56,6 +56,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_VALUE_WITHHELD .texts = {"node", "path"}, .is_rate_limited = true
 #define NOTICES_QUEUE_CONGESTED .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_HANDLER_UNRESPONSIVE .texts = {"node", "path", "why"}, .is_rate_limited = true
+#define NOTICES_HANDLER_MOVE_TIMEOUT .texts = {"kind", "path"}, .is_rate_limited = true
 #define NOTICES_HANDLER_RECOVERED .texts = {"node", "path"}, .is_rate_limited = true
 #define NOTICES_OVER_LIMIT .texts = {"principal", "address", "why"}, .is_rate_limited = true
 #define NOTICES_SESSION_OPENED .texts = {"principal"}

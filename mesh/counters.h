@@ -109,6 +109,8 @@
     X(jwks_fetches, "Attempts to fetch `jwt.jwks_url`.")                                           \
     X(jwks_fetches_failed, "Attempts to fetch `jwt.jwks_url` that failed.")                        \
     X(jwks_age_s, "Seconds since `jwt.jwks_url` was last fetched or set; 0 if it is not set.")     \
+    X(handler_move_waits, "Requests, logins and notifications that waited for a moving handler.")  \
+    X(handler_move_timeouts, "Waits for a moving handler that ended before it had returned.")      \
     X(missing_topics_told, "Missing-topic notifications delivered to a handler on this node.")     \
     X(missing_topics_coalesced, "Missing-topic notifications merged with a recent one.")           \
     X(missing_topics_forwarded, "Missing-topic notifications forwarded to another node.")          \

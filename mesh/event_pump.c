@@ -156,6 +156,7 @@ static void remove_registrations(struct directory *directory, struct session_id 
 static void end_session(struct mesh *mesh, struct session *session)
 {
     lost_handlers_session_ending(&mesh->services->auth.lost, session);
+    moving_handlers_disconnected(&mesh->services->requests.moving, session);
     bool continues =
         session->terms != NULL && durable_session_ended(mesh->services->durable, session);
     const struct session_holdings holdings = restoration_holdings(session);

@@ -7,6 +7,7 @@
 #include "mesh/durable/departure.h"
 #include "mesh/event_pump.h"
 #include "mesh/failover/failover.h"
+#include "mesh/failover/session_replicas.h"
 #include "mesh/failover/session_replicator.h"
 #include "mesh/report.h"
 #include "mesh/services.h"
@@ -299,7 +300,8 @@ void lifecycle_stop_update(struct mesh *mesh)
 }
 
 /* Draining never leaves a path without its handler: the new registration is in the same log message
- * as the claim, and the old one is removed FOLLOW_NS later, when all nodes know the new one. */
+ * as the claim, and the old one is removed FOLLOW_NS later, when all nodes know the new one. If
+ * the client cannot move like that, or not yet, callers wait for it (moving_handlers.h). */
 
 /* One scan of 100,000 sessions takes about 2 ms. */
 #define DRAIN_POLL_NS (50 * MS_NS)
@@ -311,7 +313,7 @@ void lifecycle_stop_update(struct mesh *mesh)
  * GOODBYE and reconnects elsewhere. */
 #define MOVE_TIMEOUT_NS (5000 * MS_NS)
 
-/* A client that cannot move registers its handlers again after GOODBYE. They are unavailable until
+/* A client that cannot move registers its handlers again after GOODBYE. Their callers wait until
  * then, so this is short: a log entry takes a few milliseconds. */
 #define UNLIST_NS (100 * MS_NS)
 
@@ -391,6 +393,8 @@ static void unlist_handlers(struct mesh *mesh, struct session *session)
     set_drain_state(mesh, session,
                     sessions_drain_has_moved(session) ? SESSION_MOVED_UNLISTED : SESSION_UNLISTED);
     lost_handlers_session_leaving(&mesh->services->auth.lost, session);
+    if (!sessions_drain_has_moved(session))
+        moving_handlers_announce(&mesh->services->requests.moving, session);
     while (directory_handler_of_session(mesh->directory, session->id, &cursor, &kind, &path)) {
         if ((unsigned)kind < OWNERSHIP_KIND_LISTENER)
             (void)directory_handler_unregistered(mesh->directory, kind, path, session->id);
@@ -401,6 +405,8 @@ static void close_drained_session(struct mesh *mesh, struct session *session)
 {
     bool has_moved = sessions_drain_has_moved(session);
     mesh->drain.finished += !has_moved;
+    if (!has_moved && session->replica.is_listed)
+        session_replicas_keep_own(&mesh->services->failover, session);
     sessions_close(
         mesh->sessions, session, has_moved ? CLOSE_REASON_MOVED : CLOSE_REASON_NODE_STOPPING,
         has_moved ? span_text("the session has moved to another node") : (struct span){0});
@@ -539,6 +545,7 @@ static bool is_drained(struct mesh *mesh)
     bool has_clients =
         sessions_drain_connected(mesh->sessions) > 0 || session_import_count(mesh->sessions) > 0;
     return departure_advance(mesh->services->durable, has_clients) &&
+           mesh->services->requests.moving.own.count == 0 &&
            durable_is_flushed(mesh->services->durable) &&
            session_replicator_waiting(&mesh->services->failover) == 0;
 }

@@ -368,6 +368,10 @@ static inline const char *mesh_denial_text(uint64_t denial)
     X(SHARED, info, "shared", "principal node lines version",                                      \
       "A new version of the shared configuration is active: who pushed it, through which "         \
       "node, and what changed. Passwords appear as `=`, and long keys are shortened.", "")         \
+    X(HANDLER_MOVE_TIMEOUT, warn, "handler-move-timeout", "kind path",                             \
+      "A request, login or missing-topic notice waited for a moving handler, which did not "       \
+      "return in time. At most 20 lines per minute.",                                              \
+      "run a second handler on another node, and give clients the addresses of several nodes")     \
     X(AUTH_HANDLER_LOST, warn, "auth-handler-lost", "name state step",                             \
       "The last authentication handler of a step is `unreachable`, or has not returned within "    \
       "`sessions.reconnect` and is `missing`.",                                                    \
@@ -460,6 +464,7 @@ struct mesh_output {
      * cannot apply, but persists any other set regardless. */
     bool is_push;
     bool is_lookup; /* MESH_CHECK_PASSWORD consults only the cache, and is answered at once */
+    bool is_abrupt; /* MESH_DISCONNECT follows no GOODBYE, so only the close informs the client */
     struct mesh_notice notice;
 };
 

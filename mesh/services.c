@@ -58,6 +58,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     commands->on_timeout = commands_due;
     requests->on_timeout = request_recovery_due;
     distribute_env(services);
+    moving_handlers_init(&requests->moving, &services->env);
     /* Requests from other nodes have a table of the same size, so that neither kind can crowd out
      * the other. */
     uint32_t inflight_max = context->config->requests_in_flight_max;
@@ -114,6 +115,7 @@ void services_destroy(struct services **services)
     lost_handlers_clear(&self->auth.lost);
     returning_clients_clear(&self->auth.returning);
     missing_topics_destroy(&self->requests.missing);
+    moving_handlers_clear(&self->requests.moving);
     handler_health_clear(&self->requests.health);
     room_members_destroy(&self->presence.members);
     failover_destroy(&self->failover.arrivals);
@@ -242,6 +244,7 @@ uint32_t services_in_flight(const struct services *services, const struct sessio
         count += pending->requester == session->slot;
     while ((scatter = records_next(services->requests.scatters, scatter)) != NULL)
         count += scatter->requester == session->slot;
+    count += auth_requests_count(services->auth.pending, session->slot);
     return count + emitter_in_flight(services->emitter, session) +
            grant_confirm_in_flight(&services->grants, session);
 }
@@ -267,6 +270,8 @@ void services_session_changed(struct services *services, struct session *session
         request_recovery_returned(&services->requests, session);
     if ((changes & SESSION_CHANGED_LOSSY) != 0)
         room_watchers_session_lossy(&services->presence, session);
+    if (is_away && (changes & SESSION_CHANGED_STATE) != 0)
+        moving_handlers_disconnected(&services->requests.moving, session);
     if (is_away && (changes & (SESSION_CHANGED_STATE | SESSION_CHANGED_AWAY)) != 0) {
         request_recovery_connection(&services->requests, session,
                                     (changes & SESSION_CHANGED_AWAY) != 0);
@@ -276,6 +281,10 @@ void services_session_changed(struct services *services, struct session *session
 
 void services_update(struct services *services)
 {
+    if (moving_handlers_update(&services->requests.moving)) {
+        request_recovery_moves(&services->requests);
+        auth_handlers_resume_waiting(&services->auth);
+    }
     route_cache_clear(services->requests.route_cache);
     if (services->auth.lost.count > 0)
         lost_handlers_update(&services->auth.lost);

@@ -24,6 +24,11 @@ enum {
     TAKEOVER_SILENT_MS = 500, /* for a member's acknowledgment; then that member is silent */
     TAKEOVER_RELAY_MS = 2500, /* for others to relay a silent member's log; then it resumes */
 
+    /* A moving handler is awaited (mesh/requests/moving_handlers.h): */
+    HANDLER_RETURN_MS = 5000,  /* after its connection has ended; then its paths have no handler */
+    HANDLER_OVERLAP_MS = 1000, /* after its return, until all nodes know the new registration */
+    HANDLER_CALLS_MS = 2000,   /* by a handler whose own move has begun; then its calls fail */
+
     /* The sender of a frozen session waits (handover.c), and then continues the session: */
     HANDOVER_RELEASE_MS = 6000,       /* for RELEASE */
     HANDOVER_MERGE_MS = 1000,         /* for that of a merge, if the winner's name has gone */

@@ -398,6 +398,8 @@ static void login_deny_undecided(struct auth *auth, struct login *login, enum me
     const struct claim claim = pending_logins_claim(auth->logins, login);
     uint32_t rule = login->rule;
     struct strbuf step;
+    if (auth_handlers_await(auth, login))
+        return;
     if (login->lost_rules != 0) {
         rule = (uint32_t)__builtin_ctz(login->lost_rules);
         denial = DENIAL_HANDLER_LOST;
@@ -423,6 +425,8 @@ static bool postpones_unknown_names(struct auth *auth, const struct login *login
 static void login_deny(struct auth *auth, struct login *login, enum mesh_denial denial)
 {
     struct claim claim = pending_logins_claim(auth->logins, login);
+    if (auth_handlers_await(auth, login))
+        return;
     report_rule_denial(auth, &claim, login->rule, denial);
     if (login->lost_rules != 0 ||
         (denial == DENIAL_WRONG_PASSWORD && postpones_unknown_names(auth, login))) {
@@ -431,19 +435,6 @@ static void login_deny(struct auth *auth, struct login *login, enum mesh_denial 
     }
     login_end(auth, login);
     deny_claim(auth, &claim);
-}
-
-/* Returns whether the principal is that of any step's lost handler. Any step counts, because two
- * handlers that were lost together must not wait for each other. */
-static bool is_lost_principal(const struct auth *auth, struct span principal)
-{
-    const struct auth_chain *chain = sessions_chain(auth->env.sessions);
-    for (uint32_t i = 0; i < chain->count; i++) {
-        if (chain->rules[i].step == AUTH_STEP_HANDLER &&
-            lost_handlers_has_principal(&auth->lost, auth_chain_name(&chain->rules[i]), principal))
-            return true;
-    }
-    return false;
 }
 
 /* Returns whether a login that a later step allows may stand (AU5). A program that logs in through
@@ -458,7 +449,7 @@ static bool may_admit(const struct auth *auth, const struct login *login, struct
     bool may_register =
         permissions_allow(permissions, &set, PERMISSION_AUTHENTICATE, (struct span){0});
     permissions_set_clear(&set);
-    return may_register && is_lost_principal(auth, principal);
+    return may_register && auth_handlers_is_lost_principal(auth, principal);
 }
 
 static void login_admit(struct auth *auth, struct login *login, struct login_result *result)
@@ -550,7 +541,9 @@ static bool skip_rule(struct auth *auth, struct login *login, enum authenticator
     bool is_missing = outcome == AUTHENTICATOR_MISSING;
     bool denies =
         is_missing ? auth->env.context->config->auth_missing_denies : !timeout_abstains(auth);
-    if (denies && outcome != AUTHENTICATOR_LOST) {
+    if (outcome == AUTHENTICATOR_MOVING) {
+        denies = true; /* auth_handlers_await prevents the denial */
+    } else if (denies && outcome != AUTHENTICATOR_LOST) {
         login_deny_undecided(auth, login,
                              is_missing ? DENIAL_HANDLER_MISSING : DENIAL_HANDLER_SILENT);
         return false;
@@ -577,8 +570,7 @@ static struct auth_chain_input proof_of(const struct claim *claim)
     };
 }
 
-/* Follows the chain from the login's present rule. */
-static void continue_chain(struct auth *auth, struct login *login)
+void auth_continue(struct auth *auth, struct login *login)
 {
     const struct auth_chain *chain = sessions_chain(auth->env.sessions);
     const struct claim claim = pending_logins_claim(auth->logins, login);
@@ -605,7 +597,7 @@ static void continue_chain(struct auth *auth, struct login *login)
         }
         /* The handler's program must not queue behind passwords that cannot admit anyone. */
         if (chain->rules[login->rule].step == AUTH_STEP_USERS && login->lost_rules != 0 &&
-            !is_lost_principal(auth, claim.principal)) {
+            !auth_handlers_is_lost_principal(auth, claim.principal)) {
             login_deny_undecided(auth, login, DENIAL_HANDLER_LOST);
             return;
         }
@@ -654,7 +646,7 @@ static void begin_login(struct auth *auth, const struct claim *claim, bool is_li
         make_room(auth, claim);
         struct login *login = pending_logins_add(auth->logins, claim, ends_ns, &reason);
         if (login != NULL)
-            continue_chain(auth, login);
+            auth_continue(auth, login);
         else
             refuse_claim(auth, claim, ERROR_LIMIT_REACHED, span_text(reason));
     }
@@ -763,7 +755,7 @@ void auth_abstained(struct auth *auth, struct login *login)
 {
     require(login->state == LOGIN_BETWEEN_RULES);
     next_rule(login);
-    continue_chain(auth, login);
+    auth_continue(auth, login);
 }
 
 void auth_not_checked(struct auth *auth, struct login *login)
@@ -784,12 +776,16 @@ void auth_lost(struct auth *auth, struct login *login)
 {
     require(login->state == LOGIN_BETWEEN_RULES);
     count(auth->env.context, COUNTER_authenticators_lost);
-    continue_chain(auth, login); /* with the same rule: another handler is tried, if any */
+    auth_continue(auth, login); /* with the same rule: another handler is tried, if any */
 }
 
 void auth_due(struct auth *auth, struct login *login)
 {
     bool is_over = auth->env.context->now_ns >= login->ends_ns;
+    if (login->state == LOGIN_AT_MOVE && !is_over) {
+        auth_handlers_resume(auth, login);
+        return;
+    }
     if (login->state == LOGIN_AT_SESSION || login->state == LOGIN_AT_NODE)
         handler_health_abandoned(&auth->requests->health, login->handler, login->handed_ns);
     login_withdraw(auth, login);
@@ -801,7 +797,7 @@ void auth_due(struct auth *auth, struct login *login)
     }
     count(auth->env.context, COUNTER_authenticators_silent);
     if (skip_rule(auth, login, AUTHENTICATOR_UNAVAILABLE))
-        continue_chain(auth, login);
+        auth_continue(auth, login);
 }
 
 void auth_abandon(struct auth *auth, struct session *session)
@@ -828,10 +824,10 @@ void auth_reconfigured(struct auth *auth)
     struct login *login = NULL;
     while ((login = pending_logins_next(auth->logins, login)) != NULL) {
         login_withdraw(auth, login);
-        login->rule = login->lost_rules = 0;
+        login->rule = login->lost_rules = login->moving_rules = 0;
         login->is_undecided = false;
         login->tries = 0;
-        continue_chain(auth, login);
+        auth_continue(auth, login);
     }
 }
 

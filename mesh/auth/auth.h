@@ -65,6 +65,9 @@ void auth_session_moved(struct auth *auth, struct session *session);
 /* Restarts all logins, because the chain or its files have changed. */
 void auth_reconfigured(struct auth *auth);
 
+/* Follows the chain from the login's present rule. */
+void auth_continue(struct auth *auth, struct login *login);
+
 /* Refuses all logins, because the node stops. */
 void auth_stop(struct auth *auth);
 

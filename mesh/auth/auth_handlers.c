@@ -160,8 +160,18 @@ static bool send_to_chosen(struct auth *auth, struct login *login, struct span n
     if (send_authenticate(auth, queue, records_number(login), &fields, properties) != ERROR_OK)
         return false;
     login->state = LOGIN_AT_NODE;
-    login->node = choice->instance;
     return true;
+}
+
+/* Returns whether the only handlers of that name are moving, and the login has time to wait. */
+static bool may_await(const struct auth *auth, const struct login *login, struct span name)
+{
+    /* A handler that is not in lost_handlers.h or the directory has no known principal, so its own
+     * login could not be told from the others. */
+    return moving_handlers_find(&auth->requests->moving, HANDLER_AUTHENTICATION, name) != NULL &&
+           (login->move_ends_ns == 0 || auth->env.context->now_ns < login->move_ends_ns) &&
+           (lost_handlers_has(&auth->lost, name) ||
+            directory_registered_at(auth->env.directory, HANDLER_AUTHENTICATION, name) != NULL);
 }
 
 enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login *login,
@@ -173,9 +183,16 @@ enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login
         .path = name,
         .scope = CHOICE_MESH,
         .except = login->tries > 0 ? login->handler : (struct session_id){0},
+        .except_at = login->node, /* the same session may have moved to another node */
         .needs_connected = true,
     };
     struct choice choice;
+    if (may_await(auth, login, name)) {
+        if (login->moving_rules == 0)
+            login->was_undecided = login->is_undecided;
+        login->moving_rules |= UINT32_C(1) << login->rule;
+        return AUTHENTICATOR_MOVING;
+    }
     if (login->tries == TRIES_MAX)
         return AUTHENTICATOR_UNAVAILABLE;
     enum error error = handler_select_find(auth->requests, &search, &choice);
@@ -187,6 +204,7 @@ enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login
         return AUTHENTICATOR_LOST;
     login->tries++;
     login->handler = choice.session;
+    login->node = choice.instance;
     login->handed_ns = context->now_ns;
     if (!send_to_chosen(auth, login, name, &choice))
         return AUTHENTICATOR_UNAVAILABLE;
@@ -200,6 +218,62 @@ void auth_handlers_withdraw(struct auth *auth, const struct login *login)
 {
     require(login->state == LOGIN_AT_SESSION);
     drop_request(auth, auth_requests_at(auth->pending, login->request));
+}
+
+/* ---- moving handlers ---- */
+
+bool auth_handlers_is_lost_principal(const struct auth *auth, struct span principal)
+{
+    const struct auth_chain *chain = sessions_chain(auth->env.sessions);
+    for (uint32_t i = 0; i < chain->count; i++) {
+        if (chain->rules[i].step == AUTH_STEP_HANDLER &&
+            lost_handlers_has_principal(&auth->lost, auth_chain_name(&chain->rules[i]), principal))
+            return true;
+    }
+    return false;
+}
+
+bool auth_handlers_await(struct auth *auth, struct login *login)
+{
+    enum { PENDING_MAX = LOGINS_OF_ADDRESS_MAX / 2 }; /* the rest is for the handler's program */
+    struct context *context = auth->env.context;
+    const struct claim claim = pending_logins_claim(auth->logins, login);
+    bool names_principal = claim.principal.bytes > 0 || claim.credentials.bytes == 0; /* no token */
+    if (login->moving_rules == 0 || pending_logins_count(auth->logins) > PENDING_MAX ||
+        (names_principal && auth_handlers_is_lost_principal(auth, claim.principal)))
+        return false;
+    if (login->move_ends_ns == 0) {
+        uint64_t ends_ns = context->now_ns + context->config->auth_step_timeout_ms * MS_NS;
+        login->move_ends_ns = ends_ns < login->ends_ns ? ends_ns : login->ends_ns;
+        count(context, COUNTER_handler_move_waits);
+    }
+    login->state = LOGIN_AT_MOVE;
+    login->rule = (uint32_t)__builtin_ctz(login->moving_rules);
+    timer_wheel_set(context->deadlines, &login->deadline, login->move_ends_ns);
+    return true;
+}
+
+void auth_handlers_resume(struct auth *auth, struct login *login)
+{
+    struct span name = auth_chain_name(&sessions_chain(auth->env.sessions)->rules[login->rule]);
+    if (may_await(auth, login, name))
+        return;
+    if (!auth_handlers_is_available(auth, name))
+        moving_handlers_report_timeout(&auth->requests->moving, HANDLER_AUTHENTICATION, name);
+    login->state = LOGIN_BETWEEN_RULES;
+    login->lost_rules &= (UINT32_C(1) << login->rule) - 1;
+    login->is_undecided = login->was_undecided;
+    login->moving_rules = login->tries = 0;
+    auth_continue(auth, login);
+}
+
+void auth_handlers_resume_waiting(struct auth *auth)
+{
+    struct login *login = NULL;
+    while ((login = pending_logins_next(auth->logins, login)) != NULL) {
+        if (login->state == LOGIN_AT_MOVE)
+            auth_handlers_resume(auth, login);
+    }
 }
 
 /* ---- a handler here, for another node ---- */

@@ -11,6 +11,7 @@ enum authenticator_outcome {
     AUTHENTICATOR_PENDING,     /* the login waits; auth.h gets the decision */
     AUTHENTICATOR_MISSING,     /* no handler has that name */
     AUTHENTICATOR_LOST,        /* all are disconnected, unreachable or in lost_handlers.h */
+    AUTHENTICATOR_MOVING,      /* as LOST, but the login may wait (moving_handlers.h) */
     AUTHENTICATOR_UNAVAILABLE, /* a handler was chosen, but it has not decided */
 };
 
@@ -20,6 +21,18 @@ enum authenticator_outcome auth_handlers_request(struct auth *auth, struct login
 
 /* Returns whether a connected handler has that name. */
 bool auth_handlers_is_available(struct auth *auth, struct span name);
+
+/* Returns whether the principal is that of any step's lost handler. Any step counts, because two
+ * handlers that were lost together must not wait for each other. */
+bool auth_handlers_is_lost_principal(const struct auth *auth, struct span principal);
+
+/* Lets a login wait for a moving handler instead of failing. It does so only after the later steps,
+ * which admit the handler's own program (AU5). Returns false if it must not wait. */
+bool auth_handlers_await(struct auth *auth, struct login *login);
+
+/* Repeat the step for one waiting login, or all, if its handler is back or the wait is over. */
+void auth_handlers_resume(struct auth *auth, struct login *login);
+void auth_handlers_resume_waiting(struct auth *auth);
 
 /* Ends a login's request to a local handler. */
 void auth_handlers_withdraw(struct auth *auth, const struct login *login);

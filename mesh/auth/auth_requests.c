@@ -103,6 +103,11 @@ struct auth_request *auth_requests_of_handler(struct auth_requests *table, uint3
     return LIST_ITEM(table->of_handler[handler].first, struct auth_request, link);
 }
 
+uint32_t auth_requests_count(const struct auth_requests *table, uint32_t handler)
+{
+    return table->of_handler[handler].count;
+}
+
 struct auth_request *auth_requests_next(struct auth_requests *table,
                                         const struct auth_request *after)
 {

@@ -40,6 +40,7 @@ struct auth_request *auth_requests_at(struct auth_requests *table, uint32_t slot
 
 /* Returns any request to that session, or NULL. O(1). */
 struct auth_request *auth_requests_of_handler(struct auth_requests *table, uint32_t handler);
+uint32_t auth_requests_count(const struct auth_requests *table, uint32_t handler);
 
 /* Iterates over the requests, from NULL to NULL. The current one may be released. */
 struct auth_request *auth_requests_next(struct auth_requests *table,

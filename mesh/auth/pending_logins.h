@@ -41,6 +41,7 @@ enum login_state {
     LOGIN_AT_CHECK,      /* the daemon checks the password or token */
     LOGIN_AT_SESSION,    /* sent to a local handler: `request` */
     LOGIN_AT_NODE,       /* sent to a handler on another node: `node` */
+    LOGIN_AT_MOVE,       /* waits for the moving handler of `rule` */
 };
 
 struct login {
@@ -56,10 +57,13 @@ struct login {
     struct session_id handler; /* the last of them */
     uint64_t handed_ns;        /* when the login was sent to it */
     bool is_undecided;         /* an earlier rule's handler was missing, unreachable or silent */
-    uint32_t lost_rules; /* a bit for each rule that only its lost handler's program may pass */
-    uint64_t node;       /* AT_NODE: its instance */
-    uint32_t request;    /* AT_SESSION: slot */
-    uint64_t ends_ns;    /* the end of all rules together */
+    bool was_undecided;        /* the same, before the first of moving_rules */
+    uint32_t lost_rules;   /* a bit for each rule that only its lost handler's program may pass */
+    uint32_t moving_rules; /* those of them whose handler is moving */
+    uint64_t move_ends_ns; /* when it stops waiting for such handlers; 0: it has not waited */
+    uint64_t node;         /* the instance of `handler` */
+    uint32_t request;      /* AT_SESSION: slot */
+    uint64_t ends_ns;      /* the end of all rules together */
     struct deadline deadline; /* that, or the end of the present rule */
     uint64_t address;         /* a hash of the client's */
     uint64_t began_ns;

@@ -413,6 +413,16 @@ uint64_t directory_listeners_changes(const struct directory *directory)
     return directory->index.handlers.listeners_changes;
 }
 
+uint64_t directory_handler_changes(const struct directory *directory)
+{
+    return directory->index.handlers.handler_changes;
+}
+
+bool directory_has_moving_handlers(const struct directory *directory)
+{
+    return directory->index.handlers.moving > 0;
+}
+
 uint32_t directory_listeners(const struct directory *directory)
 {
     const struct handler_path *path =

@@ -151,6 +151,11 @@ bool directory_next_listener(const struct directory *directory, uint32_t *cursor
 /* Returns a version that changes whenever the set of listeners may have changed. O(1). */
 uint64_t directory_listeners_changes(const struct directory *directory);
 
+/* Returns a version that changes whenever a handler may have registered or reconnected, or its
+ * move has begun or ended (OWNERSHIP_KIND_MOVING). Both functions are O(1). */
+uint64_t directory_handler_changes(const struct directory *directory);
+bool directory_has_moving_handlers(const struct directory *directory);
+
 uint32_t directory_listeners(const struct directory *directory); /* those of lost nodes included */
 
 /* Handles LOG_ENTRIES, LOG_PULL, LOG_SNAPSHOT or LOG_HEADS from the instance `peer`, and replies on

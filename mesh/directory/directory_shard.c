@@ -257,6 +257,7 @@ static enum error session_set(struct directory_shard *shard, struct session_id s
     if (before.state != 0)
         note_removed(shard, session_part(shard, session, before));
     note_added(shard, session_part(shard, session, value));
+    shard->directory->handlers.handler_changes += before.state == SESSION_DISCONNECTED;
     const struct registration_observer *observer = &shard->directory->handlers.observer;
     if (value.state == SESSION_ACTIVE && observer->activated != NULL)
         observer->activated(observer->self, session);

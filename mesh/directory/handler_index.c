@@ -506,6 +506,11 @@ static enum memory_kind memory_kind_of(uint8_t kind)
     return is_interest(kind) ? MEMORY_SUBSCRIPTIONS : MEMORY_DIRECTORY;
 }
 
+static bool is_moving(uint8_t kind)
+{
+    return kind > OWNERSHIP_KIND_MOVING && kind <= OWNERSHIP_KIND_MOVING + HANDLER_MISSING_TOPIC;
+}
+
 struct handler *handler_index_add(struct handler_index *handlers, struct directory_shard *shard,
                                   const struct directory_entry *entry)
 {
@@ -527,12 +532,18 @@ struct handler *handler_index_add(struct handler_index *handlers, struct directo
         return NULL;
     }
     handlers->listeners_changes += handler->kind == OWNERSHIP_KIND_LISTENER;
+    handlers->handler_changes += is_moving(handler->kind);
+    handlers->moving += is_moving(handler->kind);
+    if (handler->kind <= HANDLER_MISSING_TOPIC)
+        handler->number = ++handlers->handler_changes;
     return handler;
 }
 
 void handler_index_remove(struct handler_index *handlers, struct handler *handler)
 {
     handlers->listeners_changes += handler->kind == OWNERSHIP_KIND_LISTENER;
+    handlers->handler_changes += is_moving(handler->kind);
+    handlers->moving -= is_moving(handler->kind);
     if (!is_interest(handler->kind))
         hashset_remove(&handlers->by_session, &handler->of_session);
     else if (handler->interest != NULL && handlers->observer.removed != NULL)

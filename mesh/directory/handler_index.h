@@ -56,6 +56,7 @@ struct handler {
         struct hashset_link of_name;
         struct presence_entry *presence; /* of a room; see presence_index.c */
         struct interest *interest;       /* the observer's; NULL: none */
+        uint64_t number; /* of a handler: tells it from an earlier one with the same key */
     };
     struct directory_shard *shard; /* of the node that hosts the session */
     struct session_id session;
@@ -72,6 +73,8 @@ struct handler_index {
     struct handler_path *ordered, *unordered;
     const struct handler_path *last_found; /* by handler_index_at_cached, or NULL */
     uint64_t listeners_changes;            /* changes whenever a listener may have come or gone */
+    uint64_t handler_changes; /* the same for handlers, and for announcements of their moves */
+    uint32_t moving;          /* such announcements, in shards of any visibility */
     struct registration_observer observer;
 };
 

@@ -253,6 +253,8 @@ static bool is_valid(const struct failover *failover, const struct session_repli
 {
     uint8_t bucket = session_replicas_bucket(replica->session);
     const struct replica_lease *lease = *find_lease(failover->replicas, bucket, replica->from);
+    if (replica->from == failover->env.context->instance)
+        return true;
     if (lease == NULL)
         return peers_find(failover->env.peers, replica->from) == NULL ||
                is_replica_node(failover, bucket, replica->from);
@@ -290,6 +292,15 @@ struct span session_replicas_find(const struct failover *failover, struct sessio
                     directory_find_session(failover->env.directory, session, &is_host_down) != 0;
     *age_ms = is_there ? (failover->env.context->now_ns - replica->received_ns) / MS_NS + 1 : 0;
     return is_there ? span_of(replica->group, replica->bytes) : (struct span){0};
+}
+
+void session_replicas_keep_own(struct failover *failover, const struct session *session)
+{
+    struct span rest = session_snapshot_write(failover, session), group;
+    struct session_record record;
+    enum error error;
+    if (rest.bytes > 0 && session_snapshot_next(&rest, &record, &group, &error))
+        store_record(failover, failover->env.context->instance, &record, group);
 }
 
 void session_replicas_end(struct failover *failover, struct session_id session)

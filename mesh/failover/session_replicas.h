@@ -44,6 +44,10 @@ void session_replicas_members_changed(struct failover *failover);
 struct span session_replicas_find(const struct failover *failover, struct session_id session,
                                   uint64_t *age_ms);
 
+/* Keeps the record of a local session that a drain is about to close. Its client resumes elsewhere
+ * at once, and that node asks this one for as long as it is a member. */
+void session_replicas_keep_own(struct failover *failover, const struct session *session);
+
 /* Drops the replica of a session that has ended here; its previous node may have sent one. */
 void session_replicas_end(struct failover *failover, struct session_id session);
 

@@ -533,7 +533,7 @@ enum error session_replicator_handover(struct failover *failover, const struct n
                                        const struct message *message)
 {
     struct record_take take;
-    struct session_record record;
+    struct session_record record = {.epoch = 0};
     enum error error = schema_decode(&record_take_schema, message->fields, &take);
     if (error != ERROR_OK || take.token_hash.bytes != SESSION_TOKEN_HASH_BYTES)
         return ERROR_INVALID_MESSAGE;
@@ -557,9 +557,9 @@ enum error session_replicator_handover(struct failover *failover, const struct n
         else
             sessions_note_departure(failover->env.sessions, NULL);
     }
-    bool is_leaving =
-        session == NULL && directory_locate(failover->env.directory, take.session).instance ==
-                               failover->env.context->instance;
+    struct session_location location = directory_locate(failover->env.directory, take.session);
+    bool is_leaving = session == NULL && location.instance == failover->env.context->instance &&
+                      (group.bytes == 0 || record.epoch != location.epoch); /* not its own record */
     if (!is_leaving) /* else this node stops, and the replica nodes are queried next */
         send_handover(failover, node->instance, message->correlation, group, age_ms);
     return ERROR_OK;

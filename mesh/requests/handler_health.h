@@ -50,7 +50,8 @@ static inline bool handler_health_applies(const struct inflight *inflight)
 {
     return !inflight->is_to_session &&
            inflight->ends[INFLIGHT_CALLER].end_type != INFLIGHT_AT_SHARE &&
-           inflight->ends[INFLIGHT_HANDLER].end_type != INFLIGHT_AT_NONE;
+           inflight->ends[INFLIGHT_HANDLER].end_type != INFLIGHT_AT_NONE &&
+           inflight->ends[INFLIGHT_HANDLER].end_type != INFLIGHT_AT_MOVE;
 }
 
 #endif

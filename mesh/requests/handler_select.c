@@ -40,7 +40,8 @@ static enum rank rank_by_location(const struct requests *requests,
                                   const struct choice_search *search)
 {
     enum rank disconnected = search->needs_connected ? RANK_UNREACHABLE : RANK_DISCONNECTED;
-    if (!session_id_is_none(search->except) && session_id_equal(entry->session, search->except))
+    if (!session_id_is_none(search->except) && session_id_equal(entry->session, search->except) &&
+        (search->except_at == 0 || search->except_at == entry->instance))
         return RANK_MOVED;
     if (entry->instance == requests->env.context->instance) {
         if (sessions_find(requests->env.sessions, entry->session) == NULL)

@@ -30,6 +30,7 @@ struct choice_search {
     const uint64_t *gone; /* nodes to leave out: gone_count of them */
     size_t gone_count;
     struct session_id except; /* session to leave out; may be none */
+    uint64_t except_at;       /* leave it out only on this node; 0: on any */
     bool needs_connected;     /* leave out disconnected sessions */
 };
 

@@ -196,7 +196,8 @@ struct inflight_table *inflight_new(struct context *context, uint32_t own_max, u
         .foreign_max = foreign_max,
         .head_counts = {[INFLIGHT_AT_SESSION] = sessions,
                         [INFLIGHT_AT_NODE] = nodes,
-                        [INFLIGHT_AT_SHARE] = shares},
+                        [INFLIGHT_AT_SHARE] = shares,
+                        [INFLIGHT_AT_MOVE] = 1},
     };
     numbers_init(&table->numbers[INFLIGHT_AT_SESSION], context, table->slots);
     numbers_init(&table->numbers[INFLIGHT_AT_NODE], context, table->slots);
@@ -211,7 +212,7 @@ static size_t copy_bytes(size_t path_bytes, size_t body_bytes)
     return sizeof(struct inflight_copy) + path_bytes + body_bytes;
 }
 
-static void copy_free(struct inflight_table *table, struct inflight *inflight)
+void inflight_drop_copy(struct inflight_table *table, struct inflight *inflight)
 {
     struct inflight_copy *copy = inflight->copy;
     if (copy == NULL)
@@ -230,7 +231,7 @@ void inflight_destroy(struct inflight_table **table)
     struct memory *memory = &self->context->memory;
     for (uint32_t slot = 0; self->slots != NULL && slot < self->used; slot++) {
         timer_wheel_cancel(self->context->deadlines, &self->slots[slot].deadline);
-        copy_free(self, &self->slots[slot]);
+        inflight_drop_copy(self, &self->slots[slot]);
     }
     for (int side = 0; side < INFLIGHT_SIDES; side++) {
         for (int end_type = INFLIGHT_AT_SESSION; end_type < INFLIGHT_END_TYPES; end_type++)
@@ -466,7 +467,7 @@ void inflight_release(struct inflight_table *table, struct inflight *inflight)
         numbers_remove(&table->numbers[inflight->ends[INFLIGHT_CALLER].end_type], inflight);
     end_unlink(table, inflight, INFLIGHT_CALLER);
     timer_wheel_cancel(table->context->deadlines, &inflight->deadline);
-    copy_free(table, inflight);
+    inflight_drop_copy(table, inflight);
     inflight->ends[INFLIGHT_CALLER].next = table->first_free;
     table->first_free = inflight->slot;
 }

@@ -31,6 +31,7 @@ enum inflight_end_type {
     INFLIGHT_AT_SESSION,
     INFLIGHT_AT_NODE,
     INFLIGHT_AT_SHARE, /* caller only: a share of a request to a filter (scatter_local.h) */
+    INFLIGHT_AT_MOVE,  /* handler only, in slot 0: the handler is moving (moving_handlers.h) */
     INFLIGHT_END_TYPES
 };
 
@@ -63,7 +64,7 @@ struct inflight {
     uint64_t queued;            /* its number in the queue to the handler's end */
     uint64_t handed_ns;         /* when it was queued to the handler's end */
     uint64_t local_handler;     /* the registration that serves it (local_handlers.h) */
-    struct inflight_copy *copy; /* of an idempotent request, for retries; may be NULL */
+    struct inflight_copy *copy; /* of an idempotent or held request; may be NULL */
 };
 
 struct inflight_copy;
@@ -96,6 +97,7 @@ uint32_t inflight_assign(struct inflight_table *table, struct inflight *inflight
  * false if copies already use their share (INFLIGHT_COPIES_SHARE) or there is no memory. */
 bool inflight_copy(struct inflight_table *table, struct inflight *inflight, struct span path,
                    uint8_t type, struct span body);
+void inflight_drop_copy(struct inflight_table *table, struct inflight *inflight);
 void inflight_copied(const struct inflight *inflight, struct span *path, uint8_t *type,
                      struct span *body);
 

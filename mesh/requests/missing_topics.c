@@ -9,7 +9,10 @@
  *         the subscription joins a waitlist  <------   MISSING_TOPIC, with is_returned
  *         MISSING_TOPIC, after PAUSE_NS      ------>   queued for the handler
  *
- * (M1) While there is a waitlist, the timer is set. */
+ * Notices have no answer, so the subscriber's node remembers to which registration it has reported
+ * each subscription. If that is lost, they join a waitlist, which skips those that have a topic.
+ *
+ * (M1) While there is a waitlist, the timer is set. The same holds for reports and loss_check. */
 #include "mesh/requests/missing_topics.h"
 
 #include "mesh/base/strbuf.h"
@@ -41,7 +44,21 @@ struct waitlist {
     struct session_id handler;
     struct list subscriptions;
     uint64_t paused_until_ns;
+    bool is_for_move; /* `handler` is the pseudo-session of an announcement (moving_handlers.h) */
 };
+
+/* The subscriptions that were reported to one registration. */
+struct report {
+    struct list_node node;
+    struct session_id handler;
+    uint64_t number;    /* see struct handler */
+    size_t path_bytes;  /* the registration's path is this much of each selector */
+    uint64_t repeat_ns; /* once the registration is lost: when they may be reported again */
+    struct list subscriptions;
+};
+
+/* Shorter than the two seconds for which a handler that moves is registered on both nodes. */
+#define LOSS_CHECK_NS (500 * MS_NS)
 
 struct recent_selector {
     struct hashmap_key key;
@@ -59,9 +76,26 @@ struct missing_topics {
     struct list waitlists; /* few, because each stands for a handler with a long queue */
     struct deadline deadline;
     struct deadline stall_check; /* set while notices may be queued for a local handler */
+    struct list reports;
+    struct deadline loss_check;
 };
 
-static deadline_fn retry_waiting, relieve_stalled;
+static deadline_fn retry_waiting, relieve_stalled, check_reports;
+
+/* Moves all subscriptions of a list to another one; NULL: to none. */
+static void move_subscriptions(struct list *from, struct list *to)
+{
+    while (from->first != NULL)
+        subscribers_set_waitlist(CONTAINER_OF(from->first, struct subscription_entry, in_waitlist),
+                                 to);
+}
+
+static void free_report(struct missing_topics *missing, struct report *report)
+{
+    move_subscriptions(&report->subscriptions, NULL);
+    list_remove(&missing->reports, &report->node);
+    memory_free(&missing->context->memory, MEMORY_TABLES, report, sizeof *report);
+}
 
 static struct subscription_entry *first_waiting(const struct waitlist *waitlist)
 {
@@ -98,6 +132,7 @@ struct missing_topics *missing_topics_new(struct requests *requests)
     *missing = (struct missing_topics){
         .context = context,
         .stall_check = deadline_make(relieve_stalled, requests),
+        .loss_check = deadline_make(check_reports, requests),
         .deadline = deadline_make(retry_waiting, requests),
         .recent = memory_new(memory, MEMORY_TABLES, MISSING_MAX * sizeof(struct recent_selector)),
     };
@@ -115,10 +150,12 @@ void missing_topics_destroy(struct missing_topics **missing)
     struct memory *memory = &self->context->memory;
     timer_wheel_cancel(self->context->deadlines, &self->deadline);
     timer_wheel_cancel(self->context->deadlines, &self->stall_check);
+    timer_wheel_cancel(self->context->deadlines, &self->loss_check);
+    while (self->reports.first != NULL)
+        free_report(self, CONTAINER_OF(self->reports.first, struct report, node));
     while (self->waitlists.count > 0) {
         struct waitlist *waitlist = pop_waitlist(self);
-        while (waitlist->subscriptions.count > 0)
-            subscribers_set_waitlist(first_waiting(waitlist), NULL);
+        move_subscriptions(&waitlist->subscriptions, NULL);
         memory_free(memory, MEMORY_TABLES, waitlist, sizeof *waitlist);
     }
     hashmap_clear(&self->by_selector);
@@ -217,6 +254,12 @@ static enum error find_handler(struct requests *requests, struct span selector,
     return handler_select_find(requests, &search, choice);
 }
 
+static const struct handler *find_move(const struct requests *requests, struct span selector)
+{
+    return moving_handlers_find(&requests->moving, HANDLER_MISSING_TOPIC,
+                                selector_prefix(selector));
+}
+
 static bool has_other_handler(struct requests *requests, struct session_id handler,
                               struct span selector)
 {
@@ -261,6 +304,56 @@ static struct send_queue *find_link_queue(struct requests *requests, const struc
     return is_paused || send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) == 0 ? NULL : queue;
 }
 
+/* Returns the session's newest registration at the path on a live node, or NULL.
+ * *has_number: the one with that number is among them. */
+static const struct handler *find_registration(const struct requests *requests,
+                                               struct session_id session, struct span text,
+                                               uint64_t number, bool *has_number)
+{
+    const struct handler_path *path =
+        directory_registered_at(requests->env.directory, HANDLER_MISSING_TOPIC, text);
+    const struct handler *newest = NULL;
+    *has_number = false;
+    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
+        const struct handler *at = path->at[i];
+        if (!session_id_equal(at->session, session) || at->shard->visibility != SHARD_LIVE)
+            continue;
+        *has_number = *has_number || at->number == number;
+        if (newest == NULL || at->number > newest->number)
+            newest = at;
+    }
+    return newest;
+}
+
+/* Without memory, the subscription is not reported again. */
+static void remember_report(struct requests *requests, const struct session *subscriber,
+                            struct span selector, const struct choice *choice)
+{
+    struct context *context = requests->env.context;
+    struct missing_topics *missing = requests->missing;
+    struct subscription_entry *subscription =
+        subscribers_find(requests->env.topics, subscriber, selector);
+    const struct handler *handler =
+        find_registration(requests, choice->session, choice->path, 0, &(bool){false});
+    struct list_node *at = missing->reports.first;
+    if (subscription == NULL || handler == NULL)
+        return;
+    while (at != NULL && CONTAINER_OF(at, struct report, node)->number != handler->number)
+        at = at->next;
+    struct report *report = LIST_ITEM(at, struct report, node);
+    if (report == NULL) {
+        if ((report = memory_new(&context->memory, MEMORY_TABLES, sizeof *report)) == NULL)
+            return;
+        *report = (struct report){.handler = choice->session,
+                                  .number = handler->number,
+                                  .path_bytes = choice->path.bytes};
+        list_prepend(&missing->reports, &report->node);
+    }
+    subscribers_set_waitlist(subscription, &report->subscriptions);
+    if (!timer_wheel_is_set(&missing->loss_check))
+        timer_wheel_set(context->deadlines, &missing->loss_check, context->now_ns + LOSS_CHECK_NS);
+}
+
 /* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
 static bool offer_notice(struct requests *requests, const struct session *subscriber,
                          struct span selector, const struct choice *choice)
@@ -278,11 +371,13 @@ static bool offer_notice(struct requests *requests, const struct session *subscr
     struct span properties = arena_copy(
         &context->scratch, dispatch_properties(requests, subscriber, span_text("*F,*U")));
     if (choice->is_local) {
+        remember_report(requests, subscriber, selector, choice);
         notify_handler(requests, choice->session, &notice, properties);
         return true;
     }
     if (send_notice(queue, &notice, properties) != ERROR_OK)
         return false;
+    remember_report(requests, subscriber, selector, choice);
     count(context, COUNTER_missing_topics_forwarded);
     return true;
 }
@@ -313,7 +408,7 @@ static bool may_report(const struct requests *requests, const struct session *su
 }
 
 /* Reports a waiting subscription if that is still necessary. Returns false if it must wait on. */
-static bool retry_subscription(struct requests *requests,
+static bool retry_subscription(struct requests *requests, const struct waitlist *waitlist,
                                const struct subscription_entry *subscription)
 {
     const struct session *subscriber = sessions_at(requests->env.sessions, subscription->session);
@@ -322,8 +417,12 @@ static bool retry_subscription(struct requests *requests,
     if (subscriber->phase != SESSION_PHASE_OPEN || !may_report(requests, subscriber, selector) ||
         !subscribers_lacks_topic(requests->env.topics, subscription))
         return true;
+    if (find_move(requests, selector) != NULL)
+        return false;
     enum error error = find_handler(requests, selector, CHOICE_MESH, &choice);
     if (error == ERROR_NO_HANDLER) {
+        if (waitlist->is_for_move)
+            moving_handlers_report_timeout(&requests->moving, HANDLER_MISSING_TOPIC, selector);
         count(requests->env.context, COUNTER_missing_topics_unheard);
         return true;
     }
@@ -347,8 +446,9 @@ static void retry_waiting(struct deadline *due)
         }
         list_append(&missing->waitlists, &waitlist->node);
         while (budget > 0 && (first = first_waiting(waitlist)) != NULL &&
-               retry_subscription(requests, first)) {
-            subscribers_set_waitlist(first, NULL);
+               retry_subscription(requests, waitlist, first)) {
+            if (first == first_waiting(waitlist)) /* otherwise it is in a report now */
+                subscribers_set_waitlist(first, NULL);
             budget--;
         }
     }
@@ -356,47 +456,100 @@ static void retry_waiting(struct deadline *due)
         timer_wheel_set(context->deadlines, due, context->now_ns + RETRY_NS);
 }
 
-/* Adds a subscription, unless it has ended, to the waitlist of the notice's handler. */
+/* Returns the handler's waitlist, a new one if it has none; NULL without memory. */
+static struct waitlist *get_waitlist(struct missing_topics *missing, struct session_id handler)
+{
+    struct context *context = missing->context;
+    struct waitlist *waitlist = find_waitlist(missing, handler);
+    if (waitlist != NULL ||
+        (waitlist = memory_new(&context->memory, MEMORY_TABLES, sizeof *waitlist)) == NULL)
+        return waitlist;
+    waitlist->handler = handler;
+    list_append(&missing->waitlists, &waitlist->node);
+    if (!timer_wheel_is_set(&missing->deadline))
+        timer_wheel_set(context->deadlines, &missing->deadline, context->now_ns + RETRY_NS);
+    return waitlist;
+}
+
+/* Adds a subscription, unless it has ended, to the waitlist of the notice's handler, or to that of
+ * the move that it must wait for. */
 static void defer_notice(struct requests *requests, const struct missing_topic *notice)
 {
     struct context *context = requests->env.context;
-    struct missing_topics *missing = requests->missing;
     const struct session *subscriber = sessions_find(requests->env.sessions, notice->session);
     struct subscription_entry *subscription =
         subscriber == NULL ? NULL
                            : subscribers_find(requests->env.topics, subscriber, notice->selector);
     if (subscription == NULL)
         return;
-    struct waitlist *waitlist = find_waitlist(missing, notice->handler);
+    const struct handler *move = find_move(requests, notice->selector);
+    struct waitlist *waitlist =
+        get_waitlist(requests->missing, move != NULL ? move->session : notice->handler);
     if (waitlist == NULL) {
-        waitlist = memory_new(&context->memory, MEMORY_TABLES, sizeof *waitlist);
-        if (waitlist == NULL) {
-            count(context, COUNTER_missing_topics_unheard);
-            return;
-        }
-        waitlist->handler = notice->handler;
-        list_append(&missing->waitlists, &waitlist->node);
+        count(context, COUNTER_missing_topics_unheard);
+        return;
     }
+    waitlist->is_for_move = move != NULL;
     if (notice->is_returned)
         waitlist->paused_until_ns = context->now_ns + PAUSE_NS;
     subscribers_set_waitlist(subscription, &waitlist->subscriptions);
-    count(context, COUNTER_missing_topics_deferred);
-    if (!timer_wheel_is_set(&missing->deadline))
-        timer_wheel_set(context->deadlines, &missing->deadline, context->now_ns + RETRY_NS);
+    count(context, move != NULL ? COUNTER_handler_move_waits : COUNTER_missing_topics_deferred);
+}
+
+/* Reports the subscriptions again if their registration has ended or its client is disconnected,
+ * as soon as a connected handler can take them. */
+static void check_report(struct requests *requests, struct report *report)
+{
+    uint64_t now_ns = requests->env.context->now_ns;
+    const struct subscription_entry *first =
+        CONTAINER_OF(report->subscriptions.first, struct subscription_entry, in_waitlist);
+    struct span path = span_of(subscription_index_text(first).data, report->path_bytes);
+    bool is_registered;
+    const struct handler *newest =
+        find_registration(requests, report->handler, path, report->number, &is_registered);
+    if (is_registered && moving_handlers_is_connected(newest)) {
+        report->number = newest->number; /* a client that moves keeps its notices */
+        report->repeat_ns = 0;
+        return;
+    }
+    if (report->repeat_ns == 0) /* an earlier repeat could be coalesced with the lost notice */
+        report->repeat_ns = now_ns + MISSING_QUIET_NS;
+    if (now_ns < report->repeat_ns || !has_other_handler(requests, (struct session_id){0}, path))
+        return;
+    struct waitlist *waitlist = get_waitlist(requests->missing, report->handler);
+    if (waitlist != NULL)
+        move_subscriptions(&report->subscriptions, &waitlist->subscriptions);
+}
+
+static void check_reports(struct deadline *due)
+{
+    struct requests *requests = due->owner;
+    struct missing_topics *missing = requests->missing;
+    for (struct list_node *at = missing->reports.first, *next; at != NULL; at = next) {
+        struct report *report = CONTAINER_OF(at, struct report, node);
+        next = at->next;
+        if (report->subscriptions.first != NULL)
+            check_report(requests, report);
+        else
+            free_report(missing, report);
+    }
+    if (missing->reports.first != NULL)
+        timer_wheel_set(missing->context->deadlines, due, missing->context->now_ns + LOSS_CHECK_NS);
 }
 
 void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,
                                struct span selector)
 {
-    struct choice choice;
+    struct choice choice = {.is_local = false};
     if (!may_report(requests, subscriber, selector))
         return;
-    if (find_handler(requests, selector, CHOICE_MESH, &choice) != ERROR_OK) {
+    bool is_moving = find_move(requests, selector) != NULL;
+    if (!is_moving && find_handler(requests, selector, CHOICE_MESH, &choice) != ERROR_OK) {
         count(requests->env.context, COUNTER_missing_topics_unheard);
         return;
     }
     /* New subscriptions must not overtake waiting ones, which would starve under constant load. */
-    if (find_waitlist(requests->missing, choice.session) != NULL ||
+    if (is_moving || find_waitlist(requests->missing, choice.session) != NULL ||
         !offer_notice(requests, subscriber, selector, &choice))
         defer_notice(requests, &(struct missing_topic){.selector = selector,
                                                        .session = subscriber->id,
@@ -530,7 +683,9 @@ enum error missing_topics_from_node(struct requests *requests, const struct node
                     directory_session_serves(requests->env.directory, HANDLER_MISSING_TOPIC, prefix,
                                              notice.handler);
     if (!is_there && find_handler(requests, selector, CHOICE_LOCAL, &choice) != ERROR_OK) {
-        count(requests->env.context, COUNTER_missing_topics_unheard);
+        if (find_move(requests, selector) == NULL || !accepts_returns(requests, node) ||
+            !return_notice(requests, node, notice))
+            count(requests->env.context, COUNTER_missing_topics_unheard);
         return ERROR_OK;
     }
     if (accepts_returns(requests, node) && !admit_notice(requests, choice.session, selector) &&

@@ -2,9 +2,10 @@
  * that matches no topic: that of the longest path at or above the selector's literal prefix,
  * preferably local. The handler's node coalesces notices of the same selector within 1 s.
  * While the handler's queue is half full, the subscription waits at its own node. It is reported
- * later if it still exists and still lacks its topic.
+ * later if it still exists and still lacks its topic. The same happens while the handler moves
+ * (moving_handlers.h), and when the handler that was notified is lost.
  * Memory: a fixed table of MISSING_MAX selectors, touched as used, and a record in MEMORY_TABLES
- * for each handler that subscriptions wait for. */
+ * for each handler that subscriptions wait for or were reported to. */
 #ifndef WEFT_MESH_REQUESTS_MISSING_TOPICS_H
 #define WEFT_MESH_REQUESTS_MISSING_TOPICS_H
 
@@ -19,7 +20,7 @@ struct missing_topics *missing_topics_new(struct requests *requests); /* NULL: n
 void missing_topics_destroy(struct missing_topics **missing);
 
 /* Notifies a handler of a local session's selector, normalized by selector_parse, unless the
- * session may read nothing that it can match. The notice is lost if the handler's node fails. */
+ * session may read nothing that it can match. */
 void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,
                                struct span selector);
 

@@ -59,9 +59,10 @@ static enum error remove_handler(struct requests *requests, const struct session
 {
     if (!local_handlers_remove(requests->local_handlers, session->slot, kind, path))
         return ERROR_NO_HANDLER;
-    return is_replicated((uint8_t)kind)
-               ? directory_handler_unregistered(requests->env.directory, kind, path, session->id)
-               : ERROR_OK;
+    moving_handlers_unregistered(&requests->moving, session, kind, path);
+    if (is_replicated((uint8_t)kind)) /* a drain may have unlisted it already */
+        (void)directory_handler_unregistered(requests->env.directory, kind, path, session->id);
+    return ERROR_OK;
 }
 
 /* Checks a registration and sets *path. */

@@ -13,6 +13,7 @@
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
+#include "mesh/session_timeouts.h"
 #include "proto/path.h"
 
 /* Ends a request if it has timed out. After a process stall, a loss can be seen before the
@@ -204,6 +205,22 @@ static void withdraw_sent(struct absence *absence, bool withdraws_all, struct in
     }
 }
 
+/* Fails the requests that a client has never received, because this node has disconnected it. */
+static void fail_unsent(struct requests *requests, struct session *session)
+{
+    struct reclaimed *reclaimed =
+        dispatch_reclaim_session(requests->env.context, &session->outbound, NULL, NULL);
+    detach_reclaimed(requests, reclaimed);
+    for (; reclaimed != NULL; reclaimed = reclaimed->next) {
+        struct inflight *inflight =
+            inflight_of_number(requests->table, reclaimed->message.correlation);
+        if (inflight != NULL)
+            requests_end_unserved(
+                requests, inflight, ERROR_CLUSTER_ROUTING,
+                span_text("the handler's client was disconnected, and has not returned"));
+    }
+}
+
 void request_recovery_connection(struct requests *requests, struct session *session,
                                  bool is_overdue)
 {
@@ -217,7 +234,10 @@ void request_recovery_connection(struct requests *requests, struct session *sess
     struct reclaimed *reclaimed =
         dispatch_reclaim_session(requests->env.context, &session->outbound, may_reclaim, &absence);
     detach_reclaimed(requests, reclaimed);
-    withdraw_sent(&absence, is_overdue && session->returns_at_once, &retries, &failed);
+    bool withdraws_all = is_overdue && session->returns_at_once;
+    if (withdraws_all && session->leaving.cause != GOODBYE_CAUSE_NONE)
+        fail_unsent(requests, session);
+    withdraw_sent(&absence, withdraws_all, &retries, &failed);
     while (failed != NULL) {
         uint32_t next = failed->ends[INFLIGHT_HANDLER].next;
         responses_end(requests, failed, ERROR_HANDLER_LOST,
@@ -295,6 +315,76 @@ void request_recovery_node(struct requests *requests, struct node *node)
     reroute_all(requests, reclaimed);
 }
 
+/* Requests that wait for a moving handler are linked newest first. No handler has received them,
+ * so they fail as unexecuted, also at their deadline. */
+
+static struct payload copied_payload(const struct inflight *inflight)
+{
+    struct payload payload = {.properties = {0}};
+    inflight_copied(inflight, &payload.path, &payload.type, &payload.body);
+    return payload;
+}
+
+/* A draining node closes a handler's connection only when its own calls have ended. Two moving
+ * handlers that call each other would thus wait for each other until drain.limit. */
+static bool delays_own_move(const struct requests *requests, const struct inflight *inflight)
+{
+    const struct session *caller =
+        sessions_at(requests->env.sessions, inflight->ends[INFLIGHT_CALLER].slot);
+    return caller->has_served && caller->leaving.state == SESSION_UNLISTED &&
+           requests->env.context->now_ns - caller->leaving.since_ns >= HANDLER_CALLS_MS * MS_NS;
+}
+
+static void expire_held(struct requests *requests, struct inflight *inflight)
+{
+    moving_handlers_report_timeout(&requests->moving, HANDLER_REQUEST,
+                                   copied_payload(inflight).path);
+    requests_end_unserved(
+        requests, inflight, ERROR_CLUSTER_ROUTING,
+        span_text("the path's handler is moving, and has not returned in time; try again"));
+}
+
+static void release_request(struct requests *requests, struct inflight *inflight)
+{
+    struct arena *scratch = &requests->env.context->scratch;
+    struct payload payload = copied_payload(inflight);
+    struct handler_entry any;
+    (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
+    /* The entry and its copy may end before the pull does. */
+    payload.path = arena_copy(scratch, payload.path);
+    payload.body = arena_copy(scratch, payload.body);
+    if (!inflight->is_idempotent)
+        inflight_drop_copy(requests->table, inflight); /* a copy permits retries */
+    if (payload.path.data == NULL || payload.body.data == NULL) {
+        requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
+                              span_text("this node has no memory for the request; try again"));
+        return;
+    }
+    if (directory_find_handlers(requests->env.directory, HANDLER_REQUEST, payload.path, &any, 1) ==
+        0)
+        moving_handlers_report_timeout(&requests->moving, HANDLER_REQUEST, payload.path);
+    requests_route(requests, inflight, &payload);
+}
+
+void request_recovery_moves(struct requests *requests)
+{
+    struct inflight_table *table = requests->table;
+    struct inflight *inflight = inflight_first(table, INFLIGHT_HANDLER, INFLIGHT_AT_MOVE, 0);
+    while (inflight != NULL && inflight->ends[INFLIGHT_HANDLER].next != INFLIGHT_NONE)
+        inflight = inflight_at(table, inflight->ends[INFLIGHT_HANDLER].next);
+    while (inflight != NULL) {
+        uint32_t newer = inflight->ends[INFLIGHT_HANDLER].previous;
+        bool is_moving = moving_handlers_find(&requests->moving, HANDLER_REQUEST,
+                                              copied_payload(inflight).path) != NULL;
+        if (inflight->deadline.at_ns <= requests->env.context->now_ns ||
+            (is_moving && delays_own_move(requests, inflight)))
+            expire_held(requests, inflight);
+        else if (!is_moving)
+            release_request(requests, inflight);
+        inflight = newer == INFLIGHT_NONE ? NULL : inflight_at(table, newer);
+    }
+}
+
 /* Ends a request with TIMEOUT. The text names the handler's node if the link to it is down. */
 static void end_timeout(struct requests *requests, struct inflight *inflight)
 {
@@ -315,6 +405,10 @@ void request_recovery_due(struct deadline *due)
 {
     struct requests *requests = due->owner;
     struct inflight *inflight = CONTAINER_OF(due, struct inflight, deadline);
+    if (inflight->ends[INFLIGHT_HANDLER].end_type == INFLIGHT_AT_MOVE) {
+        expire_held(requests, inflight);
+        return;
+    }
     dispatch_abandon(requests, inflight, inflight->open);
     /* The caller's node has the same deadline, and notifies the caller. */
     if (inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_NODE)

@@ -26,6 +26,9 @@ void request_recovery_link(struct requests *requests, struct node *node);
 /* Handles the loss of a node, and frees its slot in the peer table. */
 void request_recovery_node(struct requests *requests, struct node *node);
 
+/* Routes the waiting requests whose moving handler has returned or gone, oldest first. */
+void request_recovery_moves(struct requests *requests);
+
 /* Ends a request that has timed out. */
 void request_recovery_due(struct deadline *due);
 

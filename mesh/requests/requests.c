@@ -57,10 +57,8 @@ static enum error forward_to_node(struct requests *requests, struct inflight *in
     return dispatch_to_node(requests, inflight, &forwarded, node, choice->session);
 }
 
-/* Ends a request that no handler gets. If it was sent once and lost, it may have been executed:
- * then the outcome is HANDLER_LOST, whatever is found now (R3). */
-static void end_unserved(struct requests *requests, struct inflight *inflight, enum error outcome,
-                         struct span text)
+void requests_end_unserved(struct requests *requests, struct inflight *inflight, enum error outcome,
+                           struct span text)
 {
     if (inflight->retries > 0)
         responses_end(
@@ -72,8 +70,8 @@ static void end_unserved(struct requests *requests, struct inflight *inflight, e
 
 static void end_queue_full(struct requests *requests, struct inflight *inflight)
 {
-    end_unserved(requests, inflight, ERROR_OVERLOADED,
-                 span_text("the queue to the handler is full; try again later"));
+    requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
+                          span_text("the queue to the handler is full; try again later"));
 }
 
 static void end_no_handler(struct requests *requests, struct inflight *inflight, struct span path)
@@ -86,7 +84,25 @@ static void end_no_handler(struct requests *requests, struct inflight *inflight,
     strbuf_add(&text, " of ");
     strbuf_add_number(&text, requests->env.peers->count);
     strbuf_add(&text, " nodes");
-    end_unserved(requests, inflight, ERROR_NO_HANDLER, strbuf_span(&text));
+    requests_end_unserved(requests, inflight, ERROR_NO_HANDLER, strbuf_span(&text));
+}
+
+/* Holds or ends the request, and returns true, if its handler is moving (moving_handlers.h). */
+static bool hold_if_moving(struct requests *requests, struct inflight *inflight,
+                           const struct payload *payload)
+{
+    if (moving_handlers_find(&requests->moving, HANDLER_REQUEST, payload->path) == NULL)
+        return false;
+    if (inflight->copy == NULL &&
+        !inflight_copy(requests->table, inflight, payload->path, payload->type, payload->body)) {
+        requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
+                              span_text("too many requests wait for moving handlers; try again"));
+        return true;
+    }
+    inflight->moves = 0; /* the handler may return to the node that replied "moved" */
+    (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_MOVE, 0, (struct session_id){0});
+    count(requests->env.context, COUNTER_handler_move_waits);
+    return true;
 }
 
 /* Chooses a handler and sends the request. Returns true if the next request like this one would go
@@ -95,6 +111,8 @@ static bool route_request(struct requests *requests, struct inflight *inflight,
                           const struct payload *payload)
 {
     struct choice choice;
+    if (hold_if_moving(requests, inflight, payload))
+        return false;
     enum error error =
         handler_select_request(requests, payload->path, inflight, CHOICE_MESH, &choice);
     if (error == ERROR_NO_HANDLER) {
@@ -102,8 +120,9 @@ static bool route_request(struct requests *requests, struct inflight *inflight,
         return false;
     }
     if (error == ERROR_CLUSTER_ROUTING) {
-        end_unserved(requests, inflight, error,
-                     span_text("the nodes that serve the path can't be reached now; try again"));
+        requests_end_unserved(
+            requests, inflight, error,
+            span_text("the nodes that serve the path can't be reached now; try again"));
         return false;
     }
     error = choice.is_local ? send_to_handler(requests, inflight, payload, &choice)
@@ -125,8 +144,8 @@ bool requests_end_denied(struct requests *requests, struct inflight *inflight, s
         return false;
     enum error code =
         sessions_format_denied(requests->env.sessions, caller, permission, path, &text);
-    end_unserved(requests, inflight, code == ERROR_NOT_READY ? code : ERROR_DENIED,
-                 strbuf_span(&text));
+    requests_end_unserved(requests, inflight, code == ERROR_NOT_READY ? code : ERROR_DENIED,
+                          strbuf_span(&text));
     return true;
 }
 
@@ -154,7 +173,7 @@ static void retry_request(struct requests *requests, struct inflight *inflight)
         payload.body = arena_copy(&context->scratch, payload.body);
     }
     if (payload.path.data == NULL || payload.body.data == NULL) {
-        end_unserved(requests, inflight, ERROR_HANDLER_LOST, (struct span){0});
+        requests_end_unserved(requests, inflight, ERROR_HANDLER_LOST, (struct span){0});
         return;
     }
     count(context, COUNTER_requests_retried);

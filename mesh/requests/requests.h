@@ -4,6 +4,7 @@
 #define WEFT_MESH_REQUESTS_REQUESTS_H
 
 #include "mesh/requests/handler_health.h"
+#include "mesh/requests/moving_handlers.h"
 #include "mesh/requests/route_cache.h"
 #include "mesh/service_base/service_env.h"
 #include "proto/field_cache.h"
@@ -24,6 +25,7 @@ struct requests {
     void *gaps_owner;
     struct missing_topics *missing;
     struct handler_health health;
+    struct moving_handlers moving;
     uint8_t sender[REQUEST_PROPERTIES_BYTES_MAX]; /* properties of a caller (dispatch.h) */
 };
 
@@ -42,6 +44,11 @@ void requests_cancel_from_session(struct requests *requests, const struct sessio
                                   uint64_t correlation);
 void requests_cancel_from_node(struct requests *requests, const struct node *node,
                                uint64_t correlation);
+
+/* Ends a request that no handler gets. If it was sent once and lost, it may have been executed:
+ * then the outcome is HANDLER_LOST, whatever is found now. */
+void requests_end_unserved(struct requests *requests, struct inflight *inflight, enum error outcome,
+                           struct span text);
 
 /* Ends a request, and returns true, if its local caller is no longer permitted to resend it. */
 bool requests_end_denied(struct requests *requests, struct inflight *inflight, struct span path);

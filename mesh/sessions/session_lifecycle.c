@@ -89,13 +89,13 @@ void session_lifecycle_disconnect(struct sessions *sessions, struct session *ses
                                       [GOODBYE_CAUSE_REBALANCE] = DISCONNECT_REBALANCED,
                                       [GOODBYE_CAUSE_CONTROLLER] = DISCONNECT_BY_CONTROLLER};
     client_events_disconnected(sessions, session, reasons[cause], text);
+    session->leaving.cause = (uint8_t)cause;
     if (session->reconnect_ms > 0) {
         session_table_detach(sessions, session);
-        session_table_close_connection(sessions, session->connection);
+        session_table_abort_connection(sessions, session->connection);
         session_lifecycle_client_lost(sessions, session);
         return;
     }
-    session->leaving.cause = (uint8_t)cause;
     session->leaving.withholds_will = withholds_will;
     sessions_close(sessions, session, CLOSE_REASON_CONNECTION_LOST, text);
 }

@@ -164,6 +164,7 @@ enum error session_resume_hello(struct sessions *sessions, uint32_t connection,
         sessions_changed(sessions, session, SESSION_CHANGED_STATE);
     sessions_changed(sessions, session, SESSION_CHANGED_BACK);
     session->leaving.state = SESSION_STAYS;
+    session->leaving.cause = GOODBYE_CAUSE_NONE;
     session->hello_correlation = correlation;
     session->last_seen_ns = context->now_ns;
     keepalive_heartbeat(sessions, session);

@@ -192,15 +192,26 @@ bool session_table_attach(struct sessions *sessions, struct session *session, ui
     return true;
 }
 
-void session_table_close_connection(struct sessions *sessions, uint32_t connection)
+static void close_connection(struct sessions *sessions, uint32_t connection, bool is_abrupt)
 {
     struct mesh_output order = {
         .type = MESH_DISCONNECT,
         .channel = CHANNEL_CLIENT,
         .connection = connection,
+        .is_abrupt = is_abrupt,
     };
     outbox_action(sessions->context->outbox, &order);
     session_table_mark_closing(sessions, connection);
+}
+
+void session_table_close_connection(struct sessions *sessions, uint32_t connection)
+{
+    close_connection(sessions, connection, false);
+}
+
+void session_table_abort_connection(struct sessions *sessions, uint32_t connection)
+{
+    close_connection(sessions, connection, true);
 }
 
 bool session_table_is_closing(const struct sessions *sessions, uint32_t connection)

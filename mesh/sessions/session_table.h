@@ -112,6 +112,9 @@ bool session_table_attach(struct sessions *sessions, struct session *session, ui
 /* Closes a connection that has no session, and tolerates its late frames. */
 void session_table_close_connection(struct sessions *sessions, uint32_t connection);
 
+/* Does the same without waiting for the client to read what was sent. It is to resume at once. */
+void session_table_abort_connection(struct sessions *sessions, uint32_t connection);
+
 /* Returns the addresses of all other nodes: groups of node_address. Valid until the pull ends.
  * Empty for a transport whose clients could not use them. */
 struct span sessions_other_addresses(struct sessions *sessions, enum mesh_transport transport);

@@ -202,7 +202,7 @@ struct session {
         uint64_t since_ns; /* when this state began */
         uint32_t sent;     /* MOVE_SENT: messages sent to it by the last poll .. */
         bool had_backlog;  /* .. and whether more were waiting for credit */
-        uint8_t cause;     /* ENDED: enum goodbye_cause; see session_lifecycle_disconnect */
+        uint8_t cause;     /* enum goodbye_cause, from session_lifecycle_disconnect to a resume */
         bool withholds_will;
         bool is_drained; /* MOVED_UNLISTED: see emitter_drain_inbox */
     } leaving;

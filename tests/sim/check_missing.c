@@ -25,6 +25,13 @@ static const uint64_t MS = 1000000;
 static void on_heard(void *state, struct world *world, uint32_t client,
                      const struct message *message);
 
+static void on_open(void *state, struct world *world, uint32_t client)
+{
+    struct check_missing *check = state;
+    (void)world;
+    check->handler_lines += check->clients->all[client].asks_to_create != 0;
+}
+
 void check_missing_init(struct check_missing *check, struct world *world,
                         const struct faults *faults, struct sim_clients *clients)
 {
@@ -36,7 +43,8 @@ void check_missing_init(struct check_missing *check, struct world *world,
         .probes = calloc(clients->observers, sizeof *check->probes),
     };
     require(check->told != NULL && check->probes != NULL);
-    sim_clients_watch(clients, (struct sim_clients_watcher){.state = check, .on_heard = on_heard});
+    sim_clients_watch(clients, (struct sim_clients_watcher){
+                                   .state = check, .on_heard = on_heard, .on_open = on_open});
 }
 
 void check_missing_clear(struct check_missing *check)
@@ -60,6 +68,7 @@ void check_missing_register(struct check_missing *check, struct world *world, ui
     struct sim_client *record = &check->clients->all[client];
     if ((record->asks_to_create >> path & 1) != 0)
         return; /* once will do */
+    check->handler_lines += record->asks_to_create == 0;
     record->asks_to_create |= UINT32_C(1) << path;
     sim_clients_say(check->clients, world, client, KIND_REGISTER, correlation_of(check, path),
                     &registration_schema, &registration, (struct span){0});
@@ -128,6 +137,27 @@ static uint32_t best_of(uint32_t paths, const char *selector)
     return best;
 }
 
+/* Returns how many connections of handlers have ended. Each may cause one more report of every
+ * subscription. */
+static uint64_t count_losses(const struct check_missing *check, const struct world *world)
+{
+    uint64_t present = 0;
+    for (uint32_t client = 0; client < check->clients->count; client++)
+        present += check->clients->all[client].asks_to_create != 0 &&
+                   sim_clients_is_present(check->clients, world, client);
+    return check->handler_lines - present;
+}
+
+/* Returns whether one node may have declared another dead, and so lost its handlers. */
+static bool may_be_split(const struct check_missing *check, const struct world *world)
+{
+    for (uint32_t i = 0; i < world->nodes_count * world->nodes_count; i++) {
+        if (faults_excuse(check->faults, world, i / world->nodes_count, i % world->nodes_count))
+            return true;
+    }
+    return false;
+}
+
 static void judge_count(struct check_missing *check, struct world *world, uint32_t client,
                         uint32_t selector, const struct missing_topic *notice)
 {
@@ -135,10 +165,12 @@ static void judge_count(struct check_missing *check, struct world *world, uint32
     struct missing_told *told = told_at(check, world, node, selector, 0);
     uint64_t now_ns = clocks_read_ns(&world->nodes[node].clock, world->now_ns);
     uint64_t most = 1 + (now_ns - told->since_ns) / (QUIET_MS * MS);
-    check->heard[selector] += 1 + (uint64_t)notice->coalesced;
+    if (!may_be_split(check, world))
+        check->heard[selector] += 1 + (uint64_t)notice->coalesced;
     told->heard++;
     bool may_repeat = faults_is_on(check->faults, FAULT_REPEAT); /* one frame is two notices then */
-    if (check->heard[selector] > check->said[selector] && !may_repeat)
+    if (check->heard[selector] > check->said[selector] * (1 + count_losses(check, world)) &&
+        !may_repeat)
         world_fail(world, "missing",
                    "%s was subscribed %" PRIu64 " times, but %" PRIu64 " times is told of",
                    selectors[selector], check->said[selector], check->heard[selector]);

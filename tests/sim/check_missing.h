@@ -1,7 +1,8 @@
 /* check_missing.h - checks which handlers are told of subscriptions to missing topics (I25).
  * Only registered handlers are told, and only of real subscriptions: each once, or as part of a
- * count. A node tells its handlers of one selector at most once a second. In quiet exactly one
- * handler of the mesh is told: one at the longest path, preferably on the subscriber's node.
+ * count, and once more for each handler that may have been lost. A node tells its handlers of one
+ * selector at most once a second. In quiet exactly one handler of the mesh is told: one at the
+ * longest path, preferably on the subscriber's node.
  * Memory: check_missing_clear frees it. */
 #ifndef WEFT_TESTS_SIM_CHECK_MISSING_H
 #define WEFT_TESTS_SIM_CHECK_MISSING_H
@@ -32,6 +33,7 @@ struct check_missing {
     struct missing_probe *probes;
     uint32_t probes_count, probes_made, registrations;
     uint64_t notices, coalesced;
+    uint64_t handler_lines; /* connections that handlers have had */
 };
 
 void check_missing_init(struct check_missing *check, struct world *world,

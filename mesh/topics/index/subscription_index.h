@@ -33,7 +33,7 @@ struct subscription_entry {
     struct subscription_entry *next_of_session, *previous_of_session;
     /* Links it into a fan-out group (mesh/queue/fanout.h) instead of the trie node's list. */
     struct follower follower;
-    struct list *waitlist; /* in which it waits for a missing-topic handler; NULL: none */
+    struct list *waitlist; /* of mesh/requests/missing_topics.c; NULL: none */
     struct list_node in_waitlist;
     uint16_t bytes;
     uint8_t text[]; /* the selector */

@@ -1,0 +1,59 @@
+/* moving_handlers.h - keeps a path served while its only handler moves. When a node takes a handler
+ * away from its client, in a drain or by a disconnection, it announces each of its paths in the
+ * directory. Requests, logins and missing-topic notices for such a path wait at their own node.
+ *
+ *     handler's node                               caller's node
+ *         announces the path, unlists the handler  ->  a request waits
+ *         closes the connection when it is idle
+ *         the client registers on some node        ->  the request is sent there
+ *         withdraws the announcement
+ *
+ * An announcement ends HANDLER_RETURN_MS after the connection at the latest, and at once if the
+ * client itself goes away or unregisters. It also ends with its node, so a draining node stays
+ * until its announcements have ended. Nodes up to 0.5.0 store announcements, but do not wait.
+ * Memory: a record of MEMORY_PROPERTIES for each announcement of this node. */
+#ifndef WEFT_MESH_REQUESTS_MOVING_HANDLERS_H
+#define WEFT_MESH_REQUESTS_MOVING_HANDLERS_H
+
+#include "mesh/service_base/service_env.h"
+
+struct moving_handlers {
+    const struct service_env *env;
+    struct list own;  /* the announcements of this node */
+    uint64_t serials; /* pseudo-sessions used for them so far */
+    uint64_t changes; /* directory_handler_changes at the last update */
+    struct deadline poll;
+    bool is_due; /* the poll has expired since the last update */
+};
+
+void moving_handlers_init(struct moving_handlers *moving, const struct service_env *env);
+void moving_handlers_clear(struct moving_handlers *moving);
+
+/* Announces the handlers that the directory lists for a local session. Without memory, their paths
+ * have no handler during the move. */
+void moving_handlers_announce(struct moving_handlers *moving, const struct session *session);
+
+/* Handles the end of a session or its connection, while the directory still lists its handlers.
+ * They are expected back only if this node has ended it in order to move it. */
+void moving_handlers_disconnected(struct moving_handlers *moving, const struct session *session);
+
+/* Withdraws an announcement, if there is one, because the client has unregistered. */
+void moving_handlers_unregistered(struct moving_handlers *moving, const struct session *session,
+                                  enum handler_kind kind, struct span path);
+
+/* Returns the announcement to wait for, or NULL: that of the longest path at or above `path`,
+ * unless a connected handler is at least as specific. O(1) while no handler moves. */
+const struct handler *moving_handlers_find(const struct moving_handlers *moving,
+                                           enum handler_kind kind, struct span path);
+
+/* Returns whether the registration is on a live node, and its client is connected. */
+bool moving_handlers_is_connected(const struct handler *handler);
+
+/* Returns true if whatever waits must call moving_handlers_find again. O(1). */
+bool moving_handlers_update(struct moving_handlers *moving);
+
+/* Counts and logs a request, login or notice that has waited in vain. */
+void moving_handlers_report_timeout(const struct moving_handlers *moving, enum handler_kind kind,
+                                    struct span path);
+
+#endif
