@@ -117,6 +117,15 @@ async def two_drains_overlap(cluster):
         await asyncio.gather(first, cluster.stop(cluster.nodes[service.node()]))
 
 
+@scenario
+async def a_named_service_moves_without_a_gap(cluster):
+    nodes = [await cluster.start() for _ in range(2)]
+    service = await cluster.service(*(node.address for node in nodes), SERVICE_NAME="worker")
+    old, new = sorted(nodes, key=lambda node: node.node_name != service.node())
+    async with without_a_gap(cluster, service, new):
+        await cluster.stop(old)
+
+
 def certify(cluster, name):
     """Returns a self-signed certificate's file, and a node's settings for it."""
     path = os.path.join(cluster.mesh.folder, name)
@@ -253,6 +262,7 @@ if __name__ == "__main__":
     run_tests([all_nodes_are_replaced_and_go_silent, a_member_that_joined_later_survives_a_crash,
                a_hung_node_is_left_for_another_of_its_name,
                silent_addresses_do_not_delay_a_move, two_drains_overlap,
+               a_named_service_moves_without_a_gap,
                one_name_has_several_addresses_with_tls, a_load_balancer_lags,
                a_stopping_handler_serves_what_is_in_transit, a_handler_stops_during_a_move,
                a_write_in_doubt_ends_after_a_full_restart,
