@@ -177,6 +177,9 @@ static void add_up(struct req *req)
     }
     if (req->settings->checks)
         find_lost(req);
+    /* While a caller or handler moves, requests take two routes and may overtake each other. */
+    if (req->report.tally.reconnects > 0)
+        req->report.tally.checks.reordered = 0;
 }
 
 static bool run(struct req *req, const struct spawn *spawn)

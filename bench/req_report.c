@@ -79,6 +79,9 @@ void req_report_print(const struct bench_settings *settings, const struct req_re
     report_print_latency(settings, &report->tally.latency);
     cost_print(&report->meter, done(settings, report), "request");
     print_checks(settings, &report->tally.checks);
+    if (settings->checks && report->tally.reconnects > 0)
+        printf("           order not checked, because sessions reconnected %" PRIu64 " times\n",
+               report->tally.reconnects);
     print_failed(settings, report);
     report_print_verdict(req_report_has_passed(settings, report));
 }
@@ -96,6 +99,7 @@ static void add_requests(cJSON *to, const struct bench_settings *settings,
             cJSON_AddNumberToObject(outcomes, weft_error_name((enum weft_error)i),
                                     (double)tally->outcomes[i]);
     cJSON_AddNumberToObject(to, "failed_percent", failed_percent(settings, report));
+    cJSON_AddNumberToObject(to, "reconnects", (double)tally->reconnects);
     cJSON_AddNumberToObject(to, "rate_offered", settings->rate);
     cJSON_AddNumberToObject(to, "rate_done", rate_of(settings, report));
     cJSON_AddNumberToObject(to, "bytes_per_s", rate_of(settings, report) * settings->size_bytes);

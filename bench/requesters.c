@@ -17,6 +17,7 @@ struct requester {
     struct weft_client *client;
     uint32_t number, node;
     uint64_t sent; /* sequence of its last request */
+    bool was_open;
 };
 
 struct pending { /* in flight; pooled */
@@ -165,6 +166,15 @@ static void on_response(struct weft_client *client, const struct weft_response *
 
 /* ---- setting up ---- */
 
+static void on_opened(struct weft_client *client, const struct weft_opened *opened, void *user)
+{
+    struct requester *requester = user;
+    (void)client;
+    (void)opened;
+    requester->requesters->tally->reconnects += requester->was_open;
+    requester->was_open = true;
+}
+
 static uint64_t share(const struct requesters *requesters, uint64_t count)
 {
     return count <= requesters->first ? 0 : (count - requesters->first - 1) / requesters->step + 1;
@@ -202,7 +212,9 @@ bool requesters_open(struct requesters *requesters)
         const struct weft_options options = {.context = requesters->context,
                                              .servers = settings->servers[requester->node],
                                              .request_timeout_ms = settings->timeout_ms,
-                                             .no_reconnect = !settings->reconnects};
+                                             .no_reconnect = !settings->reconnects,
+                                             .opened = on_opened,
+                                             .user = requester};
         requester->client = login_new_client(settings, &options);
         weft_begin_anywhere(requester->client); /* among a host name's addresses */
         if (requester->client == NULL)

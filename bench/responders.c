@@ -12,6 +12,7 @@ struct responder {
     struct weft_client *client;
     struct tally_window *callers; /* one for each; NULL without checks */
     uint32_t server;
+    bool was_open;
 };
 
 uint32_t responders_wanted(const struct bench_settings *settings)
@@ -66,6 +67,15 @@ static void on_registered(struct weft_client *client, enum weft_error error, str
     fprintf(stderr, "weftbench: %s: %.*s\n", weft_error_name(error), (int)text.bytes, text.data);
 }
 
+static void on_opened(struct weft_client *client, const struct weft_opened *opened, void *user)
+{
+    struct responder *responder = user;
+    (void)client;
+    (void)opened;
+    responder->responders->tally->reconnects += responder->was_open;
+    responder->was_open = true;
+}
+
 static bool open_one(struct responders *responders, struct responder *responder, uint32_t number)
 {
     const struct bench_settings *settings = responders->settings;
@@ -74,7 +84,9 @@ static bool open_one(struct responders *responders, struct responder *responder,
         (struct responder){.responders = responders, .server = number % settings->servers_count};
     const struct weft_options options = {.context = responders->context,
                                          .servers = settings->servers[responder->server],
-                                         .no_reconnect = !settings->reconnects};
+                                         .no_reconnect = !settings->reconnects,
+                                         .opened = on_opened,
+                                         .user = responder};
     if (responders->seen != NULL) {
         responder->callers = calloc(settings->clients, sizeof *responder->callers);
         if (responder->callers == NULL)

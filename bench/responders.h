@@ -9,7 +9,7 @@
 struct responders {
     const struct bench_settings *settings;
     struct weft_context *context;
-    struct tally *tally;  /* only its checks are used */
+    struct tally *tally;  /* only its checks and reconnects are used */
     uint64_t *seen;       /* as in struct tally_marks; NULL: values are not checked */
     uint32_t first, step; /* this process has the handlers first, first + step, .. */
     uint32_t count, registered, refused;

@@ -15,6 +15,7 @@ struct tally {
     uint64_t outcomes[BENCH_OUTCOMES];  /* by number; the last entry counts all higher ones */
     uint64_t answered[BENCH_NODES_MAX]; /* requests that ended OK, by the server of the handler */
     struct histogram latency;           /* of requests that ended as expected or timed out */
+    uint64_t reconnects;                /* of callers and handlers */
     struct bench_checks checks;
 };
 
