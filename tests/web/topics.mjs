@@ -223,6 +223,10 @@ test('one thing may have the words of any client', async () => {
     };
     assert.deepEqual(await said(control.close({ matching: 'all' }, { reason: 'bye' })),
         await said(control.close({ filter: 'all' }, { text: 'bye' })));
+    assert.deepEqual(
+        await said(control.disconnect({ filter: 'all' }, { reason: 'bye', fireWill: true })),
+        { ...await said(control.close({ filter: 'all' }, { text: 'bye' })), verb: 9,
+            fire_will: true });
     assert.deepEqual(await said(control.sessions('all', { keys: ['a'] })),
         await said(control.sessions('all', { properties: ['a'] })));
     assert.equal((await said(control.members({ alsoGone: false }))).includes_gone, undefined);

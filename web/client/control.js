@@ -16,7 +16,8 @@ const MEMBER_STATES = ['', 'alive', 'suspect', 'dead', 'left'];
 const LOG_LEVELS = ['error', 'warn', 'info'];
 const HANDLER_KINDS = ['', 'request', 'authentication', 'missing-topic', 'direct'];
 const CHANGE_OPTIONS = ['dryRun', 'expectMax', ...CALL_OPTIONS];
-const CLOSE_OPTIONS = ['text', 'reason', ...CHANGE_OPTIONS];
+/** @type {Record<string, string[]>} */
+const VERB_OPTIONS = { CLOSE: ['text', 'reason'], DISCONNECT: ['text', 'reason', 'fireWill'] };
 const GRANTS_OPTIONS = ['principal', 'after', 'limit', ...CALL_OPTIONS];
 
 /**
@@ -158,7 +159,7 @@ export class Control {
      *  @param {Fields} fields @param {Uint8Array} [body] */
     async #change(verb, target, options, fields, body) {
         checkOptions('a change of sessions', options,
-            verb === 'CLOSE' ? CLOSE_OPTIONS : CHANGE_OPTIONS);
+            [...VERB_OPTIONS[verb] ?? [], ...CHANGE_OPTIONS]);
         const expectMax = readCount(options.expectMax, 'expectMax');
         // On the wire 0 means "no matter how many". Nothing may change, so it is enough to count.
         const isNone = expectMax === 0, dryRun = options.dryRun || isNone;
@@ -229,6 +230,12 @@ export class Control {
     /** @param {Target} target @param {import('./weft.js').CloseOptions} [options] */
     close(target, options = {}) {
         return this.#change('CLOSE', target, options, { text: options.text ?? options.reason });
+    }
+
+    /** @param {Target} target @param {import('./weft.js').DisconnectOptions} [options] */
+    disconnect(target, options = {}) {
+        return this.#change('DISCONNECT', target, options,
+            { text: options.text ?? options.reason, fire_will: options.fireWill });
     }
 
     /** @param {Target} target @param {Record<string, string | null>} properties

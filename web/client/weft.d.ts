@@ -584,6 +584,10 @@ export interface ChangeOptions extends CallOptions {
     /** Changes nothing anywhere if more sessions match, or if a node does not answer. */
     expectMax?: number;
 }
+export interface DisconnectOptions extends CloseOptions {
+    /** Does not withhold the will until the client has had time to return. */
+    fireWill?: boolean;
+}
 export interface CloseOptions extends ChangeOptions {
     /** The explanation that the clients receive. */
     text?: string;
@@ -627,6 +631,9 @@ export interface Control {
     top(options?: TraceOptions & { duration?: Duration }):
         Promise<TraceResult & { duration: number }>;
     close(target: Target, options?: CloseOptions): Promise<Changed>;
+    /** Ends the connections of sessions other than the caller's, so that their clients reconnect.
+     *  A session continues if it would outlive a lost connection. Nodes before 0.5.0 refuse. */
+    disconnect(target: Target, options?: DisconnectOptions): Promise<Changed>;
     /** null removes a property. */
     setProperties<P extends FieldsOf<P, string | null>>(target: Target, properties: P,
         options?: ChangeOptions): Promise<Changed>;
