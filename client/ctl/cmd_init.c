@@ -258,7 +258,8 @@ static void add_host_files(struct setup *setup)
            "           \"names\": [%s],\n"
            "           \"certificate\": \"tls.crt\", \"certificate_key\": \"tls.key\" },\n"
            "  \"mqtt\": { \"host\": \"%s\", \"certificate\": \"tls.crt\", "
-           "\"certificate_key\": \"tls.key\" }\n"
+           "\"certificate_key\": \"tls.key\",\n"
+           "            \"silent_close\": true }\n"
            "}\n",
            host, setup->seeds, setup->hosts_count,
            setup->min_members == 0 ? 1 : (unsigned)setup->min_members, setup->data_dir,
@@ -300,6 +301,7 @@ static void add_helm_files(struct setup *setup)
            "mqtt: { tlsSecret: %s-tls }\n"
            "networkPolicy: { enabled: true }\n"
            "config:\n"
+           "  mqtt: { silent_close: true }\n"
            "  web: { token_file: /keys/secret/tokens }\n",
            setup->release, setup->release, setup->web_names, setup->release);
     if (setup->min_members > 0)

@@ -433,6 +433,9 @@ enum config_type {
       "Unacknowledged QoS 1 and 2 messages to one client, which may request fewer.")               \
     X(MQTT_ALIASES_MAX, "mqtt.aliases_max", NUMBER, mqtt_aliases_max, 0, 1024,                     \
       "Topic aliases per connection and direction.")                                               \
+    X(MQTT_SILENT_CLOSE, "mqtt.silent_close", SWITCH, mqtt_closes_silently, 0, 1,                  \
+      "Closes a connection without DISCONNECT or CONNACK if its client should reconnect, as in "   \
+      "a drain. Some clients give up when they receive a reason code.")                            \
     X(MQTT_PAYLOADS, "mqtt.payloads", TEXT, mqtt_payloads, 1, 16,                                  \
       "Value type of payloads: `auto` detects JSON and text, and `binary` does not.")
 
@@ -540,7 +543,7 @@ struct config {
     char web_cookie[CONFIG_TEXT_BYTES], web_proxies[CONFIG_LIST_BYTES];
     char web_names[CONFIG_LIST_BYTES], web_origins[CONFIG_LIST_BYTES];
     char web_certificate[CONFIG_TEXT_BYTES], web_certificate_key[CONFIG_TEXT_BYTES];
-    bool mqtt_on, mqtt_websocket, mqtt_requires_certificate;
+    bool mqtt_on, mqtt_websocket, mqtt_requires_certificate, mqtt_closes_silently;
     char mqtt_plain_host[CONFIG_TEXT_BYTES];
     char mqtt_ws_address[CONFIG_TEXT_BYTES], mqtt_wss_address[CONFIG_TEXT_BYTES];
     uint32_t mqtt_port, mqtt_tls_port, mqtt_keepalive_max;

@@ -22,6 +22,7 @@ void mqtt_shared_configure(struct mqtt_shared *shared, const struct config *conf
         .inflight_max = (uint16_t)config->mqtt_inflight_max,
         .aliases_max = (uint16_t)config->mqtt_aliases_max,
         .detects_types = strcmp(config->mqtt_payloads, "auto") == 0,
+        .closes_silently = config->mqtt_closes_silently,
     };
     pthread_mutex_unlock(&shared->lock);
 }

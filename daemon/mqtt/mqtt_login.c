@@ -250,8 +250,12 @@ void mqtt_login_on_disconnect(struct mqtt_session *session, const struct mqtt_pa
     session->state = MQTT_ENDED;
 }
 
-static enum mqtt_reason reason_of_close(const struct client_goodbye *goodbye)
+static enum mqtt_reason reason_of_close(const struct mqtt_session *session,
+                                        const struct client_goodbye *goodbye)
 {
+    /* Administrative Action would not tell `session disconnect` from the final `session close`. */
+    if (goodbye->cause != GOODBYE_CAUSE_NONE && session->settings.closes_silently)
+        return MQTT_USE_ANOTHER_SERVER;
     if (goodbye->cause != GOODBYE_CAUSE_NONE)
         return goodbye->cause == GOODBYE_CAUSE_REBALANCE ? MQTT_USE_ANOTHER_SERVER
                                                          : MQTT_ADMINISTRATIVE_ACTION;
@@ -281,7 +285,8 @@ void mqtt_login_on_goodbye(struct mqtt_session *session, const struct message *m
     if (schema_decode(&client_goodbye_schema, message->fields, &goodbye) != ERROR_OK)
         goodbye = (struct client_goodbye){.reason = CLOSE_REASON_INTERNAL_ERROR};
     /* CONNACK has no codes for most close reasons. */
-    mqtt_output_end(
-        session, session->state == MQTT_OPEN ? reason_of_close(&goodbye) : MQTT_SERVER_UNAVAILABLE,
-        goodbye.text);
+    mqtt_output_end(session,
+                    session->state == MQTT_OPEN ? reason_of_close(session, &goodbye)
+                                                : MQTT_SERVER_UNAVAILABLE,
+                    goodbye.text);
 }

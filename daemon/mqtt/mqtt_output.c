@@ -137,6 +137,17 @@ static void trace_end(struct mqtt_session *session, enum mqtt_reason reason, str
     context->trace(session, &row);
 }
 
+/* Returns whether the client should simply connect again. Every client does so after a closed
+ * connection, but libmosquitto 2.0.11 ends its loop at any DISCONNECT, and mosquitto_sub exits at
+ * any CONNACK that refuses it. */
+static bool is_transient(const struct mqtt_session *session, enum mqtt_reason reason)
+{
+    return reason == MQTT_UNSPECIFIED_ERROR || reason == MQTT_SERVER_UNAVAILABLE ||
+           reason == MQTT_SERVER_BUSY || reason == MQTT_SERVER_SHUTTING_DOWN ||
+           reason == MQTT_USE_ANOTHER_SERVER ||
+           (reason == MQTT_QUOTA_EXCEEDED && session->state == MQTT_CONNECTING);
+}
+
 void mqtt_output_end(struct mqtt_session *session, enum mqtt_reason reason, struct span why)
 {
     struct mqtt_context *context = session->context;
@@ -144,9 +155,10 @@ void mqtt_output_end(struct mqtt_session *session, enum mqtt_reason reason, stru
         return;
     struct writer writer = mqtt_output_begin(&context->to_client, 16 + why.bytes);
     bool has_version = session->version != 0 || reason == MQTT_UNSUPPORTED_VERSION;
-    if (session->version == MQTT_V5) {
+    bool has_packet = !session->settings.closes_silently || !is_transient(session, reason);
+    if (has_packet && session->version == MQTT_V5) {
         put_last_packet(session, reason, why, &writer);
-    } else if (session->state != MQTT_OPEN && has_version &&
+    } else if (has_packet && session->state != MQTT_OPEN && has_version &&
                connack_code_of(reason) != CONNACK_NONE) {
         mqtt_packet_put_header(&writer, MQTT_CONNACK, 2);
         mqtt_packet_put_u16(&writer, (uint16_t)connack_code_of(reason));

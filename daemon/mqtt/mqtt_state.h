@@ -24,6 +24,7 @@ struct mqtt_settings {
     uint16_t keepalive_max_s; /* 0: no cap */
     uint16_t receive_max, inflight_max, aliases_max;
     bool detects_types;
+    bool closes_silently; /* mqtt.silent_close */
 };
 
 #define MQTT_SETTINGS_DEFAULT                                                                      \
