@@ -72,6 +72,13 @@ WEFT_EXPORT enum weft_error weft_allow(struct weft_client *client, uint64_t resp
 WEFT_EXPORT enum weft_error weft_deny(struct weft_client *client, uint64_t responder);
 WEFT_EXPORT enum weft_error weft_abstain(struct weft_client *client, uint64_t responder);
 
+/* Refuse a login temporarily, so that a reconnecting client keeps trying. No later step of the
+ * chain is consulted. Use weft_retry_later if the handler cannot decide now, as when its database
+ * is down, and weft_fail_login after an unexpected error, which also counts toward
+ * auth.failures_per_address. Nodes up to 0.5.0 deny the login. Return the same as weft_deny. */
+WEFT_EXPORT enum weft_error weft_retry_later(struct weft_client *client, uint64_t responder);
+WEFT_EXPORT enum weft_error weft_fail_login(struct weft_client *client, uint64_t responder);
+
 /* Allows a login that expires. Before it does, the node requests fresh credentials from the client,
  * which arrive here as another login. If no handler allows that, the session ends. Returns the same
  * as weft_allow. */

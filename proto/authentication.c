@@ -19,6 +19,7 @@ FIELDS(decision) = {
     FIELD(decision, 1, code, UINT, REQUIRED, UINT8_MAX),
     FIELD(decision, 2, lasts_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(decision, 3, claims, GROUPS, OPTIONAL, DECISION_CLAIMS_BYTES_MAX),
+    FIELD(decision, 4, retry, UINT, OPTIONAL, UINT8_MAX),
 };
 SCHEMA(decision);
 

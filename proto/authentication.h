@@ -28,12 +28,20 @@ enum decision_code {
     DECISION_LOST = 4, /* between nodes: no handler is available here, or it was lost */
 };
 
+/* Qualifies DECISION_DENY, so that nodes up to 0.5.0, which skip the field, deny the login. */
+enum decision_retry {
+    DECISION_RETRY_NEVER = 0,
+    DECISION_RETRY_LATER = 1,  /* the handler cannot decide now */
+    DECISION_RETRY_FAILED = 2, /* the handler has failed; so is any unknown value */
+};
+
 /* KIND_DECISION, from a handler, or from its node. Body, with ALLOW: groups of struct property that
  * the session gets: user properties, $Principal, $Roles, the geo keys. */
 struct decision {
     uint8_t code;       /* enum decision_code */
     uint64_t lasts_ms;  /* ALLOW: lifetime of the login, plus 1; 0: it does not expire */
     struct span claims; /* ALLOW: groups of struct property; a list repeats its key */
+    uint8_t retry;      /* DENY: enum decision_retry */
 };
 
 /* KIND_REAUTHENTICATE, from an open session. Answered by DONE or ERROR. A node requests one with

@@ -162,7 +162,7 @@ static void on_login(struct weft_client *client, const struct weft_login *login,
     }
     if (delivery != NULL && delivery->post != NULL)
         return;
-    (void)weft_deny(client, login->responder);
+    (void)weft_retry_later(client, login->responder);
     failure_log_record(&hook->failures, "too many logins are queued for it");
     if (delivery != NULL)
         delivery_free(delivery);

@@ -418,27 +418,39 @@ static const char *allow_login(struct weft_client *client, uint64_t responder,
     return error == WEFT_OK || error == WEFT_CANCELLED ? NULL : weft_last_mistake(client);
 }
 
+/* Answers a login whose response is not 2xx. Status 5xx is a web server's form of an exception. */
+static const char *refuse_login(struct weft_client *client, uint64_t responder, long status)
+{
+    if (status >= 500 || status == 408 || status == 429)
+        (void)weft_fail_login(client, responder);
+    else
+        (void)weft_deny(client, responder);
+    return status == 401 ? "it responded with status 401: does it have the secret from sign_file?"
+                         : "its status is not 200";
+}
+
 const char *webhook_body_response_login(struct weft_client *client, uint64_t responder,
                                         const struct http_response *response)
 {
-    const char *errmsg = "expected {\"decision\": \"allow\"}, \"deny\" or \"abstain\"";
-    if (response->status < 200 || response->status > 299) {
-        (void)weft_deny(client, responder);
-        return response->status == 401
-                   ? "it responded with status 401: does it have the secret from sign_file?"
-                   : "its status is not 200";
-    }
+    const char *errmsg = NULL;
+    if (response->status < 200 || response->status > 299)
+        return refuse_login(client, responder, response->status);
     cJSON *root = cJSON_ParseWithOpts(text_of(response), NULL, true);
     const char *decision = cJSON_GetStringValue(cJSON_GetObjectItemCaseSensitive(root, "decision"));
-    bool is_denied = decision != NULL && strcmp(decision, "deny") == 0;
-    if (decision != NULL && strcmp(decision, "allow") == 0)
+    if (decision == NULL)
+        decision = "";
+    if (strcmp(decision, "allow") == 0)
         errmsg = allow_login(client, responder, root, text_of(response));
-    else if (is_denied || (decision != NULL && strcmp(decision, "abstain") == 0))
-        errmsg = NULL;
-    if (is_denied || errmsg != NULL)
+    else if (strcmp(decision, "deny") == 0)
         (void)weft_deny(client, responder);
     else if (strcmp(decision, "abstain") == 0)
         (void)weft_abstain(client, responder);
+    else if (strcmp(decision, "retry_later") == 0)
+        (void)weft_retry_later(client, responder);
+    else
+        errmsg = "expected {\"decision\": \"allow\"}, \"deny\", \"abstain\" or \"retry_later\"";
+    if (errmsg != NULL)
+        (void)weft_deny(client, responder);
     cJSON_Delete(root);
     return errmsg;
 }

@@ -46,7 +46,7 @@ const char *webhook_body_response_reason(const struct http_response *response,
                                          char text[RESPONSE_REASON_BYTES]);
 
 /* Applies the server's decision to a login. Returns NULL, or an error message if the response is
- * invalid; the login is then denied. */
+ * invalid; the login is then denied, temporarily after a server error. */
 const char *webhook_body_response_login(struct weft_client *client, uint64_t responder,
                                         const struct http_response *response);
 

@@ -745,10 +745,22 @@ void auth_allowed(struct auth *auth, struct login *login, struct login_result *r
         login_admit(auth, login, result);
 }
 
-void auth_denied(struct auth *auth, struct login *login)
+void auth_denied(struct auth *auth, struct login *login, uint8_t retry)
 {
     require(login->state == LOGIN_BETWEEN_RULES);
-    login_deny(auth, login, DENIAL_BY_HANDLER);
+    if (retry == DECISION_RETRY_NEVER) {
+        login_deny(auth, login, DENIAL_BY_HANDLER);
+        return;
+    }
+    const struct claim claim = pending_logins_claim(auth->logins, login);
+    bool has_failed = retry != DECISION_RETRY_LATER;
+    log_failure(auth, &claim, NOTICE_LOGIN_REFUSED,
+                span_text(has_failed ? "the authentication handler failed"
+                                     : "the authentication handler asked to retry later"),
+                NULL);
+    if (has_failed) /* some handlers throw on a wrong password, which must not be free to guess */
+        count_failure(auth, &claim);
+    login_postpone(auth, login);
 }
 
 void auth_abstained(struct auth *auth, struct login *login)

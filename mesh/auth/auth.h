@@ -77,7 +77,7 @@ void auth_due(struct auth *auth, struct login *login);
 /* Report a rule's outcome, which ends the login or continues the chain. not_checked: there was no
  * memory, and the client is refused for now. lost: the handler is gone, and another is tried. */
 void auth_allowed(struct auth *auth, struct login *login, struct login_result *result);
-void auth_denied(struct auth *auth, struct login *login);
+void auth_denied(struct auth *auth, struct login *login, uint8_t retry); /* enum decision_retry */
 void auth_abstained(struct auth *auth, struct login *login);
 void auth_not_checked(struct auth *auth, struct login *login);
 void auth_lost(struct auth *auth, struct login *login);

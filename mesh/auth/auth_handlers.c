@@ -343,9 +343,10 @@ enum error auth_handlers_from_node(struct auth *auth, struct node *node,
 
 /* ---- decisions ---- */
 
-static void apply_decision(struct auth *auth, struct login *login, enum decision_code code,
+static void apply_decision(struct auth *auth, struct login *login, const struct decision *decision,
                            struct login_result *result)
 {
+    enum decision_code code = (enum decision_code)decision->code;
     login->state = LOGIN_BETWEEN_RULES;
     if (code != DECISION_LOST)
         handler_health_answered(&auth->requests->health, login->handler, login->handed_ns);
@@ -354,7 +355,7 @@ static void apply_decision(struct auth *auth, struct login *login, enum decision
         auth_allowed(auth, login, result);
         break;
     case DECISION_DENY:
-        auth_denied(auth, login);
+        auth_denied(auth, login, decision->retry);
         break;
     case DECISION_ABSTAIN:
         auth_abstained(auth, login);
@@ -420,7 +421,7 @@ enum error auth_handlers_decision_from_session(struct auth *auth, const struct s
         return ERROR_OK;
     }
     require(login != NULL && login->state == LOGIN_AT_SESSION); /* AT1 */
-    apply_decision(auth, login, (enum decision_code)decision.code, &result);
+    apply_decision(auth, login, &decision, &result);
     return ERROR_OK;
 }
 
@@ -438,7 +439,7 @@ enum error auth_handlers_decision_from_node(struct auth *auth, const struct node
     if (error != ERROR_OK)
         return error;
     if (is_pending)
-        apply_decision(auth, login, (enum decision_code)decision.code, &result);
+        apply_decision(auth, login, &decision, &result);
     else
         count_late(auth);
     return ERROR_OK;
@@ -457,7 +458,7 @@ static void lose_request(struct auth *auth, struct auth_request *request)
     }
     struct login *login = pending_logins_of_number(auth->logins, number);
     require(login != NULL && login->state == LOGIN_AT_SESSION); /* AT1 */
-    apply_decision(auth, login, DECISION_LOST, NULL);
+    apply_decision(auth, login, &lost, NULL);
 }
 
 /* Returns whether a connected handler has the same name. */
@@ -521,7 +522,7 @@ void auth_handlers_link_lost(struct auth *auth, uint64_t instance)
     struct login *login = NULL;
     while ((login = pending_logins_next(auth->logins, login)) != NULL) {
         if (login->state == LOGIN_AT_NODE && login->node == instance)
-            apply_decision(auth, login, DECISION_LOST, NULL);
+            apply_decision(auth, login, &lost, NULL);
     }
 }
 

@@ -310,7 +310,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
     "decision": [
         (1, "code", "uint", True, False, 255),
         (2, "lasts_ms", "uint", False, False, 18446744073709551615),
-        (3, "claims", "groups", False, False, 65536)],
+        (3, "claims", "groups", False, False, 65536),
+        (4, "retry", "uint", False, False, 255)],
     "command": [
         (1, "verb", "uint", True, False, 255),
         (2, "session", "id", False, False, 0),

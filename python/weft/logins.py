@@ -25,6 +25,7 @@ from .wire import Message, SessionId
 
 TO_LOGIN, TO_MISSING = 2, 3  # kinds of handlers, as REGISTER has them
 ALLOW, DENY, ABSTAIN = 1, 2, 3
+RETRY_LATER, RETRY_FAILED = 1, 2  # make DENY temporary
 
 # A node takes no decision with other ones, and the login would wait for it in vain.
 _KEY = re.compile(r"""[^\s"'()\[\],]{1,128}""")
@@ -35,12 +36,16 @@ CLAIMS_BYTES_MAX = 60000  # encoded; this only keeps the message's fields under 
 
 @dataclass(frozen=True)
 class Decision:
-    """The result of Login.allow(), deny() or abstain()."""
+    """The result of Login.allow(), deny(), abstain() or retry_later()."""
 
     code: int
     body: bytes = b""
     lasts_ms: int = 0  # plus 1; 0: for ever
     claims: bytes = b""
+    retry: int = 0
+
+
+_UNAVAILABLE, _FAILED = Decision(DENY, retry=RETRY_LATER), Decision(DENY, retry=RETRY_FAILED)
 
 
 @dataclass(frozen=True)
@@ -96,6 +101,11 @@ class Login:
         """Defers to the next step of auth.chain."""
         return Decision(ABSTAIN)
 
+    def retry_later(self) -> Decision:
+        """Refuses the login temporarily, so that a reconnecting client keeps trying. No later step
+        is consulted. Nodes up to 0.5.0 deny the login."""
+        return _UNAVAILABLE
+
 
 def _lasts_ms(lasts: Duration | None) -> int:
     """A length of time as a DECISION has it."""
@@ -125,9 +135,10 @@ class Logins(Requests):
 
     async def handle_logins(self, name: str, decide: Callable[[Login], Any]) -> Stop:
         """Registers an authentication handler for the step `handler:NAME` of auth.chain.
-        decide(login) may be async, and returns login.allow(..), login.deny() or login.abstain().
-        Any other result or an exception denies the login. Returns an async function that
-        unregisters the handler."""
+        decide(login) may be async, and returns login.allow(..), deny(), abstain() or retry_later().
+        Any other result denies the login. An exception refuses it temporarily, and counts toward
+        auth.failures_per_address. After login.timeout, the call is cancelled and auth.on_timeout
+        applies. Returns an async function that unregisters the handler."""
         must_be_callable(decide)
         return await self._serve(TO_LOGIN, name, decide)
 
@@ -165,33 +176,34 @@ class Logins(Requests):
             return
         decide = self._find_handler(TO_LOGIN, login.name, is_exact=True)
         try:
-            decision = decide(login) if decide is not None else None
+            decision = decide(login) if decide is not None else _UNAVAILABLE
         except FAILURES:
             LOG.exception("the login handler %s failed", login.name)
-            decision = None
+            decision = _FAILED
         if inspect.isawaitable(decision):
             self._deciding[work] = self._session.loop.create_task(self._wait(work, login, decision))
         else:
             self._decide(work, decision)
 
     async def _wait(self, work: Work, login: Login, waits_for: Awaitable[Any]) -> None:
-        decision = None
+        decision, deadline = _FAILED, asyncio.timeout(login.timeout)
         try:
-            async with asyncio.timeout(login.timeout):
+            async with deadline:
                 decision = await waits_for
         except FAILURES as why:
             if is_own_cancellation(why):
                 raise
             LOG.exception("the login handler %s failed", login.name)
-        if self._deciding.pop(work, None) is not None:
+        # The node's timer may fire after this one, so a reply could preempt auth.on_timeout.
+        if self._deciding.pop(work, None) is not None and not deadline.expired():
             self._decide(work, decision)
 
     def _decide(self, work: Work, decision: Any) -> None:
         if not isinstance(decision, Decision):
             decision = Decision(DENY)
         work[0].say(Kind.DECISION, wire.encode("decision", {
-            "code": decision.code, "lasts_ms": decision.lasts_ms, "claims": decision.claims}),
-            decision.body, work[1])
+            "code": decision.code, "lasts_ms": decision.lasts_ms, "claims": decision.claims,
+            "retry": decision.retry}), decision.body, work[1])
 
     def _forget_logins(self, channel: Channel) -> None:
         for work in [work for work in self._deciding if work[0] is channel]:

@@ -42,6 +42,31 @@ class Decisions(ClientTest):
                 (lambda login: login.allow(roles="*"), 2, {})):
             self.assertEqual(await self.decide(answer), (code, properties))
 
+    async def test_temporary_denials(self):
+        async def time_out(_):
+            raise TimeoutError("of the database, not of the login")
+
+        for answer, retry in ((lambda login: login.retry_later(), 1), (lambda _: 1 // 0, 2),
+                              (time_out, 2), (lambda login: login.deny(), 0), (lambda _: None, 0)):
+            self.assertEqual(await self.decide(answer), (2, {}))
+            decision = [each for each in self.nodes[0].heard if each.kind == Kind.DECISION][-1]
+            self.assertEqual(wire.decode("decision", decision.fields).get("retry", 0), retry)
+
+    async def test_a_slow_handler_leaves_the_decision_to_the_node(self):
+        node, cancelled = self.nodes[0], asyncio.Event()
+
+        async def hang(_):
+            try:
+                await asyncio.Future()
+            finally:
+                cancelled.set()
+
+        stop = await self.client.handle_logins("shop", hang)
+        node.say(Kind.AUTHENTICATE, "authenticate", b"", 3, name="shop", timeout_ms=1)
+        await cancelled.wait()
+        await stop()
+        self.assertEqual((node.count(Kind.UNREGISTER), node.count(Kind.DECISION)), (1, 0))
+
     async def test_how_long_a_login_lasts(self):
         for lasts, told in ((None, 0), (3600, 3600001), (0, 1), (-5, 1), (0.0001, 2),
                             (datetime.timedelta(days=1), 86400001), (1e300, (1 << 63) + 1)):

@@ -14,28 +14,31 @@ test('only a decision lets somebody in', async () => {
         ada: login => login.allow({ principal: 'Ada', roles: ['a', 'b'], properties: { x: '1' } }),
         bob: login => login.abstain(), eve: () => true, joe: () => ({ code: ALLOW }),
         kim: login => login.allow({ roles: ['*'] }), sue: () => Promise.reject(new Error('no db')),
+        tom: login => login.retryLater(),
     };
     const handling = client.handleLogins('shop', login => decisions[login.principal](login));
     assert.deepEqual((await mesh.done('REGISTER')).fields, { kind: 2, path: 'shop' });
     await handling;
     console.error = (...words) => logged.push(words.at(-1).message);
-    const answers = [];
+    const answers = [], retries = [];
     for (const [at, principal] of [...Object.keys(decisions), 'ada'].entries()) {
         mesh.say({
             kind: 'AUTHENTICATE', correlation: at + 1, body: writeGroups([], 'property'),
             fields: {
-                name: at < 6 ? 'shop' : 'other', principal, credentials: text('secret'),
+                name: at < 7 ? 'shop' : 'other', principal, credentials: text('secret'),
                 timeout_ms: 1000,
             },
         });
         const { correlation, fields, body } = await mesh.heard('DECISION');
         assert.equal(correlation, at + 1);
         answers.push([fields.code, readProperties(body)]);
+        retries.push(fields.retry ?? 0);
     }
     console.error = error;
     const allowed = { x: '1', $Principal: 'Ada', $Roles: '"a","b"' };
     assert.deepEqual(answers, [[ALLOW, allowed], [ABSTAIN, {}], [DENY, {}], [DENY, {}], [DENY, {}],
-        [DENY, {}], [DENY, {}]]);
+        [DENY, {}], [DENY, {}], [DENY, {}]]);
+    assert.deepEqual(retries, [0, 0, 0, 0, 2, 2, 1, 1], 'errors and retryLater() are temporary');
     assert.deepEqual(logged, ['"*" can\'t be a role', 'no db']);
     client.close();
 });

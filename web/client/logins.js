@@ -6,6 +6,7 @@ import { readProperties, writeProperties } from './properties.js';
 
 const TO_LOGIN = 2, TO_MISSING = 3; // kinds of handlers, as REGISTER has them
 const ALLOW = 1, DENY = 2, ABSTAIN = 3;
+const RETRY_LATER = 1, RETRY_FAILED = 2; // make DENY temporary
 // A node takes no decision with other ones, and the login would wait for it in vain.
 const KEY = /^[^\s"'()[\],]{1,128}$/, ROLE = /^(?!\*$)[^\s"'\\()[\],]{1,64}$/;
 
@@ -24,8 +25,12 @@ class Decision {
         this.body = body;
         this.lasts = lasts;
         this.claims = claims;
+        this.retry = 0;
     }
 }
+
+/** @param {number} retry */
+const temporaryDenial = retry => Object.assign(new Decision(DENY), { retry });
 
 /** A client wants to open a session, or says anew who it is. */
 class Login {
@@ -69,6 +74,10 @@ class Login {
     abstain() {
         return new Decision(ABSTAIN);
     }
+
+    retryLater() {
+        return temporaryDenial(RETRY_LATER);
+    }
 }
 
 export class Logins {
@@ -93,28 +102,30 @@ export class Logins {
         return this.#handlers.add({ kind: TO_MISSING, path }, then, options);
     }
 
-    /** Answers AUTHENTICATE. Whatever is no decision denies, so does an error.
+    /** Answers AUTHENTICATE. A result that is no decision denies; an error does so temporarily.
      *  @param {Incoming} message @param {import('./connection.js').Connection} connection */
     async decide({ correlation, fields, body }, connection) {
         const key = `login ${correlation}`, asked = { cancel() {} }, { requests } = connection;
         requests.set(key, asked);
         let decision;
         try {
-            decision = await this.#handlers.find(TO_LOGIN, fields.name)?.answer(
-                new Login(fields, body));
+            const handler = this.#handlers.find(TO_LOGIN, fields.name); // it may just have stopped
+            decision = handler ? await handler.answer(new Login(fields, body))
+                : temporaryDenial(RETRY_LATER);
         } catch (error) {
+            decision = temporaryDenial(RETRY_FAILED);
             console.error(`weft: the login handler "${fields.name}" failed:`, error);
         }
         if (requests.get(key) !== asked) return; // its node is lost
         requests.delete(key);
-        const { code, body: properties, lasts, claims } = decision instanceof Decision ? decision
-            : new Decision(DENY);
+        const { code, body: properties, lasts, claims, retry } = decision instanceof Decision
+            ? decision : new Decision(DENY);
         // The wire has the time plus 1: 0 is a login that does not end.
         const end = lasts < Infinity ? { lasts_ms: Math.floor(lasts) + 1 } : {};
         const reply = (/** @type {Partial<import('./codec.js').Outgoing>} */ said) =>
             this.#wire.reply(connection, { kind: 'DECISION', correlation, ...said });
         try {
-            reply({ fields: { code, ...end, claims }, body: properties });
+            reply({ fields: { code, ...end, claims, retry }, body: properties });
         } catch (error) {
             console.error(`weft: the login handler "${fields.name}" can't respond:`, error);
             reply({ fields: { code: DENY } });

@@ -145,7 +145,8 @@ export interface Client {
     handle(path: string, answer: Answer, options?: HandleOptions): Promise<Stop>;
 
     /** Registers an authentication handler for the step `handler:NAME` of `auth.chain`. The login
-     *  is denied if `decide` throws or returns anything but a Decision. */
+     *  is denied if `decide` returns anything but a Decision. If it throws, the login is refused
+     *  temporarily, and counts toward `auth.failures_per_address`. */
     handleLogins(name: string, decide: (login: Login) => Decision | Promise<Decision>,
         options?: CallOptions): Promise<Stop>;
     /** Calls `then` for each subscription at or below the path that matches no topic. If the
@@ -321,6 +322,9 @@ export interface Login {
     deny(): Decision;
     /** Defers to the next step of `auth.chain`. */
     abstain(): Decision;
+    /** Refuses the login temporarily, so that a reconnecting client keeps trying. No later step is
+     *  consulted. Nodes up to 0.5.0 deny the login. */
+    retryLater(): Decision;
 }
 export interface Allowance<P = Record<string, string>> {
     /** Default: the principal that the client claims. */
@@ -335,7 +339,7 @@ export interface Allowance<P = Record<string, string>> {
      *  unlimited. */
     lasts?: Duration;
 }
-/** The result of allow(), deny() or abstain(). */
+/** The result of allow(), deny(), abstain() or retryLater(). */
 export interface Decision {
     code: number;
 }

@@ -394,6 +394,7 @@ export const TABLES = {
         '1 code! uint 255',
         '2 lasts_ms uint',
         '3 claims groups 65536',
+        '4 retry uint 255',
     ],
     command: [
         '1 verb! uint 255',

@@ -604,7 +604,7 @@ enum { ROLES_VALUE_BYTES = ROLES_MAX * (ROLE_BYTES_MAX + 3) };
 
 /* ---- logins ---- */
 
-static const struct decision denial = {.code = DECISION_DENY};
+static const struct decision retry_later = {.code = DECISION_DENY, .retry = DECISION_RETRY_LATER};
 
 static bool send_decision(struct weft_client *client, enum slot_route route, uint64_t correlation,
                           const struct decision *decision, struct span properties)
@@ -628,7 +628,7 @@ void handlers_on_authenticate(struct weft_client *client, const struct message *
                             ? NULL
                             : slot_table_acquire(&client->slots, timers, client, SLOT_LOGIN, NULL);
     if (slot == NULL) { /* the handler has just gone, or no slot is free */
-        (void)send_decision(client, client->reading_from, message->correlation, &denial,
+        (void)send_decision(client, client->reading_from, message->correlation, &retry_later,
                             (struct span){0});
         return;
     }
@@ -670,7 +670,19 @@ static enum weft_error decide_login(struct weft_client *client, uint64_t respond
 
 enum weft_error weft_deny(struct weft_client *client, uint64_t responder)
 {
+    static const struct decision denial = {.code = DECISION_DENY};
     return decide_login(client, responder, &denial, (struct span){0});
+}
+
+enum weft_error weft_retry_later(struct weft_client *client, uint64_t responder)
+{
+    return decide_login(client, responder, &retry_later, (struct span){0});
+}
+
+enum weft_error weft_fail_login(struct weft_client *client, uint64_t responder)
+{
+    static const struct decision failure = {.code = DECISION_DENY, .retry = DECISION_RETRY_FAILED};
+    return decide_login(client, responder, &failure, (struct span){0});
 }
 
 enum weft_error weft_abstain(struct weft_client *client, uint64_t responder)

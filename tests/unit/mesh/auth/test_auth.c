@@ -342,6 +342,30 @@ Test(auth, deny_keeps_out_and_abstain_goes_on)
     cr_assert_eq(visitors_answer(passed), ERROR_OK, "a name registered nowhere abstains");
 }
 
+Test(auth, a_temporary_denial_ends_the_chain_and_only_a_failure_counts)
+{
+    visitors_city(2, "anonymous,handler:corp,allow");
+    uint32_t handler = visitors_handler(0, "corp");
+    for (uint32_t node = 0; node < 2; node++) {
+        cluster_nodes[node].config.auth_timeout_abstains = true;
+        for (uint8_t retry = DECISION_RETRY_LATER; retry <= DECISION_RETRY_FAILED + 1; retry++) {
+            const struct decision decision = {.code = DECISION_DENY, .retry = retry};
+            struct client_refused refused;
+            cluster_forget(handler);
+            uint32_t ada = visitors_hello(node, "ada", "x");
+            cluster_say(handler, KIND_DECISION,
+                        cluster_find(handler, KIND_AUTHENTICATE, 0)->correlation, &decision_schema,
+                        &decision, (struct span){0});
+            cr_assert_eq(visitors_answer(ada), ERROR_ACCESS_DENIED);
+            const struct message *message = cluster_find(ada, KIND_REFUSED, 0);
+            cr_assert_eq(schema_decode(&client_refused_schema, message->fields, &refused),
+                         ERROR_OK);
+            cr_assert_gt(refused.retry_after_ms, 0);
+            cr_assert_eq(cluster_nodes[node].logins_failed, retry - 1U);
+        }
+    }
+}
+
 Test(auth, silence_is_what_on_timeout_says)
 {
     visitors_city(1, "anonymous,handler:corp,allow");
