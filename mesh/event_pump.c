@@ -3,6 +3,7 @@
 
 #include "mesh/emit/system_events.h"
 #include "mesh/emit/window.h"
+#include "mesh/presence/room_members.h"
 #include "mesh/report.h"
 #include "mesh/requests/missing_topics.h"
 #include "mesh/sessions/restoration.h"
@@ -157,6 +158,8 @@ static void end_session(struct mesh *mesh, struct session *session)
 {
     lost_handlers_session_ending(&mesh->services->auth.lost, session);
     moving_handlers_disconnected(&mesh->services->requests.moving, session);
+    if (session->terms != NULL)
+        room_members_connection_ending(&mesh->services->presence, session);
     bool continues =
         session->terms != NULL && durable_session_ended(mesh->services->durable, session);
     const struct session_holdings holdings = restoration_holdings(session);

@@ -198,8 +198,8 @@ bool presence_entries_ended(struct presence_entries *entries, struct handler *ha
     struct presence_entry *presence = presence_of(handler);
     if (presence == NULL)
         return false;
-    bool may_stay =
-        reason == ENTRIES_FORGOTTEN || (reason == ENTRIES_CLOSED && presence->until_ns > 0);
+    bool is_moving = reason == ENTRIES_CLOSED || presence->state == ROOM_MOVED;
+    bool may_stay = reason == ENTRIES_FORGOTTEN || (is_moving && presence->until_ns > 0);
     if (presence->counts && may_stay && moved_make(entries) && hold_entry(entries, presence) &&
         handler_index_move(&entries->directory->handlers, handler, entries->moved))
         return true;

@@ -402,6 +402,22 @@ void room_members_reconfigured(struct presence *presence)
     copy_everyone(presence->members);
 }
 
+void room_members_connection_ending(struct presence *presence, const struct session *session)
+{
+    enum close_reason reason = session->reason;
+    bool is_expected_back = reason == CLOSE_REASON_CONNECTION_LOST ||
+                            reason == CLOSE_REASON_NODE_STOPPING || reason == CLOSE_REASON_MOVED ||
+                            reason == CLOSE_REASON_REPLACED;
+    struct room_entry entry;
+    uint32_t cursor = 0;
+    if (!is_expected_back || !attendance_of(presence, session)->is_in)
+        return;
+    while (next_entry(presence, session, &cursor, &entry)) {
+        entry.state = ROOM_MOVED;
+        (void)directory_room_entered(presence->env.directory, session->id, &entry);
+    }
+}
+
 void room_members_session_ended(struct presence *presence, const struct session *session)
 {
     struct attendance *attendance = attendance_of(presence, session);

@@ -41,6 +41,10 @@ void room_members_permissions_changed(struct presence *presence, struct session 
 /* Records the new rooms.everyone, after all sessions were moved to it. */
 void room_members_reconfigured(struct presence *presence);
 
+/* Handles the end of a named session's connection, while the directory still has its entries. If
+ * its client is expected back, it stays in its rooms for ENTRIES_MOVE_MS. */
+void room_members_connection_ending(struct presence *presence, const struct session *session);
+
 void room_members_session_ended(struct presence *presence, const struct session *session);
 
 /* Returns how many rooms the session's client has entered. */

@@ -257,6 +257,24 @@ Test(presence_index, lets_a_session_leave_that_moves_and_does_not_enter_again)
     all_see("chat", "");
 }
 
+Test(presence_index, keeps_a_named_session_while_its_client_reconnects)
+{
+    struct session_id ada = network_open(network, 0);
+    enter(0, ada, "chat", "ada", "busy");
+    network_run(network, 50);
+    all_watch("chat");
+    for (int returns = 1; returns >= 0; returns--) {
+        set_state(0, ada, ROOM_MOVED);
+        directory_room_left(acting(0), ada, span_text("chat"));
+        network_run(network, ENTRIES_MOVE_MS - 200);
+        all_see("chat", "ada 1 busy");
+        if (returns)
+            enter(0, ada, "chat", "ada", "busy");
+        network_run(network, 400);
+        all_see("chat", returns ? "ada 1 busy" : "");
+    }
+}
+
 /* ---- nodes that are lost, and come back ---- */
 
 /* Cuts a node off. It and the others hold each other dead. */
