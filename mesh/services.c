@@ -270,7 +270,8 @@ void services_session_changed(struct services *services, struct session *session
         request_recovery_returned(&services->requests, session);
     if ((changes & SESSION_CHANGED_LOSSY) != 0)
         room_watchers_session_lossy(&services->presence, session);
-    if (is_away && (changes & SESSION_CHANGED_STATE) != 0)
+    /* A named session has reported the end of its connection before it went offline. */
+    if (is_away && (changes & SESSION_CHANGED_STATE) != 0 && session->terms == NULL)
         moving_handlers_disconnected(&services->requests.moving, session);
     if (is_away && (changes & (SESSION_CHANGED_STATE | SESSION_CHANGED_AWAY)) != 0) {
         request_recovery_connection(&services->requests, session,
