@@ -28,6 +28,7 @@ nav:
       - concepts/messages.md
       - concepts/emit.md
       - concepts/durable-sessions.md
+      - concepts/moves.md
       - concepts/presence.md
       - concepts/session-control.md
       - concepts/session-listings.md

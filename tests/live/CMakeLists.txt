@@ -7,7 +7,7 @@ if(NOT TARGET weftd)
 endif()
 
 set(common TIMEOUT 300 SUBDIRECTORIES FIXTURES mqttjs npm oidc react runtimes)
-set(heavy chat_example
+set(heavy chat_example moves_matrix
   allocations attack authentication browser browser_tokens chaos dashboard directory
   draining fanout filter_commands hostile javascript_emit keys_load membership metrics_cost
   node_losses publishing oidc_login react released_mesh released_tools resume slow_reader
@@ -22,6 +22,10 @@ set(released chat_released_edits churn_released_marks control_released_commands
   shared_released)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
+  set_tests_properties(live_moves_matrix PROPERTIES TIMEOUT 600)
+  add_executable(moves_agent moves/agent.c)
+  target_link_libraries(moves_agent PRIVATE weft_options weft_posix weft_static)
+  set_target_properties(moves_agent PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/tests")
   foreach(name IN LISTS released)
     set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED releases)
   endforeach()
@@ -37,7 +41,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring
       shop mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies web_slow
-      chat_example chat_long_offline storage_round_trip
+      chat_example chat_long_offline storage_round_trip moves_matrix moves_long_matrix
       library_deltas library_examples library_retry libraries_of_others node_losses ${released})
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;

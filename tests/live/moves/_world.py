@@ -1,0 +1,196 @@
+"""_world.py - one run of the matrix: a cluster, a controller on a node that stays, and the traffic
+that goes on while sessions move. All sessions under test begin on the first node."""
+
+import asyncio
+import contextlib
+import dataclasses
+import inspect
+import json
+import os
+import pathlib
+import sys
+import time
+
+import _mqtt
+from _mesh import BIN, SMALL, Failed, check
+from _python import LIMIT_S, weft
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "logins"))
+from _users import hash_of  # noqa: E402
+
+PORTS = {"zmq": 7310, "web": 8310, "mqtt": 1883}
+PERIOD_S = 0.3  # between two calls of a stream, and between two looks at a condition
+WORKERS = ("unnamed", "named", "durable")  # the principals of the sessions under test
+PERMISSIONS = {"backend": ["*"], "extra": ["view_stats"], "worker": [
+    "send_to_handler", "register_handler", "read", "update", "modify", "enter_room", "view_room",
+    "view_session", "view_mesh", "authenticate"]}
+
+
+async def eventually(look, claim):
+    """Waits until look(), which may be async, returns a true value. A weft.Error counts as no."""
+    end = asyncio.get_running_loop().time() + LIMIT_S
+    while asyncio.get_running_loop().time() < end:
+        with contextlib.suppress(weft.Error):
+            value = look()
+            if value := await value if inspect.isawaitable(value) else value:
+                return value
+        await asyncio.sleep(PERIOD_S)
+    raise Failed(f"waited {LIMIT_S} s: {claim}")
+
+
+@dataclasses.dataclass
+class Call:
+    number: int
+    began: float
+    ended: float | None = None
+    error: Exception | None = None
+
+
+class Stream:
+    """Awaits action(number) again and again, and records each outcome in `calls`."""
+
+    def __init__(self, action):
+        self.calls, self.task = [], asyncio.create_task(self.run(action))
+
+    async def run(self, action):
+        while True:
+            self.calls.append(call := Call(len(self.calls), time.monotonic()))
+            try:
+                await action(call.number)
+            except (weft.Error, OSError) as why:
+                call.error = why
+            call.ended = time.monotonic()
+            await asyncio.sleep(PERIOD_S)
+
+
+class Balancer:
+    """A TCP load balancer for one of the nodes' ports, which uses world.backends in turn."""
+
+    async def start(self, world, port):
+        self.world, self.port, self.writers, self.turn = world, port, set(), 0
+        self.server = await asyncio.start_server(self.serve, world.host(250), port)
+        return self
+
+    async def serve(self, reader, writer):
+        self.turn += 1
+        nodes = self.world.backends
+        with contextlib.suppress(OSError, asyncio.CancelledError), contextlib.closing(writer):
+            if nodes:
+                far = await asyncio.open_connection(nodes[self.turn % len(nodes)].host, self.port)
+                with contextlib.closing(far[1]):
+                    await asyncio.gather(self.copy(reader, far[1]), self.copy(far[0], writer))
+
+    async def copy(self, reader, writer):
+        self.writers.add(writer)
+        with contextlib.suppress(OSError), contextlib.closing(writer):
+            while data := await reader.read(1 << 18):
+                writer.write(data)
+                await writer.drain()
+        self.writers.discard(writer)
+
+    def cut(self):
+        for writer in list(self.writers):
+            writer.transport.abort()
+
+
+class World:
+    def __init__(self, mesh, number, size):
+        self.mesh, self.number, self.size = mesh, number, size
+        self.nodes, self.backends, self.balancers, self.streams = [], [], [], {}
+        self.key, self.has_files, self.large_bytes = None, False, 0
+        self.is_moving, self.move_began = False, 0.0
+        self.interrupted = 0.0  # a call that began earlier may have been in flight
+        self.users = {"bystander": "worker", **dict.fromkeys(WORKERS, "worker,extra")}
+        self.settings = {
+            "drain.limit": "60s", "expect": size, "permissions": PERMISSIONS,
+            "auth.chain": ["anonymous", "users"], "auth.anonymous_roles": ["backend"],
+            "auth.users_file": self.path("users"), "auth.step_timeout": "15s",
+            "rebalance.exclude": "$Principal is '' or $Principal is 'bystander'",
+            "web.clients": True}
+        self.on_start, self.on_held, self.on_move = [], [], []  # coroutine functions
+        self.exits = contextlib.AsyncExitStack()
+
+    def path(self, name):
+        return os.path.join(self.mesh.folder, name)
+
+    def host(self, index):
+        """Each run has its own addresses, so that no node redials into another cluster."""
+        return f"127.{20 + os.getpid() % 200}.{self.number % 250}.{index + 1}"
+
+    def live(self):
+        return [node for node in self.nodes if node.process.poll() is None]
+
+    def spawn(self, index):
+        host, name = self.host(index), f"n{index}"
+        files = {"topics.file": self.path(f"{name}.topics")} if self.has_files else {}
+        config = pathlib.Path(self.path(f"{name}.json"))
+        config.write_text(json.dumps({**self.settings, **files}))
+        node = self.mesh.spawn(
+            name, "--config", str(config), "--host", host, "--web", "--mqtt", *SMALL,
+            *_mqtt.settings(f"web.host={host}", f"mqtt.host={host}"), port=PORTS["zmq"],
+            seeds=[f"{self.host(each)}:{PORTS['zmq'] + 1}" for each in range(self.size)])
+        node.host = host
+        return node
+
+    async def start_nodes(self):
+        self.nodes = [self.spawn(index) for index in range(self.size)]
+        await asyncio.to_thread(self.mesh.wait_ready, *self.nodes)
+
+    async def start(self):
+        pathlib.Path(self.path("users")).write_text(
+            "".join(f"{name} {hash_of(name)} {roles}\n" for name, roles in self.users.items()))
+        await self.start_nodes()
+        self.backends = self.nodes[:1]
+        self.balancers = [await Balancer().start(self, port) for port in PORTS.values()]
+        # Over WebSocket it learns no other address, so it returns to its node after a restart.
+        self.controller = weft.Client(f"ws://{self.nodes[-1].host}:{PORTS['web']}",
+                                      timeout=LIMIT_S)
+        await self.exits.enter_async_context(self.controller)
+        await self.wait_members()
+        for action in self.on_start:
+            await action()
+
+    async def stop(self):
+        for stream in self.streams.values():
+            stream.task.cancel()
+        await self.exits.aclose()
+        for node in self.live():
+            node.kill()
+        for balancer in self.balancers:
+            balancer.server.close()
+            balancer.cut()
+
+    async def wait_members(self):
+        async def agree():
+            rows = (await self.controller.status()).rows
+            return [row.members for row in rows if row.is_ready] == [count] * count
+
+        count = len(self.live())
+        await eventually(agree, f"{count} nodes are ready")
+
+    async def counter(self, name):
+        return sum(row.value for row in (await self.controller.counters()).rows if row.name == name)
+
+    async def ctl(self, *words):
+        """Runs weftctl at the controller's node. Returns its JSON output."""
+        process = await asyncio.create_subprocess_exec(
+            os.path.join(BIN, "weftctl"), "-s", self.nodes[-1].host, "-o", "json", "-t",
+            f"{LIMIT_S}s", *(["--server-key", self.key] if self.key else []), *words,
+            stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE)
+        out, err = await process.communicate()
+        check(out, f"weftctl {words} has a result: {err}")
+        return json.loads(out)
+
+    def stream(self, name, action):
+        if name not in self.streams:
+            self.streams[name] = Stream(action)
+
+    async def log_in(self, node, principal, name=""):
+        """Opens a bare MQTT session, and returns its streams. Raises OSError if it is refused."""
+        reader, writer = await asyncio.open_connection(node.host, PORTS["mqtt"])
+        self.exits.callback(writer.close)
+        writer.write(_mqtt.connect_packet(_mqtt.V3, name, user=principal, password=principal))
+        if (connack := await reader.read(4)) != b"\x20\x02\x00\x00":
+            writer.close()
+            raise ConnectionRefusedError(f"CONNACK {connack.hex()}")
+        return reader, writer
