@@ -683,7 +683,10 @@ enum error missing_topics_from_node(struct requests *requests, const struct node
                     directory_session_serves(requests->env.directory, HANDLER_MISSING_TOPIC, prefix,
                                              notice.handler);
     if (!is_there && find_handler(requests, selector, CHOICE_LOCAL, &choice) != ERROR_OK) {
-        if (find_move(requests, selector) == NULL || !accepts_returns(requests, node) ||
+        /* The handler may have moved while the notice was in transit. */
+        bool is_served = find_move(requests, selector) != NULL ||
+                         has_other_handler(requests, (struct session_id){0}, selector);
+        if (!is_served || !accepts_returns(requests, node) ||
             !return_notice(requests, node, notice))
             count(requests->env.context, COUNTER_missing_topics_unheard);
         return ERROR_OK;
