@@ -12,8 +12,8 @@ void config_gossip_warn(struct config *config)
     const struct gossip_config *gossip = &config->mesh.gossip;
     const uint64_t period_ms = gossip->period_ms;
     /* A suspicion lasts longer in a larger cluster, whose size only `expect` indicates. */
-    const uint64_t suspicion_ms =
-        suspicion_min_ns(gossip, config->mesh.expect > 3 ? config->mesh.expect : 3) / 1000000;
+    const uint32_t members = config->mesh.expect > 3 ? config->mesh.expect : 3;
+    const uint64_t suspicion_ms = suspicion_min_ns(gossip, members) / 1000000;
     const uint64_t min_ms = period_ms + suspicion_min_ns(gossip, 2) / 1000000;
     const uint64_t typical_ms = 2 * period_ms + suspicion_ms;
     const uint64_t max_ms = 2 * period_ms + suspicion_ms * gossip->suspicion_max;
@@ -25,16 +25,17 @@ void config_gossip_warn(struct config *config)
                     min_ms, DETECTION_MIN_MS);
     if (typical_ms > DETECTION_TYPICAL_MS)
         config_warn(config,
-                    "gossip.period_ms and gossip.suspicion_factor let a silent node go undetected "
-                    "for %" PRIu64 " ms, but named sessions assume at most %d ms: logins may time "
-                    "out, or get a new session instead of their own; lower them",
-                    typical_ms, DETECTION_TYPICAL_MS);
+                    "among %u nodes, a silent one goes undetected for %" PRIu64 " ms, but named "
+                    "sessions assume at most %d ms: logins may time out, or get a new session; "
+                    "lower gossip.period_ms, or gossip.suspicion_factor if you have raised it",
+                    members, typical_ms, DETECTION_TYPICAL_MS);
     else if (max_ms > DETECTION_MAX_MS)
         config_warn(config,
-                    "gossip.suspicion_max lets a node go undetected for %" PRIu64 " ms, but named "
-                    "sessions assume at most %d ms: in a partition, a session may expire with "
-                    "messages that its other copy lacks; lower it or gossip.period_ms",
-                    max_ms, DETECTION_MAX_MS);
+                    "among %u nodes, an unconfirmed failure can go undetected for %" PRIu64 " ms, "
+                    "but named sessions assume at most %d ms: in a partition, a session may expire "
+                    "with messages that its other copy lacks; lower gossip.period_ms, "
+                    "gossip.suspicion_factor or gossip.suspicion_max",
+                    members, max_ms, DETECTION_MAX_MS);
     /* The attempt that is running when the network returns may still fail. */
     if (2 * (uint64_t)gossip->redial_ms > DETECTION_RETURN_MS)
         config_warn(config,

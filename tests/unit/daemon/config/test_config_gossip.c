@@ -23,12 +23,12 @@ Test(config_gossip, each_assumption_is_reported_just_beyond_its_bound)
         const char *name, *within, *beyond, *warning;
     } cases[] = {
         {"gossip.period_ms", "375", "374", "declared dead after 1496 ms"},
-        {"gossip.period_ms", "750", "751", "gossip.suspicion_max lets a node go undetected"},
-        {"gossip.period_ms", "500", "1001", "silent node go undetected for 5005 ms"},
+        {"gossip.period_ms", "750", "751", "unconfirmed failure can go undetected for 15020 ms"},
+        {"gossip.period_ms", "500", "1001", "a silent one goes undetected for 5005 ms"},
         {"gossip.suspicion_max", "9", "10", "undetected for 16000 ms"},
-        {"gossip.suspicion_factor", "9", "20", "gossip.suspicion_factor let a silent node"},
+        {"gossip.suspicion_factor", "9", "20", "gossip.suspicion_factor if you have raised it"},
         {"gossip.redial_ms", "2500", "2501", "gossip.redial_ms is 2501"},
-        {"expect", "1000", "10000", "gossip.suspicion_max lets a node go undetected"},
+        {"expect", "1000", "10000", "among 10000 nodes"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const char *warning = warning_of(cases[i].name, cases[i].within);
