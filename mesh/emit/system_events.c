@@ -79,6 +79,12 @@ static const char *reason_of(const struct session *session)
 {
     if (session->stats.disconnect_reason == DISCONNECT_KEEPALIVE_TIMEOUT)
         return trace_reason_name(DISCONNECT_KEEPALIVE_TIMEOUT);
+    /* The node ends these connections as if they were lost, which must not look like a network
+     * failure to the operator who has caused it. */
+    if (session->stats.disconnect_reason == DISCONNECT_BY_CONTROLLER)
+        return "kicked";
+    if (session->stats.disconnect_reason == DISCONNECT_REBALANCED)
+        return trace_reason_name(DISCONNECT_REBALANCED);
     switch ((unsigned)session->reason) {
     case CLOSE_REASON_CLOSED_BY_CLIENT:
         return "normal";
@@ -100,7 +106,7 @@ static const char *reason_of(const struct session *session)
 static void put_event(struct writer *writer, const struct session *session, uint64_t wall_ms)
 {
     enum { VERSION_MQISDP = 3 }; /* MQTT 3.1 has another protocol name in CONNECT */
-uint8_t version = session->terms->mqtt_version;
+    uint8_t version = session->terms->mqtt_version;
     put_text(writer, "{\"clientid\":", property_of(session, KEY_NAME));
     put_text(writer, ",\"username\":", property_of(session, KEY_PRINCIPAL));
     put_text(writer, ",\"ipaddress\":", host_of(property_of(session, KEY_CLIENT_IP)));

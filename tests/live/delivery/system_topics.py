@@ -19,7 +19,9 @@ def each_connection_causes_two_events(mesh):
     a, b = cluster(mesh, 2)
     watcher = connect(a, "watcher", persistent=True)
     watcher.subscribe("$SYS/brokers/b/clients/#")
-    for reason, end in (("normal", lambda client: client.disconnect()),
+    disconnect = "session", "disconnect", "-f", "$Name is 'pump'", "--yes"
+    for reason, end in (("kicked", lambda client: mesh.ctl(a, *disconnect)),
+                        ("normal", lambda client: client.disconnect()),
                         ("tcp_closed", lambda client: client.close())):
         device = connect(b, "pump", V3, persistent=True)
         expect_event(watcher, "b/clients/pump/connected", clientid="pump", proto_ver=4,
