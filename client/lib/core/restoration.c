@@ -34,7 +34,8 @@ enum restoration_outcome restoration_on_reply(struct restoration *restoration, s
         return RESTORATION_FINAL;
     }
     uint32_t refusals = ++restoration->refusals;
-    uint64_t pause_ms = refusals < REFUSALS_OVERDUE ? RETRY_MS << (refusals - 1) : RETRY_MAX_MS;
+    uint64_t pause_ms =
+        refusals < REFUSALS_OVERDUE ? (uint64_t)RETRY_MS << (refusals - 1) : RETRY_MAX_MS;
     if (pause_ms < reply->retry_after_ms)
         pause_ms = reply->retry_after_ms;
     slot->timer.fire = retry;
