@@ -30,6 +30,13 @@ if(WEFT_PROFILE STREQUAL "release")
     set_tests_properties(live_${name} PROPERTIES FIXTURES_REQUIRED releases)
   endforeach()
   set_tests_properties(live_storage_round_trip PROPERTIES TIMEOUT 600)
+  # The chat example runs in a network namespace of its own, where npm cannot download anything.
+  if(WEFT_NODE)
+    weft_test(chat_packages LABEL live TIMEOUT 600
+      COMMAND "${WEFT_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/chat/_install.mjs")
+    set_tests_properties(chat_packages PROPERTIES FIXTURES_SETUP chat)
+    set_tests_properties(live_chat_example live_chat_long_offline PROPERTIES FIXTURES_REQUIRED chat)
+  endif()
 elseif(WEFT_PROFILE STREQUAL "dev")
   # Under sanitizers not those that only measure, load or walk through what others walk through: an
   # allocator of the sanitizer's own is not to be counted, its speed not to be loaded, and nothing
