@@ -61,7 +61,7 @@ struct client_hello {
     bool closes_at_limit;       /* from a front end whose protocol cannot refuse a single message */
     struct session_id previous; /* with a name: the session whose connection was lost */
     uint16_t keepalive_s;       /* from a front end that enforces it; only for display */
-    uint8_t mqtt_version; /* from the MQTT front end: the protocol level of CONNECT */
+    uint8_t mqtt_version;       /* from the MQTT front end: the protocol level of CONNECT */
 };
 
 /* KIND_WELCOME, the answer to HELLO. Body: groups of struct node_address: all known members, this

@@ -679,8 +679,8 @@ bool config_check_all(struct config *config, struct config_error *error)
     warn_handler_lockout(config);
     warn_weak_guarantees(config);
     warn_mqtt(config);
- config_gossip_warn(config);
- config->mesh.name = config->name;
+    config_gossip_warn(config);
+    config->mesh.name = config->name;
     config->mesh.cluster = config->cluster;
     config->mesh.zone = config->zone;
     return true;

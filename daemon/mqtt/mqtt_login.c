@@ -110,7 +110,7 @@ static void send_hello(struct mqtt_session *session, const struct mqtt_connect *
         .name = session->has_assigned_id ? assigned_id(session, name) : connect->client_id,
         .closes_at_limit = connect->version != MQTT_V5,
         .mqtt_version = (uint8_t)connect->version,
- .takes_large = true,
+        .takes_large = true,
         .is_fresh = connect->is_clean,
         .keepalive_s = session->keepalive_s,
         .expiry_s = session->expiry_s,

@@ -24,7 +24,7 @@ bool session_terms_set(struct sessions *sessions, struct session *session,
     terms->will_delay_s = hello->will_delay_s;
     terms->previous = hello->previous;
     terms->mqtt_version = hello->mqtt_version;
- terms->is_fresh = hello->is_fresh;
+    terms->is_fresh = hello->is_fresh;
     terms->has_will = hello->will.bytes > 0;
     terms->will = span_of(terms->bytes, hello->will.bytes);
     terms->will_value = span_of(terms->bytes + hello->will.bytes, hello->will_value.bytes);

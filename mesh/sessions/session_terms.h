@@ -11,8 +11,8 @@ struct session_terms {
     uint32_t expiry_s; /* as granted */
     uint32_t will_delay_s;
     uint64_t will_limit_ns; /* pending logins postpone the will no further; 0: none has yet */
-    uint8_t mqtt_version; /* as in HELLO */
- bool is_fresh;
+    uint8_t mqtt_version;   /* as in HELLO */
+    bool is_fresh;
     bool has_password;            /* the step `users` has allowed the login */
     bool has_logged_prefix;       /* see foreign_prefix.h */
     bool was_login_slow;          /* so its client may have given up before it received WELCOME */
