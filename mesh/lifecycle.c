@@ -532,9 +532,14 @@ static void poll_moves(struct mesh *mesh)
          i++) {
         struct session *session = sessions_rotate_unparked(mesh->sessions);
         drain->unpolled--;
-        if (session == NULL || !is_connected(session) || session->leaving.state == SESSION_STAYS)
+        if (session == NULL || !is_connected(session))
             continue;
-        lifecycle_advance_move(mesh, session);
+        /* A session that was still arriving from another node when request_due_moves passed its
+         * slot would otherwise stay until drain.limit, and then lose its calls and handlers. */
+        if (session->leaving.state != SESSION_STAYS)
+            lifecycle_advance_move(mesh, session);
+        else if (session->arrived != 0 && session->slot < drain->next)
+            request_move(mesh, session);
         closed += !is_connected(session);
     }
     event_pump_dispatch(mesh);

@@ -236,6 +236,21 @@ Test(failover_drain, sends_clients_on_if_another_node_drains_too)
     cr_assert(returners_stay(&client));
 }
 
+/* The client has its WELCOME from node 1, but has not sent the frame that completes the move when
+ * that node begins to drain too. */
+Test(failover_drain, sends_on_a_client_that_was_still_arriving)
+{
+    drain(0);
+    returners_hello(&client, 1);
+    cluster_wait_ms(50);
+    cr_assert_eq(returners_answer(&client), ERROR_OK);
+    drain(1);
+    cr_assert_eq(cluster_letters(client.connection, KIND_MOVE), 0);
+    cr_assert(returners_stay(&client));
+    cluster_wait_ms(500);
+    cr_assert_eq(cluster_letters(client.connection, KIND_MOVE), 1);
+}
+
 Test(failover_drain, ends_in_time_also_if_all_nodes_drain)
 {
     uint32_t former = client.connection;
