@@ -291,6 +291,8 @@ static void reply_to_node(struct auth *auth, uint64_t instance, uint64_t number,
         .fields = &decision,
         .body = properties,
     };
+    if (decision.code == DECISION_LOST)
+        moving_handlers_flush(&auth->requests->moving);
     /* If it cannot be sent, the login's node times the request out. */
     (void)peers_send(auth->env.peers, node, &message);
 }

@@ -561,6 +561,7 @@ static bool return_notice(struct requests *requests, const struct node *node,
 {
     struct send_queue *queue = peers_queue(requests->env.peers, node);
     notice.is_returned = true;
+    moving_handlers_flush(&requests->moving);
     return queue != NULL && send_notice(queue, &notice, (struct span){0}) == ERROR_OK;
 }
 

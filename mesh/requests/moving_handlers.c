@@ -129,7 +129,12 @@ void moving_handlers_announce(struct moving_handlers *moving, const struct sessi
         if (kind <= HANDLER_MISSING_TOPIC)
             announce_path(moving, session, kind, path);
     }
-    directory_push(directory); /* before this node returns a request as "moved" */
+}
+
+void moving_handlers_flush(const struct moving_handlers *moving)
+{
+    if (directory_has_moving_handlers(moving->env->directory))
+        directory_push(moving->env->directory);
 }
 
 void moving_handlers_disconnected(struct moving_handlers *moving, const struct session *session)

@@ -33,6 +33,11 @@ void moving_handlers_clear(struct moving_handlers *moving);
  * have no handler during the move. */
 void moving_handlers_announce(struct moving_handlers *moving, const struct session *session);
 
+/* Sends the directory's pending entries. Call it before a request, login or notice is returned to
+ * its node. That node waits only if it has both the announcement and the handler's removal, and the
+ * reply would otherwise overtake them, because the log is pushed at intervals. */
+void moving_handlers_flush(const struct moving_handlers *moving);
+
 /* Handles the end of a session or its connection, while the directory still lists its handlers.
  * They are expected back only if this node has ended it in order to move it. */
 void moving_handlers_disconnected(struct moving_handlers *moving, const struct session *session);

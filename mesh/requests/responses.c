@@ -119,6 +119,7 @@ void responses_end_moved(struct requests *requests, struct inflight *inflight,
         .message = payload->path,
         .owner = owner,
     };
+    moving_handlers_flush(&requests->moving);
     send_to_caller(requests, inflight, KIND_RESPONSE, 0, &response, (struct span){0},
                    payload->body);
     responses_forget(requests, inflight, ERROR_MOVED);

@@ -258,3 +258,49 @@ Test(moving_handlers, notices_of_a_lost_node_go_to_another_handler)
     cluster_wait_ms(15000);
     expect_unserved_notice(second);
 }
+
+/* Lets what the caller's node has sent since cluster_hold reach node 0 in the instant in which that
+ * withdraws its handlers, before the next regular push of its log. */
+static void cross_with_drain(void)
+{
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    while (!directory_has_moving_handlers(cluster_nodes[0].mesh->directory))
+        cluster_wait_ms(1);
+    cluster_release_all();
+    cluster_wait_ms(500);
+}
+
+Test(moving_handlers, a_login_that_crosses_the_announcement_waits)
+{
+    (void)serve(0, HANDLER_AUTHENTICATION, "corp");
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    uint32_t ada = visitors_hello(2, "ada", "secret");
+    cross_with_drain();
+    cr_assert_null(cluster_find(ada, KIND_REFUSED, 0));
+    visitors_decide(serve(1, HANDLER_AUTHENTICATION, "corp"), DECISION_ALLOW);
+    cr_assert_eq(visitors_answer(ada), ERROR_OK);
+}
+
+Test(moving_handlers, a_notice_that_crosses_the_announcement_waits)
+{
+    (void)serve(0, HANDLER_MISSING_TOPIC, "prices");
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    subscribe(caller, "prices/tea");
+    cross_with_drain();
+    expect_unserved_notice(serve(1, HANDLER_MISSING_TOPIC, "prices"));
+}
+
+Test(moving_handlers, a_request_that_crosses_a_disconnection_waits)
+{
+    uint32_t worker = serve(0, HANDLER_REQUEST, "desk"), admin = cluster_open(0, NULL, NULL);
+    const struct command command = {.verb = COMMAND_DISCONNECT,
+                                    .session = cluster_clients[worker].session};
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    cluster_request(caller, 1, "desk", "tea");
+    cluster_say(admin, KIND_COMMAND, 1, &command_schema, &command, (struct span){0});
+    cluster_release_all();
+    cluster_wait_ms(500);
+    cr_assert_null(cluster_find(caller, KIND_RESPONSE, 1));
+    answer_first(serve(1, HANDLER_REQUEST, "desk"));
+    cr_assert_eq(cluster_outcome(caller, 1), ERROR_OK);
+}
