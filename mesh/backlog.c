@@ -14,6 +14,7 @@
 #include "mesh/queue/fanout.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/receive.h"
+#include "mesh/session_timeouts.h"
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/write_timeouts.h"
 #include "proto/pack.h"
@@ -162,10 +163,19 @@ static enum backlog_verdict check_rate_limits(struct mesh *mesh, const struct me
     return BACKLOG_ACCEPT;
 }
 
+static bool is_paused_call(const struct mesh *mesh, const struct mesh_input *input,
+                           const struct session *session, const struct message *message)
+{
+    return session->leaving.state == SESSION_UNLISTED && session->resends_calls &&
+           max_replies(message) > 0 && backlog_may_wait(mesh, input, BUSY_PAUSE_MS);
+}
+
 enum backlog_verdict backlog_check(struct mesh *mesh, const struct mesh_input *input,
                                    struct session *session, const struct message *message)
 {
     uint64_t since_ns = mesh->context.now_ns - input->now_ns;
+    if (session->leaving.is_paused && is_paused_call(mesh, input, session, message))
+        return BACKLOG_HOLD;
     if (!must_flush_held(mesh) &&
         ((!has_reply_capacity(session, message) && is_reading(mesh, &session->outbound)) ||
          topics_must_wait(mesh->topics, session, message, since_ns) ||

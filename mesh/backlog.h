@@ -12,6 +12,7 @@
  *     - a client's message, while its send queue has no space for the reply
  *     - a command, while too many earlier ones wait for other nodes (mesh/commands/commands.h)
  *     - a client's message over its session's rate limit (mesh/sessions/rate_limits.h)
+ *     - a call of a client that is about to be moved, until its earlier ones end (lifecycle.c)
  *     - a client's frame, while a node without seeds starts (lifecycle_holds_clients)
  *     - a request from a node that is not yet known as a member
  *
@@ -83,7 +84,7 @@ static inline bool backlog_must_check(const struct session *session, const struc
 {
     return message->kind == KIND_SET || message->kind == KIND_EMIT || message->kind == KIND_ACK ||
            message->kind == KIND_COMMAND || session->emitted_subscriptions > 0 ||
-           session->outbound.others >= session->admission_threshold;
+           session->leaving.is_paused || session->outbound.others >= session->admission_threshold;
 }
 
 /* Holds one message of a peer, bytes from .. to of its frame. Later requests overtake it, because

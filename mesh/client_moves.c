@@ -23,18 +23,6 @@ static void begin_round(void *self)
     mesh->moves.arrivals = sessions_moves(mesh->sessions)->arrivals;
 }
 
-static bool has_handlers(const struct mesh *mesh, const struct session *session)
-{
-    struct handler_cursor cursor = {0};
-    enum handler_kind kind;
-    struct span path;
-    while (directory_handler_of_session(mesh->directory, session->id, &cursor, &kind, &path)) {
-        if ((unsigned)kind < OWNERSHIP_KIND_LISTENER)
-            return true;
-    }
-    return false;
-}
-
 /* Returns whether a move would cost the session more than level 0 messages.
  *
  * Handlers are placed on purpose, for redundancy and for local requests, and a round would gather
@@ -42,7 +30,7 @@ static bool has_handlers(const struct mesh *mesh, const struct session *session)
  * expiry ends with its connection, so it keeps only what its client repeats. */
 static bool would_lose_something(const struct mesh *mesh, const struct session *session)
 {
-    if (has_handlers(mesh, session))
+    if (local_handlers_count_of(mesh->services->requests.local_handlers, session->slot) > 0)
         return true;
     if (session->terms != NULL && session->is_durable && session->terms->expiry_s > 0)
         return false;

@@ -11,6 +11,7 @@
 #include "mesh/failover/session_replicator.h"
 #include "mesh/report.h"
 #include "mesh/services.h"
+#include "mesh/session_timeouts.h"
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_resume.h"
@@ -444,6 +445,24 @@ static bool has_finished_calls(const struct mesh *mesh, const struct session *se
             in_flight == emitter_in_flight(mesh->services->emitter, session));
 }
 
+/* A client with a single connection is closed when nothing is in flight. If its calls overlap, that
+ * never happens: it would stay until drain.limit, without its handlers, and then lose its calls.
+ * So requests to its ID begin to wait at their callers, and once it owes no response, its own new
+ * calls stay unread. It sends those to its next node.
+ *
+ * Neither helps while a request from before the move is running, and both could harm: quick calls
+ * would wait for a long one, whose handler may in turn be calling this client. */
+static void quiesce_session(struct mesh *mesh, struct session *session)
+{
+    const struct session_work work = services_work_of(mesh->services, session);
+    uint64_t now_ns = mesh->context.now_ns, since_ns = session->leaving.since_ns;
+    bool is_all_new = work.oldest_request_ns > since_ns;
+    if (is_all_new && work.is_serving_direct && now_ns - since_ns >= BUSY_DIRECT_MS * MS_NS)
+        moving_handlers_announce_direct(&mesh->services->requests.moving, session);
+    session->leaving.is_paused = is_all_new && session->resends_calls && !work.is_serving &&
+                                 now_ns - work.oldest_request_ns < BUSY_PAUSE_MS * MS_NS;
+}
+
 void lifecycle_advance_move(struct mesh *mesh, struct session *session)
 {
     static const uint64_t min_ns[] = {
@@ -459,6 +478,8 @@ void lifecycle_advance_move(struct mesh *mesh, struct session *session)
         failover_follow(&mesh->services->failover, session);
     if (mesh->context.now_ns - session->leaving.since_ns < min_ns[state])
         return;
+    if (state == SESSION_UNLISTED)
+        quiesce_session(mesh, session);
     if (mesh->drain.stage != DRAIN_ON && !sessions_drain_has_moved(session)) {
         /* A client that has found no other node searches until its connection ends. */
         if (state == SESSION_MOVE_SENT || has_finished_calls(mesh, session))
@@ -549,8 +570,10 @@ static bool is_drained(struct mesh *mesh)
 {
     bool has_clients =
         sessions_drain_connected(mesh->sessions) > 0 || session_import_count(mesh->sessions) > 0;
-    return departure_advance(mesh->services->durable, has_clients) &&
-           mesh->services->requests.moving.own.count == 0 &&
+    /* If all nodes are stopping, no handler can return. */
+    bool awaits_handlers = mesh->services->requests.moving.count > 0 &&
+                           departure_has_staying_member(mesh->services->durable);
+    return departure_advance(mesh->services->durable, has_clients) && !awaits_handlers &&
            durable_is_flushed(mesh->services->durable) &&
            session_replicator_waiting(&mesh->services->failover) == 0;
 }

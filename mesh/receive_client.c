@@ -563,8 +563,10 @@ void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size
     struct message message;
     enum error error;
     if (input->type == MESH_CONNECTION_LOST) {
-        if (session != NULL)
-            emitter_session_hung_up(mesh->services->emitter, session);
+        if (session == NULL)
+            return;
+        session->resends_calls = false; /* so calls that were paused for a move must run here */
+        emitter_session_hung_up(mesh->services->emitter, session);
         return;
     }
     reader_init(&frame, receive_rest(input, read));
@@ -573,6 +575,8 @@ void receive_client_held(struct mesh *mesh, const struct mesh_input *input, size
     if (session != NULL)
         keepalive_touch(mesh->sessions, session);
     while (session != NULL && message_next(&frame, &message, &error)) {
+        if (message.kind == KIND_GOODBYE)
+            session->resends_calls = false;
         if (message.kind == KIND_CREDIT)
             session = process_message(mesh, session, input->connection, &message);
     }

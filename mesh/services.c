@@ -58,7 +58,6 @@ struct services *services_new(struct context *context, struct sessions *sessions
     commands->on_timeout = commands_due;
     requests->on_timeout = request_recovery_due;
     distribute_env(services);
-    moving_handlers_init(&requests->moving, &services->env);
     /* Requests from other nodes have a table of the same size, so that neither kind can crowd out
      * the other. */
     uint32_t inflight_max = context->config->requests_in_flight_max;
@@ -79,6 +78,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     requests->table = inflight_new(context, inflight_max, inflight_max, sessions_capacity(sessions),
                                    context->config->gossip.members_max + 1, SCATTER_LOCAL_MAX);
     requests->local_handlers = local_handlers_new(context, sessions_capacity(sessions));
+    moving_handlers_init(&requests->moving, &services->env, requests->local_handlers);
     services->presence.members = room_members_new(context, sessions_capacity(sessions));
     failover->arrivals = failover_new(context);
     failover->replicator = session_replicator_new(context, failover);
@@ -249,6 +249,26 @@ uint32_t services_in_flight(const struct services *services, const struct sessio
            grant_confirm_in_flight(&services->grants, session);
 }
 
+struct session_work services_work_of(const struct services *services, const struct session *session)
+{
+    struct inflight_table *table = services->requests.table;
+    struct session_work work = {.oldest_request_ns = services->env.context->now_ns,
+                                .is_serving =
+                                    auth_requests_count(services->auth.pending, session->slot) > 0};
+    for (enum inflight_side side = 0; side < INFLIGHT_SIDES; side++) {
+        const struct inflight *at = inflight_first(table, side, INFLIGHT_AT_SESSION, session->slot);
+        while (at != NULL) {
+            uint32_t next = at->ends[side].next;
+            work.is_serving |= side == INFLIGHT_HANDLER;
+            work.is_serving_direct |= side == INFLIGHT_HANDLER && at->is_to_session;
+            if (at->begun_ns < work.oldest_request_ns)
+                work.oldest_request_ns = at->begun_ns;
+            at = next == INFLIGHT_NONE ? NULL : inflight_at(table, next);
+        }
+    }
+    return work;
+}
+
 void services_session_changed(struct services *services, struct session *session, unsigned changes)
 {
     const unsigned of_record =
@@ -266,8 +286,10 @@ void services_session_changed(struct services *services, struct session *session
     emitter_session_changed(services->emitter, session, changes);
     if (session->terms != NULL)
         durable_session_changed(services->durable, session, changes);
-    if ((changes & SESSION_CHANGED_BACK) != 0)
+    if ((changes & SESSION_CHANGED_BACK) != 0) {
         request_recovery_returned(&services->requests, session);
+        moving_handlers_resumed(&services->requests.moving, session);
+    }
     if ((changes & SESSION_CHANGED_LOSSY) != 0)
         room_watchers_session_lossy(&services->presence, session);
     /* A named session has reported the end of its connection before it went offline. */

@@ -77,6 +77,15 @@ void services_count_registrations(struct services *services, struct session *ses
  * directions. */
 uint32_t services_in_flight(const struct services *services, const struct session *session);
 
+/* Returns what keeps a session busy. O(its requests in flight). */
+struct session_work {
+    uint64_t oldest_request_ns; /* when it was received, from or for the session; now if none was */
+    bool is_serving;            /* the client owes a response or a decision .. */
+    bool is_serving_direct;     /* .. to a request for its ID */
+};
+struct session_work services_work_of(const struct services *services,
+                                     const struct session *session);
+
 /* Clears the route cache and applies directory changes. Call it after every input, unless only
  * requests and responses were handled. */
 void services_update(struct services *services);

@@ -28,6 +28,11 @@ enum {
     HANDLER_RETURN_MS = 5000,  /* after its connection has ended; then its paths have no handler */
     HANDLER_OVERLAP_MS = 1000, /* after its return, until all nodes know the new registration */
     HANDLER_CALLS_MS = 2000,   /* by a handler whose own move has begun; then its calls fail */
+    HANDLER_ANSWER_MS = 2000,  /* the return of a direct handler stays published so long */
+
+    /* A node that must close a busy client's connection waits (lifecycle.c): */
+    BUSY_DIRECT_MS = 1000, /* for a gap between requests to its ID; then new ones wait */
+    BUSY_PAUSE_MS = 4000,  /* for its calls, while it accepts no new ones; then it accepts them */
 
     /* The sender of a frozen session waits (handover.c), and then continues the session: */
     HANDOVER_RELEASE_MS = 6000,       /* for RELEASE */
@@ -139,6 +144,7 @@ enum {
 };
 
 /* Required relations between the timeouts. */
+_Static_assert(HANDLER_ANSWER_MS > HANDLER_OVERLAP_MS, "an answer outlasts its announcement");
 _Static_assert(LOGIN_ENDING_MS < LOGIN_TIMEOUT_MS, "a fresh login goes ahead before it times out");
 _Static_assert(LOGIN_DOUBT_MS < LOGIN_TIMEOUT_MS, "a silent member fails no login for a new name");
 _Static_assert(TAKE_VALID_MS < LOGIN_SILENT_MS,

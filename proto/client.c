@@ -35,6 +35,7 @@ FIELDS(client_hello) = {
     FIELD(client_hello, 35, takes_rechecks, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 40, takes_large, BOOL, OPTIONAL, 0),
     FIELD(client_hello, 41, mqtt_version, UINT, OPTIONAL, UINT8_MAX),
+    FIELD(client_hello, 42, resends_calls, BOOL, OPTIONAL, 0),
 };
 SCHEMA(client_hello);
 
@@ -58,6 +59,7 @@ FIELDS(client_welcome) = {
     FIELD(client_welcome, 17, is_resumed, BOOL, OPTIONAL, 0),
     FIELD(client_welcome, 18, expiry_s, UINT, OPTIONAL, UINT32_MAX),
     FIELD(client_welcome, 19, principal, TEXT, OPTIONAL, PRINCIPAL_BYTES_MAX),
+    FIELD(client_welcome, 20, acknowledges, BOOL, OPTIONAL, 0),
 };
 SCHEMA(client_welcome);
 

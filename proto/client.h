@@ -62,6 +62,7 @@ struct client_hello {
     struct session_id previous; /* with a name: the session whose connection was lost */
     uint16_t keepalive_s;       /* from a front end that enforces it; only for display */
     uint8_t mqtt_version;       /* from the MQTT front end: the protocol level of CONNECT */
+    bool resends_calls; /* it sends the messages after GOODBYE's received_seq to the next node */
 };
 
 /* KIND_WELCOME, the answer to HELLO. Body: groups of struct node_address: all known members, this
@@ -86,6 +87,7 @@ struct client_welcome {
     bool is_resumed;       /* a durable session was continued by its name */
     uint32_t expiry_s;     /* as granted */
     struct span principal; /* as authenticated; empty: anonymous */
+    bool acknowledges; /* for resends_calls: GRANT is sent even if the session is not resumable */
 };
 
 /* KIND_REFUSED: the sender opens no session (or admits no member) on this connection. Body: groups

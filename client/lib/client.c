@@ -80,6 +80,7 @@ static bool store_hello(struct weft_client *client, const struct weft_options *o
         .takes_pieces = true,
         .takes_deltas = true,
         .returns_at_once = !options->no_reconnect,
+        .resends_calls = !options->no_reconnect,
         .can_move = true,
         .mesh = span_text(options->mesh),
         .client_type = span_text(options->client_type),

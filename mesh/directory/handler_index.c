@@ -508,7 +508,7 @@ static enum memory_kind memory_kind_of(uint8_t kind)
 
 static bool is_moving(uint8_t kind)
 {
-    return kind > OWNERSHIP_KIND_MOVING && kind <= OWNERSHIP_KIND_MOVING + HANDLER_MISSING_TOPIC;
+    return kind > OWNERSHIP_KIND_MOVING && kind <= OWNERSHIP_KIND_RETURNED;
 }
 
 struct handler *handler_index_add(struct handler_index *handlers, struct directory_shard *shard,

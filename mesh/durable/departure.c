@@ -36,6 +36,11 @@ static uint32_t count_staying(const struct durable *durable)
     return staying;
 }
 
+bool departure_has_staying_member(const struct durable *durable)
+{
+    return count_staying(durable) > 0;
+}
+
 /* Returns whether a staying member has a replica of the session. With needs_slot, that member must
  * also be able to host it. */
 static bool has_staying_copy(const struct durable *durable, const struct named *named,

@@ -44,6 +44,9 @@ void departure_announce(struct durable *durable);
 /* Starts pushing all offline sessions. */
 void departure_begin(struct durable *durable);
 
+/* Returns whether any other member is not leaving too. O(members). */
+bool departure_has_staying_member(const struct durable *durable);
+
 /* Advances a drain, and returns whether it may end. has_clients: some are still connected. */
 bool departure_advance(struct durable *durable, bool has_clients);
 

@@ -27,6 +27,7 @@ enum feature {
     FEATURE_PAGES = 1 << 10,            /* lists sessions after a cursor */
     FEATURE_RETURNED_NOTICES = 1 << 11, /* repeats a missing-topic notice that is returned */
     FEATURE_UNCOUNTED_EDITS = 1 << 29,  /* retains amendments in addition to a rule's `last` */
+    FEATURE_DIRECT_MOVES = 1 << 7, /* waits for moving direct handlers, and reports their return */
 };
 
 /* Sets of enum feature. */

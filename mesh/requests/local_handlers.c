@@ -364,6 +364,14 @@ const struct local_handler *local_handlers_next(const struct local_handlers *tab
     return NULL;
 }
 
+const struct local_handler *local_handlers_next_of(const struct local_handlers *table,
+                                                   uint32_t session,
+                                                   const struct local_handler *after)
+{
+    uint32_t next = after == NULL ? table->of_session[session].first : after->next;
+    return next == 0 ? NULL : handler_at(table, next - 1);
+}
+
 uint32_t local_handlers_count_of(const struct local_handlers *table, uint32_t session)
 {
     return table->of_session[session].count;

@@ -93,6 +93,11 @@ uint64_t local_handlers_p99_us(const struct local_handler *local_handler);
 const struct local_handler *local_handlers_next(const struct local_handlers *table,
                                                 const struct local_handler *after);
 
+/* Iterates over the records of one session. Starts and ends with NULL. */
+const struct local_handler *local_handlers_next_of(const struct local_handlers *table,
+                                                   uint32_t session,
+                                                   const struct local_handler *after);
+
 uint32_t local_handlers_count(const struct local_handlers *table);
 uint32_t local_handlers_count_of(const struct local_handlers *table, uint32_t session);
 void local_handlers_check(const struct local_handlers *table);

@@ -1,18 +1,26 @@
 /* moving_handlers.c - an announcement is a registration of kind OWNERSHIP_KIND_MOVING plus the
  * handler's kind, under a pseudo-session, because the real session may close before it returns. It
- * precedes the handler's removal in the same log, so no node sees neither of them. */
+ * precedes the handler's removal in the same log, so no node sees neither of them.
+ *
+ * The path of a direct handler's announcement is a digest of its session and path. The answer is of
+ * OWNERSHIP_KIND_RETURNED, and its path is a digest of the announcement's pseudo-session, so that it
+ * cannot be mistaken for the answer to a later move. */
 #include "mesh/requests/moving_handlers.h"
 
+#include "mesh/base/blake2b.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/session_timeouts.h"
+#include "mesh/sessions/session_terms.h"
 #include "proto/path.h"
 
 #define POLL_NS (50 * MS_NS)
 
+enum { DIGEST_BYTES = 16, KIND_MOVING_DIRECT = OWNERSHIP_KIND_MOVING + HANDLER_DIRECT };
+
+/* An announcement of this node, or its answer to one. */
 struct announcement {
     struct list_node node;
     struct directory_entry entry;
-    enum handler_kind kind;
     struct session_id session; /* the handler's */
     uint32_t others;           /* connected handlers of the path at the last poll */
     uint64_t ends_ns;          /* UINT64_MAX: the client is still connected to this node */
@@ -23,146 +31,6 @@ bool moving_handlers_is_connected(const struct handler *handler)
 {
     return handler->shard->visibility == SHARD_LIVE &&
            directory_shard_session(handler->shard, handler->session).state != SESSION_DISCONNECTED;
-}
-
-/* Counts the connected handlers of the path in other sessions. *is_back: its own is connected. */
-static uint32_t count_others(const struct moving_handlers *moving, const struct announcement *own,
-                             bool *is_back)
-{
-    const struct handler_path *path =
-        directory_registered_at(moving->env->directory, (uint8_t)own->kind, own->entry.path);
-    uint32_t others = 0;
-    *is_back = false;
-    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
-        if (!moving_handlers_is_connected(path->at[i]))
-            continue;
-        bool is_same = session_id_equal(path->at[i]->session, own->session);
-        *is_back = *is_back || is_same;
-        others += !is_same;
-    }
-    return others;
-}
-
-static void free_announcement(struct moving_handlers *moving, struct announcement *own)
-{
-    list_remove(&moving->own, &own->node);
-    memory_free(&moving->env->context->memory, MEMORY_PROPERTIES, own,
-                sizeof *own + own->entry.path.bytes);
-}
-
-static void end_within(const struct moving_handlers *moving, struct announcement *own, uint64_t ms)
-{
-    uint64_t ends_ns = moving->env->context->now_ns + ms * MS_NS;
-    if (ends_ns < own->ends_ns)
-        own->ends_ns = ends_ns;
-}
-
-/* A client whose session could not be resumed registers under a new one, so an additional handler
- * counts as a return too. One that was there all along does not: it may yet unregister. */
-static void poll_announcements(struct deadline *due)
-{
-    struct moving_handlers *moving = due->owner;
-    moving->is_due = true;
-    for (struct list_node *at = moving->own.first, *next; at != NULL; at = next) {
-        struct announcement *own = CONTAINER_OF(at, struct announcement, node);
-        bool is_back;
-        uint32_t others = count_others(moving, own, &is_back);
-        next = at->next;
-        if (is_back || (others > own->others && own->ends_ns != UINT64_MAX))
-            end_within(moving, own, HANDLER_OVERLAP_MS);
-        own->others = others;
-        if (moving->env->context->now_ns < own->ends_ns)
-            continue;
-        directory_delete(moving->env->directory, &own->entry);
-        free_announcement(moving, own);
-    }
-}
-
-void moving_handlers_init(struct moving_handlers *moving, const struct service_env *env)
-{
-    *moving =
-        (struct moving_handlers){.env = env, .poll = deadline_make(poll_announcements, moving)};
-}
-
-void moving_handlers_clear(struct moving_handlers *moving)
-{
-    timer_wheel_cancel(moving->env->context->deadlines, &moving->poll);
-    while (moving->own.first != NULL)
-        free_announcement(moving, CONTAINER_OF(moving->own.first, struct announcement, node));
-}
-
-static void announce_path(struct moving_handlers *moving, const struct session *session,
-                          enum handler_kind kind, struct span path)
-{
-    struct context *context = moving->env->context;
-    struct announcement *own =
-        memory_new(&context->memory, MEMORY_PROPERTIES, sizeof *own + path.bytes);
-    bool is_back;
-    if (own == NULL)
-        return;
-    *own = (struct announcement){
-        .entry = {.session = {context->instance, UINT64_MAX - moving->serials++},
-                  .handler_kind = (uint8_t)(OWNERSHIP_KIND_MOVING + kind),
-                  .path = span_of(own->path, path.bytes)},
-        .kind = kind,
-        .session = session->id,
-        .ends_ns = UINT64_MAX,
-    };
-    memcpy(own->path, path.data, path.bytes);
-    own->others = count_others(moving, own, &is_back);
-    if (sessions_state(session) != SESSION_ACTIVE)
-        end_within(moving, own, HANDLER_RETURN_MS);
-    list_append(&moving->own, &own->node);
-    if (directory_put(moving->env->directory, &own->entry) != ERROR_OK)
-        free_announcement(moving, own);
-}
-
-void moving_handlers_announce(struct moving_handlers *moving, const struct session *session)
-{
-    struct directory *directory = moving->env->directory;
-    struct handler_cursor cursor = {0};
-    enum handler_kind kind;
-    struct span path;
-    if (!session->has_served)
-        return;
-    while (directory_handler_of_session(directory, session->id, &cursor, &kind, &path)) {
-        if (kind <= HANDLER_MISSING_TOPIC)
-            announce_path(moving, session, kind, path);
-    }
-}
-
-void moving_handlers_flush(const struct moving_handlers *moving)
-{
-    if (directory_has_moving_handlers(moving->env->directory))
-        directory_push(moving->env->directory);
-}
-
-void moving_handlers_disconnected(struct moving_handlers *moving, const struct session *session)
-{
-    bool is_sent_away = session->leaving.cause != GOODBYE_CAUSE_NONE &&
-                        (session->phase == SESSION_PHASE_OPEN || !session->is_connection_lost);
-    bool is_expected = is_sent_away || session->reason == CLOSE_REASON_NODE_STOPPING ||
-                       session->reason == CLOSE_REASON_MOVED;
-    if (!session->has_served)
-        return;
-    if (is_sent_away || (is_expected && session->leaving.state == SESSION_UNLISTED))
-        moving_handlers_announce(moving, session);
-    for (struct list_node *at = moving->own.first; at != NULL; at = at->next) {
-        struct announcement *own = CONTAINER_OF(at, struct announcement, node);
-        if (session_id_equal(own->session, session->id))
-            end_within(moving, own, is_expected ? HANDLER_RETURN_MS : 0);
-    }
-}
-
-void moving_handlers_unregistered(struct moving_handlers *moving, const struct session *session,
-                                  enum handler_kind kind, struct span path)
-{
-    for (struct list_node *at = moving->own.first; at != NULL; at = at->next) {
-        struct announcement *own = CONTAINER_OF(at, struct announcement, node);
-        if (session_id_equal(own->session, session->id) && own->kind == kind &&
-            span_equal(own->entry.path, path))
-            end_within(moving, own, 0);
-    }
 }
 
 /* Returns a connected handler, or an announcement of a live node, at exactly that path. */
@@ -177,6 +45,267 @@ static const struct handler *find_at(const struct directory *directory, unsigned
     return NULL;
 }
 
+static struct span make_digest(struct session_id session, struct span path,
+                               uint8_t bytes[DIGEST_BYTES])
+{
+    struct blake2b hash;
+    struct writer writer;
+    uint64_t digest[2];
+    writer_init(&writer, bytes, DIGEST_BYTES);
+    writer_u64(&writer, session.instance);
+    writer_u64(&writer, session.serial);
+    blake2b_init(&hash);
+    blake2b_update(&hash, span_of(bytes, DIGEST_BYTES));
+    blake2b_update(&hash, path);
+    blake2b_final(&hash, digest);
+    writer_init(&writer, bytes, DIGEST_BYTES);
+    writer_u64(&writer, digest[0]);
+    writer_u64(&writer, digest[1]);
+    return span_of(bytes, DIGEST_BYTES);
+}
+
+static bool is_answered(const struct directory *directory, struct session_id announcement)
+{
+    uint8_t digest[DIGEST_BYTES];
+    return find_at(directory, OWNERSHIP_KIND_RETURNED,
+                   make_digest(announcement, span_text(""), digest)) != NULL;
+}
+
+/* Returns a live node's announcement of that direct handler that has no answer yet, or NULL. */
+static const struct handler *find_unanswered(const struct directory *directory,
+                                             struct session_id session, struct span text)
+{
+    uint8_t digest[DIGEST_BYTES];
+    if (!directory_has_moving_handlers(directory))
+        return NULL;
+    const struct handler_path *path =
+        directory_registered_at(directory, KIND_MOVING_DIRECT, make_digest(session, text, digest));
+    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
+        if (moving_handlers_is_connected(path->at[i]) &&
+            !is_answered(directory, path->at[i]->session))
+            return path->at[i];
+    }
+    return NULL;
+}
+
+static struct list *bucket_of(struct moving_handlers *moving, struct session_id session)
+{
+    return &moving->own[session.serial % MOVING_HANDLERS_BUCKETS];
+}
+
+/* Counts the connected handlers of the path in other sessions. *is_back: its own is connected. */
+static uint32_t count_others(const struct moving_handlers *moving, const struct announcement *own,
+                             bool *is_back)
+{
+    const struct directory *directory = moving->env->directory;
+    uint8_t kind = (uint8_t)(own->entry.handler_kind - OWNERSHIP_KIND_MOVING);
+    const struct handler_path *path = directory_registered_at(directory, kind, own->entry.path);
+    uint32_t others = 0;
+    *is_back = kind == HANDLER_DIRECT && is_answered(directory, own->entry.session);
+    for (uint32_t i = 0; path != NULL && i < path->count; i++) {
+        if (!moving_handlers_is_connected(path->at[i]))
+            continue;
+        bool is_same = session_id_equal(path->at[i]->session, own->session);
+        *is_back = *is_back || is_same;
+        others += !is_same;
+    }
+    return others;
+}
+
+static void free_announcement(struct moving_handlers *moving, struct announcement *own)
+{
+    list_remove(bucket_of(moving, own->session), &own->node);
+    moving->count--;
+    memory_free(&moving->env->context->memory, MEMORY_PROPERTIES, own,
+                sizeof *own + own->entry.path.bytes);
+}
+
+static void end_within(const struct moving_handlers *moving, struct announcement *own, uint64_t ms)
+{
+    uint64_t ends_ns = moving->env->context->now_ns + ms * MS_NS;
+    if (ends_ns < own->ends_ns)
+        own->ends_ns = ends_ns;
+}
+
+/* A client whose session could not be resumed registers under a new one, so an additional handler
+ * counts as a return too. One that was there all along does not: it may yet unregister. */
+static void poll_bucket(struct moving_handlers *moving, const struct list *bucket)
+{
+    for (struct list_node *at = bucket->first, *next; at != NULL; at = next) {
+        struct announcement *own = CONTAINER_OF(at, struct announcement, node);
+        bool is_back;
+        uint32_t others = count_others(moving, own, &is_back);
+        next = at->next;
+        if (is_back || (others > own->others && own->ends_ns != UINT64_MAX))
+            end_within(moving, own, HANDLER_OVERLAP_MS);
+        own->others = others;
+        if (moving->env->context->now_ns < own->ends_ns)
+            continue;
+        directory_delete(moving->env->directory, &own->entry);
+        free_announcement(moving, own);
+    }
+}
+
+static void poll_announcements(struct deadline *due)
+{
+    struct moving_handlers *moving = due->owner;
+    moving->is_due = true;
+    for (uint32_t i = 0; moving->count > 0 && i < MOVING_HANDLERS_BUCKETS; i++)
+        poll_bucket(moving, &moving->own[i]);
+}
+
+void moving_handlers_init(struct moving_handlers *moving, const struct service_env *env,
+                          const struct local_handlers *local)
+{
+    memset(moving, 0, sizeof *moving);
+    moving->env = env;
+    moving->local = local;
+    moving->poll = deadline_make(poll_announcements, moving);
+}
+
+void moving_handlers_clear(struct moving_handlers *moving)
+{
+    timer_wheel_cancel(moving->env->context->deadlines, &moving->poll);
+    for (uint32_t i = 0; i < MOVING_HANDLERS_BUCKETS; i++) {
+        while (moving->own[i].first != NULL)
+            free_announcement(moving,
+                              CONTAINER_OF(moving->own[i].first, struct announcement, node));
+    }
+}
+
+/* Adds a registration of that kind to the directory. Returns NULL if there is no memory. */
+static struct announcement *publish_entry(struct moving_handlers *moving,
+                                          const struct session *session, unsigned kind,
+                                          struct span path)
+{
+    struct context *context = moving->env->context;
+    struct announcement *own =
+        memory_new(&context->memory, MEMORY_PROPERTIES, sizeof *own + path.bytes);
+    bool is_back;
+    if (own == NULL)
+        return NULL;
+    *own = (struct announcement){
+        .entry = {.session = {context->instance, UINT64_MAX - moving->serials++},
+                  .handler_kind = (uint8_t)kind,
+                  .path = span_of(own->path, path.bytes)},
+        .session = session->id,
+        .ends_ns = UINT64_MAX,
+    };
+    memcpy(own->path, path.data, path.bytes);
+    own->others = count_others(moving, own, &is_back);
+    if (sessions_state(session) != SESSION_ACTIVE)
+        end_within(moving, own, HANDLER_RETURN_MS);
+    list_append(bucket_of(moving, session->id), &own->node);
+    moving->count++;
+    if (directory_put(moving->env->directory, &own->entry) == ERROR_OK)
+        return own;
+    free_announcement(moving, own);
+    return NULL;
+}
+
+void moving_handlers_announce(struct moving_handlers *moving, const struct session *session)
+{
+    struct directory *directory = moving->env->directory;
+    struct handler_cursor cursor = {0};
+    enum handler_kind kind;
+    struct span path;
+    if (!session->has_served)
+        return;
+    while (directory_handler_of_session(directory, session->id, &cursor, &kind, &path)) {
+        if (kind <= HANDLER_MISSING_TOPIC)
+            (void)publish_entry(moving, session, OWNERSHIP_KIND_MOVING + kind, path);
+    }
+}
+
+void moving_handlers_announce_direct(struct moving_handlers *moving, struct session *session)
+{
+    const struct local_handler *at = NULL;
+    uint8_t digest[DIGEST_BYTES];
+    if (session->leaving.is_direct_announced ||
+        !features_of_all(&moving->env->context->features, FEATURE_DIRECT_MOVES))
+        return;
+    while ((at = local_handlers_next_of(moving->local, session->slot, at)) != NULL) {
+        if (at->kind != HANDLER_DIRECT)
+            continue;
+        session->leaving.is_direct_announced = true;
+        (void)publish_entry(moving, session, KIND_MOVING_DIRECT,
+                            make_digest(session->id, local_handlers_path(at), digest));
+    }
+    if (session->leaving.is_direct_announced) /* the next node must have them before the client */
+        moving_handlers_flush(moving);
+}
+
+void moving_handlers_registered_direct(struct moving_handlers *moving,
+                                       const struct session *session, struct span path)
+{
+    const struct handler *move;
+    uint8_t digest[DIGEST_BYTES];
+    while ((move = find_unanswered(moving->env->directory, session->id, path)) != NULL) {
+        struct announcement *answer =
+            publish_entry(moving, session, OWNERSHIP_KIND_RETURNED,
+                          make_digest(move->session, span_text(""), digest));
+        if (answer == NULL)
+            return; /* callers wait until the announcement expires */
+        end_within(moving, answer, HANDLER_ANSWER_MS);
+    }
+}
+
+void moving_handlers_resumed(struct moving_handlers *moving, struct session *session)
+{
+    const struct local_handler *at = NULL;
+    session->leaving.is_direct_announced = false;
+    while ((at = local_handlers_next_of(moving->local, session->slot, at)) != NULL) {
+        if (at->kind == HANDLER_DIRECT)
+            moving_handlers_registered_direct(moving, session, local_handlers_path(at));
+    }
+}
+
+void moving_handlers_flush(const struct moving_handlers *moving)
+{
+    if (directory_has_moving_handlers(moving->env->directory))
+        directory_push(moving->env->directory);
+}
+
+void moving_handlers_disconnected(struct moving_handlers *moving, struct session *session)
+{
+    bool is_sent_away = session->leaving.cause != GOODBYE_CAUSE_NONE &&
+                        (session->phase == SESSION_PHASE_OPEN || !session->is_connection_lost);
+    bool is_expected = is_sent_away || session->reason == CLOSE_REASON_NODE_STOPPING ||
+                       session->reason == CLOSE_REASON_MOVED;
+    if (!session->has_served)
+        return;
+    if (is_sent_away || (is_expected && session->leaving.state == SESSION_UNLISTED))
+        moving_handlers_announce(moving, session);
+    bool keeps_id =
+        session->reconnect_ms > 0 || (session->terms != NULL && session->terms->expiry_s > 0);
+    bool is_drained =
+        session->reason == CLOSE_REASON_NODE_STOPPING && session->leaving.state == SESSION_UNLISTED;
+    if (keeps_id && (is_sent_away || is_drained))
+        moving_handlers_announce_direct(moving, session);
+    for (struct list_node *at = bucket_of(moving, session->id)->first; at != NULL; at = at->next) {
+        struct announcement *own = CONTAINER_OF(at, struct announcement, node);
+        bool may_return =
+            is_expected && (keeps_id || own->entry.handler_kind != KIND_MOVING_DIRECT);
+        if (session_id_equal(own->session, session->id))
+            end_within(moving, own, may_return ? HANDLER_RETURN_MS : 0);
+    }
+}
+
+void moving_handlers_unregistered(struct moving_handlers *moving, const struct session *session,
+                                  enum handler_kind kind, struct span path)
+{
+    uint8_t digest[DIGEST_BYTES];
+    if (kind == HANDLER_DIRECT)
+        path = make_digest(session->id, path, digest);
+    for (struct list_node *at = bucket_of(moving, session->id)->first; at != NULL; at = at->next) {
+        struct announcement *own = CONTAINER_OF(at, struct announcement, node);
+        if (session_id_equal(own->session, session->id) &&
+            own->entry.handler_kind == OWNERSHIP_KIND_MOVING + kind &&
+            span_equal(own->entry.path, path))
+            end_within(moving, own, 0);
+    }
+}
+
 const struct handler *moving_handlers_find(const struct moving_handlers *moving,
                                            enum handler_kind kind, struct span path)
 {
@@ -188,6 +317,20 @@ const struct handler *moving_handlers_find(const struct moving_handlers *moving,
          path = path_parent(path))
         found = find_at(directory, OWNERSHIP_KIND_MOVING + kind, path);
     return found;
+}
+
+bool moving_handlers_awaits_direct(const struct moving_handlers *moving, struct session_id session,
+                                   struct span path)
+{
+    return find_unanswered(moving->env->directory, session, path) != NULL;
+}
+
+bool moving_handlers_has_returned(const struct moving_handlers *moving, struct session_id session,
+                                  struct span path)
+{
+    uint8_t digest[DIGEST_BYTES];
+    return find_at(moving->env->directory, KIND_MOVING_DIRECT,
+                   make_digest(session, path, digest)) != NULL;
 }
 
 bool moving_handlers_update(struct moving_handlers *moving)
@@ -209,7 +352,8 @@ void moving_handlers_report_timeout(const struct moving_handlers *moving, enum h
 {
     static const char *const names[] = {[HANDLER_REQUEST] = "request",
                                         [HANDLER_AUTHENTICATION] = "authentication",
-                                        [HANDLER_MISSING_TOPIC] = "missing-topic"};
+                                        [HANDLER_MISSING_TOPIC] = "missing-topic",
+                                        [HANDLER_DIRECT] = "direct"};
     struct context *context = moving->env->context;
     count(context, COUNTER_handler_move_timeouts);
     outbox_notice(context->outbox, NOTICE_HANDLER_MOVE_TIMEOUT, NULL,

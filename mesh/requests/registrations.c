@@ -44,6 +44,8 @@ static enum error add_handler(struct requests *requests, struct session *session
     enum error error =
         local_handlers_add(requests->local_handlers, session->slot, kind, path, registration->keys);
     session->has_served = session->has_served || error == ERROR_OK;
+    if (error == ERROR_OK && kind == HANDLER_DIRECT)
+        moving_handlers_registered_direct(&requests->moving, session, path);
     if (error != ERROR_OK || !is_replicated(registration->kind))
         return error;
     uint8_t text[OWNERSHIP_VALUE_BYTES_MAX];

@@ -13,6 +13,7 @@
 #include "mesh/requests/responses.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
+#include "mesh/service_base/session_lookup.h"
 #include "mesh/session_timeouts.h"
 #include "proto/path.h"
 
@@ -24,6 +25,17 @@ static bool expire_if_due(struct requests *requests, struct inflight *inflight)
         return false;
     request_recovery_due(&inflight->deadline);
     return true;
+}
+
+/* Returns whether the caller's node can still deliver a direct request whose session has ended
+ * here. A request to a filter is not rerouted. */
+static bool continues_elsewhere(const struct requests *requests, const struct inflight *inflight,
+                                struct span path)
+{
+    uint64_t owner = session_lookup_owner(&requests->env, inflight->to);
+    return inflight->ends[INFLIGHT_CALLER].end_type == INFLIGHT_AT_NODE &&
+           ((owner != 0 && owner != requests->env.context->instance) ||
+            requests_must_wait(requests, inflight, path));
 }
 
 /* Reroutes a reclaimed request. Another node's direct request to a closed local session fails. */
@@ -38,14 +50,13 @@ static void reroute_request(struct requests *requests, struct inflight *inflight
     require(path_parse(request.path, &payload.path) == ERROR_OK);
     payload.type = request.type;
     count(requests->env.context, COUNTER_requests_rerouted);
-    if (inflight->is_to_session && is_own) {
-        if (!requests_end_denied(requests, inflight, payload.path))
-            requests_direct_route(requests, inflight, &payload);
-    } else if (inflight->is_to_session)
+    if (is_own)
+        requests_route(requests, inflight, &payload);
+    else if (inflight->is_to_session && continues_elsewhere(requests, inflight, payload.path))
+        requests_direct_accept(requests, inflight, &payload); /* which returns it as "moved" */
+    else if (inflight->is_to_session)
         responses_end(requests, inflight, ERROR_NO_SUCH_SESSION,
                       span_text("the session closed before it received the request"));
-    else if (is_own)
-        requests_route(requests, inflight, &payload);
     else
         requests_route_here(requests, inflight, &payload);
 }
@@ -335,10 +346,26 @@ static bool delays_own_move(const struct requests *requests, const struct inflig
            requests->env.context->now_ns - caller->leaving.since_ns >= HANDLER_CALLS_MS * MS_NS;
 }
 
+static bool has_handler_returned(const struct requests *requests, const struct inflight *inflight,
+                                 struct span path)
+{
+    struct handler_entry any;
+    return inflight->is_to_session
+               ? moving_handlers_has_returned(&requests->moving, inflight->to, path)
+               : directory_find_handlers(requests->env.directory, HANDLER_REQUEST, path, &any, 1) >
+                     0;
+}
+
+static void report_timeout(const struct requests *requests, const struct inflight *inflight,
+                           struct span path)
+{
+    moving_handlers_report_timeout(
+        &requests->moving, inflight->is_to_session ? HANDLER_DIRECT : HANDLER_REQUEST, path);
+}
+
 static void expire_held(struct requests *requests, struct inflight *inflight)
 {
-    moving_handlers_report_timeout(&requests->moving, HANDLER_REQUEST,
-                                   copied_payload(inflight).path);
+    report_timeout(requests, inflight, copied_payload(inflight).path);
     requests_end_unserved(
         requests, inflight, ERROR_CLUSTER_ROUTING,
         span_text("the path's handler is moving, and has not returned in time; try again"));
@@ -348,21 +375,19 @@ static void release_request(struct requests *requests, struct inflight *inflight
 {
     struct arena *scratch = &requests->env.context->scratch;
     struct payload payload = copied_payload(inflight);
-    struct handler_entry any;
     (void)inflight_assign(requests->table, inflight, INFLIGHT_AT_NONE, 0, (struct session_id){0});
     /* The entry and its copy may end before the pull does. */
     payload.path = arena_copy(scratch, payload.path);
     payload.body = arena_copy(scratch, payload.body);
-    if (!inflight->is_idempotent)
+    if (!inflight->is_idempotent || inflight->is_to_session)
         inflight_drop_copy(requests->table, inflight); /* a copy permits retries */
     if (payload.path.data == NULL || payload.body.data == NULL) {
         requests_end_unserved(requests, inflight, ERROR_OVERLOADED,
                               span_text("this node has no memory for the request; try again"));
         return;
     }
-    if (directory_find_handlers(requests->env.directory, HANDLER_REQUEST, payload.path, &any, 1) ==
-        0)
-        moving_handlers_report_timeout(&requests->moving, HANDLER_REQUEST, payload.path);
+    if (!has_handler_returned(requests, inflight, payload.path))
+        report_timeout(requests, inflight, payload.path);
     requests_route(requests, inflight, &payload);
 }
 
@@ -374,8 +399,7 @@ void request_recovery_moves(struct requests *requests)
         inflight = inflight_at(table, inflight->ends[INFLIGHT_HANDLER].next);
     while (inflight != NULL) {
         uint32_t newer = inflight->ends[INFLIGHT_HANDLER].previous;
-        bool is_moving = moving_handlers_find(&requests->moving, HANDLER_REQUEST,
-                                              copied_payload(inflight).path) != NULL;
+        bool is_moving = requests_must_wait(requests, inflight, copied_payload(inflight).path);
         if (inflight->deadline.at_ns <= requests->env.context->now_ns ||
             (is_moving && delays_own_move(requests, inflight)))
             expire_held(requests, inflight);

@@ -87,11 +87,19 @@ static void end_no_handler(struct requests *requests, struct inflight *inflight,
     requests_end_unserved(requests, inflight, ERROR_NO_HANDLER, strbuf_span(&text));
 }
 
+bool requests_must_wait(const struct requests *requests, const struct inflight *inflight,
+                        struct span path)
+{
+    return inflight->is_to_session
+               ? moving_handlers_awaits_direct(&requests->moving, inflight->to, path)
+               : moving_handlers_find(&requests->moving, HANDLER_REQUEST, path) != NULL;
+}
+
 /* Holds or ends the request, and returns true, if its handler is moving (moving_handlers.h). */
 static bool hold_if_moving(struct requests *requests, struct inflight *inflight,
                            const struct payload *payload)
 {
-    if (moving_handlers_find(&requests->moving, HANDLER_REQUEST, payload->path) == NULL)
+    if (!requests_must_wait(requests, inflight, payload->path))
         return false;
     if (inflight->copy == NULL &&
         !inflight_copy(requests->table, inflight, payload->path, payload->type, payload->body)) {
@@ -152,7 +160,11 @@ bool requests_end_denied(struct requests *requests, struct inflight *inflight, s
 void requests_route(struct requests *requests, struct inflight *inflight,
                     const struct payload *payload)
 {
-    if (!requests_end_denied(requests, inflight, payload->path))
+    if (requests_end_denied(requests, inflight, payload->path))
+        return;
+    if (inflight->is_to_session)
+        requests_direct_route(requests, inflight, payload);
+    else
         (void)route_request(requests, inflight, payload);
 }
 
@@ -610,15 +622,32 @@ static void forward_direct(struct requests *requests, struct inflight *inflight,
                       span_text("the queue to the session's node is full; try again later"));
 }
 
+/* Returns the local session that a request addresses, or NULL. A session that has moved on serves
+ * here only as long as it has its old connection. */
+static struct session *find_target(const struct requests *requests, const struct inflight *inflight)
+{
+    struct session *here = sessions_find(requests->env.sessions, inflight->to);
+    return here == NULL || here->is_retired ? NULL : here;
+}
+
+/* Holds the request, or sends it to a local session. Returns false if it must be forwarded. */
+static bool take_direct(struct requests *requests, struct inflight *inflight,
+                        const struct payload *payload)
+{
+    struct session *here = find_target(requests, inflight);
+    if (hold_if_moving(requests, inflight, payload))
+        return true;
+    if (here != NULL)
+        send_direct(requests, inflight, payload, here);
+    return here != NULL;
+}
+
 void requests_direct_route(struct requests *requests, struct inflight *inflight,
                            const struct payload *payload)
 {
     enum error code;
-    struct session *here = sessions_find(requests->env.sessions, inflight->to);
-    if (here != NULL) {
-        send_direct(requests, inflight, payload, here);
+    if (take_direct(requests, inflight, payload))
         return;
-    }
     const struct node *node = session_lookup_node(&requests->env, inflight->to, &code);
     if (node == NULL)
         end_not_found(requests, inflight, code);
@@ -629,8 +658,8 @@ void requests_direct_route(struct requests *requests, struct inflight *inflight,
 void requests_direct_accept(struct requests *requests, struct inflight *inflight,
                             const struct payload *payload)
 {
-    struct session *here = sessions_find(requests->env.sessions, inflight->to);
-    if (here != NULL)
+    struct session *here = find_target(requests, inflight);
+    if (here != NULL && !requests_must_wait(requests, inflight, payload->path))
         send_direct(requests, inflight, payload, here);
     else
         responses_end_moved(requests, inflight, payload,
@@ -642,6 +671,12 @@ void requests_direct_moved(struct requests *requests, struct inflight *inflight,
                            const struct payload *payload)
 {
     enum error code;
+    if (take_direct(requests, inflight, payload))
+        return;
+    if (owner == 0 || owner == previous->instance) { /* this node may know the next host already */
+        uint64_t known = session_lookup_owner(&requests->env, inflight->to);
+        owner = known != 0 && known != previous->instance ? known : owner;
+    }
     const struct node *node = session_lookup_next(&requests->env, inflight->to, previous, owner,
                                                   inflight->moves > 0, &code);
     inflight->moves++;

@@ -97,4 +97,8 @@ bool requests_pack_from_session(struct requests *requests, const struct session 
 bool requests_pack_from_node(struct requests *requests, const struct node *node,
                              const struct message *pack);
 
+/* Returns whether the request's handler is moving (moving_handlers.h). */
+bool requests_must_wait(const struct requests *requests, const struct inflight *inflight,
+                        struct span path);
+
 #endif

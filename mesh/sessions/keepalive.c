@@ -63,7 +63,7 @@ void keepalive_acknowledge(struct sessions *sessions, struct session *session,
         MESSAGE_HEADER_BYTES + message->fields.bytes + message->body.bytes;
     bool is_due = session->received_seq - session->acknowledged_seq >= ACKNOWLEDGE_MESSAGES ||
                   session->unacknowledged_bytes >= ACKNOWLEDGE_BYTES;
-    if (!is_due || session->reconnect_ms == 0)
+    if (!is_due || (session->reconnect_ms == 0 && !session->resends_calls))
         return;
     struct client_grant grant = {
         .received_seq = session->received_seq,

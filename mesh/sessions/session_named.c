@@ -82,6 +82,7 @@ static void take_login(struct sessions *sessions, struct session *session, struc
     session->takes_addresses = login->takes_addresses;
     session->takes_rechecks = login->takes_rechecks;
     session->has_cookie = login->has_cookie;
+    session->resends_calls = login->resends_calls;
     session->returns_at_once = login->returns_at_once;
     session->received_seq = session->acknowledged_seq = session->unacknowledged_bytes = 0;
     session->invalid_ns[0] = session->invalid_ns[1] = 0;

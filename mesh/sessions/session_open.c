@@ -196,6 +196,7 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
     session->takes_rechecks = hello->takes_rechecks;
     session->has_cookie = opening->has_cookie;
     session->stats.keepalive_s = hello->keepalive_s;
+    session->resends_calls = hello->resends_calls;
     session->returns_at_once = hello->returns_at_once;
     session->owner = session_resume_owner(opening);
     opening->session = session;

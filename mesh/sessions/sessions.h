@@ -144,6 +144,7 @@ struct session {
     bool takes_rechecks;      /* its client wants PERMISSIONS_CHANGED */
     bool takes_addresses;     /* its client wants those of members that join */
     bool returns_at_once;     /* its client reconnects as soon as its connection is lost */
+    bool resends_calls;       /* as in HELLO */
     bool closes_at_limit;     /* as in HELLO */
     bool has_cookie;          /* it logged in with a cookie, which each connection resends */
     bool has_served;          /* it has registered a handler of any kind */
@@ -204,7 +205,9 @@ struct session {
         bool had_backlog;  /* .. and whether more were waiting for credit */
         uint8_t cause;     /* enum goodbye_cause, from session_lifecycle_disconnect to a resume */
         bool withholds_will;
-        bool is_drained; /* MOVED_UNLISTED: see emitter_drain_inbox */
+        bool is_drained;          /* MOVED_UNLISTED: see emitter_drain_inbox */
+        bool is_direct_announced; /* see moving_handlers_announce_direct */
+        bool is_paused; /* UNLISTED: its new calls stay in the backlog, for the next node */
     } leaving;
     /* Used by mesh/failover: */
     uint32_t arrival; /* ARRIVING, and some seconds longer: slot of its arrival + 1; 0: none */

@@ -28,6 +28,7 @@ class Channel:
         self.node = self.address = ""
         self.is_open = False
         self.is_drained = False  # as in the GOODBYE of a node that the session has left
+        self.acknowledges = False  # as in WELCOME
         self.heard = 0.0  # when the last frame came
         self.greeting: asyncio.Future[None] | None = None  # HELLO has no answer yet
         self._receive, self._lost = receive, lost

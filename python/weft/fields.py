@@ -35,7 +35,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (34, "keepalive_s", "uint", False, False, 65535),
         (35, "takes_rechecks", "bool", False, False, 0),
         (40, "takes_large", "bool", False, False, 0),
-        (41, "mqtt_version", "uint", False, False, 255)],
+        (41, "mqtt_version", "uint", False, False, 255),
+        (42, "resends_calls", "bool", False, False, 0)],
     "client_welcome": [
         (1, "version", "uint", True, False, 255),
         (2, "session", "id", True, False, 0),
@@ -55,7 +56,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (16, "takes_emit", "bool", False, False, 0),
         (17, "is_resumed", "bool", False, False, 0),
         (18, "expiry_s", "uint", False, False, 4294967295),
-        (19, "principal", "text", False, False, 256)],
+        (19, "principal", "text", False, False, 256),
+        (20, "acknowledges", "bool", False, False, 0)],
     "client_refused": [
         (1, "code", "uint", True, False, 65535),
         (2, "text", "text", False, False, 1024),

@@ -33,7 +33,7 @@ class Outbox:
     responses and decisions among them."""
 
     def __init__(self) -> None:
-        self.keeps_sent = False  # whether the session can be resumed
+        self.keeps_sent = False  # whether the node acknowledges messages
         self.bytes = self.answer_bytes = 0
         self._waiting: list[bytes] = []
         self._sent: deque[bytes] = deque()

@@ -349,7 +349,7 @@ class Session:
             "client_type": options.client_type, "environment": options.environment or environment,
             "principal": self._credentials.principal, "credentials": credentials,
             "reconnect_ms": int(options.reconnect * 1000), "takes_packs": True,
-            "takes_large": True,
+            "takes_large": True, "resends_calls": True,
             "takes_pieces": True, "takes_deltas": options.deltas, "can_move": True,
             "returns_at_once": True, "takes_addresses": True, **self._named}
         if self._named:
@@ -386,7 +386,9 @@ class Session:
         else:
             self._token = b"" if self._named else token or (self._token if is_resumed else b"")
             self.key_epoch += not self.is_resumed_by_name
-            self._begin(channel, fields.get("reconnect_ms", 0) > 0, is_resumed)
+            channel.acknowledges = fields.get("acknowledges", False)
+            self._begin(channel, channel.acknowledges or fields.get("reconnect_ms", 0) > 0,
+                        is_resumed)
         channel.grant()  # at once: only then another node takes the session over
         if is_same_node and not is_recovered:
             for callback in self.resumed:
@@ -436,7 +438,8 @@ class Session:
     def _begin(self, channel: Channel, keeps_sent: bool, is_resumed: bool) -> None:
         """Begins at a node that has nothing of what was under way."""
         channel.credit.begin(0)
-        waiting = channel.outbox.restart(_CALLS, _UNSUBSCRIBE)
+        # Repeating an old UNSUBSCRIBE would interrupt a durable subscription that was made again.
+        waiting = channel.outbox.restart(_CALLS, frozenset() if self._named else _UNSUBSCRIBE)
         channel.outbox.keeps_sent = keeps_sent
         for leave in self.left:
             leave(channel)
@@ -554,8 +557,8 @@ class Session:
             channel.is_drained = fields.get("is_drained", False)
             self._break(channel, text)
         elif reason == Reason.NODE_STOPPING:
-            if "received_seq" in fields:
-                channel.outbox.rewind(fields["received_seq"])  # the rest goes to the next node
+            if "received_seq" in fields or channel.acknowledges:  # the rest goes to the next node
+                channel.outbox.rewind(fields.get("received_seq", 0))
             self._break(channel, f"{channel.node} is stopping", is_last=True)
         elif reason == Reason.MOVED:
             self._token = b""  # another client has gone on with it

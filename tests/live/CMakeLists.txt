@@ -19,7 +19,7 @@ set(released chat_released_edits churn_released_marks control_released_commands
   released_ctl_emit released_durable released_emit released_expiry released_files released_grants
   released_hooks released_http released_library released_logins released_mesh released_restarts
   released_rooms released_scripts released_storage released_tools safety_released_views
-  shared_released)
+  shared_released moves_released)
 if(WEFT_PROFILE STREQUAL "release")
   weft_scripts(live ${common} HEAVY ${heavy})
   set_tests_properties(live_moves_matrix PROPERTIES TIMEOUT 600)

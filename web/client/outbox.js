@@ -16,7 +16,8 @@ export class Outbox {
     #written = 0; // how many of #held went over this connection
     #bytes = 0;
     messageBytesMax = MESSAGE_BYTES_MAX;
-    isKept = true; // false: the session can't be resumed, so nothing is written twice
+    isResumable = true; // false: written messages do not count against the limit ..
+    isAcknowledged = false; // .. and are only kept if WELCOME has `acknowledges`
 
     /** @param {Uint8Array} bytes one message @param {boolean} [isLimited] @returns {Held} */
     add(bytes, isLimited = true) {
@@ -54,13 +55,18 @@ export class Outbox {
             do {
                 const held = this.#held[this.#written++];
                 held.wasWritten = true;
+                if (!this.isResumable) {
+                    this.#bytes -= held.counted;
+                    held.counted = 0;
+                }
                 messages.push(held.bytes);
                 bytes += held.bytes.length;
             } while (bytes < FRAME_BYTES && this.#written < this.#held.length
                 && bytes + this.#held[this.#written].bytes.length < 2 * FRAME_BYTES);
             frames.push(makeFrame(messages));
         }
-        if (!this.isKept) this.acknowledge(this.#before + this.#written);
+        if (!this.isResumable && !this.isAcknowledged)
+            this.acknowledge(this.#before + this.#written);
         return frames;
     }
 

@@ -292,7 +292,7 @@ export class Session {
                 environment: (globalThis.navigator?.userAgent ?? 'Node').slice(0, 300),
                 ...user, takes_packs: true, takes_pieces: true, takes_deltas: deltas,
                 reconnect_ms: this.#reconnectMs, takes_rechecks: true,
-                takes_large: true,
+                takes_large: true, resends_calls: true,
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
                 previous: (this.#named && this.id) || undefined,
             },
@@ -386,8 +386,9 @@ export class Session {
         this.mesh = fields.mesh ?? '';
         this.#epoch = fields.epoch ?? 0;
         if (fields.token) this.#token = fields.token.slice();
-        outbox.isKept = (fields.reconnect_ms ?? 0) > 0 && !this.#named;
-        if (!outbox.isKept) this.#token = null;
+        outbox.isResumable = (fields.reconnect_ms ?? 0) > 0 && !this.#named;
+        outbox.isAcknowledged = !!fields.acknowledges;
+        if (!outbox.isResumable) this.#token = null;
         outbox.messageBytesMax = fields.message_bytes_max || outbox.messageBytesMax;
     }
 
@@ -454,9 +455,10 @@ export class Session {
     #goodbye({ reason: number, text, received_seq: received }) {
         const reason = /** @type {Record<number, string>} */ (REASONS)[number] ?? String(number);
         if (reason === 'node_stopping') {
-            if (received !== undefined) { // the next node gets the rest
-                this.here.outbox.acknowledge(received);
-                this.here.outbox.markUnwritten();
+            const { outbox } = this.here;
+            if (received !== undefined || (outbox.isAcknowledged && this.state === 'open')) {
+                outbox.acknowledge(received ?? 0);
+                outbox.markUnwritten(); // the next node gets the rest
             }
             this.#lost(`${this.node} is stopping`, true);
         } else if (reason === 'moved') { // another client goes on with it: open a new one

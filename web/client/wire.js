@@ -86,6 +86,7 @@ export const TABLES = {
         '35 takes_rechecks bool',
         '40 takes_large bool',
         '41 mqtt_version uint 255',
+        '42 resends_calls bool',
     ],
     client_welcome: [
         '1 version! uint 255',
@@ -107,6 +108,7 @@ export const TABLES = {
         '17 is_resumed bool',
         '18 expiry_s uint 4294967295',
         '19 principal text 256',
+        '20 acknowledges bool',
     ],
     client_refused: [
         '1 code! uint 65535',

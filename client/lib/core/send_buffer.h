@@ -1,5 +1,5 @@
-/* send_buffer.h - batches outgoing messages into frames. In a resumable session it also retains
- * sent frames until the node acknowledges them.
+/* send_buffer.h - batches outgoing messages into frames. If the node acknowledges frames, it also
+ * retains them until then.
  * Memory: owns one block per frame. libzmq shares a large block and copies a small one. A block
  * with credentials (kind_is_secret) is wiped before it is freed. */
 #ifndef WEFT_CLIENT_LIB_CORE_SEND_BUFFER_H

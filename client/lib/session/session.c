@@ -352,6 +352,9 @@ static void copy_text(char *to, size_t capacity, struct span text)
 static void begin_session(struct weft_client *client, const struct client_welcome *welcome,
                           bool is_own)
 {
+    /* Repeating an old UNSUBSCRIBE would interrupt a durable subscription that was made again. */
+    if (client->named.name != NULL)
+        send_buffer_retain_unacked(&client->connection.buffer, false);
     forget_node(client);
     bool has_token = welcome->token.bytes == TOKEN_BYTES;
     if (has_token)
@@ -364,7 +367,8 @@ static void begin_session(struct weft_client *client, const struct client_welcom
     }
     client->has_session =
         (has_token || is_own) && welcome->reconnect_ms > 0 && client->named.name == NULL;
-    send_buffer_retain_unacked(&client->connection.buffer, client->has_session);
+    send_buffer_retain_unacked(&client->connection.buffer,
+                               client->has_session || welcome->acknowledges);
 }
 
 /* Resumes the session: each side sends again what the other has not received. */
@@ -562,7 +566,9 @@ void session_on_goodbye(struct weft_client *client, const struct message *messag
     if (decoded.reason == CLOSE_REASON_NODE_STOPPING) {
         dialer_set_failure(client, "%s at %s is stopping", client->node,
                            servers_current(&client->servers));
-        if (decoded.received_seq > 0 && client->connection.buffer.retains_unacked)
+        /* Only a node that always sends the count lets a client without a token retain calls. */
+        bool has_count = decoded.received_seq > 0 || !client->has_session;
+        if (has_count && client->connection.buffer.retains_unacked)
             send_buffer_rewind(&client->connection.buffer,
                                decoded.received_seq); /* the rest goes to the next node */
         reconnect(client, true);

@@ -57,6 +57,8 @@ function commandsOf(report) {
         call: path => weft.request(path, '', PATIENT).then(
             value => report('called OK', value.length),
             error => report('called', error.code, Number(error.mayHaveRun))),
+        ask: path => weft.request(path, '', PATIENT).catch(
+            error => report('unanswered', error.code)),
         release: () => held.splice(0).forEach(resolve => resolve()),
     };
 }

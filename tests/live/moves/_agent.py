@@ -97,6 +97,12 @@ class Session:
         except weft.Error as why:
             self.report("called", why.code.name, int(why.may_have_run))
 
+    async def ask(self, path):
+        try:
+            await self.client.request(path, "")
+        except weft.Error as why:
+            self.report("unanswered", why.code.name)
+
     async def release(self):
         self.released.set()
         self.released.clear()

@@ -13,6 +13,7 @@ reports a registration or a client that has ended. Values are a number, padded w
     subscribe, recover, emitted PATH  value PATH NUMBER BYTES, missed PATH; also if it was pushed
     watch ROOM                        value ROOM NUMBER BYTES, for the data of a user
     call PATH                         called OK BYTES, or called ERROR MAY_HAVE_RUN
+    ask PATH                          unanswered ERROR, only if that request fails
     enter ROOM, own PATH, close       none"""
 
 import asyncio

@@ -9,7 +9,7 @@ import time
 from typing import NamedTuple
 
 from _python import weft
-from _world import eventually
+from _world import PERIOD_S, eventually
 
 # How long the cluster bridges a client's absence. An overloaded machine can exceed these times, so
 # only a loss that comes earlier is a fault. Load can delay an observation, but not advance it.
@@ -117,9 +117,10 @@ class RequestHandler(Streamed):
 
 
 class DirectHandler(Streamed):
-    """Requests by ID do not wait for a moving session, so only its restoration is checked."""
-
     name, command = "direct", "direct"
+
+    def configure(self):
+        self.failures = "session ID" if self.case.row["kind"] == "named" else "requests"
 
     async def act(self, number):
         await self.world.controller.request(self.path, str(number), to=self.case.session())
@@ -396,7 +397,39 @@ class RequestInFlight(CallInFlight):
         self.remote.send("release")
 
 
+class OverlappingCalls(Streamed):
+    """Each request of the session outlasts the start of the next one, so it is never idle."""
+
+    name = "busy"
+
+    async def acquire(self):
+        async def serve(request):
+            self.runs.append(int(request.path.rpartition("/")[2]))
+            await asyncio.sleep(2.5 * PERIOD_S)
+
+        self.runs = []
+        await self.world.controller.handle(self.path, serve)
+
+    async def act(self, number):
+        self.remote.send("ask", f"{self.path}/{number}")
+
+    def effects(self):
+        return set(self.runs)
+
+    async def losses(self):
+        async for loss in super().losses():
+            yield loss
+        if len(self.runs) > len(self.effects()):
+            yield Loss("outcome of a call", f"some ran twice: {self.runs}", may_heal=False)
+        errors, witness = self.remote.events["unanswered"], self.witness()
+        if witness and len(gaps := set(range(witness.number)) - self.effects()) > len(errors):
+            yield Loss("outcome of a call", f"{gaps} have neither run nor failed")
+        if errors:
+            yield Loss("calls in flight", f"{errors}", "An error", may_heal=False)
+
+
 HOLDINGS = {each.name: each for each in (
     RequestHandler, DirectHandler, MissingTopicHandler, AuthenticationHandler, SessionListener,
     MemberListener, Subscription, RecoveringSubscription, EmittedSubscription, PushedSubscription,
-    RoomMember, RoomWatcher, EphemeralTopic, ControllersChanges, CallInFlight, RequestInFlight)}
+    RoomMember, RoomWatcher, EphemeralTopic, ControllersChanges, CallInFlight, RequestInFlight,
+    OverlappingCalls)}

@@ -174,6 +174,7 @@ class Matrix:
             await self.round(world, cases, cause)
             self.judged += rows
         finally:
+            world.stop_streams()
             for case in opened:
                 case.remote.send("close")
             await world.stop()

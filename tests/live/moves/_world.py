@@ -150,9 +150,11 @@ class World:
         for action in self.on_start:
             await action()
 
-    async def stop(self):
+    def stop_streams(self):
         for stream in self.streams.values():
             stream.task.cancel()
+
+    async def stop(self):
         await self.exits.aclose()
         for node in self.live():
             node.kill()

@@ -95,6 +95,13 @@ static void on_response(struct weft_client *client, const struct weft_response *
            got->outcome == WEFT_OK ? got->value.bytes : (size_t)weft_may_have_run(got->outcome));
 }
 
+static void on_asked(struct weft_client *client, const struct weft_response *got, void *user)
+{
+    (void)client;
+    if (got->outcome != WEFT_OK)
+        REPORT(user, "unanswered %s", weft_error_name(got->outcome));
+}
+
 static void on_missing(struct weft_client *client, const struct weft_missing *missing, void *user)
 {
     (void)client;
@@ -221,6 +228,8 @@ static enum weft_error begin(struct session *session, const char *command, const
                               session);
     if (strcmp(command, "call") == 0)
         return weft_request(client, path, &here, NULL, on_response, session, NULL);
+    if (strcmp(command, "ask") == 0)
+        return weft_request(client, path, &here, NULL, on_asked, session, NULL);
     return WEFT_INVALID_ARGUMENT;
 }
 

@@ -60,6 +60,7 @@ uint32_t devices_hello(uint32_t node, struct device device)
         .will_delay_s = device.will_delay_s,
         .window = device.window,
         .is_fresh = device.is_fresh,
+        .resends_calls = device.resends_calls,
     };
     uint8_t bytes[64];
     struct writer writer;

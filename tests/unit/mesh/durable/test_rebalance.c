@@ -45,6 +45,13 @@ static uint32_t serve(uint32_t client)
     return client;
 }
 
+static uint32_t serve_directly(uint32_t client)
+{
+    const struct registration direct = {.kind = HANDLER_DIRECT, .path = span_text("work")};
+    cluster_say(client, KIND_REGISTER, 9, &registration_schema, &direct, (struct span){0});
+    return client;
+}
+
 static uint32_t subscribe(uint32_t client)
 {
     SUBSCRIBE(client, "jobs/+", .delivery = 1);
@@ -75,6 +82,7 @@ Test(rebalance, moves_only_the_sessions_that_lose_nothing)
     const uint32_t staying[] = {
         serve(returners_open(0, "worker").connection),
         serve(open_named("worker", DEVICES_HOUR_S)),
+        serve_directly(open_named("callable", DEVICES_HOUR_S)),
         subscribe(returners_open(0, "reader").connection),
         subscribe(open_named("reader", 0)),
         change(open_named("changed", 0), COMMAND_SET_CONFLATED),

@@ -304,3 +304,12 @@ Test(moving_handlers, a_request_that_crosses_a_disconnection_waits)
     answer_first(serve(1, HANDLER_REQUEST, "desk"));
     cr_assert_eq(cluster_outcome(caller, 1), ERROR_OK);
 }
+
+Test(moving_handlers, no_node_waits_for_a_handler_when_all_stop)
+{
+    (void)serve(0, HANDLER_REQUEST, "desk");
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_tell(cluster_connect(node), MESH_DRAIN);
+    cluster_wait_ms(HANDLER_RETURN_MS - 1000);
+    cr_assert(cluster_nodes[0].is_stopped);
+}

@@ -1,0 +1,58 @@
+"""A busy durable worker moves from a new node to an older one, and from there to a new one."""
+
+import asyncio
+
+from _mesh import check
+from _mqtt import settings
+from _python import LIMIT_S, until, weft
+from _releases import for_releases, run_with_releases, start_mesh
+from _traffic import running
+
+
+@for_releases(since="0.4.0")
+def a_worker_passes_through_an_older_node(mesh, release):
+    a, b, c = start_mesh(mesh, release, ("new", "old", "new"), "--web", *settings(
+        "drain.limit=240s", "web.port=0", "web.clients=true"))
+    # Over WebSocket a client learns no addresses, so the test decides where it goes.
+    backends = [a, b, c]
+
+    async def copy(reader, writer):
+        try:
+            while data := await reader.read(1 << 16):
+                writer.write(data)
+        finally:
+            writer.close()
+
+    async def forward(reader, writer):
+        port = backends[0].wait_log(r" listening .* web=\S+:(\d+)").group(1)
+        far = await asyncio.open_connection("127.0.0.1", port)
+        await asyncio.gather(copy(reader, far[1]), copy(far[0], writer), return_exceptions=True)
+
+    async def drain_next():
+        node = backends.pop(0)
+        node.process.terminate()
+        await asyncio.to_thread(node.wait_exit)
+
+    async def run():
+        proxy, served = await asyncio.start_server(forward, "127.0.0.1", 0), []
+        async with weft.Client(f"ws://127.0.0.1:{proxy.sockets[0].getsockname()[1]}", name="w",
+                               expiry=600, timeout=LIMIT_S) as worker, \
+                weft.Client(c.clients, timeout=LIMIT_S) as office:
+            await office.handle("office", lambda request: served.append(request.value))
+            await worker.handle("valve", lambda request: "open", is_direct=True)
+            await worker.handle("desk", lambda request: served.append(request.value))
+            async with running(lambda number: worker.request("office", number),
+                               lambda number: office.request("desk", number)):
+                await drain_next()
+            check(worker.node == "b" and len(served) == len(set(served)), "each request ran once")
+            check(await office.request("valve", to=worker.session) == "open", "it is callable")
+            check(mesh.counters(b)["peer_strikes"] == 0, "the old node has accepted every message")
+            await drain_next()
+            await until(lambda: worker.node == "c", "the worker moves on")
+            await worker.request("office", -1)  # it follows the registrations
+            check(await office.request("valve", to=worker.session) == "open", "it is callable")
+
+    asyncio.run(run())
+
+
+run_with_releases([a_worker_passes_through_an_older_node])
