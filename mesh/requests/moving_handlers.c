@@ -3,8 +3,8 @@
  * precedes the handler's removal in the same log, so no node sees neither of them.
  *
  * The path of a direct handler's announcement is a digest of its session and path. The answer is of
- * OWNERSHIP_KIND_RETURNED, and its path is a digest of the announcement's pseudo-session, so that it
- * cannot be mistaken for the answer to a later move. */
+ * OWNERSHIP_KIND_RETURNED, and its path is a digest of the announcement's pseudo-session, so that
+ * it cannot be mistaken for the answer to a later move. */
 #include "mesh/requests/moving_handlers.h"
 
 #include "mesh/base/blake2b.h"

@@ -19,6 +19,9 @@
  * lose whatever is rejected then, so the burst covers the largest typical client. */
 enum { SETUPS_BURST = 1000, SETUPS_BURST_S = 10 };
 
+/* A client at four fifths of its limit regains in this time the burst that an import has taken. */
+enum { REFILL_S = 5 };
+
 /* What a message is charged for. */
 struct demand {
     enum rate_count count; /* CALLS or SETUPS */
@@ -47,6 +50,7 @@ void rate_limits_on_import(const struct sessions *sessions, struct session *sess
 {
     uint64_t next_ns = sessions->context->now_ns + SECOND_NS;
     session->rate.tat_ns[RATE_CALLS] = session->rate.tat_ns[RATE_BYTES] = next_ns;
+    session->rate.refilling_to_s = context_now_s(sessions->context) + REFILL_S;
 }
 
 /* Returns the time that this amount takes at that limit. */
@@ -154,8 +158,10 @@ enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *s
     bool is_over = ready_ns > now_ns, is_limited = !context->config->only_counts_rates;
     if (is_over)
         log_over_limit(sessions, session, stricter, bytes_ns > calls_ns);
-    /* Never delay a session with handlers: other clients wait for its responses. */
-    if (is_over && is_limited && can_wait && !session->has_served &&
+    /* A session with handlers is not delayed, because other clients wait for its responses. After
+     * an import, however, even a client far below its limit would have its first calls rejected. */
+    if (is_over && is_limited && can_wait &&
+        (!session->has_served || context_now_s(context) < rate->refilling_to_s) &&
         ready_ns <= since_ns + RATE_WAIT_MS * MS_NS)
         return RATE_WAIT;
     if (is_over && demand.calls > 1)

@@ -83,6 +83,7 @@ struct session_rate {
     uint32_t second;              /* the current second .. */
     struct mesh_rate now;         /* .. and the demand in it */
     struct mesh_rate peak;        /* the highest demand of any earlier second */
+    uint32_t refilling_to_s; /* until this second, its burst may be empty because of an import */
 };
 
 /* What a session is charged for; see quotas.h. */

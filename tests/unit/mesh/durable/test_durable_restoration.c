@@ -239,3 +239,17 @@ Test(restoration, checks_permissions_again)
     uint32_t device = devices_resume(1, DURABLE());
     cr_assert_eq(set_up(device), 2, "the direct handler, which needs no permission, and `a`");
 }
+
+Test(restoration, the_first_call_of_a_moved_worker_is_delayed_but_not_refused)
+{
+    struct returner worker = returners_open(0, "fx");
+    cluster_register(worker.connection, "desk");
+    returners_move(&worker, 1);
+    cluster_register(worker.connection, "desk");
+    for (uint64_t number = 1; number <= 2; number++)
+        cluster_request(worker.connection, number, "nobody", "tea");
+    cluster_wait_ms(1200);
+    cr_assert_null(cluster_find(worker.connection, KIND_ERROR, 1));
+    cr_assert_eq(cluster_outcome(worker.connection, 1), ERROR_NO_HANDLER);
+    cr_assert_not_null(cluster_find(worker.connection, KIND_ERROR, 2), "it has gained no burst");
+}

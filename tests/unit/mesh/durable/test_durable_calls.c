@@ -1,4 +1,4 @@
-/* test_moving_calls.c - calls from and to a session that has only one connection while it moves. */
+/* test_durable_calls.c - calls from and to a session that has one connection while it moves. */
 #include <criterion/criterion.h>
 
 #include "mesh/session_timeouts.h"
