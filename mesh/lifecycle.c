@@ -435,6 +435,24 @@ static void await_backlog(struct mesh *mesh, struct session *session)
     session->leaving.sent = sent;
 }
 
+/* A client has at most two connections, so it cannot act on MOVE while the node that it came from
+ * is still finishing its calls. Closing it would lose its inbox, so its timeout begins only then,
+ * or when drain.limit leaves just enough time to close it in order. */
+static void await_earlier_move(struct mesh *mesh, struct session *session)
+{
+    const struct member *member = NULL;
+    uint64_t now_ns = mesh->context.now_ns;
+    if (session->arrived == 0 || now_ns + 2 * MOVE_TIMEOUT_NS >= mesh->drain.ends_ns)
+        return;
+    while ((member = membership_next(mesh->membership, member)) != NULL) {
+        const struct directory_shard *shard =
+            directory_find_shard(mesh->directory, member->instance);
+        if (shard != NULL && shard->visibility == SHARD_LIVE &&
+            directory_shard_session(shard, session->id).state == SESSION_ACTIVE)
+            session->leaving.since_ns = now_ns;
+    }
+}
+
 static bool has_finished_calls(const struct mesh *mesh, const struct session *session)
 {
     uint32_t in_flight = services_in_flight(mesh->services, session);
@@ -472,8 +490,10 @@ void lifecycle_advance_move(struct mesh *mesh, struct session *session)
         [SESSION_MOVED_UNLISTED] = 0,
     };
     enum session_leaving state = session->leaving.state;
-    if (state == SESSION_MOVE_SENT)
+    if (state == SESSION_MOVE_SENT) {
         await_backlog(mesh, session);
+        await_earlier_move(mesh, session);
+    }
     if (sessions_drain_has_moved(session))
         failover_follow(&mesh->services->failover, session);
     if (mesh->context.now_ns - session->leaving.since_ns < min_ns[state])

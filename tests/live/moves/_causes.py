@@ -180,6 +180,7 @@ def fsync(world):
 def large_messages(world):
     """Calls in flight exceed the default limit, so they travel in several frames."""
     world.large_bytes, world.settings["messages.max_bytes"] = 1100 * 1024, "2MiB"
+    world.settings["sessions.queue_bytes"] = "128MiB"  # the controller gets all responses at once
 
 
 def curve(world):

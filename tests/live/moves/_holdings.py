@@ -8,7 +8,8 @@ import contextlib
 import time
 from typing import NamedTuple
 
-from _python import weft
+from _mesh import check
+from _python import until, weft
 from _world import PERIOD_S, eventually
 
 # How long the cluster bridges a client's absence. An overloaded machine can exceed these times, so
@@ -390,8 +391,10 @@ class RequestInFlight(CallInFlight):
                     self.outcomes.append([why.code.name, str(int(why.may_have_run))])
 
         self.remote.events["holding"].clear()
-        self.outcomes, self.task = [], asyncio.create_task(call())
-        await eventually(lambda: self.runs, f"{self.case.name}: a request arrives")
+        async with self.world.sending:  # dozens of large requests would exceed queue_bytes
+            self.outcomes, self.task = [], asyncio.create_task(call())
+            await until(lambda: self.runs or self.outcomes, f"{self.case.name}: a request arrives")
+        check(self.runs, f"{self.case.name}: a request arrives: {self.outcomes}")
 
     async def release(self):
         self.remote.send("release")

@@ -116,6 +116,8 @@ class Matrix:
             losses = await case.losses()
             faults = [loss for loss in losses if not excuses(loss) and not loss.is_overdue]
             if not any(loss.may_heal for loss in faults) or time.monotonic() > end:
+                for what in {loss.what for loss in losses if loss.is_overdue and not excuses(loss)}:
+                    print(f"OVERDUE {case.name}: {what} lost beyond the manual's bound", flush=True)
                 return faults, [row for loss in losses for row in excuses(loss)]
             await asyncio.sleep(2 * PERIOD_S)
 

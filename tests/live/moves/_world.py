@@ -108,7 +108,7 @@ class World:
             "rebalance.exclude": "$Principal is '' or $Principal is 'bystander'",
             "web.clients": True}
         self.on_start, self.on_held, self.on_move = [], [], []  # coroutine functions
-        self.exits = contextlib.AsyncExitStack()
+        self.exits, self.sending = contextlib.AsyncExitStack(), asyncio.Lock()
 
     def path(self, name):
         return os.path.join(self.mesh.folder, name)

@@ -56,7 +56,7 @@ async def callers_wait_for_a_named_worker(mesh):
 
 
 @in_loop
-async def callers_wait_during_overlapping_drains(mesh):
+async def overlapping_drains_leave_no_gap(mesh):
     a, b, c = mesh.trio(*DRAINS)
     desk = Desk()
     async with weft.Client(a.clients) as worker:
@@ -68,9 +68,15 @@ async def callers_wait_during_overlapping_drains(mesh):
             await until(lambda: worker.node != "a", "the worker moves")
             second, last, caller = (b, c, other) if worker.node == "b" else (c, b, caller)
             second.signal(signal.SIGTERM)
-            calls = await call_until_one_waits(mesh, last, caller, 0)
+            for _ in range(70):  # beyond the 5 s that a client usually has for its move
+                await caller.request("desk", "quick", timeout=30)
+                await asyncio.sleep(0.1)
             desk.may_finish.set()
-            await asyncio.gather(slow, *calls)
+            await slow
+            while second.process.poll() is None:
+                await caller.request("desk", "quick", timeout=30)
+                await asyncio.sleep(0.01)
+            check(worker.node == last.node_name, "the worker has moved twice")
 
 
 @in_loop
@@ -135,6 +141,6 @@ async def notices_outlive_their_handler(mesh):
         check(second == ["prices/tea"], f"only of what is still missing: {second}")
 
 
-run_tests([callers_wait_for_a_named_worker, callers_wait_during_overlapping_drains,
+run_tests([callers_wait_for_a_named_worker, overlapping_drains_leave_no_gap,
            a_disconnected_zeromq_worker_returns_at_once,
            logins_complete_while_their_handler_moves, notices_outlive_their_handler])

@@ -156,7 +156,30 @@ Test(moving_handlers, a_request_for_a_disconnected_client_waits_or_fails_as_unex
     cr_assert_eq(cluster_outcome(caller, 1), ERROR_CLUSTER_ROUTING);
 }
 
-/* A client that is still finishing an earlier move ignores MOVE, and then receives GOODBYE. */
+Test(moving_handlers, a_second_drain_waits_until_the_first_move_has_ended)
+{
+    struct returner worker = returners_open(0, "fx");
+    uint32_t former = worker.connection;
+    cluster_register(former, "desk");
+    cluster_request(caller, 1, "desk", "keeps its first connection");
+    drain(0);
+    returners_move(&worker, 1);
+    uint32_t second = worker.connection;
+    drain(1);
+    cluster_wait_ms(8000);
+    cr_assert_null(cluster_find(worker.connection, KIND_GOODBYE, 0));
+    answer_first(former);
+    cluster_wait_ms(1000);
+    returners_move(&worker, 2);
+    cluster_wait_ms(3000);
+    struct client_goodbye goodbye;
+    const struct message *last = cluster_find(second, KIND_GOODBYE, 0);
+    cr_assert_not_null(last);
+    cr_assert_eq(schema_decode(&client_goodbye_schema, last->fields, &goodbye), ERROR_OK);
+    cr_assert(goodbye.is_drained, "it has lost nothing of its inbox");
+}
+
+/* A client that finds no other node in time receives GOODBYE. */
 Test(moving_handlers, a_closed_session_resumes_while_its_node_waits_for_it)
 {
     struct returner worker = returners_open(0, "fx");
