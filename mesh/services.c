@@ -340,6 +340,8 @@ static void end_session(struct services *services, struct session *session, bool
 
 void services_session_ended(struct services *services, struct session *session)
 {
+    if (session->arrived != 0 && session->reason == CLOSE_REASON_CLOSED_BY_CLIENT)
+        tombstones_note_end(&services->env, session->id);
     end_session(services, session, true);
 }
 

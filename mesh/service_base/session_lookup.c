@@ -18,7 +18,7 @@ const struct node *session_lookup_node(const struct service_env *env, struct ses
     *code = owner != 0 && owner != self ? ERROR_CLUSTER_ROUTING : ERROR_NO_SUCH_SESSION;
     /* A remnant here may be the only live entry while the session's new node is lost. */
     if (is_host_down || (owner == self && sessions_find(env->sessions, id) != NULL)) {
-        *code = tombstones_has(env, id) ? ERROR_NO_SUCH_SESSION : ERROR_CLUSTER_ROUTING;
+        *code = tombstones_has_ended(env, id) ? ERROR_NO_SUCH_SESSION : ERROR_CLUSTER_ROUTING;
         return NULL;
     }
     if (owner == 0)

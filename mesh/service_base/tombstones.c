@@ -6,6 +6,7 @@
 
 enum {
     LETTER_CLOSED = 'c',
+    LETTER_ENDED = 'e', /* by its own client; such an entry has no value */
     PATH_BYTES = 17,
     REASON_BYTES_MAX = 128,  /* every node stores the text once for each session */
     TOMBSTONES_MAX = 131072, /* of one node: twice the default of sessions.max */
@@ -18,15 +19,16 @@ enum {
 struct written {
     struct session_id id;
     uint64_t at_ns;
+    uint8_t letter;
 };
 
 /* The pseudo-session differs from the closed one, whose end would remove the entry. */
 static struct directory_entry entry_of(const struct service_env *env, struct session_id id,
-                                       uint8_t path[PATH_BYTES])
+                                       uint8_t letter, uint8_t path[PATH_BYTES])
 {
     struct writer writer;
     writer_init(&writer, path, PATH_BYTES);
-    writer_u8(&writer, LETTER_CLOSED);
+    writer_u8(&writer, letter);
     writer_u64(&writer, id.instance);
     writer_u64(&writer, id.serial);
     return (struct directory_entry){
@@ -51,7 +53,7 @@ static void remove_oldest(const struct service_env *env)
     struct tombstones *tombstones = env->tombstones;
     const struct written *oldest = chain_front(&tombstones->written);
     uint8_t path[PATH_BYTES];
-    const struct directory_entry entry = entry_of(env, oldest->id, path);
+    const struct directory_entry entry = entry_of(env, oldest->id, oldest->letter, path);
     directory_delete(env->directory, &entry);
     chain_pop(&tombstones->pool, &tombstones->written);
     tombstones->count--;
@@ -100,13 +102,30 @@ static void log_eviction(struct context *context, struct session_id id, const ch
                   (struct span[3]){span_text(why)});
 }
 
+/* Adds the entry to the directory until a sweep removes it. Returns false without memory. */
+static bool write_entry(const struct service_env *env, struct session_id id,
+                        const struct directory_entry *entry)
+{
+    struct tombstones *tombstones = env->tombstones;
+    struct context *context = env->context;
+    struct written *written = chain_push(&tombstones->pool, &tombstones->written, sizeof *written);
+    if (written == NULL)
+        return false;
+    *written = (struct written){id, context->now_ns, entry->path.data[0]};
+    tombstones->count++;
+    if (!timer_wheel_is_set(&tombstones->sweep))
+        timer_wheel_set(context->deadlines, &tombstones->sweep,
+                        context->now_ns + KEPT_MS_MIN * MS_NS);
+    return directory_put(env->directory, entry) == ERROR_OK;
+}
+
 void tombstones_add(const struct service_env *env, struct session_id id, const uint8_t *proof,
                     struct span text)
 {
     struct tombstones *tombstones = env->tombstones;
     struct context *context = env->context;
     uint8_t path[PATH_BYTES], value[TOMBSTONE_PROOF_BYTES + REASON_BYTES_MAX];
-    struct directory_entry entry = entry_of(env, id, path);
+    struct directory_entry entry = entry_of(env, id, LETTER_CLOSED, path);
     struct writer writer;
     text.bytes = text.bytes < REASON_BYTES_MAX ? text.bytes : REASON_BYTES_MAX;
     while (text.bytes > 0 && !span_is_text(text))
@@ -122,18 +141,27 @@ void tombstones_add(const struct service_env *env, struct session_id id, const u
                      "bring this session back");
         remove_oldest(env);
     }
-    struct written *written = chain_push(&tombstones->pool, &tombstones->written, sizeof *written);
-    if (written != NULL) {
-        *written = (struct written){id, context->now_ns};
-        tombstones->count++;
-    }
-    if (written == NULL || directory_put(env->directory, &entry) != ERROR_OK)
+    if (!write_entry(env, id, &entry))
         log_eviction(context, id,
                      "the directory has no memory for the close; a node that is lost now could "
                      "bring this session back");
-    if (!timer_wheel_is_set(&tombstones->sweep))
-        timer_wheel_set(context->deadlines, &tombstones->sweep,
-                        context->now_ns + KEPT_MS_MIN * MS_NS);
+}
+
+void tombstones_note_end(const struct service_env *env, struct session_id id)
+{
+    uint8_t path[PATH_BYTES];
+    const struct directory_entry entry = entry_of(env, id, LETTER_ENDED, path);
+    /* Without the entry, an answer is only late, so it must not displace a controller's close. */
+    if (env->tombstones->count < TOMBSTONES_MAX / 2 &&
+        directory_locate(env->directory, id).is_host_down)
+        (void)write_entry(env, id, &entry);
+}
+
+bool tombstones_has_ended(const struct service_env *env, struct session_id id)
+{
+    uint8_t path[PATH_BYTES];
+    return tombstones_has(env, id) ||
+           directory_first_name(env->directory, entry_of(env, id, LETTER_ENDED, path).path) != NULL;
 }
 
 /* Returns the proof and sets *text, or returns NULL. A close is final, so it does not matter
@@ -142,7 +170,8 @@ static const uint8_t *find_tombstone(const struct service_env *env, struct sessi
                                      struct span *text)
 {
     uint8_t bytes[PATH_BYTES];
-    const struct handler *at = directory_first_name(env->directory, entry_of(env, id, bytes).path);
+    const struct handler *at =
+        directory_first_name(env->directory, entry_of(env, id, LETTER_CLOSED, bytes).path);
     if (at == NULL)
         return NULL;
     struct span value = handler_index_value(at);

@@ -580,3 +580,21 @@ Test(failover, is_told_to_listeners)
     cr_assert_eq(heard_events[1].event, EVENT_SESSION_FAILED_OVER);
     cr_assert_eq(heard_events[1].node, 'a');
 }
+
+/* A listener that has failed over too asks like this for the sessions that it knew. */
+Test(failover, a_session_that_closes_after_it_is_not_unreachable_again)
+{
+    const struct client_goodbye goodbye = {.reason = CLOSE_REASON_CLOSED_BY_CLIENT};
+    const struct request request = {
+        .path = span_text("valve"), .type = VALUE_STRING, .to = client.session};
+    cluster_crash(0);
+    cluster_wait_ms(8000);
+    cluster_say(controller, KIND_REQUEST, 1, &request_schema, &request, span_text("open"));
+    cr_assert_eq(cluster_outcome(controller, 1), ERROR_CLUSTER_ROUTING);
+    returners_move(&client, 1);
+    cluster_say(client.connection, KIND_GOODBYE, 0, &client_goodbye_schema, &goodbye,
+                (struct span){0});
+    cluster_wait_ms(100);
+    cluster_say(controller, KIND_REQUEST, 2, &request_schema, &request, span_text("open"));
+    cr_assert_eq(cluster_outcome(controller, 2), ERROR_NO_SUCH_SESSION);
+}
