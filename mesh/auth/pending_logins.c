@@ -193,19 +193,15 @@ struct login *pending_logins_add(struct pending_logins *logins, const struct cla
         return NULL;
     struct login *login = records_take(logins->records);
     require(login != NULL && login->credentials_bytes == 0); /* L2 */
+    /* Records are reused. Clearing the buffers too would touch all of their pages. */
+    memset((uint8_t *)login + offsetof(struct login, state), 0,
+           offsetof(struct login, principal) - offsetof(struct login, state));
     login->state = LOGIN_BETWEEN_RULES;
     login->session = claim->session->slot;
     login->is_opening = claim->is_opening;
-    login->is_known = false;
     login->correlation = claim->correlation;
     login->renewal = claim->renewal;
-    login->rule = 0;
-    login->tries = 0;
-    login->is_undecided = false;
-    login->lost_rules = 0;
-    login->handler = (struct session_id){0};
     login->ends_ns = ends_ns;
-    login->deadline = (struct deadline){0};
     login->address = address;
     login->began_ns = logins->context->now_ns;
     login->flow = flow_of_claim(claim);

@@ -336,3 +336,17 @@ Test(moving_handlers, no_node_waits_for_a_handler_when_all_stop)
     cluster_wait_ms(HANDLER_RETURN_MS - 1000);
     cr_assert(cluster_nodes[0].is_stopped);
 }
+
+Test(moving_handlers, logins_wait_again_during_the_next_move)
+{
+    (void)serve(0, HANDLER_AUTHENTICATION, "corp");
+    for (uint32_t move = 0; move < 2; move++) {
+        drain(move);
+        uint32_t ada = visitors_hello(2, "ada", "secret");
+        cluster_wait_ms(500);
+        cr_assert_null(cluster_find(ada, KIND_REFUSED, 0), "move %u", move);
+        visitors_decide(serve(move + 1, HANDLER_AUTHENTICATION, "corp"), DECISION_ALLOW);
+        cr_assert_eq(visitors_answer(ada), ERROR_OK);
+        cluster_wait_ms(10000);
+    }
+}
