@@ -187,7 +187,10 @@ static struct announcement *publish_entry(struct moving_handlers *moving,
     *own = (struct announcement){
         .entry = {.session = {context->instance, UINT64_MAX - moving->serials++},
                   .handler_kind = (uint8_t)kind,
-                  .path = span_of(own->path, path.bytes)},
+                  .path = span_of(own->path, path.bytes),
+                  .value = span_of(&own->session, kind == OWNERSHIP_KIND_MOVING + HANDLER_REQUEST
+                                                      ? sizeof own->session
+                                                      : 0)},
         .session = session->id,
         .ends_ns = UINT64_MAX,
     };
@@ -317,6 +320,25 @@ const struct handler *moving_handlers_find(const struct moving_handlers *moving,
          path = path_parent(path))
         found = find_at(directory, OWNERSHIP_KIND_MOVING + kind, path);
     return found;
+}
+
+struct session *moving_handlers_find_local(const struct moving_handlers *moving, struct span path)
+{
+    const struct handler *move = moving_handlers_find(moving, HANDLER_REQUEST, path);
+    const struct handler_path *all =
+        move == NULL
+            ? NULL
+            : directory_registered_at(moving->env->directory, move->kind, handler_index_path(move));
+    for (uint32_t i = 0; all != NULL && i < all->count; i++) {
+        struct session_id id; /* only the writer reads this value, so it has its byte order */
+        if (all->at[i]->shard->writer != moving->env->context->instance)
+            continue;
+        memcpy(&id, handler_index_value(all->at[i]).data, sizeof id);
+        struct session *session = sessions_find(moving->env->sessions, id);
+        if (session != NULL && sessions_state(session) == SESSION_ACTIVE)
+            return session;
+    }
+    return NULL;
 }
 
 bool moving_handlers_awaits_direct(const struct moving_handlers *moving, struct session_id session,

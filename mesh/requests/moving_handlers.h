@@ -71,6 +71,9 @@ void moving_handlers_unregistered(struct moving_handlers *moving, const struct s
 const struct handler *moving_handlers_find(const struct moving_handlers *moving,
                                            enum handler_kind kind, struct span path);
 
+/* Returns the session of such a request handler if it is still connected to this node, or NULL. */
+struct session *moving_handlers_find_local(const struct moving_handlers *moving, struct span path);
+
 /* Returns whether a request to that session and path must wait. O(1) while no handler moves. */
 bool moving_handlers_awaits_direct(const struct moving_handlers *moving, struct session_id session,
                                    struct span path);

@@ -337,13 +337,17 @@ static struct payload copied_payload(const struct inflight *inflight)
 }
 
 /* A draining node closes a handler's connection only when its own calls have ended. Two moving
- * handlers that call each other would thus wait for each other until drain.limit. */
+ * handlers that call each other could thus wait for each other until drain.limit. A client whose
+ * calls cannot be paused would renew that wait with each call, so its time runs only once. */
 static bool delays_own_move(const struct requests *requests, const struct inflight *inflight)
 {
     const struct session *caller =
         sessions_at(requests->env.sessions, inflight->ends[INFLIGHT_CALLER].slot);
+    uint64_t since_ns = caller->leaving.since_ns;
+    if (caller->resends_calls && inflight->begun_ns > since_ns)
+        since_ns = inflight->begun_ns;
     return caller->has_served && caller->leaving.state == SESSION_UNLISTED &&
-           requests->env.context->now_ns - caller->leaving.since_ns >= HANDLER_CALLS_MS * MS_NS;
+           requests->env.context->now_ns - since_ns >= HANDLER_CALLS_MS * MS_NS;
 }
 
 static bool has_handler_returned(const struct requests *requests, const struct inflight *inflight,

@@ -95,12 +95,36 @@ bool requests_must_wait(const struct requests *requests, const struct inflight *
                : moving_handlers_find(&requests->moving, HANDLER_REQUEST, path) != NULL;
 }
 
-/* Holds or ends the request, and returns true, if its handler is moving (moving_handlers.h). */
+/* Two services that this node is draining would wait for each other, because each keeps its
+ * connection until its calls have ended. So the one in the lower slot still reaches the other here,
+ * becomes idle, and moves first. Returns true if the request was sent like that, or has ended. */
+static bool send_between_leaving(struct requests *requests, struct inflight *inflight,
+                                 const struct payload *payload)
+{
+    const struct session *caller =
+        sessions_at(requests->env.sessions, inflight->ends[INFLIGHT_CALLER].slot);
+    if (inflight->is_to_session || !caller->has_served || caller->leaving.state != SESSION_UNLISTED)
+        return false;
+    struct session *session = moving_handlers_find_local(&requests->moving, payload->path);
+    if (session == NULL || session->slot <= caller->slot)
+        return false;
+    struct local_handler *local_handler = local_handlers_find_above(
+        requests->local_handlers, session->slot, HANDLER_REQUEST, payload->path);
+    if (local_handler == NULL)
+        return false;
+    if (dispatch_to_session(requests, inflight, payload, session, local_handler) != ERROR_OK)
+        end_queue_full(requests, inflight);
+    return true;
+}
+
+/* Takes care of the request, and returns true, if its handler is moving (moving_handlers.h). */
 static bool hold_if_moving(struct requests *requests, struct inflight *inflight,
                            const struct payload *payload)
 {
     if (!requests_must_wait(requests, inflight, payload->path))
         return false;
+    if (send_between_leaving(requests, inflight, payload))
+        return true;
     if (inflight->copy == NULL &&
         !inflight_copy(requests->table, inflight, payload->path, payload->type, payload->body)) {
         requests_end_unserved(requests, inflight, ERROR_OVERLOADED,

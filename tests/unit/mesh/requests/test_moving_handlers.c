@@ -130,9 +130,25 @@ Test(moving_handlers, nobody_waits_for_a_client_that_crashes_or_unregisters)
     cr_assert_eq(cluster_outcome(caller, 2), ERROR_NO_HANDLER);
 }
 
-Test(moving_handlers, two_that_call_each_other_do_not_block_the_drain)
+Test(moving_handlers, two_on_one_node_that_call_each_other_move_in_turn)
 {
     uint32_t one = serve(0, HANDLER_REQUEST, "one"), two = serve(0, HANDLER_REQUEST, "two");
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    cluster_wait_ms(60);
+    cluster_request(one, 1, "two", "tea");
+    cluster_request(two, 1, "one", "tea");
+    answer_first(two);
+    cluster_wait_ms(200);
+    cr_assert_eq(cluster_outcome(one, 1), ERROR_OK);
+    cr_assert_not_null(cluster_find(one, KIND_GOODBYE, 0));
+    answer_first(serve(1, HANDLER_REQUEST, "one"));
+    cr_assert_eq(cluster_outcome(two, 1), ERROR_OK);
+}
+
+Test(moving_handlers, two_that_call_each_other_do_not_block_overlapping_drains)
+{
+    uint32_t one = serve(0, HANDLER_REQUEST, "one"), two = serve(1, HANDLER_REQUEST, "two");
+    cluster_tell(cluster_connect(1), MESH_DRAIN);
     cluster_tell(cluster_connect(0), MESH_DRAIN);
     cluster_wait_ms(60);
     cluster_request(one, 1, "two", "tea");
