@@ -24,6 +24,7 @@ FIELDS(session_record) = {
     FIELD(session_record, 20, held_subscriptions, UINT, OPTIONAL, UINT32_MAX),
     FIELD(session_record, 21, held_registrations, UINT, OPTIONAL, UINT32_MAX),
     FIELD(session_record, 22, restored_ms, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(session_record, 23, pushed, BYTES, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(session_record);
 

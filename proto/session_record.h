@@ -48,6 +48,7 @@ struct session_record {
      * Registrations are handlers, listeners, rooms and watched rooms. */
     uint32_t held_subscriptions, held_registrations;
     uint64_t restored_ms; /* Unix time; each such restoration advances it by a minute */
+    struct span pushed;   /* the subscriptions that controllers have ended; see durable_record */
 };
 
 /* KIND_TAKE: a client wants to resume this session at the sender. KIND_RECORD answers. */

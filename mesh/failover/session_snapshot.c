@@ -7,6 +7,7 @@
 #include "mesh/sessions/session_import.h"
 #include "mesh/sessions/session_resume.h"
 #include "mesh/topics/index/subscription_index.h"
+#include "mesh/topics/read/pushed_subscriptions.h"
 #include "mesh/topics/topics.h"
 #include "proto/path.h"
 #include "proto/selector.h"
@@ -59,7 +60,7 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
     size_t properties_bytes = properties_measure(&session->properties, &all_keys);
     size_t selectors_bytes = measure_selectors(failover, session);
     size_t emitted_bytes = emit_subscriptions_measure(failover->emitter, session);
-    if (selectors_bytes + emitted_bytes > RECORD_SELECTORS_BYTES_MAX)
+    if (selectors_bytes + emitted_bytes + session->pushed.bytes > RECORD_SELECTORS_BYTES_MAX)
         emitted_bytes = 0; /* the record must fit into a message */
     uint8_t *parts = arena_new(scratch, properties_bytes + selectors_bytes + emitted_bytes);
     if (parts == NULL)
@@ -85,6 +86,7 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
         .selectors = span_of(parts + properties_bytes, selectors_bytes),
         .emitted = span_of(parts + properties_bytes + selectors_bytes, emitted_bytes),
         .overrides = session->overrides,
+        .pushed = session->pushed,
         .granted = write_granted(session, bits),
         .held_subscriptions = holdings.subscriptions,
         .held_registrations = holdings.registrations,
@@ -168,6 +170,7 @@ void session_snapshot_subscribe(struct failover *failover, struct session *sessi
             !topics_is_subscribed(failover->env.topics, session, selector))
             (void)topics_restore_subscription(failover->env.topics, session, selector);
     }
+    pushed_subscriptions_merge(failover->env.topics, session, record->pushed);
     rest = record->emitted;
     while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
         if (subscription.replay == TOPIC_REPLAY_ALWAYS)

@@ -132,7 +132,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (8, "group", "text", False, False, 1024),
         (9, "skip_own", "bool", False, False, 0),
         (10, "replay", "uint", False, False, 255),
-        (11, "tag", "uint", False, False, 18446744073709551615)],
+        (11, "tag", "uint", False, False, 18446744073709551615),
+        (12, "restores", "bool", False, False, 0),
+        (13, "only_end", "bool", False, True, 0)],
     "topic_update": [
         (1, "path", "text", True, False, 1024),
         (2, "type", "uint", True, False, 255),

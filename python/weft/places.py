@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from . import wire
+from .paths import is_match
 from .records import Version
 
 # Of one subscription. Beyond that the quietest paths are forgotten. After a time away their kept
@@ -58,6 +59,11 @@ class Places:
         if len(self._late) > LATE_MAX:
             del self._late[next(iter(self._late))]
         return True
+
+    def forget_matching(self, selector: str) -> None:
+        """Forgets the places of all paths that the selector matches."""
+        self._places = {path: place for path, place in self._places.items()
+                        if not is_match(selector, path)}
 
     def revoke(self, path: str) -> bool:
         """Keeps the place of a path that the session may no longer read. Returns False if it has

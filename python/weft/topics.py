@@ -11,9 +11,8 @@ says how. For the others a gap is a resync."""
 from __future__ import annotations
 
 import asyncio
-from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from math import ceil, inf
 from typing import Any, overload
@@ -28,7 +27,8 @@ from .feed import FOR_LOOP, Feed, iterate
 from .inbox import Inbox, Subscription, Wanted
 from .numbers import Code, Ended, Kind, Policy, Type, named
 from .paths import has_wildcard, is_match, may_overlap, normal_path, normal_selector
-from .places import Places, places_encode
+from .places import places_encode
+from .receiver import DirectFeed, Receiver
 from .records import TopicRow, Version, topic_of, version_of
 from .retries import SCHEMAS, Retries, result_of
 from .session import Session, fields_of
@@ -53,8 +53,6 @@ ALL = (1 << 32) - 1  # as `last` on the wire: all that follow the places
 # Of places: in one SUBSCRIBE, and in those of all subscriptions, which wait to be sent together.
 PLACES_BYTES_MAX, ALL_PLACES_BYTES_MAX = 256 * 1024, 4 * 1024 * 1024
 
-_NO_VERSION = Version()
-
 
 def _ttl_ms(ttl: Duration | None) -> int:
     """Returns `ttl` for the wire, where 0 means none."""
@@ -73,45 +71,22 @@ class _Wanted:
     amendments: bool
 
 
-_Told = tuple[Update, int, bool]  # a message, its bytes, and whether it says that some are missing
+class _Subscription(Receiver):
+    """A selector of the program, and its callback."""
 
-
-class _Subscription:
-    """A selector, its callback, and the versions that the callback has had."""
+    feed: Feed[Update]
 
     def __init__(self, selector: str, feed: Feed[Update], standing: Standing, wanted: _Wanted
                  ) -> None:
-        self.selector, self.feed, self.standing = selector, feed, standing
-        self.last, self.late, self.amendments = wanted.last, wanted.late, wanted.amendments
-        self.places = Places()
+        super().__init__(feed, wanted.last, wanted.amendments)
+        self.selector, self.standing, self.late = selector, standing, wanted.late
         self.probe: asyncio.Task[None] | None = None  # with `debug`, until the first update
-        self.held: dict[str, deque[_Told]] = {}  # what comes behind messages of the former node
-        self.versions: dict[str, Version] = {}
-        self.unseen: set[str] | None = None  # topics that a new node has not sent yet
-        self.is_renewed = False  # the session is new: versions may begin anew, as the mesh may have
-        self.is_joining = False  # its values are being fetched
-        # While older values may come: the last version, and whether a value had it. At the same
-        # version, a value is later than a removal.
-        self.removed: dict[str, tuple[Version, bool]] = {}
 
     def end_probe(self) -> None:
         """Stops looking for emitted messages."""
         if self.probe is not None:
             self.probe.cancel()
             self.probe = None
-
-    def follow(self, told: _Told, is_early: bool, has_moved: bool) -> None:
-        """Takes a message, or that some are missing.
-        is_early   the former node may still send those before
-        has_moved  it may have told some that the new one takes for missing"""
-        update, _, is_missed = told
-        held = self.held.get(update.path)
-        if is_early and (held or self.places.lacks(update.path, update.number, is_missed)):
-            self.held.setdefault(update.path, deque()).append(told)
-            return
-        self._take(told, has_moved)
-        while held and not self.places.lacks(update.path, held[0][0].number, held[0][2]):
-            self._take(held.popleft(), True)
 
     def take_late(self, update: Update, size: int) -> None:
         """Delivers a message from the other side of a healed partition, or counts it as missed."""
@@ -122,57 +97,6 @@ class _Subscription:
                        not self.places.has(path, version, True))
         if not is_replayed and self.places.take_late(path, version):
             self.feed.put(update if self.late else Update(path, version=version, missed=1), size)
-
-    def release(self) -> None:
-        """Takes what was held."""
-        held, self.held = self.held, {}
-        for each in held.values():
-            for told in each:
-                self._take(told, True)
-
-    def _take(self, told: _Told, has_moved: bool) -> None:
-        update, size, is_missed = told
-        path, version, number = update.path, update.version, update.number
-        if is_missed:
-            missed = self.places.miss(path, version, number, update.missed, has_moved)
-            if missed > 0:
-                self.feed.put(replace(update, number=0, missed=missed), size)
-        elif not self.places.has(path, version, update.is_snapshot):
-            missed = 0 if self.last is None else self.places.lost_before(path, number)
-            if missed > 0:
-                self.feed.put(Update(path, version=version._replace(n=version.n - 1),
-                                     missed=missed), 0)
-            is_gap = self.places.set(path, version, number) and self.last is None
-            if update.amends is None or self.amendments:  # the node sends them to the session
-                self.feed.put(replace(update, is_resync=True) if is_gap else update, size)
-            elif self.last is None and (is_gap or update.is_resync):
-                self.places.set(path, version, 0)  # the next message reports the gap
-
-    def put(self, update: Update, size: int, has_two_nodes: bool = False) -> None:
-        """Hands an update over, unless the callback has had it or a later one."""
-        path, version = update.path, update.version
-        had_messages = (self.places.revoke(path) if update.ended == Ended.AUTHORIZATION
-                        else self.places.forget(path))
-        if had_messages and update.ended is not None:
-            self.feed.put(update, size)
-            return
-        known, is_anew = self.versions.get(path, _NO_VERSION), False
-        if self.unseen and path in self.unseen:
-            self.unseen.discard(path)
-            is_anew = self.is_renewed
-        if version == known and update.ended is None:
-            return
-        if version.n and not is_anew and (version < known or path in self.removed and
-                                          (version, update.ended is None) <= self.removed[path]):
-            return
-        if update.ended is None:
-            self.versions[path] = version
-        else:
-            self.versions.pop(path, None)
-            if (has_two_nodes or self.is_joining) and update.ended == Ended.REMOVED:
-                self.removed[path] = (max(version, known), version < known)
-        if not self.feed.merge(path, update):
-            self.feed.put(update, size, path)
 
 
 class Topics:
@@ -185,6 +109,7 @@ class Topics:
         self._patterns: set[str] = set()  # selectors with wildcards
         self._routes: dict[str, list[_Subscription]] = {}
         self._is_pushed = False  # another session has subscribed this one to topics
+        self._pushed = self._new_pushed()  # receives them
         self._leaving = 0  # subscriptions whose end the node has not confirmed
         self._is_merging = False  # two nodes send messages
         self._has_moved = False  # from a node that drains, and the new one has not sent all yet
@@ -203,6 +128,7 @@ class Topics:
         receivers[Kind.UNSUBSCRIBED] = self._unsubscribed
         receivers[Kind.SNAPSHOTS_SENT] = self._snapshots_sent
         self._session.begun.append(self._compare_topics)
+        self._session.begun.append(lambda _: self._compare_pushed())
         self._session.resumed.append(self._subscribe_again)
 
     # ---- publishing ----
@@ -473,8 +399,7 @@ class Topics:
             {"selector": selector, "wants_end": True}, "subscription"), selector)
         subscription = _Subscription(selector, Feed(self._session, callback, str(standing)),
                                      standing, wanted)
-        if last is not None or wanted.late or wanted.amendments:
-            standing.says = lambda: self._ask_for_messages(subscription)
+        standing.says = lambda: self._encode_subscribe(subscription)
         is_joining = self._has_others(selector)
         self._subscriptions.setdefault(selector, []).append(subscription)
         if has_wildcard(selector):
@@ -497,8 +422,8 @@ class Topics:
         if self._drop(subscription):
             await self._withdraw(subscription)
 
-    def _ask_for_messages(self, subscription: _Subscription) -> tuple[bytes, bytes]:
-        """Returns the fields and body of a SUBSCRIBE with `last`, `late` or `amendments`."""
+    def _encode_subscribe(self, subscription: _Subscription) -> tuple[bytes, bytes]:
+        """Returns the fields and body of its SUBSCRIBE."""
         selector, body = subscription.selector, b""
         last = 0 if subscription.last is None else subscription.last + 1
         if last and subscription.standing.first.done():  # it was away
@@ -507,7 +432,8 @@ class Topics:
                 each.places for each in self._subscriptions.get(selector, ())
                 if each.last is not None and each.standing.first.done()], room)
         fields = {"selector": selector, "wants_end": True, "last": last, "late": subscription.late,
-                  "amendments": subscription.amendments}
+                  "amendments": subscription.amendments,
+                  "restores": subscription.standing.first.done()}
         return wire.encode("subscription", fields), body
 
     async def unsubscribe(self, selector: str) -> None:
@@ -619,7 +545,7 @@ class Topics:
         elif update.number and self._subscribers(update.path):
             self._tell_message(channel, update, size)
         elif update.amends is None:
-            self._deliver(update, size)
+            self._deliver(update, size, self._is_merging and channel is self._session.here)
 
     def _tell_message(self, channel: Channel, update: Update, size: int, is_missed: bool = False
                       ) -> None:
@@ -644,16 +570,29 @@ class Topics:
     def _end_merging(self) -> None:
         """Does not wait for messages of the former node any more."""
         self._is_merging = False
-        for subscription in self._all():
+        for subscription in (*self._all(), self._pushed):
             subscription.release()
 
-    def _deliver(self, update: Update, size: int) -> None:
-        found = self._subscribers(update.path)
+    def _new_pushed(self) -> Receiver:
+        return Receiver(DirectFeed(self._session.options.pushed))
+
+    def _deliver(self, update: Update, size: int, is_early: bool = False) -> None:
+        """Delivers a value or a removal, or a message that no own subscription matches."""
+        found, has_two_nodes = self._subscribers(update.path), self._session.former is not None
         for subscription in found:
-            subscription.put(update, size, self._session.former is not None)
-        if not found and not self._inbox.matches(update.path):
-            self._is_pushed = self._is_pushed or not self._leaving
+            subscription.put(update, size, has_two_nodes)
+        if found or self._inbox.matches(update.path):
+            self._pushed.versions.pop(update.path, None)
+            return
+        self._is_pushed = self._is_pushed or not self._leaving
+        # It may be the last update of an own subscription, which must not be remembered.
+        if self._session.options.pushed is None or (self._leaving and not has_two_nodes and
+                                                    update.path not in self._pushed.versions):
             notify(self._session.options.pushed, update)
+        elif update.number:
+            self._pushed.follow((update, size, False), is_early, self._has_moved)
+        else:
+            self._pushed.put(update, size, has_two_nodes)
 
     def _unsubscribed(self, channel: Channel, message: Message) -> None:
         fields = wire.decode("unsubscribed", message.fields)
@@ -666,6 +605,7 @@ class Topics:
             self._deliver(Update(gone, None, version_of(fields), ended=reason), 0)
             return
         selector = fields.get("selector", "")
+        self._pushed.forget(selector)
         sharing = list(self._subscriptions.get(selector, ()))
         if not all(each.standing.is_answered for each in sharing):
             return  # it was said again meanwhile, and goes on
@@ -697,12 +637,12 @@ class Topics:
             self._end_merging()
         if channel is not self._session.here:
             self._texts.pop(channel, None)
-        if any(each.removed for each in self._all()):
+        if any(each.removed for each in (*self._all(), self._pushed)):
             self._session.loop.call_later(REMOVALS_S, self._clear_removals)
 
     def _clear_removals(self) -> None:
         if self._session.former is None:
-            for subscription in self._all():
+            for subscription in (*self._all(), self._pushed):
                 subscription.removed.clear()
 
     def _compare_topics(self, is_resumed: bool) -> None:
@@ -717,6 +657,19 @@ class Topics:
                 subscription.places.restart()
             subscription.unseen = set(subscription.versions)
             subscription.is_renewed = not is_resumed
+
+    def _compare_pushed(self) -> None:
+        """A node that continues the session sends the topics of controllers again by itself."""
+        if not self._session.is_resumed:
+            self._pushed = self._new_pushed()
+        elif not self._is_merging:
+            self._pushed.places.restart()
+        self._pushed.unseen = set(self._pushed.versions)
+        self._pushed.is_renewed = self._session.is_resumed_by_name
+        if self._pushed.unseen and not self._subscriptions:
+            self._session.here.say(Kind.SUBSCRIBE, wire.encode("subscription", {
+                "selector": "**", "wants_end": True, "only_end": True}), b"",
+                self._session.number(), wire.WANTS_ANSWER)
 
     def _subscribe_again(self) -> None:
         """Asks for the snapshots again, as messages were lost."""
@@ -733,6 +686,10 @@ class Topics:
                    for sharing in reversed(self._subscriptions.values()) for each in sharing):
             return  # it comes again behind the others
         self._is_comparing = self._has_moved = False
+        gone, self._pushed.unseen = self._pushed.unseen or (), None
+        for path in gone:
+            if path in self._pushed.versions and not self._subscribers(path):
+                self._deliver(Update(path, ended=Ended.REMOVED), 0)
         for subscription in self._all():
             if not subscription.standing.is_answered:  # it comes again behind the retry
                 self._is_comparing = True

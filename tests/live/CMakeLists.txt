@@ -48,7 +48,7 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       dashboard http_clients http_events http_examples http_openapi javascript javascript_logins
       javascript_emit javascript_package javascript_rooms javascript_storage documents monitoring
       shop mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies web_slow
-      chat_example chat_long_offline storage_round_trip moves_matrix moves_long_matrix
+      chat_example chat_long_offline storage_round_trip moves_absence moves_matrix moves_long_matrix
       library_deltas library_examples library_retry libraries_of_others node_losses ${released})
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;

@@ -480,7 +480,8 @@ export class Client {
                 this.#merging = null;
             });
         }
-        if ((isMoved || !isRecovered) && this.#wasOpen) this.#subscriptions.renew(!isResumed);
+        if ((isMoved || !isRecovered) && this.#wasOpen)
+            this.#subscriptions.renew(!isResumed, isSameNode);
         this.#inbox.opened(opened);
         this.#retries?.opened(isResumed);
         this.#wasOpen = true;

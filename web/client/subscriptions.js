@@ -196,9 +196,11 @@ export class Subscriptions {
     }
 
     /** Subscribes to everything again: the node is another one, or some of its messages were lost.
-     *  @param {boolean} isNewSession versions may then begin anew, as the whole mesh may have */
-    renew(isNewSession) {
+     *  @param {boolean} isNewSession versions may then begin anew, as the whole mesh may have
+     *  @param {boolean} [isSameNode] it does not send the topics of controllers again */
+    renew(isNewSession, isSameNode = false) {
         this.#round++;
+        if (isSameNode) for (const topic of this.#pushed.told.values()) topic.round = this.#round;
         this.#hasMoved = this.isMerging;
         if (isNewSession) {
             this.#values.clear();
@@ -209,6 +211,8 @@ export class Subscriptions {
             for (const { last, places } of this.#all()) if (last === undefined) places.restart();
         const ready = [...this.#subscriptions].filter(([, sharing]) =>
             [...sharing].some(subscription => subscription.isReady));
+        if (ready.length === 0 && this.#pushed.told.size > 0 && !isSameNode) // older nodes refuse
+            this.#say('**', [], { wants_end: true, only_end: true }).catch(() => {});
         const room = Math.min(PLACES_BYTES_MAX, ALL_PLACES_BYTES_MAX / ready.length);
         for (const [selector, sharing] of ready) {
             const wantsEnd = selector === ready.at(-1)?.[0];
@@ -217,6 +221,7 @@ export class Subscriptions {
             const fields = {
                 last, late: [...sharing].some(one => one.late),
                 amendments: [...sharing].some(one => one.amendments),
+                restores: [...sharing].every(one => one.isReady),
             };
             const done = () => this.#unrestored.delete(sharing);
             const isWanted = () => this.#subscriptions.get(selector) === sharing;

@@ -196,6 +196,8 @@ export const TABLES = {
         '9 skip_own bool',
         '10 replay uint 255',
         '11 tag uint',
+        '12 restores bool',
+        '13 only_end? bool',
     ],
     topic_update: [
         '1 path! text 1024',

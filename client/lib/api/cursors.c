@@ -69,6 +69,8 @@ bool cursors_advance(struct cursors *cursors, const struct topic_update *message
 {
     const struct topic_version version = {message->term, message->instance, message->n};
     struct cursor *cursor = get_cursor(cursors, message->path);
+    cursors->has_skipped = cursor != NULL && cursor->number != 0 && !cursor->is_revoked &&
+                           !message->is_snapshot && message->number != cursor->number + 1;
     if (cursor == NULL)
         return true;
     if ((message->is_snapshot || (cursor->is_former && !is_former)) &&

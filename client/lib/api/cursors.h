@@ -26,6 +26,8 @@ struct cursors {
     struct path_map paths; /* each value is an index into items, from 1 */
     struct cursor *items;
     uint32_t count, capacity;
+    bool
+        has_skipped; /* the last cursors_advance passed messages that were not reported as missed */
 };
 
 void cursors_clear(struct cursors *cursors);

@@ -266,6 +266,7 @@ static bool send_subscribe(struct weft_client *client, struct subscription_entry
         .selector = span_text(entry->selector),
         .wants_end =
             all->compared != all->round || all->snapshots_sent != NULL || client->migration != NULL,
+        .restores = entry->has_begun,
         .last = resumes ? UINT32_MAX : entry->last,
         .late = (entry->flags & WEFT_SUBSCRIBE_LATE) != 0,
         .amendments = (entry->flags & WEFT_SUBSCRIBE_AMENDMENTS) != 0,
@@ -282,12 +283,19 @@ static bool send_subscribe(struct weft_client *client, struct subscription_entry
     return is_sent;
 }
 
-void subscriptions_renew(struct weft_client *client)
+void subscriptions_renew(struct weft_client *client, bool resends_pushed)
 {
     struct subscriptions *subscriptions = &client->subscriptions;
     subscriptions->round++;
     if (!wants_removed(subscriptions) || subscriptions->known.count == 0)
         subscriptions->compared = subscriptions->round; /* no removals to report */
+    subscriptions->compares_pushed = resends_pushed;
+    if (resends_pushed && subscriptions->count == 0 &&
+        subscriptions->compared != subscriptions->round) {
+        const struct subscription end = {
+            .selector = span_text("**"), .wants_end = true, .only_end = true};
+        (void)send_subscription(client, KIND_SUBSCRIBE, &end, (struct span){0}, 0);
+    }
     for (uint32_t i = 0; i < subscriptions->count; i++) {
         restoration_begin(&subscriptions->entries[i].restoration);
         (void)send_subscribe(client, &subscriptions->entries[i]);
@@ -389,9 +397,33 @@ static bool is_still_subscribed(struct span path, void *user)
     return is_subscribed(user, path);
 }
 
+/* Returns whether only a controller can have subscribed the session to the topic. */
+static bool is_pushed(const struct subscriptions *subscriptions, struct span path)
+{
+    for (uint32_t i = 0; i < subscriptions->count; i++) {
+        if (selector_matches(span_text(subscriptions->entries[i].selector), path))
+            return false;
+    }
+    return true;
+}
+
+struct ended_selector {
+    const struct subscriptions *subscriptions;
+    struct span text;
+};
+
 static bool is_left(const struct path_entry *topic, void *user)
 {
-    return !is_subscribed(user, span_of(topic->path, topic->path_bytes));
+    const struct ended_selector *ended = user;
+    struct span path = span_of(topic->path, topic->path_bytes);
+    return selector_matches(ended->text, path) && !is_subscribed(ended->subscriptions, path);
+}
+
+/* Forgets the topics of a selector that has ended, which would later seem to have vanished. */
+static void forget_topics(struct subscriptions *subscriptions, struct span selector)
+{
+    struct ended_selector ended = {subscriptions, selector};
+    path_map_free_list(path_map_extract(&subscriptions->known, is_left, &ended));
 }
 
 enum weft_error weft_unsubscribe(struct weft_client *client, const char *selector)
@@ -411,8 +443,7 @@ enum weft_error weft_unsubscribe(struct weft_client *client, const char *selecto
     cursors_drop_matching(&client->subscriptions.common.cursors, normal, is_still_subscribed,
                           &client->subscriptions);
     deltas_drop_matching(&client->deltas, normal, is_still_subscribed, &client->subscriptions);
-    path_map_free_list(
-        path_map_extract(&client->subscriptions.known, is_left, &client->subscriptions));
+    forget_topics(&client->subscriptions, normal);
     return WEFT_OK;
 }
 
@@ -535,9 +566,11 @@ static void deliver_to_all(struct weft_client *client, const struct topic_update
     while (!client->is_destroyed && (subscriber = next_subscriber(all, &search)) != NULL) {
         if (is_message && !cursors_advance(&subscriber->cursors, fields, is_of_former(client, seq)))
             continue;
+        struct weft_topic_value marked = *topic; /* a new node does not know of the gap */
+        marked.is_resync = topic->is_resync || (is_message && subscriber->cursors.has_skipped);
         store_message(all, fields, topic);
         if (subscriber->watcher.value != NULL)
-            subscriber->watcher.value(client, topic, subscriber->watcher.user);
+            subscriber->watcher.value(client, &marked, subscriber->watcher.user);
     }
     if (search.flags == 0)
         return;
@@ -741,6 +774,7 @@ static void on_unsubscribed(struct weft_client *client, const struct message *me
         entry == NULL || entry->own == NULL ? all->common.watcher : entry->own->watcher;
     if (entry != NULL && entry->is_answered) /* otherwise it was resubscribed meanwhile */
         remove_entry(all, entry);
+    forget_topics(all, decoded.selector);
     if (watcher.unsubscribed != NULL)
         watcher.unsubscribed(client, &topic, watcher.user);
 }
@@ -761,7 +795,8 @@ static void report_vanished(struct weft_client *client)
         struct path_entry *topic = gone;
         const struct unsubscribed fields = {.path = span_of(topic->path, topic->path_bytes)};
         gone = topic->next;
-        if (is_subscribed(all, fields.path)) /* else another session had subscribed this one */
+        if (is_subscribed(all, fields.path) ||
+            (all->compares_pushed && is_pushed(all, fields.path)))
             deliver_removal(client, &fields);
         free(topic);
     }

@@ -58,12 +58,14 @@ struct subscriptions {
     struct path_map known; /* topic -> round last seen, if removals are watched */
     uint32_t round;        /* counts resubscriptions */
     uint32_t compared;     /* the last round checked for vanished topics */
+    bool compares_pushed;  /* in this round, the node sends the controllers' topics again */
 };
 
 void subscriptions_clear(struct subscriptions *subscriptions);
 
-/* Resubscribes to all selectors, at a new node or after messages were lost. */
-void subscriptions_renew(struct weft_client *client);
+/* Resubscribes to all selectors, at a new node or after messages were lost.
+ * resends_pushed: the node restores the subscriptions of controllers, with their current values. */
+void subscriptions_renew(struct weft_client *client, bool resends_pushed);
 
 /* Records which subscriptions the node has accepted, when a migration makes it the former one. */
 void subscriptions_mark_former(struct subscriptions *subscriptions);

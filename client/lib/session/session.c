@@ -421,7 +421,8 @@ static void restore_state(struct weft_client *client, const struct client_welcom
     if (!has_moved && !is_same_node && !welcome->is_resumed)
         emit_subscriptions_note_gap(&client->emit_subscriptions);
     if (has_moved || has_gap) {
-        subscriptions_renew(client);
+        bool has_failed_over = client->named.name == NULL && !is_same_node && welcome->epoch > 0;
+        subscriptions_renew(client, has_failed_over || welcome->is_resumed);
         emit_subscriptions_renew(client, has_moved             ? EMIT_RENEW_MOVED
                                          : welcome->is_resumed ? EMIT_RENEW_RESUMED
                                                                : EMIT_RENEW_AFTER_GAP);

@@ -19,7 +19,7 @@ enum {
 struct row {
     struct span selector;
     uint64_t stamp; /* Unix time in ms, and above that of the row that it replaced */
-    bool is_removed;
+    uint8_t state;  /* enum pushed_state */
 };
 
 static bool read_row(struct span *rest, struct row *row)
@@ -27,7 +27,7 @@ static bool read_row(struct span *rest, struct row *row)
     struct reader reader;
     reader_init(&reader, *rest);
     row->stamp = reader_u64(&reader);
-    row->is_removed = reader_u8(&reader) != 0;
+    row->state = reader_u8(&reader);
     row->selector = reader_span(&reader, reader_u16(&reader));
     if (!reader.is_bad)
         *rest = reader_span(&reader, reader.left);
@@ -49,7 +49,7 @@ static bool read_foreign_row(struct span *rest, struct row *row)
 static void write_row(struct writer *writer, const struct row *row)
 {
     writer_u64(writer, row->stamp);
-    writer_u8(writer, row->is_removed);
+    writer_u8(writer, row->state);
     writer_u16(writer, (uint16_t)row->selector.bytes);
     writer_span(writer, row->selector);
 }
@@ -66,7 +66,13 @@ static bool find_row(const struct session *session, struct span selector, struct
 bool pushed_subscriptions_has(const struct session *session, struct span selector)
 {
     struct row row;
-    return find_row(session, selector, &row) && !row.is_removed;
+    return find_row(session, selector, &row) && row.state == PUSHED_ACTIVE;
+}
+
+bool pushed_subscriptions_has_ended(const struct session *session, struct span selector)
+{
+    struct row row;
+    return find_row(session, selector, &row) && row.state == PUSHED_ENDED;
 }
 
 bool pushed_subscriptions_next(struct span *rest, struct span *selector)
@@ -74,7 +80,7 @@ bool pushed_subscriptions_next(struct span *rest, struct span *selector)
     struct row row;
     while (read_row(rest, &row)) {
         *selector = row.selector;
-        if (!row.is_removed)
+        if (row.state == PUSHED_ACTIVE)
             return true;
     }
     return false;
@@ -98,8 +104,8 @@ static size_t trim_removals(uint8_t *list, size_t bytes)
         struct row row, oldest = {.stamp = UINT64_MAX};
         size_t removals = 0, end = 0;
         for (struct span rest = span_of(list, bytes); read_row(&rest, &row);) {
-            removals += row.is_removed;
-            if (row.is_removed && row.stamp <= oldest.stamp) {
+            removals += row.state != PUSHED_ACTIVE;
+            if (row.state != PUSHED_ACTIVE && row.stamp <= oldest.stamp) {
                 oldest = row;
                 end = bytes - rest.bytes;
             }
@@ -116,12 +122,13 @@ static size_t trim_removals(uint8_t *list, size_t bytes)
  * receives UNSUBSCRIBED, and the next login tries again. */
 static void apply_row(struct topics *topics, struct session *session, const struct row *row)
 {
-    if (row->is_removed) {
+    if (row->state == PUSHED_ENDED) {
         if (subscribers_remove(topics, session, row->selector))
             subscribers_send_ended(topics, session, row->selector);
         return;
     }
-    if (session->is_connection_lost || subscribers_find(topics, session, row->selector) != NULL)
+    if (row->state != PUSHED_ACTIVE || session->is_connection_lost ||
+        subscribers_find(topics, session, row->selector) != NULL)
         return;
     if (subscribers_add(topics, session, row->selector, 0) == ERROR_OK)
         snapshot_delivery_begin(topics, session);
@@ -170,13 +177,11 @@ void pushed_subscriptions_merge(struct topics *topics, struct session *session, 
 }
 
 void pushed_subscriptions_note(struct topics *topics, struct session *session, struct span selector,
-                               bool is_removed)
+                               enum pushed_state state)
 {
     uint8_t bytes[HEAD_BYTES + PATH_BYTES_MAX];
-    struct row known, row = {selector, topics->context->wall_ms, is_removed};
+    struct row known, row = {selector, topics->context->wall_ms, (uint8_t)state};
     struct writer writer;
-    if (session->terms == NULL)
-        return;
     if (find_row(session, selector, &known) && known.stamp >= row.stamp)
         row.stamp = known.stamp + 1;
     writer_init(&writer, bytes, sizeof bytes);
@@ -186,7 +191,7 @@ void pushed_subscriptions_note(struct topics *topics, struct session *session, s
 
 void pushed_subscriptions_restore(struct topics *topics, struct session *session)
 {
-    struct row row = {.is_removed = false};
+    struct row row = {.state = PUSHED_ACTIVE};
     for (struct span rest = session->pushed; pushed_subscriptions_next(&rest, &row.selector);)
         apply_row(topics, session, &row);
 }

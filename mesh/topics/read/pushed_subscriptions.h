@@ -1,26 +1,38 @@
-/* pushed_subscriptions.h - the subscriptions that controllers have made for a named session.
+/* pushed_subscriptions.h - the subscriptions that controllers have made or ended.
  *
  * A named session's value subscriptions end with its connection. Its client repeats its own at the
  * next login, but does not know those of a controller. The session's record therefore lists them,
  * and each login restores them. As in session_overrides.h, each change has a timestamp, and the
  * later one wins when two copies of the session merge.
+ *
+ * A client can also miss that a controller has ended one of its own subscriptions, and would then
+ * restore it. For that reason an unnamed session has a list too, of only such ends.
  * Memory: one block of MEMORY_SUBSCRIPTIONS, in the format of `pushed` in proto/durable.h. */
 #ifndef WEFT_MESH_TOPICS_READ_PUSHED_SUBSCRIPTIONS_H
 #define WEFT_MESH_TOPICS_READ_PUSHED_SUBSCRIPTIONS_H
 
 #include "mesh/topics/topics.h"
 
+enum pushed_state {
+    PUSHED_ACTIVE,
+    PUSHED_ENDED,
+    PUSHED_SUPERSEDED, /* it was subscribed again, so an older copy's PUSHED_ENDED must not apply */
+};
+
 /* Returns whether the list has room for the selector, or has it already. */
 bool pushed_subscriptions_admit(const struct session *session, struct span selector);
 
-/* Records that a subscription has begun or ended. Does nothing for a session without a name. */
+/* Records that a subscription has begun or ended. */
 void pushed_subscriptions_note(struct topics *topics, struct session *session, struct span selector,
-                               bool is_removed);
+                               enum pushed_state state);
 
 /* Returns whether a controller has made that subscription, and it has not ended. */
 bool pushed_subscriptions_has(const struct session *session, struct span selector);
 
-/* Iterates over those selectors, from *rest = session->pushed until it returns false. */
+/* Returns whether that subscription was ended, and nobody has asked for it since. */
+bool pushed_subscriptions_has_ended(const struct session *session, struct span selector);
+
+/* Iterates over the active ones, from *rest = session->pushed until it returns false. */
 bool pushed_subscriptions_next(struct span *rest, struct span *selector);
 
 /* Subscribes a session that has logged in. Limits do not apply, and read_topic is checked for each

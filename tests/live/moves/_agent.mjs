@@ -10,8 +10,10 @@ function commandsOf(report) {
     const held = [];
     let weft;
 
-    function onUpdate(value, { path, missed, gone }) {
+    function onUpdate(value, { path, missed, gone, isResync }) {
+        if (isResync) report('resync', path);
         if (missed) report('missed', path);
+        else if (gone === 'removed') report('removed', path);
         else if (!gone) report('value', path, value.slice(0, 20).trim(), value.length);
     }
 

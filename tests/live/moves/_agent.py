@@ -23,8 +23,12 @@ class Session:
             self.report("failed", command, why.code.name)
 
     def on_update(self, update):
+        if update.is_resync:
+            self.report("resync", update.path)
         if update.missed:
             self.report("missed", update.path)
+        elif update.ended == weft.Ended.REMOVED:
+            self.report("removed", update.path)
         elif update.ended is None:
             self.report("value", update.path, update.value[:20].strip(), len(update.value))
 
@@ -42,7 +46,8 @@ class Session:
             ended=lambda how: self.report("failed", how.what, how.path, how.error))
         await self.client.open()
         self.closed = asyncio.create_task(self.client.wait_closed())
-        self.closed.add_done_callback(lambda task: self.report("failed closed", task.result()))
+        self.closed.add_done_callback(
+            lambda task: task.cancelled() or self.report("failed closed", task.result()))
 
     async def close(self):
         await self.client.close()

@@ -10,7 +10,8 @@ reports a registration or a client that has ended. Values are a number, padded w
     missing PATH                      missing SELECTOR
     logins NAME                       none; it admits the principal NAME, and otherwise abstains
     sessions USER, members            session EVENT ID SEQUENCE, member EVENT NODE SEQUENCE
-    subscribe, recover, emitted PATH  value PATH NUMBER BYTES, missed PATH; also if it was pushed
+    subscribe, recover, emitted PATH  value PATH NUMBER BYTES, missed PATH, removed PATH,
+                                      resync PATH; also if it was pushed
     watch ROOM                        value ROOM NUMBER BYTES, for the data of a user
     call PATH                         called OK BYTES, or called ERROR MAY_HAVE_RUN
     ask PATH                          unanswered ERROR, only if that request fails

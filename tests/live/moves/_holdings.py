@@ -192,6 +192,10 @@ class PushedSubscription(Subscription):
     async def losses(self):
         async for loss in super().losses():
             yield loss._replace(what="pushed subscriptions")
+        # The current value can come again after each move, but the two nodes' streams must merge.
+        numbers = [number for number, _ in self.received()]
+        if len(numbers) - len(set(numbers)) > self.case.moves():
+            yield Loss("order of pushed values", f"{numbers}", may_heal=False)
 
 
 class RecoveringSubscription(Subscription):

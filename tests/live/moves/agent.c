@@ -144,7 +144,22 @@ static void on_room(struct weft_client *client, const struct weft_room_event *go
 static void on_value(struct weft_client *client, const struct weft_topic_value *got, void *user)
 {
     (void)client;
+    if (got->is_resync)
+        REPORT(user, "resync %.*s", TEXT(got->path));
     report_value(user, got->path, got->value);
+}
+
+static void on_removed(struct weft_client *client, const struct weft_topic_removed *got, void *user)
+{
+    (void)client;
+    REPORT(user, "removed %.*s", TEXT(got->path));
+}
+
+static void on_unsubscribed(struct weft_client *client, const struct weft_topic_unsubscribed *got,
+                            void *user)
+{
+    (void)client;
+    REPORT(user, "failed subscription %.*s", TEXT(got->selector));
 }
 
 static void on_emitted(struct weft_client *client, const struct weft_emitted *got, void *user)
@@ -176,7 +191,10 @@ static enum weft_error open_session(struct weft_context *context, struct session
                                                       .user = session});
     if (session->client == NULL)
         return WEFT_INVALID_ARGUMENT;
-    weft_watch(session->client, &(struct weft_watcher){.value = on_value, .user = session});
+    weft_watch(session->client, &(struct weft_watcher){.value = on_value,
+                                                       .removed = on_removed,
+                                                       .unsubscribed = on_unsubscribed,
+                                                       .user = session});
     weft_watch_missed(session->client, on_missed, session);
     if (*name == '-')
         return WEFT_OK;
