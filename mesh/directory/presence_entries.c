@@ -147,6 +147,10 @@ static bool evaluate_entry(struct presence_entries *entries, struct presence_ent
 {
     const struct directory_shard *shard = presence->handler->shard;
     if (is_at_host(presence, host)) {
+        /* A named session may have been adopted only for its will, and then been replaced by its
+         * client's next session, which is about to enter the room. */
+        if (presence->is_outdated && entries->context->now_ns < presence->until_ns)
+            return presence->counts;
         presence->until_ns = 0;
         return presence->state == ROOM_HERE && host->is_present && !presence->is_outdated;
     }

@@ -381,6 +381,23 @@ Test(presence_index, shows_nobody_again_whom_another_node_has_seen_go)
 }
 
 /* Then the directory shows the session's former node for a moment. */
+Test(presence_index, keeps_a_user_whose_adopted_session_is_replaced)
+{
+    struct session_id ada = network_open(network, 0);
+    enter(0, ada, "chat", "ada", "busy");
+    network_run(network, 50);
+    split(0, true);
+    network_claim(network, 1, ada, 1);
+    network_run(network, 500);
+    network_close(network, 1, 0);
+    network_run(network, 500);
+    cr_assert_str_eq(listed_users(acting(2), "chat"), "ada 1 busy");
+    network_run(network, ENTRIES_MOVE_MS);
+    cr_assert_str_eq(listed_users(acting(2), "chat"), "");
+    heal(0);
+    network_run(network, 3000);
+}
+
 Test(presence_index, shows_a_session_again_whose_new_node_was_held_dead)
 {
     struct session_id ada = network_open(network, 0);
