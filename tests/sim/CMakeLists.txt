@@ -46,5 +46,5 @@ if(TARGET weftsim AND WEFT_PROFILE MATCHES "^(dev|release)$")
     set(without WITHOUT reports)
   endif()
   weft_scripts(sim TIMEOUT 3600 ${without})
-  set_tests_properties(sim_seeds PROPERTIES COST 100) # begun last, it would end alone
+  set_tests_properties(sim_seeds sim_smoke PROPERTIES COST 100) # begun last, they would end alone
 endif()
