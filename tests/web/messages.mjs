@@ -101,7 +101,8 @@ test('after a time away each message comes once and in order', async () => {
     mesh.say(message(1, KEPT), message(2, KEPT), message(3));
     mesh.say(missed(0, 7, { path: 'chat/8' })); // so far is that path
     const again = await move(mesh, message(9)); // too early: it comes again behind DONE
-    assert.deepEqual(again.fields, { selector: 'chat/**', wants_end: true, last: ALL });
+    assert.deepEqual(again.fields,
+        { selector: 'chat/**', wants_end: true, last: ALL, restores: true });
     assert.deepEqual(again.places.map(({ path, n, number }) => [path, n, number]),
         [['chat/8', 7, 7], ['chat/7', 3, 3]]);
     mesh.say(message(3, KEPT), missed(4, 7), message(8, KEPT), message(9, KEPT), message(10));
@@ -206,6 +207,24 @@ test('a session that moves while its node drains gets each message once', async 
         assert.deepEqual([told, plain.told], [all, all], `kept: ${isKept}`);
         client.close();
     }
+});
+
+test('messages that are still on the former connection precede those of the new one', async () => {
+    const mesh = new FakeMesh(), urls = ['ws://127.0.0.1:1/weft', 'ws://127.0.0.1:2/weft'];
+    const client = await mesh.connect({ inOrder: true }, urls);
+    const { told } = await read(mesh, client), former = mesh.socket;
+    mesh.say(message(1));
+    mesh.welcome = { ...mesh.welcome, epoch: 1, node: 'b' };
+    mesh.say({ kind: 'MOVE' });
+    await mesh.done('SUBSCRIBE');
+    mesh.say({ kind: 'SNAPSHOTS_SENT' });
+    mesh.sayTo(former, message(2));
+    mesh.say(message(4));
+    mesh.sayTo(former, message(3), message(4));
+    mesh.say(message(5));
+    mesh.sayTo(former, message(5), { kind: 'GOODBYE', fields: { reason: 10 } });
+    assert.deepEqual(told, ['m1', 'm2', 'm3', 'm4', 'm5']);
+    client.close();
 });
 
 test('what a node that drains did not tell in the end is missed', async () => {

@@ -39,7 +39,7 @@ test('each change is told once, also at another node', async () => {
     mesh.welcome = { ...mesh.welcome, epoch: 1, node: 'b' };
     mesh.cut();
     const { fields } = await mesh.done('SUBSCRIBE');
-    assert.deepEqual(fields, { selector: 'prices/**', wants_end: true });
+    assert.deepEqual(fields, { selector: 'prices/**', wants_end: true, restores: true });
     mesh.say(update('prices/tea', 2, '5', { is_snapshot: true }), update('prices', 2, 'shut'));
     mesh.say({ kind: 'SNAPSHOTS_SENT' });
     assert.deepEqual(told, ['prices/tea=4', 'prices/rice=2', 'prices/tea=5', 'prices=open',

@@ -6,6 +6,9 @@
 //                   -> then told, without what the former node has told
 
 const LIMIT_MS = 2000, HELD_MAX = 20000;
+// Without `last`, messages from before the session's arrival come only from the former node. They
+// are awaited for this long, unless a later one has come from both nodes.
+const LINGER_MS = 500;
 
 /**
  * @typedef {import('./codec.js').Incoming} Incoming
@@ -17,6 +20,8 @@ export class Merging {
     /** The newest version that the new node has sent of each topic. @type {Map<string, any>} */
     #wanted = new Map();
     #isComplete = false;
+    #hasMessage = false; // from the new node
+    /** @type {ReturnType<typeof setTimeout> | undefined} */ #linger;
     #timer;
     #topics;
     #done;
@@ -38,13 +43,16 @@ export class Merging {
         } else {
             this.#held.push(message);
             if (kind === 'UPDATE' || fields.count > 0) this.#wanted.set(fields.path, fields);
+            this.#hasMessage ||= kind === 'UPDATE' && !!fields.number && !fields.is_snapshot;
             if (kind === 'SNAPSHOTS_SENT') {
                 this.#isComplete = true;
                 for (const path of [...this.#wanted.keys()]) this.#compare(path);
             }
         }
         const isDue = this.#isComplete && this.#wanted.size === 0;
-        if (isDue || this.#held.length >= HELD_MAX) this.finish();
+        if (isDue && !this.#hasMessage && this.#topics.hasLiveMessages())
+            this.#linger ??= setTimeout(() => this.#wanted.size === 0 && this.finish(), LINGER_MS);
+        else if (isDue || this.#held.length >= HELD_MAX) this.finish();
     }
 
     /** @param {string} path */
@@ -55,6 +63,7 @@ export class Merging {
 
     finish() {
         clearTimeout(this.#timer);
+        clearTimeout(this.#linger);
         this.#done();
         this.#held.splice(0).forEach(message => this.#topics.take(message));
         this.#topics.endMerging();

@@ -423,6 +423,8 @@ static bool is_left(const struct path_entry *topic, void *user)
 static void forget_topics(struct subscriptions *subscriptions, struct span selector)
 {
     struct ended_selector ended = {subscriptions, selector};
+    cursors_drop_matching(&subscriptions->common.cursors, selector, is_still_subscribed,
+                          subscriptions);
     path_map_free_list(path_map_extract(&subscriptions->known, is_left, &ended));
 }
 
@@ -440,8 +442,6 @@ enum weft_error weft_unsubscribe(struct weft_client *client, const char *selecto
         !send_subscription(client, KIND_UNSUBSCRIBE, &fields, (struct span){0}, 0))
         return WEFT_LIMIT_REACHED;
     remove_entry(&client->subscriptions, entry);
-    cursors_drop_matching(&client->subscriptions.common.cursors, normal, is_still_subscribed,
-                          &client->subscriptions);
     deltas_drop_matching(&client->deltas, normal, is_still_subscribed, &client->subscriptions);
     forget_topics(&client->subscriptions, normal);
     return WEFT_OK;
@@ -670,6 +670,13 @@ bool subscriptions_is_lagging(struct weft_client *client, struct span path,
     while (!is_lacking && (subscriber = next_subscriber(all, &search)) != NULL)
         is_lacking = is_lagging(subscriber, &fields);
     return is_lacking;
+}
+
+bool subscriptions_lacks_message(const struct weft_client *client, struct span path,
+                                 uint64_t number)
+{
+    const struct cursor *cursor = cursors_find(&client->subscriptions.common.cursors, path);
+    return cursor != NULL && cursor->number < number;
 }
 
 /* Returns whether the former node has delivered what the new one reports as missed. */

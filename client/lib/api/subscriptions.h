@@ -89,6 +89,11 @@ void subscriptions_on_update(struct weft_client *client, const struct topic_upda
 bool subscriptions_is_lagging(struct weft_client *client, struct span path,
                               const struct topic_version *version);
 
+/* Returns whether the common watcher has had messages of the path, but not yet that one. Only it
+ * can have subscriptions for which a new node replays nothing. */
+bool subscriptions_lacks_message(const struct weft_client *client, struct span path,
+                                 uint64_t number);
+
 /* Records that a topic still exists, without delivering anything. */
 void subscriptions_mark_seen(struct weft_client *client, struct span path);
 

@@ -38,7 +38,7 @@ void migration_merge_clear(struct merge *merge)
     path_map_clear(&merge->topics);
     path_map_clear(&merge->late);
     free(merge->versions);
-    *merge = (struct merge){.is_done = true};
+    *merge = (struct merge){.is_done = true, .has_switched = true, .is_abandoned = true};
 }
 
 /* ---- versions ---- */
@@ -73,7 +73,8 @@ static struct merge_version *merge_get(struct merge *merge, struct span path)
 struct change {
     struct span path;
     struct topic_version version;
-    bool is_snapshot; /* of a value */
+    uint64_t live_number; /* of a message that is not replayed; otherwise 0 */
+    bool is_snapshot;     /* of a value */
     bool is_removal;
     bool is_message; /* or MISSED */
     bool is_missed;  /* messages are lost, unless the former node still sends them */
@@ -93,6 +94,7 @@ static bool read_change(const struct message *message, struct change *change)
             .version = {update.term, update.instance, update.n},
             .is_snapshot = update.is_snapshot && update.number == 0,
             .is_message = update.number > 0,
+            .live_number = update.is_snapshot ? 0 : update.number,
             .is_late = update.is_late,
         };
         return true;
@@ -144,11 +146,11 @@ static bool was_delivered(const struct merge *merge, const struct change *change
 
 /* ---- the new node ---- */
 
-/* Records that the former node has not yet reached the new node's snapshot or MISSED. */
+/* Records that the former node has not yet reached the new node's snapshot or message. */
 static void record_lag(struct merge *merge, const struct change *change)
 {
     struct merge_version *topic =
-        change->is_missed ? merge_get(merge, change->path) : merge_find(merge, change->path);
+        change->is_message ? merge_get(merge, change->path) : merge_find(merge, change->path);
     if (topic == NULL || topic->wanted.n > 0 || was_delivered(merge, change))
         return;
     topic->wanted = change->version;
@@ -184,8 +186,13 @@ static bool is_new(struct weft_client *client, const struct message *message,
 {
     struct merge *merge = &client->migration->merge;
     struct change change;
-    if (!read_change(message, &change) || change.is_message)
+    if (!read_change(message, &change))
         return true;
+    if (change.is_message) { /* the subscribers' cursors drop those that the former node sent */
+        if (!was_delivered(merge, &change))
+            record_delivered(merge, &change);
+        return true;
+    }
     if (was_delivered(merge, &change) && !(change.is_snapshot && redelivers_snapshots)) {
         subscriptions_buffer_value(client, message); /* the base for the new node's deltas */
         return false;
@@ -201,11 +208,16 @@ static bool accept_from_new(struct weft_client *client, struct merge *merge,
     bool has_change = read_change(message, &change);
     if (has_change && change.is_snapshot) /* even if dropped, it proves that the topic exists */
         subscriptions_mark_seen(client, change.path);
-    if (merge->is_done)
+    /* SNAPSHOTS_SENT says nothing of messages. Those from before the session's arrival come only
+     * from the former node, so a gap before the new node's first one reopens the merge. */
+    bool has_gap = has_change && change.live_number > 0 && !merge->is_abandoned &&
+                   subscriptions_lacks_message(client, change.path, change.live_number - 1);
+    if (merge->is_done && !has_gap)
         return is_new(client, message, true);
-    if (has_change &&
-        (change.is_snapshot ||
-         (change.is_missed && subscriptions_is_lagging(client, change.path, &change.version))))
+    merge->is_done = false;
+    if (has_change && ((change.is_snapshot && !merge->has_switched) || has_gap ||
+                       (change.is_missed && !merge->has_switched &&
+                        subscriptions_is_lagging(client, change.path, &change.version))))
         record_lag(merge, &change);
     merge->has_snapshots = merge->has_snapshots || message->kind == KIND_SNAPSHOTS_SENT;
     bool is_held = merge->held_bytes < MERGE_BYTES_MAX &&
@@ -240,7 +252,10 @@ bool migration_merge_accept(struct weft_client *client, const struct message *me
         return record_late(merge, &change);
     if (migration->scout == NULL && client->reading_from == SLOT_CURRENT)
         return accept_from_new(client, merge, message);
-    if (merge->is_done)
+    bool fills_gap = has_change && change.live_number > 0 && !merge->is_abandoned &&
+                     !was_delivered(merge, &change) &&
+                     subscriptions_lacks_message(client, change.path, change.live_number);
+    if (merge->has_switched && !fills_gap)
         return false;
     if (has_change)
         record_delivered(merge, &change);
@@ -251,9 +266,10 @@ bool migration_merge_accept(struct weft_client *client, const struct message *me
 void migration_merge_advance(struct weft_client *client, bool is_over)
 {
     struct merge *merge = &client->migration->merge;
+    merge->is_abandoned = merge->is_abandoned || is_over;
     if (merge->is_done || (!is_over && (!merge->has_snapshots || merge->lagging > 0)))
         return;
-    merge->is_done = true;
+    merge->is_done = merge->has_switched = true;
     /* A callback may destroy the client, which frees what is left. */
     while (!client->is_destroyed && client->migration != NULL && merge->first != NULL) {
         struct merge_held *held = merge->first;

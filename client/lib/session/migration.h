@@ -49,7 +49,9 @@ struct merge {
     size_t held_bytes;
     bool has_snapshots;        /* the new node has sent the values of all topics */
     bool has_new_subscription; /* the program subscribed meanwhile and expects snapshots */
-    bool is_done;              /* only the new node's updates are delivered */
+    bool is_done;              /* the new node's updates are not held */
+    bool has_switched; /* it has been done once, so the former node only fills gaps in messages */
+    bool is_abandoned; /* the former node has ended, or is too far behind */
 };
 
 /* Merges UPDATE, UNSUBSCRIBED, MISSED or SNAPSHOTS_SENT. Returns whether to deliver it now. */

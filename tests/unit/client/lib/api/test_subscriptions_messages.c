@@ -354,6 +354,38 @@ Test(messages, come_once_and_in_order_from_two_nodes_while_the_session_moves)
     drop_curtain(&stage);
 }
 
+/* Without `last`, the new node does not replay what was published before the session arrived. */
+Test(messages, that_are_still_on_the_former_connection_precede_those_of_the_new_one)
+{
+    struct stage stage;
+    raise_curtain(&stage);
+    cr_assert_eq(weft_subscribe(stage.client, "chat/7", on_subscribed, &stage), WEFT_OK);
+    stage_until(&stage, stage.answers == 1);
+    node_topics_message(&stage.node, 0, "chat/7", 1, false);
+    cr_assert_told(&stage, common, "1 ");
+    move(&stage);
+    stage_until(&stage, stage.answers == 2);
+    node_say(&stage.second, 0, NULL, NULL, KIND_SNAPSHOTS_SENT, 0, (struct span){0});
+    stage_until(&stage, stage.client->migration->merge.is_done);
+    node_topics_message(&stage.node, 0, "chat/7", 2, false);
+    cr_assert_told(&stage, common, "1 2 ");
+    node_topics_message(&stage.second, 0, "chat/7", 4, false);
+    node_topics_message(&stage.second, 0, "chat/7", 5, false);
+    stage_until(&stage, stage.client->migration->merge.first != NULL);
+    node_topics_message(&stage.node, 0, "chat/7", 3, false);
+    node_topics_message(&stage.node, 0, "chat/7", 4, false);
+    cr_assert_told(&stage, common, "1 2 3 4 5 ");
+    node_topics_message(&stage.node, 0, "chat/7", 5, false);
+    node_topics_message(&stage.node, 0, "chat/7", 6, false);
+    cr_assert_told(&stage, common, "1 2 3 4 5 6 ");
+    node_goodbye(&stage.node, 0, CLOSE_REASON_MOVED, NULL);
+    stage_until(&stage, stage.client->migration == NULL);
+    node_topics_message(&stage.second, 0, "chat/7", 6, false);
+    node_topics_message(&stage.second, 0, "chat/7", 7, false);
+    cr_assert_told(&stage, common, "1 2 3 4 5 6 7 ");
+    drop_curtain(&stage);
+}
+
 /* Messages that do not stay are lost at the new node, but the former one may still bring them. */
 Test(messages, are_not_missed_if_the_former_node_brings_them)
 {
