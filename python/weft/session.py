@@ -389,6 +389,8 @@ class Session:
             channel.acknowledges = fields.get("acknowledges", False)
             self._begin(channel, channel.acknowledges or fields.get("reconnect_ms", 0) > 0,
                         is_resumed)
+        if self.former is not None:  # the frame that commits a move must register the handlers
+            channel.flush()
         channel.grant()  # at once: only then another node takes the session over
         if is_same_node and not is_recovered:
             for callback in self.resumed:

@@ -387,3 +387,15 @@ test('a handler stops although its node hangs', async () => {
     assert.equal((await mesh.heard('RESPONSE')).fields.outcome, 1, 'REJECTED: it did not run');
     client.close();
 });
+
+test('the frame that commits a move registers the handlers', async () => {
+    const mesh = new FakeMesh(), urls = ['ws://127.0.0.1:1/weft', 'ws://127.0.0.1:2/weft'];
+    const client = await mesh.connect({ inOrder: true }, urls);
+    await Promise.all([client.handle('valve', () => 1, { direct: true }), mesh.done('REGISTER')]);
+    mesh.welcome = { ...mesh.welcome, epoch: 1, node: 'b' };
+    mesh.say({ kind: 'MOVE' });
+    await mesh.done('REGISTER');
+    const kinds = mesh.frames.map(([first]) => first.kind);
+    client.close();
+    assert.equal(kinds[kinds.lastIndexOf('HELLO') + 1], 'REGISTER');
+});

@@ -398,9 +398,11 @@ export class Session {
         this.#denials = 0;
         this.resumed = opened.isResumed || !!opened.isResumedByName;
         if (!opened.isSameNode && !opened.isResumedByName) this.keyEpoch++;
-        this.here.grant();
+        // Callers follow a move as soon as a frame commits it, so that one registers the handlers.
+        if (!opened.isMoved) this.here.grant();
         this.#owner.opened(opened);
         this.#flush();
+        if (opened.isMoved) this.here.grant();
         this.#change({ state: 'open', resumed: this.resumed, recovered: opened.isRecovered });
     }
 
