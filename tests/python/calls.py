@@ -465,6 +465,36 @@ class Lost(ClientTest):
         self.assertEqual(caught.exception.code, Code.INVALID_FILTER)
 
 
+class Moves(ClientTest):
+    """The session has two connections."""
+
+    def new_client(self, **options):
+        return super().new_client(pushed=lambda update: self.seen.append(update.value), **options)
+
+    async def test_the_frame_that_commits_a_move_registers_the_handlers(self):
+        await self.client.handle("valve", print, is_direct=True)
+        await self.drain()
+        await until(lambda: self.nodes[1].count(Kind.REGISTER))
+        self.assertEqual([each.kind for each in self.nodes[1].heard[:2]],
+                         [Kind.HELLO, Kind.REGISTER])
+
+    async def test_pushed_updates_of_both_nodes_arrive_once_and_in_order(self):
+        def publish(node, n):
+            self.nodes[node].links[-1].hear(wire.ENVELOPE + wire.message(Kind.UPDATE, wire.encode(
+                "topic_update", {"path": "chat", "type": Type.STRING, "term": 1, "instance": 1,
+                                 "n": n, "number": n}), f"m{n}".encode()))
+
+        publish(0, 1)
+        await self.drain()
+        for node, n in ((1, 3), (0, 2), (0, 3), (1, 4), (0, 4)):
+            publish(node, n)
+            await asyncio.sleep(0.002)
+        for node, n in ((0, 1), (1, 1), (1, 2), (0, 2)):
+            self.nodes[node].update("price", n, f"v{n}")
+            await asyncio.sleep(0.002)
+        self.assertEqual(self.seen, ["m1", "m2", "m3", "m4", "v1", "v2"])
+
+
 class Plain(unittest.TestCase):
     """Errors, events and options."""
 
