@@ -456,8 +456,11 @@ static void await_earlier_move(struct mesh *mesh, struct session *session)
 static bool has_finished_calls(const struct mesh *mesh, const struct session *session)
 {
     uint32_t in_flight = services_in_flight(mesh->services, session);
-    /* Only a durable session repeats its messages without loss, so a round waits for others. */
-    bool may_repeat = mesh->drain.stage == DRAIN_ON ? session->terms != NULL : session->is_durable;
+    /* Only a durable session repeats its messages without loss, so a round waits for others.
+     * A client whose calls can be paused becomes idle, and need not repeat anything. */
+    bool may_repeat =
+        !session->resends_calls &&
+        (mesh->drain.stage == DRAIN_ON ? session->terms != NULL : session->is_durable);
     return in_flight == 0 ||
            (may_repeat && mesh->context.now_ns - session->leaving.since_ns >= NAMED_NS &&
             in_flight == emitter_in_flight(mesh->services->emitter, session));

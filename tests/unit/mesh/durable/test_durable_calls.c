@@ -232,3 +232,20 @@ Test(moving_calls, a_client_that_closes_has_its_paused_calls_processed)
     cr_assert_eq(cluster_count(0, COUNTER_requests_received), 3);
     cr_assert_eq(devices_closed(pump), CLOSE_REASON_CLOSED_BY_CLIENT);
 }
+
+Test(moving_calls, an_emitted_message_is_answered_before_the_connection_ends)
+{
+    const struct emit emit = {.path = span_text("jobs/a"), .type = VALUE_STRING, .delivery = 1};
+    SUBSCRIBE(office, "jobs/+", .delivery = 1);
+    cluster_request(pump, 1, "desk", "long");
+    uint64_t number = take_request(office, "long");
+    drain();
+    cluster_wait_ms(1500);
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_say(pump, KIND_EMIT, 2, &emit_schema, &emit, span_text("last"));
+    cluster_respond(office, number, "done");
+    cluster_wait_ms(200);
+    cluster_release_all();
+    devices_await(pump, KIND_GOODBYE);
+    cr_assert_not_null(cluster_find(pump, KIND_EMITTED, 2));
+}
