@@ -26,8 +26,7 @@ struct cursors {
     struct path_map paths; /* each value is an index into items, from 1 */
     struct cursor *items;
     uint32_t count, capacity;
-    bool
-        has_skipped; /* the last cursors_advance passed messages that were not reported as missed */
+    bool has_skipped; /* the last cursors_advance passed a gap that was not reported */
 };
 
 void cursors_clear(struct cursors *cursors);

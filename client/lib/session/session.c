@@ -567,8 +567,10 @@ void session_on_goodbye(struct weft_client *client, const struct message *messag
     if (decoded.reason == CLOSE_REASON_NODE_STOPPING) {
         dialer_set_failure(client, "%s at %s is stopping", client->node,
                            servers_current(&client->servers));
-        /* Only a node that always sends the count lets a client without a token retain calls. */
-        bool has_count = decoded.received_seq > 0 || !client->has_session;
+        /* Only a node that always sends the count lets a client without a token retain calls.
+         * Before WELCOME, they are those of the previous node, which may have executed them. */
+        bool has_count =
+            decoded.received_seq > 0 || (!client->has_session && client->state == CLIENT_OPEN);
         if (has_count && client->connection.buffer.retains_unacked)
             send_buffer_rewind(&client->connection.buffer,
                                decoded.received_seq); /* the rest goes to the next node */
