@@ -71,6 +71,7 @@
     X(sessions_offline, "Named sessions on this node that have no connection.")                    \
     X(sessions_unreplicated,                                                                       \
       "Durable sessions, and sessions with a will, that have no replica or await adoption.")       \
+    X(sessions_overdue, "Durable sessions past their expiry that wait for all nodes to answer.")   \
     X(sessions_unhosted, "Sessions of lost nodes that this node keeps but has no room to host.")   \
     X(sessions_migrated, "Offline sessions that this node has pushed to another one.")             \
     X(capacity_permille, "Use of sessions.max or of memory.inboxes, whichever is higher.")         \

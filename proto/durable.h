@@ -71,6 +71,8 @@ enum durable_op_type {
      * `handle`, as of the `version` of its log. It is kept `until_ms` (Unix time). `is_whole` marks
      * the last part, and `is_fresh` a node that may still be running. Version 0 drops the shard. */
     DURABLE_SHARD = 35,
+    /* Only in a file: `bytes` list the nodes that the writer expects, in place of earlier lists. */
+    DURABLE_EXPECTED = 36,
     /* A client that claims to be that of the session `id` tried to log in `age_ms` ago. */
     DURABLE_POSTPONE = 30,
     /* Begins a block of a file that was written before the previous block had been synced. */

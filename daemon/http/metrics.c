@@ -107,6 +107,7 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_copies_due] = "copies_due",
     [COUNTER_sessions_offline] = "sessions_offline",
     [COUNTER_sessions_unreplicated] = "sessions_unreplicated",
+    [COUNTER_sessions_overdue] = "sessions_overdue",
     [COUNTER_sessions_unhosted] = "sessions_unhosted",
     [COUNTER_capacity_permille] = "capacity_ratio",
     [COUNTER_rebalance_active] = "rebalance_active",

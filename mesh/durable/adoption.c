@@ -5,6 +5,7 @@
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
+#include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/orphan_review.h"
@@ -17,7 +18,6 @@
 #include "mesh/emit/barrier_requests.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/hints.h"
-#include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -154,23 +154,6 @@ static uint64_t number_after_handover(const struct durable *durable, const struc
     return record->number + !is_pushed_on;
 }
 
-/* Marks what the client may have received. The replica of a connected session lags, but an entry
- * is sent only after the replica has it within the window. */
-static void mark_sent(struct inbox *inbox, const struct durable_record *record)
-{
-    uint32_t left = !record->is_connected ? 0
-                    : record->window == 0 ? RECIPIENT_WINDOW_DEFAULT
-                                          : record->window;
-    for (uint64_t at = inbox->first; at < inbox->next && (left > 0 || at <= inbox->sent); at++) {
-        struct inbox_entry *entry = inbox_at(inbox, at);
-        if (entry == NULL)
-            continue;
-        entry->was_sent = true;
-        left -= left > 0;
-        inbox->sent = at > inbox->sent ? at : inbox->sent;
-    }
-}
-
 static void start_timers(struct durable *durable, struct hosted_part *host,
                          const struct durable_record *record, bool is_handover)
 {
@@ -251,7 +234,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     if (record.will_limit_ms != 0)
         session->terms->will_limit_ns = durable_now_ns(durable) + record.will_limit_ms * MS_NS;
     start_timers(durable, host, &record, is_handover);
-    mark_sent(&recipient->inbox, &record);
+    merge_mark_sent(&recipient->inbox, &record);
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
         marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
@@ -280,94 +263,6 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     return true;
 }
 
-/* Removes the level 2 keys that came with an older replica, and that the client has since released
- * on the other host. The client may reuse such a key, and its new message would be dropped as a
- * retry. */
-static void release_keys(struct durable *durable, struct recipient *recipient, struct span intents)
-{
-    struct list_node *next;
-    struct reader reader;
-    for (reader_init(&reader, intents); reader.left > 0;) {
-        struct window_key *key = window_find_key(durable->emitter, recipient, reader_u64(&reader));
-        (void)reader_span(&reader, DURABLE_INTENT_BYTES - sizeof(uint64_t));
-        if (key != NULL && key->version == 0)
-            key->version = 1;
-    }
-    for (struct list_node *at = recipient->keys.first; at != NULL; at = next) {
-        struct window_key *key = CONTAINER_OF(at, struct window_key, of_recipient);
-        next = at->next;
-        if (key->version == 0)
-            window_remove_key(durable->emitter, recipient, key);
-    }
-}
-
-/* The client may still hold level 2 messages from the other copy, at positions that this one has
- * yet to use. It would discard the messages that later get them, so stubs release them. */
-static void inherit_positions(struct emitter *emitter, struct recipient *recipient,
-                              const struct inbox *from)
-{
-    enum { SKIPPED_MAX = 16384 }; /* an inbox must not span all 65,535 packet identifiers */
-    struct inbox *inbox = &recipient->inbox;
-    const uint64_t end = inbox->first + SKIPPED_MAX;
-    for (uint64_t at = from->first; at < from->next && at <= from->sent && at < end; at++) {
-        const struct inbox_entry *entry = inbox_at(from, at);
-        if (entry == NULL || entry->level != EMIT_EXACTLY_ONCE || at < inbox->next)
-            continue;
-        inbox_skip_to(&emitter->store, inbox, at);
-        recipient_append(emitter, recipient,
-                         &(struct inbox_entry){.level = EMIT_EXACTLY_ONCE, .was_sent = true});
-    }
-}
-
-/* Appends the entries that the hosted session has never had, and frees the replica. */
-static void merge(struct durable *durable, struct named *into, struct named *replica)
-{
-    struct emitter *emitter = durable->emitter;
-    struct recipient *recipient = named_recipient(durable, into);
-    const struct inbox *from = &replica->replica.inbox;
-    const struct durable_record record = state_codec_record(durable, replica);
-    mark_sent(&replica->replica.inbox, &record);
-    if (session_id_equal(into->id, replica->id))
-        inherit_positions(emitter, recipient, from);
-    for (uint64_t at = from->first; at < from->next; at++) {
-        const struct inbox_entry *entry = inbox_at(from, at);
-        const struct emit_message *message = entry == NULL ? NULL : entry->message;
-        if (message == NULL || entry->is_replay)
-            continue;
-        /* At level 1, the marks don't cover a message from another member of its group. */
-        if (!marks_lack_of(&recipient->inbox.marks, &from->marks, message->origin, message->seq,
-                           entry->group) &&
-            (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE))
-            continue;
-        if (!inbox_limits_admit(emitter, recipient, message))
-            emit_note_refusal(emitter, entry->group == 0 ? into->session : NULL, message);
-        else
-            recipient_append(emitter, recipient,
-                             &(struct inbox_entry){.message = entry->message,
-                                                   .tag = entry->tag,
-                                                   .group = entry->group,
-                                                   .level = entry->level});
-    }
-    marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
-    uint32_t epoch = record.epoch;
-    if (session_id_equal(into->id, replica->id)) {
-        pushed_subscriptions_merge(durable->env.topics, into->session, record.pushed);
-        session_named_merge(durable->env.sessions, into->session, &record);
-    }
-    if (session_id_equal(into->id, replica->id) && epoch == into->host.name.base_epoch &&
-        into->host.name.base_version != 0 && replica->version > into->host.name.base_version)
-        release_keys(durable, recipient, replica->replica.intents);
-    /* Publishers' nodes send their pending messages again only when the epoch rises. They may have
-     * last sent them for the other copy's epoch, so this one must exceed that. */
-    if (session_id_equal(into->id, replica->id) && epoch >= into->session->epoch &&
-        into->session->phase == SESSION_PHASE_OPEN)
-        (void)handover_reclaim(durable, into, epoch);
-    named_note_absent_copy(durable, into, record.absent_copy); /* a third one */
-    into->host.adopted_from = 0;
-    count(durable->env.context, COUNTER_sessions_merged);
-    named_destroy(durable, replica);
-}
-
 /* Frees the replica of a session that a new one has replaced. Its groups get their messages. */
 static void discard(struct durable *durable, struct named *named)
 {
@@ -386,7 +281,7 @@ static void discard(struct durable *durable, struct named *named)
         peer_stream_oust(
             durable, named->replica.source->instance,
             &(struct oust){.key = named->key, .number = record.number, .version = UINT64_MAX});
-    mark_sent(inbox, &record);
+    merge_mark_sent(inbox, &record);
     for (uint64_t at = inbox->first; at < inbox->next; at++) {
         const struct inbox_entry *entry = inbox_at(inbox, at);
         if (entry != NULL && recipient_may_reassign(entry))
@@ -449,7 +344,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
         if (is_discarded_by(durable, named, hosted))
             discard(durable, named);
         else
-            merge(durable, hosted, named);
+            merge_replica(durable, hosted, named);
     } else if (is_able && kind == DURABLE_HANDOVER && is_vacant &&
                accept_handover(durable, named)) {
         hosted = named;
@@ -576,7 +471,7 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
         return false;
     } else if (session_id_equal(hosted->id, named->id) ||
                (!is_discarded_by(durable, named, hosted) && is_resumable(durable, named))) {
-        merge(durable, hosted, named);
+        merge_replica(durable, hosted, named);
     } else {
         discard(durable, named);
     }

@@ -1,0 +1,14 @@
+/* merge.h - unites two copies of a session, or a session and the one that it has replaced. */
+#ifndef WEFT_MESH_DURABLE_MERGE_H
+#define WEFT_MESH_DURABLE_MERGE_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Gives the hosted session what only the replica has, and frees the replica. */
+void merge_replica(struct durable *durable, struct named *into, struct named *replica);
+
+/* Marks the entries of a replica that its client may have received. The replica of a connected
+ * session lags, but an entry is sent only after the replica has it within the window. */
+void merge_mark_sent(struct inbox *inbox, const struct durable_record *record);
+
+#endif
