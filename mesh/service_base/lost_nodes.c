@@ -67,9 +67,8 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_p
     *lost = (struct lost_node){
         .node = *node,
         .lost_ns = now_ns,
-        .has_ended = node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS,
+        .is_vacated = node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS,
     };
-    lost->is_vacated = lost->has_ended;
 }
 
 void lost_nodes_returned(const struct service_env *env, uint64_t instance)
@@ -89,7 +88,7 @@ void lost_nodes_refused(const struct service_env *env, uint64_t instance)
     if (node != NULL)
         node->refused_ns = env->context->now_ns;
     if (lost != NULL)
-        lost->is_vacated = lost->has_ended = true;
+        lost->is_vacated = true;
 }
 
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns)
@@ -105,7 +104,7 @@ bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint6
 
 static uint64_t left_ns(const struct service_env *env, const struct lost_node *lost)
 {
-    if (lost == NULL || lost->node.instance == 0 || lost->has_ended)
+    if (lost == NULL || lost->node.instance == 0)
         return 0;
     uint64_t until_ns = lost->reported_until_ns != 0
                             ? lost->reported_until_ns
@@ -132,4 +131,19 @@ bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
             return true;
     }
     return false;
+}
+
+uint64_t lost_nodes_first_expected(const struct service_env *env)
+{
+    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+        if (left_ns(env, &env->lost_nodes->all[i]) > 0)
+            return env->lost_nodes->all[i].node.instance;
+    }
+    return 0;
+}
+
+bool lost_nodes_is_removed(const struct service_env *env, uint64_t instance)
+{
+    const struct lost_node *lost = find_lost(env, instance);
+    return lost != NULL && lost->is_removed;
 }

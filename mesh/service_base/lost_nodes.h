@@ -14,8 +14,8 @@ struct lost_node {
     uint64_t reported_until_ns; /* if only a member has reported it: the end of its window */
     struct session_id stranded; /* the session of it that was last found to be nowhere else */
     bool is_restored;
-    bool has_ended;  /* its process has */
-    bool is_vacated; /* that, or all its sessions have moved or were closed */
+    bool is_removed; /* an operator has declared it ended */
+    bool is_vacated; /* its host refuses connections, or its sessions have moved or were closed */
 };
 
 struct lost_nodes {
@@ -38,7 +38,8 @@ void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance
  * lost_nodes_may_return and lost_nodes_left_ms consider it. */
 void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms);
 
-/* Records that a node's host has refused a connection, which shows that its process has ended. */
+/* Records that a node's host has refused a connection. Commands then no longer wait for its unnamed
+ * sessions. It stays expected, because firewalls and proxies refuse connections too. */
 void lost_nodes_refused(const struct service_env *env, uint64_t instance);
 
 /* Returns whether a node is lost, or has returned, since that time. */
@@ -51,5 +52,12 @@ bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
 
 /* Returns for how much longer lost_nodes_may_return holds, up to UINT32_MAX. */
 uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance);
+
+/* Returns the instance of any absent node that is expected back, or 0. Unlike
+ * lost_nodes_any_may_return, it also considers the nodes that members have reported. */
+uint64_t lost_nodes_first_expected(const struct service_env *env);
+
+/* Returns whether an operator has declared that node ended, and it has not returned since. */
+bool lost_nodes_is_removed(const struct service_env *env, uint64_t instance);
 
 #endif
