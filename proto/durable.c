@@ -82,11 +82,19 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 32, absent_ms, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 33, fresh_number, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 34, pushed, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(durable_record, 35, cancellations, BYTES, OPTIONAL, UINT16_MAX),
+    FIELD(durable_record, 36, first_number, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 40, held_subscriptions, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 41, held_registrations, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 42, restored_ms, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_record);
+
+/* Its tag is reserved in struct subscription. */
+FIELDS(durable_stamp) = {
+    FIELD(durable_stamp, 30, stamp, UINT, OPTIONAL, UINT64_MAX),
+};
+SCHEMA(durable_stamp);
 
 FIELDS(durable_name) = {
     FIELD(durable_name, 1, number, UINT, REQUIRED, UINT64_MAX),
@@ -100,6 +108,38 @@ FIELDS(durable_name) = {
     FIELD(durable_name, 9, fresh_number, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_name);
+
+size_t durable_subscription_measure(const struct subscription *fields, uint64_t stamp)
+{
+    return sizeof(uint32_t) + schema_measure(&subscription_schema, fields) +
+           schema_measure(&durable_stamp_schema, &(struct durable_stamp){stamp});
+}
+
+void durable_subscription_encode(const struct subscription *fields, uint64_t stamp,
+                                 struct writer *writer)
+{
+    writer_u32(writer, (uint32_t)(durable_subscription_measure(fields, stamp) - sizeof(uint32_t)));
+    schema_encode(&subscription_schema, fields, writer);
+    schema_encode(&durable_stamp_schema, &(struct durable_stamp){stamp}, writer);
+}
+
+bool durable_subscription_next(struct span *groups, struct subscription *fields, uint64_t *stamp)
+{
+    const struct span again = *groups;
+    struct durable_stamp own;
+    enum error error;
+    if (!schema_group_next(&subscription_schema, groups, fields, &error))
+        return false;
+    /* The fields of the subscription include one that a reader must understand, so they are not
+     * skipped but cut off. */
+    size_t known = sizeof(uint32_t) + schema_measure(&subscription_schema, fields);
+    size_t bytes = again.bytes - groups->bytes;
+    bool has_stamp = known < bytes &&
+                     schema_decode(&durable_stamp_schema,
+                                   span_of(again.data + known, bytes - known), &own) == ERROR_OK;
+    *stamp = has_stamp && own.stamp <= DURABLE_STAMP_MAX ? own.stamp : 0;
+    return true;
+}
 
 bool durable_ops_are_valid(struct span ops)
 {

@@ -5,6 +5,7 @@
 #define WEFT_PROTO_DURABLE_H
 
 #include "proto/emit.h"
+#include "proto/topic.h"
 
 enum {
     DURABLE_KEY_BYTES = 17, /* a directory path of OWNERSHIP_KIND_NAME: a letter and a digest */
@@ -21,7 +22,10 @@ enum {
     DURABLE_MARK_BYTES = 16,
     DURABLE_GAP_BYTES = 24,
     DURABLE_INTENT_BYTES = 25,
+    DURABLE_CANCELLATION_BYTES = 16,
 };
+
+#define DURABLE_STAMP_MAX (UINT64_C(1) << 62)
 
 /* KIND_REPLICATE. Body: groups of durable_op; empty: it only requests REPLICATED. */
 struct durable_chunk {
@@ -132,7 +136,9 @@ struct durable_record {
     uint64_t expires_in_ms, will_in_ms, grace_ms; /* without a connection: the times left */
     uint64_t will_limit_ms;    /* left for pending logins to postpone the will; 0: none has yet */
     struct span properties;    /* groups of struct property */
-    struct span subscriptions; /* groups of struct subscription */
+    struct span subscriptions; /* groups of struct subscription, with struct durable_stamp */
+    struct span cancellations; /* the client's ended subscriptions: interest id u64, stamp u64 */
+    uint64_t first_number;     /* of the login that opened the session; 0: unknown */
     struct span nodes;         /* u64 instances: its host and its replicas */
     uint64_t absent_copy;      /* a node that was lost while it had the session */
     uint64_t absent_ms;        /* for how much longer it may return from behind a partition */
@@ -145,6 +151,11 @@ struct durable_record {
     struct span pushed;
     uint32_t held_subscriptions, held_registrations; /* as in struct session_record */
     uint64_t restored_ms;
+};
+
+/* Follows the fields of a subscription in its group of a record. Clients never receive it. */
+struct durable_stamp {
+    uint64_t stamp; /* orders the client's requests across copies; 0: older than any other */
 };
 
 enum durable_override {
@@ -188,7 +199,16 @@ extern const struct schema durable_chunk_schema;
 extern const struct schema durable_ack_schema;
 extern const struct schema durable_op_schema;
 extern const struct schema durable_record_schema;
+extern const struct schema durable_stamp_schema;
 extern const struct schema durable_name_schema;
+
+/* Measure and write one group of a record's subscriptions. */
+size_t durable_subscription_measure(const struct subscription *fields, uint64_t stamp);
+void durable_subscription_encode(const struct subscription *fields, uint64_t stamp,
+                                 struct writer *writer);
+
+/* Reads the next one, and advances *groups. Returns false at their end, or if it is malformed. */
+bool durable_subscription_next(struct span *groups, struct subscription *fields, uint64_t *stamp);
 
 /* Returns whether the bytes are well-formed groups of durable_op. */
 bool durable_ops_are_valid(struct span ops);

@@ -45,23 +45,6 @@ static struct client_hello terms_of(const struct durable_record *record)
                                  .will_delay_s = record->will_delay_s};
 }
 
-/* Returns false if a subscription does not fit. A malformed one never will, and is skipped. */
-static bool restore_subscriptions(struct durable *durable, struct session *session,
-                                  struct span groups)
-{
-    struct subscription subscription;
-    enum error error;
-    while (session->is_durable &&
-           schema_group_next(&subscription_schema, &groups, &subscription, &error)) {
-        error = emit_subscriptions_restore(durable->emitter, session, &subscription);
-        if (error != ERROR_OK)
-            count(durable->env.context, COUNTER_emit_subscriptions_refused);
-        if (error == ERROR_LIMIT_REACHED)
-            return false;
-    }
-    return true;
-}
-
 /* The claim comes last, and no event is queued before it. After a failure, other modules and nodes
  * have therefore not seen the session here, and do not take it for ended. */
 static struct session *restore_session(struct durable *durable, const struct durable_record *record)
@@ -74,8 +57,7 @@ static struct session *restore_session(struct durable *durable, const struct dur
     struct recipient *recipient = recipient_get(durable->emitter, session);
     session->is_announced = true;
     pushed_subscriptions_merge(durable->env.topics, session, record->pushed);
-    bool is_restored = recipient != NULL &&
-                       restore_subscriptions(durable, session, record->subscriptions) &&
+    bool is_restored = recipient != NULL && merge_restore_subscriptions(durable, session, record) &&
                        handover_claim(durable, session, record->epoch);
     if (!is_restored && recipient != NULL) {
         emit_subscriptions_remove_all(durable->emitter, recipient, false);
@@ -110,7 +92,7 @@ static struct session *reuse_session(struct durable *durable, struct named *froz
                              session->is_durable ? record->subscriptions : (struct span){0});
     recipient_free(emitter, recipient);
     require_memory(recipient_get(emitter, session));
-    if (restore_subscriptions(durable, session, record->subscriptions))
+    if (merge_restore_subscriptions(durable, session, record))
         return session;
     sessions_close(durable->env.sessions, session, CLOSE_REASON_MOVED, (struct span){0});
     return NULL;
@@ -227,6 +209,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     host->is_stored = true;
     host->is_substitute = record.is_substitute;
+    host->first_number = record.first_number;
     /* A cluster that kept running while this file's node was down has already emitted the will, or
      * has seen the client return. Emitting it now would report a connected client as offline. */
     if (source == NULL && durable->sync.has_joined_established)

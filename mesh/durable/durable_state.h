@@ -95,6 +95,7 @@ struct hosted_part {
     uint64_t expires_ns;    /* if it is offline; if it is ending, when it may close */
     uint64_t absent_copy;   /* a node that was lost or fell silent while it had the session */
     uint64_t expiry_ticket; /* its replicas have answered once this has committed; 0: not asked */
+    uint64_t first_number;  /* as in struct durable_record */
     uint64_t will_ns, grace_ns;
     uint64_t outlast_ns;   /* until then, it keeps its name against a session that it replaced */
     uint64_t connected_ns; /* when its last login completed */

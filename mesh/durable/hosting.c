@@ -4,6 +4,7 @@
 
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
+#include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
@@ -32,6 +33,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     host_state_set_life(durable, named, HOST_CONNECTED);
     host->connected_ns = durable_now_ns(durable);
     host->is_will_out = false;
+    merge_note_login(durable, named);
     host->reprieves = 0;
     host->expiry_ticket = 0;
     host->adopted_from = host->expires_ns = host->will_ns = host->grace_ns = 0;

@@ -1,14 +1,113 @@
-/* merge.c - the marks of the two inboxes show which messages the hosted one has never had. */
+/* merge.c - a merge is a union. The marks of the two inboxes show which messages the hosted one has
+ * never had, and stamps show which request for a subscription was the last (cancellations.h). */
 #include "mesh/durable/merge.h"
 
 #include "mesh/durable/handover.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/emit/cancellations.h"
+#include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/inbox_limits.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
 #include "mesh/sessions/session_named.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
+
+/* ---- subscriptions ---- */
+
+static uint64_t stamp_of_login(uint64_t number)
+{
+    return number < DURABLE_STAMP_MAX / STAMPS_PER_MS ? number * STAMPS_PER_MS : 0;
+}
+
+void merge_note_login(struct durable *durable, struct named *named)
+{
+    emit_note_stamp(named_recipient(durable, named), stamp_of_login(named->host.name.number));
+}
+
+static void apply_cancellations(struct emitter *emitter, struct recipient *recipient,
+                                struct span rows)
+{
+    struct cancellation row;
+    while (cancellations_next(&rows, &row))
+        emit_subscriptions_cancel(emitter, recipient, row.id, row.stamp);
+}
+
+bool merge_restore_subscriptions(struct durable *durable, struct session *session,
+                                 const struct durable_record *record)
+{
+    struct span groups = record->subscriptions;
+    struct subscription fields;
+    uint64_t stamp;
+    if (!session->is_durable)
+        return true;
+    while (durable_subscription_next(&groups, &fields, &stamp)) {
+        enum error error = emit_subscriptions_restore(durable->emitter, session, &fields, stamp);
+        if (error != ERROR_OK)
+            count(durable->env.context, COUNTER_emit_subscriptions_refused);
+        if (error == ERROR_LIMIT_REACHED)
+            return false;
+    }
+    apply_cancellations(durable->emitter, recipient_find(durable->emitter, session),
+                        record->cancellations);
+    return true;
+}
+
+/* Returns the lowest stamp of the replica's subscriptions that the hosted session may take.
+ *
+ * A client that got a new session, because its old one was unreachable, has subscribed again to
+ * what it still wants. It relies only on the requests since then, which it may have made in either
+ * session. One that has made no request has probably ignored that the session was new. */
+static uint64_t lowest_stamp(const struct durable *durable, const struct named *into,
+                             const struct named *replica, const struct durable_record *record)
+{
+    const struct recipient *recipient = named_recipient(durable, into);
+    /* The cancellations that the client has made since such a file was written may be gone. */
+    bool is_outdated = replica->replica.source == NULL &&
+                       durable->file.age_ms > durable->env.context->config->hint_window_ms;
+    if (is_outdated || record->expiry_s == 0)
+        return UINT64_MAX;
+    if (session_id_equal(into->id, replica->id) || record->first_number > into->host.first_number ||
+        (recipient->subscriptions.count == 0 && cancellations_count(recipient) == 0))
+        return 0;
+    return stamp_of_login(into->host.first_number);
+}
+
+/* Lists a subscription for a connected client, which has not received it with its WELCOME. The MQTT
+ * gateway needs its options, and a library holds its messages until the program claims them. */
+static void announce(struct durable *durable, struct session *session,
+                     const struct subscription *fields)
+{
+    struct writer writer;
+    uint8_t *group = durable->emitter->scratch;
+    writer_init(&writer, group, EMIT_SCRATCH_BYTES);
+    schema_group_encode(&subscription_schema, fields, &writer);
+    sessions_send(durable->env.sessions, session,
+                  &(struct outgoing){.kind = KIND_SUBSCRIPTIONS,
+                                     .body = span_of(group, EMIT_SCRATCH_BYTES - writer.left),
+                                     .is_copied = true});
+}
+
+static void unite_subscriptions(struct durable *durable, struct named *into,
+                                const struct named *replica, const struct durable_record *record)
+{
+    struct recipient *recipient = named_recipient(durable, into);
+    struct span groups = record->subscriptions;
+    struct subscription fields;
+    uint64_t stamp, lowest = lowest_stamp(durable, into, replica, record);
+    if (!into->session->is_durable || into->host.life >= HOST_ENDING)
+        return;
+    apply_cancellations(durable->emitter, recipient, record->cancellations);
+    while (durable_subscription_next(&groups, &fields, &stamp)) {
+        if (stamp >= lowest &&
+            emit_subscriptions_is_later(durable->emitter, recipient, &fields, stamp) &&
+            emit_subscriptions_merge(durable->emitter, into->session, &fields, stamp) &&
+            into->host.life == HOST_CONNECTED)
+            announce(durable, into->session, &fields);
+    }
+}
+
+/* ---- inboxes ---- */
 
 void merge_mark_sent(struct inbox *inbox, const struct durable_record *record)
 {
@@ -93,6 +192,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
                                                    .level = entry->level});
     }
     marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
+    unite_subscriptions(durable, into, replica, &record);
     uint32_t epoch = record.epoch;
     if (session_id_equal(into->id, replica->id)) {
         pushed_subscriptions_merge(durable->env.topics, into->session, record.pushed);

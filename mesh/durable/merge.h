@@ -7,6 +7,14 @@
 /* Gives the hosted session what only the replica has, and frees the replica. */
 void merge_replica(struct durable *durable, struct named *into, struct named *replica);
 
+/* Gives a session that is being adopted the subscriptions and cancellations of its record. Returns
+ * false if a subscription does not fit. A malformed one never will, and is skipped. */
+bool merge_restore_subscriptions(struct durable *durable, struct session *session,
+                                 const struct durable_record *record);
+
+/* Makes the stamps of a new connection follow its login's number, and with it the fastest clock. */
+void merge_note_login(struct durable *durable, struct named *named);
+
 /* Marks the entries of a replica that its client may have received. The replica of a connected
  * session lags, but an entry is sent only after the replica has it within the window. */
 void merge_mark_sent(struct inbox *inbox, const struct durable_record *record);

@@ -190,6 +190,7 @@ static void open_new(struct durable *durable, struct named_login *login,
          * this session ended first, the old one would continue and could emit its will. */
         if (is_held(login, holders) || may_be_adopted(durable, login, &holders->lost))
             named->host.outlast_ns = durable_now_ns(durable) + LOGIN_ADOPTION_MS * MS_NS;
+        named->host.first_number = named->host.name.number;
         named_login_destroy(durable, login);
         session_lifecycle_welcome(durable->env.sessions, session);
         durable->hooks.opened(durable->hooks.owner, session);

@@ -4,6 +4,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/record_delta.h"
+#include "mesh/emit/cancellations.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -63,6 +64,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .key = name_key_span(&named->key),
         .number = host->name.number,
         .fresh_number = host->name.fresh_number,
+        .first_number = host->first_number,
         .is_fresh = host->name.is_fresh,
         .is_connected = host->life == HOST_CONNECTED,
         .has_password = terms->has_password,
@@ -95,11 +97,13 @@ static size_t measure_record(const struct durable *durable, const struct named *
                              uint32_t kept_bytes)
 {
     const struct session *session = named->session;
-    size_t nested = properties_measure(&session->properties, &all_keys) +
-                    emit_subscriptions_measure_from(durable->emitter, session, kept_bytes) +
-                    DURABLE_NODES_MAX * sizeof(uint64_t);
+    size_t nested =
+        properties_measure(&session->properties, &all_keys) +
+        emit_subscriptions_measure_from(durable->emitter, session, kept_bytes) +
+        (size_t)cancellations_count(named_recipient(durable, named)) * DURABLE_CANCELLATION_BYTES +
+        DURABLE_NODES_MAX * sizeof(uint64_t);
     return 2 * nested + session->overrides.bytes + session->pushed.bytes +
-           session->terms->will.bytes + session->terms->will_value.bytes + 320;
+           session->terms->will.bytes + session->terms->will_value.bytes + 352;
 }
 
 static struct span write_record(const struct durable *durable, const struct named *named,
@@ -112,6 +116,9 @@ static struct span write_record(const struct durable *durable, const struct name
     before = *writer;
     emit_subscriptions_encode_from(durable->emitter, named->session, kept_bytes, writer);
     record.subscriptions = written(writer, &before);
+    before = *writer;
+    cancellations_encode(named_recipient(durable, named), writer);
+    record.cancellations = written(writer, &before);
     before = *writer;
     writer_u64(writer, durable->env.context->instance);
     for (uint32_t i = 0; i < named->host.holder_count && !named->host.is_only_copy; i++)

@@ -6,6 +6,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 
 #include "mesh/emit/barrier.h"
+#include "mesh/emit/cancellations.h"
 #include "mesh/emit/downgrades.h"
 #include "mesh/emit/following.h"
 #include "mesh/emit/foreign_prefix.h"
@@ -14,6 +15,7 @@
 #include "mesh/emit/replies.h"
 #include "mesh/topics/retained_values.h"
 #include "mesh/topics/topics.h"
+#include "proto/durable.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -309,9 +311,10 @@ static bool apply_options(struct emitter *emitter, struct emit_subscription *sub
     return true;
 }
 
-/* Adds a subscription or replaces its options, and queues the reply. False: a limit is reached. */
+/* Adds a subscription or replaces its options, and queues the reply. False: a limit is reached.
+ *   stamp  of one that is restored, whose reply is silent */
 static bool subscribe(struct emitter *emitter, struct session *session,
-                      const struct subscription *fields, struct reply reply)
+                      const struct subscription *fields, uint64_t stamp, struct reply reply)
 {
     struct recipient *recipient = recipient_get(emitter, session);
     if (recipient == NULL)
@@ -330,6 +333,10 @@ static bool subscribe(struct emitter *emitter, struct session *session,
     bool is_applied = subscription != NULL && apply_options(emitter, subscription, fields, is_new);
     if (is_applied) {
         subscription->serial = ++recipient->subscribes;
+        subscription->stamp =
+            reply.is_silent ? stamp : cancellations_next_stamp(emitter, recipient);
+        emit_note_stamp(recipient, stamp);
+        cancellations_remove(recipient, id);
         recipient->skips_level_0 = false;
         if (replays)
             replay_expect(emitter, subscription);
@@ -415,6 +422,12 @@ static bool unsubscribe(struct emitter *emitter, struct session *session,
     uint64_t id = interest_index_id(fields->group, fields->selector);
     struct emit_subscription *subscription =
         recipient == NULL ? NULL : emit_subscription_of(emitter, recipient, id);
+    /* Another copy of the session may have the subscription even if this one does not. */
+    if (recipient != NULL && session->is_durable) {
+        cancellations_add(emitter, recipient,
+                          (struct cancellation){id, cancellations_next_stamp(emitter, recipient)});
+        emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
+    }
     if (subscription == NULL)
         return false;
     uint8_t former_level = subscription->level;
@@ -445,13 +458,13 @@ static const char *validate(struct subscription *fields, enum error *code)
 }
 
 enum error emit_subscriptions_restore(struct emitter *emitter, struct session *session,
-                                      const struct subscription *fields)
+                                      const struct subscription *fields, uint64_t stamp)
 {
     struct subscription parsed = *fields;
     enum error code;
     if (validate(&parsed, &code) != NULL)
         return code;
-    return subscribe(emitter, session, &parsed, (struct reply){.is_silent = true})
+    return subscribe(emitter, session, &parsed, stamp, (struct reply){.is_silent = true})
                ? ERROR_OK
                : ERROR_LIMIT_REACHED;
 }
@@ -516,7 +529,7 @@ static void subscribe_or_refuse(struct emitter *emitter, struct session *session
 {
     const struct reply reply = {.correlation = correlation, .wants_end = fields->wants_end};
     const char *errmsg = check_limits(emitter, session, fields);
-    if (errmsg == NULL && subscribe(emitter, session, fields, reply))
+    if (errmsg == NULL && subscribe(emitter, session, fields, 0, reply))
         return;
     count(emitter->env.context, COUNTER_emit_subscriptions_refused);
     sessions_send_error(emitter->env.sessions, session, correlation, ERROR_LIMIT_REACHED,
@@ -581,6 +594,40 @@ void emit_subscriptions_announce_load(struct emitter *emitter, const struct reci
     }
 }
 
+/* -- merges -- */
+
+bool emit_subscriptions_is_later(const struct emitter *emitter, const struct recipient *recipient,
+                                 const struct subscription *fields, uint64_t stamp)
+{
+    uint64_t id = interest_index_id(fields->group, fields->selector);
+    const struct emit_subscription *own = emit_subscription_of(emitter, recipient, id);
+    uint64_t cancelled = own != NULL ? 0 : cancellations_find(recipient, id);
+    return own != NULL ? stamp > own->stamp : stamp >= cancelled;
+}
+
+bool emit_subscriptions_merge(struct emitter *emitter, struct session *session,
+                              const struct subscription *fields, uint64_t stamp)
+{
+    if (check_limits(emitter, session, fields) == NULL &&
+        emit_subscriptions_restore(emitter, session, fields, stamp) == ERROR_OK)
+        return true;
+    count(emitter->env.context, COUNTER_emit_subscriptions_refused);
+    return false;
+}
+
+void emit_subscriptions_cancel(struct emitter *emitter, struct recipient *recipient, uint64_t id,
+                               uint64_t stamp)
+{
+    struct emit_subscription *own = emit_subscription_of(emitter, recipient, id);
+    if (stamp <= (own != NULL ? own->stamp : cancellations_find(recipient, id)))
+        return;
+    cancellations_add(emitter, recipient, (struct cancellation){id, stamp});
+    if (own != NULL)
+        emit_subscriptions_undo(emitter, own);
+    else
+        emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
+}
+
 /* -- records -- */
 
 static struct subscription describe(const struct emit_subscription *subscription)
@@ -610,7 +657,7 @@ static struct list_node *first_from(const struct recipient *recipient, uint32_t 
 static size_t measure_subscription(const struct emit_subscription *subscription)
 {
     const struct subscription fields = describe(subscription);
-    return sizeof(uint32_t) + schema_measure(&subscription_schema, &fields);
+    return durable_subscription_measure(&fields, subscription->stamp);
 }
 
 size_t emit_subscriptions_measure_from(const struct emitter *emitter, const struct session *session,
@@ -629,19 +676,29 @@ void emit_subscriptions_encode_from(const struct emitter *emitter, const struct 
     struct list_node *at = first_from(recipient_find(emitter, session), kept_bytes);
     for (; at != NULL; at = at->next) {
         const struct subscription fields = describe(subscription_at(at));
-        schema_group_encode(&subscription_schema, &fields, writer);
+        durable_subscription_encode(&fields, subscription_at(at)->stamp, writer);
     }
 }
 
 size_t emit_subscriptions_measure(const struct emitter *emitter, const struct session *session)
 {
-    return emit_subscriptions_measure_from(emitter, session, 0);
+    size_t bytes = 0;
+    struct list_node *at = first_from(recipient_find(emitter, session), 0);
+    for (; at != NULL; at = at->next) {
+        const struct subscription fields = describe(subscription_at(at));
+        bytes += durable_subscription_measure(&fields, 0);
+    }
+    return bytes;
 }
 
 void emit_subscriptions_encode(const struct emitter *emitter, const struct session *session,
                                struct writer *writer)
 {
-    emit_subscriptions_encode_from(emitter, session, 0, writer);
+    struct list_node *at = first_from(recipient_find(emitter, session), 0);
+    for (; at != NULL; at = at->next) {
+        const struct subscription fields = describe(subscription_at(at));
+        schema_group_encode(&subscription_schema, &fields, writer);
+    }
 }
 
 void emit_subscriptions_replicated(struct recipient *recipient)

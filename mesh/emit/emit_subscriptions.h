@@ -28,7 +28,21 @@ void emit_subscriptions_encode(const struct emitter *emitter, const struct sessi
 /* Adds one of these to a session, without a reply or a check of permissions or limits. Returns
  * ERROR_INVALID_ARGUMENT, ERROR_INVALID_PATH or ERROR_LIMIT_REACHED if nothing has changed. */
 enum error emit_subscriptions_restore(struct emitter *emitter, struct session *session,
-                                      const struct subscription *fields);
+                                      const struct subscription *fields, uint64_t stamp);
+
+/* Returns whether a subscription of another copy is later than this copy's subscription or
+ * cancellation with the same group and selector, or this copy has neither. */
+bool emit_subscriptions_is_later(const struct emitter *emitter, const struct recipient *recipient,
+                                 const struct subscription *fields, uint64_t stamp);
+
+/* Restores such a subscription within the session's limits. Otherwise counts it as refused, and
+ * returns false. */
+bool emit_subscriptions_merge(struct emitter *emitter, struct session *session,
+                              const struct subscription *fields, uint64_t stamp);
+
+/* Applies a cancellation from a record, unless the session has a later request for that id. */
+void emit_subscriptions_cancel(struct emitter *emitter, struct recipient *recipient, uint64_t id,
+                               uint64_t stamp);
 
 /* Adds or removes the directory entries of such groups for a durable session that no node hosts.
  * Those of a local session with that id stay as they are. Returns false if one did not fit. */
@@ -40,7 +54,8 @@ bool emit_subscriptions_list_unhosted(struct emitter *emitter, struct session_id
 void emit_subscriptions_remove_all(struct emitter *emitter, struct recipient *recipient,
                                    bool keeps_interest);
 
-/* Measure and encode only what follows recipient->kept_bytes, or with 0 everything. */
+/* Measure and encode them for a record, with their stamps: only what follows recipient->kept_bytes,
+ * or with 0 everything. */
 size_t emit_subscriptions_measure_from(const struct emitter *emitter, const struct session *session,
                                        uint32_t kept_bytes);
 void emit_subscriptions_encode_from(const struct emitter *emitter, const struct session *session,

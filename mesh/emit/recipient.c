@@ -10,6 +10,7 @@
  *      end. */
 #include "mesh/emit/recipient.h"
 
+#include "mesh/emit/cancellations.h"
 #include "mesh/emit/downgrades.h"
 #include "mesh/emit/groups.h"
 #include "mesh/emit/holdback.h"
@@ -92,6 +93,7 @@ void recipient_free(struct emitter *emitter, struct recipient *recipient)
     inbox_clear(&emitter->store, &recipient->inbox);
     forget_losses(emitter, recipient);
     downgrades_forget(emitter, recipient, UINT64_MAX);
+    cancellations_drop(emitter, recipient, cancellations_count(recipient));
     while (recipient->keys.first != NULL)
         window_remove_key(emitter, recipient,
                           EMIT_ITEM(recipient->keys.first, window_key, of_recipient));

@@ -70,6 +70,7 @@ struct emit_subscription {
     struct local_selector *selector;
     uint64_t id; /* interest_index_id of group and selector */
     uint64_t tag;
+    uint64_t stamp;         /* of its last SUBSCRIBE; see cancellations.h */
     uint64_t raised_until;  /* it had level 0, which peers may assume until this barrier passes */
     uint64_t unknown_until; /* peers may lack it until this barrier passes */
     uint32_t number;
@@ -120,7 +121,9 @@ struct recipient {
     struct session *session;
     uint64_t number; /* never reused; references from the window name it */
     struct list subscriptions;
-    struct list downgrades; /* see downgrades.h */
+    struct list downgrades;              /* see downgrades.h */
+    struct cancellations *cancellations; /* see cancellations.h; NULL: none */
+    uint64_t last_stamp;                 /* the highest of those and of its subscriptions */
     uint32_t subscriptions_bytes;
     bool has_had_group;  /* at level 1 or 2 */
     bool has_hung_up;    /* its connection is lost, but input from it is still queued */
@@ -517,6 +520,13 @@ static inline void emit_note_subscription(const struct emit_subscription *subscr
 {
     if (subscription->record_at < subscription->recipient->kept_bytes)
         subscription->recipient->kept_bytes = subscription->record_at;
+}
+
+/* Makes the session's later stamps exceed this one, whatever this node's clock shows. */
+static inline void emit_note_stamp(struct recipient *recipient, uint64_t stamp)
+{
+    if (stamp > recipient->last_stamp)
+        recipient->last_stamp = stamp;
 }
 
 /* Makes a timer expire at that time or earlier. */

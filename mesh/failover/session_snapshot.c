@@ -175,6 +175,6 @@ void session_snapshot_subscribe(struct failover *failover, struct session *sessi
     while (schema_group_next(&subscription_schema, &rest, &subscription, &error)) {
         if (subscription.replay == TOPIC_REPLAY_ALWAYS)
             subscription.replay = TOPIC_REPLAY_IF_NEW;
-        (void)emit_subscriptions_restore(failover->emitter, session, &subscription);
+        (void)emit_subscriptions_restore(failover->emitter, session, &subscription, 0);
     }
 }

@@ -1,0 +1,235 @@
+/* test_merge.c - a client uses its session on both sides of a partition, and the copies merge. */
+#include <stdio.h>
+
+#include "mesh/emit/cancellations.h"
+#include "proto/durable.h"
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { DETECTION_MS = 20000, MERGE_MS = 15000 };
+
+TestSuite(merge, .init = devices_begin, .fini = cluster_end);
+
+static uint32_t device;
+
+static void request(enum kind kind, struct subscription subscription, const char *answer)
+{
+    cluster_forget(device);
+    emitters_request(device, kind, subscription);
+    devices_await(device, strcmp(answer, "done") == 0 ? KIND_DONE : KIND_ERROR);
+    EXPECT(device, answer);
+    cluster_wait_ms(2);
+}
+
+static void subscribe(const char *selector)
+{
+    request(KIND_SUBSCRIBE, (struct subscription){.selector = span_text(selector), .delivery = 1},
+            "done");
+}
+
+static void unsubscribe(const char *selector, const char *answer)
+{
+    request(KIND_UNSUBSCRIBE, (struct subscription){.selector = span_text(selector)}, answer);
+}
+
+/* The device is on node 0, and is subscribed to `a`. */
+static void begin(void)
+{
+    devices_start(3);
+    device = devices_open(0, DURABLE());
+    subscribe("a");
+    devices_await_replicas();
+}
+
+static void split(void)
+{
+    cluster_cut_off(0);
+    cluster_wait_ms(DETECTION_MS);
+}
+
+static void move_to(uint32_t node, const char *answer)
+{
+    cluster_disconnect(device);
+    cluster_wait_ms(10);
+    device = devices_hello(node, DURABLE());
+    cr_assert_str_eq(devices_answer(device), answer);
+}
+
+static void heal(void)
+{
+    cluster_heal(0);
+    cluster_wait_ms(MERGE_MS);
+    cr_assert_geq(devices_total(COUNTER_sessions_merged), 1);
+}
+
+/* Emits to a, b and c, and returns which of them the device receives. */
+static const char *probe(void)
+{
+    uint32_t publisher = emitters_open(2);
+    cluster_forget(device);
+    EMIT(publisher, "a", "a", .delivery = 1);
+    EMIT(publisher, "b", "b", .delivery = 1);
+    EMIT(publisher, "c", "c", .delivery = 1);
+    cluster_wait_ms(100);
+    EXPECT(publisher, "ok ok ok");
+    return devices_values(device);
+}
+
+#define EXPECT_PROBE(text)                                                                         \
+    do {                                                                                           \
+        const char *probed = probe();                                                              \
+        cr_assert_str_eq(probed, text, "%s", probed);                                              \
+    } while (0)
+
+Test(merge, keeps_the_subscriptions_of_both_sides)
+{
+    begin();
+    split();
+    subscribe("b");
+    move_to(1, "resumed");
+    subscribe("c");
+    heal();
+    const struct message *listed = cluster_find(device, KIND_SUBSCRIPTIONS, 0);
+    struct subscription fields;
+    uint64_t stamp;
+    cr_assert_not_null(listed, "a connected client learns of the one that it has gained");
+    struct span groups = listed->body;
+    cr_assert(durable_subscription_next(&groups, &fields, &stamp));
+    cr_assert(span_equal(fields.selector, span_text("b")) && groups.bytes == 0);
+    cr_assert_eq(stamp, 0, "stamps do not reach clients");
+    EXPECT_PROBE("a b c");
+}
+
+Test(merge, keeps_a_membership_in_a_group)
+{
+    begin();
+    split();
+    request(
+        KIND_SUBSCRIBE,
+        (struct subscription){.selector = span_text("b"), .group = span_text("g"), .delivery = 1},
+        "done");
+    move_to(1, "resumed");
+    heal();
+    EXPECT_PROBE("a b");
+}
+
+Test(merge, applies_an_unsubscription_of_the_losing_copy)
+{
+    begin();
+    subscribe("b");
+    split();
+    unsubscribe("a", "done");
+    move_to(1, "resumed");
+    heal();
+    EXPECT_PROBE("b");
+}
+
+Test(merge, does_not_undo_an_unsubscription_that_has_moved_between_nodes)
+{
+    begin();
+    subscribe("b");
+    split();
+    move_to(1, "resumed");
+    unsubscribe("a", "done");
+    move_to(2, "resumed");
+    heal();
+    EXPECT_PROBE("b");
+}
+
+Test(merge, applies_an_unsubscription_at_a_copy_that_lacked_the_subscription)
+{
+    begin();
+    split();
+    subscribe("b");
+    move_to(1, "resumed");
+    unsubscribe("b", "NO_SUCH_TOPIC");
+    heal();
+    EXPECT_PROBE("a");
+}
+
+Test(merge, prefers_a_later_subscription_to_an_unsubscription)
+{
+    begin();
+    split();
+    unsubscribe("a", "done");
+    move_to(1, "resumed");
+    subscribe("a");
+    move_to(0, "resumed");
+    heal();
+    EXPECT_PROBE("a");
+}
+
+/* Without replicas, the device gets a substitute session on the other side. */
+static void begin_with_substitute(void)
+{
+    for (uint32_t node = 0; node < 3; node++)
+        cluster_nodes[node].config.copies_number = 0;
+    devices_start(3);
+    device = devices_open(0, DURABLE());
+    subscribe("a");
+    split();
+    move_to(1, "new");
+}
+
+Test(merge, gives_the_old_subscriptions_to_a_substitute_without_any)
+{
+    begin_with_substitute();
+    heal();
+    EXPECT_PROBE("a");
+}
+
+Test(merge, gives_a_substitute_with_subscriptions_only_those_that_were_made_since)
+{
+    begin_with_substitute();
+    subscribe("b");
+    move_to(0, "resumed");
+    subscribe("c");
+    move_to(1, "resumed");
+    heal();
+    EXPECT_PROBE("b c");
+}
+
+Test(merge, gives_the_old_session_the_subscriptions_of_its_substitute)
+{
+    begin_with_substitute();
+    subscribe("b");
+    move_to(0, "resumed");
+    subscribe("a");
+    heal();
+    EXPECT_PROBE("a b");
+}
+
+static size_t largest_record;
+
+static void measure_records(uint32_t from, uint32_t to, const struct message *message)
+{
+    struct span ops = message->body;
+    struct durable_op op;
+    enum error error;
+    (void)from;
+    (void)to;
+    while (message->kind == KIND_REPLICATE &&
+           schema_group_next(&durable_op_schema, &ops, &op, &error))
+        largest_record = op.record.bytes > largest_record ? op.record.bytes : largest_record;
+}
+
+static void churn(int count)
+{
+    char selector[32];
+    largest_record = 0;
+    cluster_tap = measure_records;
+    for (int i = 0; i < count; i++) {
+        snprintf(selector, sizeof selector, "reply/%d", i);
+        subscribe(selector);
+        unsubscribe(selector, "done");
+    }
+}
+
+Test(merge, cancellations_do_not_make_a_record_grow_without_bound)
+{
+    begin();
+    cluster_cut_off(2);
+    cluster_wait_ms(DETECTION_MS);
+    churn(CANCELLATIONS_MAX + 100);
+    cr_assert_gt(largest_record, CANCELLATIONS_MAX * DURABLE_CANCELLATION_BYTES);
+    cr_assert_lt(largest_record, CANCELLATIONS_MAX * DURABLE_CANCELLATION_BYTES + 1024);
+}
