@@ -1,8 +1,10 @@
 /* command_coverage.c - the members' reports, and their explanations. */
 #include "mesh/commands/command_coverage.h"
 
+#include "mesh/commands/command_apply.h"
 #include "mesh/durable/named_control.h"
 #include "mesh/failover/failover.h"
+#include "mesh/service_base/session_match.h"
 #include "proto/request.h"
 
 /* Requests are far more frequent than commands, so each decodes at most this many replicas, which
@@ -18,6 +20,14 @@ uint64_t command_coverage_members(const struct commands *commands)
     return sum == 0 ? 1 : sum;
 }
 
+/* Listings, dry runs and the count for expect_max cover only the sessions of live nodes. The later
+ * rounds of a change with expect_max are sent as dry runs, but they decide about its result. */
+static bool covers_lost_nodes(const struct command *command)
+{
+    return command_apply_is_change(command->verb) && command->phase != COMMAND_PIN &&
+           (!command->dry_run || command->arrived_after != 0);
+}
+
 void command_coverage_report(const struct commands *commands, const struct command *command,
                              struct result *result)
 {
@@ -26,6 +36,8 @@ void command_coverage_report(const struct commands *commands, const struct comma
         return;
     result->arrivals = moves->arrivals;
     result->gaps |= named_control_gaps(commands->durable);
+    if (covers_lost_nodes(command))
+        result->gaps |= named_control_lost_gaps(commands->durable, NULL);
     /* This node may hold replicas of a member whose loss only the coordinator knows so far.
      * Views also differ during every join, which must not hold up a listing. */
     if (command->members != command_coverage_members(commands) &&
@@ -50,8 +62,24 @@ void command_coverage_of_request(void *self, const struct filter *filter, struct
     spread->departed_ms = left_ns == 0 ? 0 : (commands->env.context->now_ns - left_ns) / MS_NS + 1;
 }
 
+const struct node *command_coverage_absent_node(const struct commands *commands, uint8_t *gaps)
+{
+    const struct node *node = session_match_silent_node(&commands->env);
+    if (node != NULL)
+        *gaps |= RESULT_GAP_STRANDED;
+    if ((*gaps & RESULT_GAP_UNREACHABLE) != 0)
+        (void)named_control_lost_gaps(commands->durable, &node);
+    return node != NULL && node->name_bytes > 0 ? node : NULL;
+}
+
 const char *command_coverage_errmsg(uint8_t gaps)
 {
+    if ((gaps & RESULT_GAP_UNHOSTED) != 0)
+        return "no node has room for some durable sessions, so they were not reached; raise "
+               "sessions.max or add a node, and try again";
+    if ((gaps & (RESULT_GAP_UNREACHABLE | RESULT_GAP_SETTLING)) == RESULT_GAP_UNREACHABLE)
+        return "durable sessions of an absent node were not reached, and may return; start that "
+               "node or, if it is lost for good, run `weftctl node remove`, and try again";
     if ((gaps & RESULT_GAP_STRANDED) != 0)
         return "sessions of a lost node were not reached, and may still continue; try again";
     if ((gaps & RESULT_GAP_UNREPLICATED) != 0)

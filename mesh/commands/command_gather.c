@@ -165,7 +165,7 @@ static void reset_round(struct pending_command *pending)
     pending->total = pending->removed = 0;
     pending->first_error = ERROR_OK;
     /* The next round reports these anew. */
-    pending->gaps &= (uint8_t) ~(RESULT_GAP_MOVING | RESULT_GAP_SETTLING);
+    pending->gaps &= (uint8_t) ~(RESULT_GAP_MOVING | RESULT_GAP_SETTLING | RESULT_GAP_UNREACHABLE);
 }
 
 /* Reserves `bytes` more for replies. Returns false beyond the limit, or without memory. */
@@ -477,16 +477,16 @@ static bool append_gap(struct commands *commands, struct pending_command *pendin
 {
     if (pending->members == 0 || pending->first_error != ERROR_OK)
         return false;
-    const struct node *silent =
-        pending->is_counting ? NULL : session_match_silent_node(&commands->env);
-    uint8_t gaps = silent != NULL ? RESULT_GAP_STRANDED : pending->gaps;
+    uint8_t gaps = pending->gaps;
+    const struct node *absent =
+        pending->is_counting ? NULL : command_coverage_absent_node(commands, &gaps);
     if (!pending->is_counting && has_missed_returned_node(commands, pending))
         gaps |= RESULT_GAP_STRANDED;
     if (gaps != 0)
         append_reply(
             commands, pending,
-            &(struct node_answer){.node = silent != NULL ? peers_name(silent) : span_text("?"),
-                                  .instance = silent != NULL ? silent->instance : 0,
+            &(struct node_answer){.node = absent != NULL ? peers_name(absent) : span_text("?"),
+                                  .instance = absent != NULL ? absent->instance : 0,
                                   .code = ERROR_CLUSTER_ROUTING,
                                   .text = span_text(command_coverage_errmsg(gaps))});
     return gaps != 0;

@@ -5,6 +5,8 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
+#include "mesh/emit/lost_hosts.h"
+#include "mesh/service_base/lost_nodes.h"
 
 bool named_control_is_moving(const struct durable *durable, const struct session *session)
 {
@@ -27,8 +29,50 @@ uint8_t named_control_gaps(const struct durable *durable)
     if (durable->stage >= DURABLE_STOPPING)
         return RESULT_GAP_MOVING;
     if (!durable_is_adopting(durable))
-        return durable->overflow > 0 ? RESULT_GAP_STRANDED : 0;
+        return durable->overflow > 0 ? RESULT_GAP_STRANDED | RESULT_GAP_UNHOSTED : 0;
     return durable->sync.lacks_members ? RESULT_GAP_STRANDED : RESULT_GAP_SETTLING;
+}
+
+/* Returns an absent node that may still have the unreachable sessions of a lost host; NULL: none.
+ *
+ * That is the host itself, which may be running or may restart from its file, until an operator
+ * removes it or another process serves under its name. After that, it is any node that was lost too
+ * early to adopt its replicas of these sessions, because it adopts them when it returns. */
+static const struct node *find_keeper(const struct service_env *env, const struct lost_host *host)
+{
+    const struct span name = peers_name(&host->node);
+    const struct node *other = NULL;
+    bool is_absent = name.bytes > 0 && peers_named(env->peers, name) == NULL;
+    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+        const struct lost_node *lost = &env->lost_nodes->all[i];
+        if (lost_nodes_is_removed(env, lost->node.instance))
+            is_absent = is_absent && !span_equal(peers_name(&lost->node), name);
+        else if (lost_nodes_may_return(env, lost->node.instance) &&
+                 lost->lost_ns < host->lost_ns + LOST_ORPHANED_MS * MS_NS)
+            other = &lost->node;
+    }
+    return is_absent ? &host->node : other;
+}
+
+uint8_t named_control_lost_gaps(const struct durable *durable, const struct node **keeper)
+{
+    uint8_t gaps = 0;
+    for (struct lost_host *host = lost_hosts_at(durable->emitter->lost.hosts.first); host != NULL;
+         host = lost_hosts_at(host->link.next)) {
+        const struct node *node = lost_hosts_has_unreachable(durable->emitter, host)
+                                      ? find_keeper(&durable->env, host)
+                                      : NULL;
+        if (node == NULL)
+            continue;
+        /* Shortly after the loss, a replica is probably about to be adopted, or this node has yet
+         * to learn that it was. Another round of the command then reaches the session. */
+        bool is_recent = durable->env.context->config->copies_number > 0 &&
+                         durable_now_ns(durable) - host->lost_ns < LOST_OFFER_MS * MS_NS;
+        gaps |= is_recent ? RESULT_GAP_SETTLING : RESULT_GAP_UNREACHABLE;
+        if (keeper != NULL && !is_recent)
+            *keeper = node;
+    }
+    return gaps;
 }
 
 bool named_control_may_adopt(const struct durable *durable)

@@ -12,6 +12,11 @@ bool named_control_is_moving(const struct durable *durable, const struct session
 /* Returns bits of enum result_gap for the sessions that await adoption here, or soon elsewhere. */
 uint8_t named_control_gaps(const struct durable *durable);
 
+/* Returns bits of enum result_gap for the durable sessions of lost nodes that no member has
+ * continued. Any filter may match these, because the directory does not have their properties. If
+ * `keeper` is not NULL, *keeper is set to an absent node that may bring them back. */
+uint8_t named_control_lost_gaps(const struct durable *durable, const struct node **keeper);
+
 /* Returns whether this node has replicas from a member that is suspected or unreachable. */
 bool named_control_may_adopt(const struct durable *durable);
 

@@ -6,6 +6,7 @@
 #include "mesh/emit/hints.h"
 #include "mesh/emit/session_names.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/service_base/tombstones.h"
 
 enum {
     LETTER_LOST = 'l',
@@ -380,7 +381,10 @@ static bool was_unknown(const struct emitter *emitter, const struct handler *nam
 static void note_late_name(struct emitter *emitter, const struct listed_name *listed)
 {
     struct lost_host *host = lost_hosts_find(emitter, listed->instance);
-    if (host != NULL && get_fate(host, listed->session) == FATE_CONTINUED)
+    if (host == NULL)
+        return;
+    host->stranded = (struct session_id){0};
+    if (get_fate(host, listed->session) == FATE_CONTINUED)
         hashmap_remove(&host->fates, key_of(listed->session));
 }
 
@@ -388,6 +392,7 @@ struct session_id lost_hosts_note_name(struct emitter *emitter, const struct han
 {
     const struct listed_name live = session_names_decode(handler);
     struct session_id replaced = {0};
+    emitter->lost.has_names = emitter->lost.has_names || live.name.is_durable;
     if (live.instance == 0)
         note_offer(emitter, handler);
     else if (was_unknown(emitter, handler, &live))
@@ -435,6 +440,18 @@ static bool scan_session(struct emitter *emitter, struct lost_host *host, struct
         fate = compare_names(&live, &lost);
     advance_fate(host, session, fate);
     return fate == FATE_UNREACHABLE;
+}
+
+bool lost_hosts_has_unreachable(struct emitter *emitter, struct lost_host *host)
+{
+    if (host->is_settled || host->is_pulling || emit_now_ns(emitter) >= host->until_ns)
+        return false;
+    while (!scan_session(emitter, host, host->stranded) ||
+           tombstones_has(&emitter->env, host->stranded)) {
+        if (!directory_next_session_of(emitter->env.directory, host->instance, &host->stranded))
+            return false;
+    }
+    return true;
 }
 
 /* Scans a slice of the host's sessions. Returns whether that was the last. */
@@ -510,11 +527,12 @@ void lost_hosts_add(struct emitter *emitter, uint64_t instance)
     /* A joiner may never have reached that member. It then needs the shard from the others. */
     bool lacks_shard =
         emitter->synced_ns == 0 && !directory_has_log(emitter->env.directory, instance, 1);
-    if (emitter->index.count == 0 && !lacks_shard) /* no session has a subscription */
-        return;
+    if (emitter->index.count == 0 && !emitter->lost.has_names && !lacks_shard)
+        return; /* no session is durable, and none has a subscription */
     struct lost_host *host = lost_hosts_track(emitter, instance);
     if (host == NULL)
         return;
+    host->node = *peers_find(emitter->env.peers, instance);
     host->is_pulling = lacks_shard;
     /* This node may stop before a scan shows that the shard is needed. A drain does, because this
      * verdict ends its wait for the member. */

@@ -29,6 +29,8 @@ struct kept_shard {
 struct lost_host {
     struct list_node link;
     uint64_t instance;
+    struct node node;           /* as it was in peers.h; zeroed if it was never a member here */
+    struct session_id stranded; /* where lost_hosts_has_unreachable continues its search */
     uint64_t lost_ns, until_ns; /* its hint window */
     uint64_t until_ms;          /* its end as stored and offered; 0: the shard is not stored */
     uint64_t due_ns;
@@ -65,6 +67,10 @@ struct lost_host *lost_hosts_track(struct emitter *emitter, uint64_t instance);
 
 /* Returns whether nothing is known to have taken the place of this session of the host. */
 bool lost_hosts_is_unreachable(const struct lost_host *host, struct session_id session);
+
+/* Returns whether the host has such a durable session now, which no controller has closed, and
+ * its hint window lasts. All calls together visit each of its sessions once. */
+bool lost_hosts_has_unreachable(struct emitter *emitter, struct lost_host *host);
 
 /* Keeps the host's shard and scans it from the start, because more of its log has arrived. */
 void lost_hosts_rescan(struct emitter *emitter, struct lost_host *host);

@@ -445,6 +445,7 @@ struct emitter {
         struct continued_sessions continued[2]; /* the newer one first */
         uint64_t continued_ns;                  /* when the older is dropped */
         bool has_accepted; /* a message of level 1 or 2, since this node started */
+        bool has_names;    /* some node has listed a durable session since then */
     } lost;
 
     struct {

@@ -12,6 +12,7 @@
 
 #include "mesh/base/require.h"
 #include "proto/command.h"
+#include "proto/durable.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/inspect.h"
 
@@ -22,6 +23,7 @@ enum {
     REGISTERS,
     LISTING = REGISTERS,
     TIMEOUT_MS = 6000,
+    HINT_WINDOW_MS_MIN = 60000,  /* with --outlast */
     LATE_MS = TIMEOUT_MS + 1500, /* a command without a result may take effect this late (I34) */
 };
 
@@ -39,10 +41,12 @@ struct sighting {
     struct session_id id;
     char principal[8];
     uint64_t first_ns;
-    uint64_t orphaned_ns; /* when a process that hosted it last ended */
-    uint64_t ended_ns;    /* when a copy of it last ended, other than by moving */
-    uint64_t replaced_ns; /* when a fresh login last ended a copy of it */
-    uint32_t listing;     /* the last one that had it */
+    uint64_t orphaned_ns;           /* when a process that hosted it last ended */
+    uint32_t orphaned_at;           /* the node of that process */
+    uint8_t key[DURABLE_KEY_BYTES]; /* its name there */
+    uint64_t ended_ns;              /* when a copy of it last ended, other than by moving */
+    uint64_t replaced_ns;           /* when a fresh login last ended a copy of it */
+    uint32_t listing;               /* the last one that had it */
     uint32_t values[REGISTERS];
     /* when the latest change lost its last copy with a process, or found no copy to apply to */
     uint64_t destroyed_ns[REGISTERS];
@@ -95,8 +99,11 @@ static void on_ending(void *state, struct world *world, uint32_t ending)
         struct inspect_session copy;
         for (uint32_t at = 0;
              inspect_next_session(core_mesh(world->nodes[ending].core), &at, &copy);)
-            if (copy.is_hosted && session_id_equal(copy.id, session->id))
+            if (copy.is_hosted && session_id_equal(copy.id, session->id)) {
                 session->orphaned_ns = world->now_ns;
+                session->orphaned_at = ending;
+                memcpy(session->key, copy.key.data, sizeof session->key);
+            }
     }
 }
 
@@ -180,7 +187,18 @@ static bool is_within_reach(const struct fleet *fleet, uint32_t by, const struct
     return false;
 }
 
-/* A filter cannot match a session that exists only in files, or has opened on another side. */
+/* Returns whether the session's host is down, and the caller's node has its listing. The host may
+ * bring the session back from its file, so a complete result must have reached another copy. */
+static bool awaits_restart(const struct world *world, uint32_t by, const struct sighting *session)
+{
+    return session->orphaned_ns != 0 && session->ended_ns == 0 &&
+           world->nodes[session->orphaned_at].core == NULL && world_is_running(world, by) &&
+           world->now_ns - session->orphaned_ns < HINT_WINDOW_MS_MIN * MS_NS &&
+           inspect_knows_session(core_mesh(world->nodes[by].core),
+                                 span_of(session->key, sizeof session->key), session->id);
+}
+
+/* A filter cannot match a session that no member has listed, such as one from another side. */
 static void note_unreached(struct fleet *fleet, const struct order *order)
 {
     if (order->target == LISTING || !session_id_is_none(order->session) ||
@@ -188,7 +206,8 @@ static void note_unreached(struct fleet *fleet, const struct order *order)
         return;
     for (uint32_t i = 0; i < fleet->control->sessions_count; i++) {
         struct sighting *session = &fleet->control->sessions[i];
-        if (addresses(order, session) && !is_within_reach(fleet, order->node, session))
+        if (addresses(order, session) && !is_within_reach(fleet, order->node, session) &&
+            !awaits_restart(fleet->world, order->node, session))
             session->destroyed_ns[order->target] = fleet->world->now_ns;
     }
 }

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "mesh/core.h"
+#include "mesh/durable/durable_state.h"
 #include "tests/unit/mesh/tenants.h"
 
 enum { PATIENCE_MS = 15000 };
@@ -176,6 +178,16 @@ uint64_t devices_total(enum counter counter)
     for (uint32_t node = 0; node < CLUSTER_NODES; node++)
         total += cluster_nodes[node].mesh == NULL ? 0 : cluster_count(node, counter);
     return total;
+}
+
+uint32_t devices_replicas_at(uint32_t node)
+{
+    const struct slots *all = &cluster_nodes[node].mesh->services->durable->named;
+    const struct named *named;
+    uint32_t replicas = 0;
+    for (uint32_t cursor = 0; (named = slots_next(all, &cursor)) != NULL;)
+        replicas += named->session == NULL;
+    return replicas;
 }
 
 void devices_await_adoption(uint64_t count)

@@ -65,6 +65,9 @@ const char *devices_values(uint32_t client);
 /* Returns a counter's sum over the running nodes. */
 uint64_t devices_total(enum counter counter);
 
+/* Returns how many replicas of named sessions and hint queues a node holds. */
+uint32_t devices_replicas_at(uint32_t node);
+
 /* Waits until that many sessions have been adopted in total. */
 void devices_await_adoption(uint64_t count);
 
