@@ -15,6 +15,15 @@ bool groups_is_orphaned(const struct emitter *emitter, const struct interest *in
            lost_hosts_is_awaited(emitter, interest);
 }
 
+/* Returns whether messages for the session cannot be sent at present, although it may be listed as
+ * connected. A parked route passes its groups' messages on to offline members. If those passed them
+ * back, the two would repeat that without end, and leave a copy in the inbox each time. */
+static bool is_parked(const struct emitter *emitter, struct session_id session)
+{
+    const struct route *route = emit_route_of(emitter, session);
+    return route != NULL && route->parked_ns != 0;
+}
+
 static enum member_rank rank_member(const struct emitter *emitter,
                                     const struct group_member *ranked,
                                     const struct member_query *query)
@@ -35,7 +44,7 @@ static enum member_rank rank_member(const struct emitter *emitter,
     if (ranked->avoided_until_ns > emit_now_ns(emitter))
         return MEMBER_REFUSING;
     bool is_reachable = peer == emitter->peers || emit_link_of(emitter, peer) != NULL;
-    if (state != SESSION_ACTIVE || !is_reachable)
+    if (state != SESSION_ACTIVE || !is_reachable || is_parked(emitter, member->session))
         return MEMBER_OFFLINE;
     return member->is_busy ? MEMBER_CONNECTED : MEMBER_AVAILABLE;
 }

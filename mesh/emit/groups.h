@@ -9,7 +9,7 @@ enum member_rank {
     MEMBER_UNUSABLE,
     MEMBER_REFUSING,  /* it has just refused one */
     MEMBER_ORPHANED,  /* durable, and its node is lost */
-    MEMBER_OFFLINE,   /* its client is disconnected, or the link to its node is down */
+    MEMBER_OFFLINE,   /* it is disconnected, its node's link is down, or its route is parked */
     MEMBER_CONNECTED, /* but busy; see group_load.h */
     MEMBER_AVAILABLE,
 };

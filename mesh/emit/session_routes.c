@@ -36,17 +36,6 @@ void session_routes_init(struct emitter *emitter)
                          random_u64(&context->random));
 }
 
-static struct hashmap_key key_of(struct session_id session)
-{
-    return (struct hashmap_key){.high = session.instance, .low = session.serial};
-}
-
-static struct route *find_route(const struct emitter *emitter, struct session_id session)
-{
-    uint32_t number = hashmap_get(&emitter->routes.by_session, key_of(session));
-    return number == HASHMAP_NONE ? NULL : slots_get(&emitter->routes.slots, number);
-}
-
 static struct target *first_target(const struct route *route)
 {
     return EMIT_ITEM(route->targets.first, target, of_route);
@@ -131,7 +120,7 @@ static void free_if_empty(struct emitter *emitter, struct route *route)
         return;
     move_route(route, NULL);
     emit_message_release(&emitter->store.pool, route->address);
-    hashmap_remove(&emitter->routes.by_session, key_of(route->session));
+    hashmap_remove(&emitter->routes.by_session, emit_route_key(route->session));
     slots_remove(&emitter->routes.slots, route->number);
     emit_message_pool_release(&emitter->store.pool, route);
 }
@@ -150,13 +139,13 @@ void session_routes_clear(struct emitter *emitter)
 
 static struct route *get_route(struct emitter *emitter, struct session_id session)
 {
-    struct route *route = find_route(emitter, session);
+    struct route *route = emit_route_of(emitter, session);
     if (route != NULL)
         return route;
     route = emit_message_pool_take(&emitter->store.pool, sizeof *route);
     route->session = session;
     if (slots_add(&emitter->routes.slots, route, &route->number)) {
-        if (!hashmap_put(&emitter->routes.by_session, key_of(session), route->number))
+        if (!hashmap_put(&emitter->routes.by_session, emit_route_key(session), route->number))
             require_memory_failed();
         if (!timer_wheel_is_set(&emitter->timers[EMIT_TIMER_SWEEP]))
             emit_wake_in(emitter, EMIT_TIMER_SWEEP, sweep_routes, SWEEP_MS);
@@ -560,7 +549,7 @@ static struct emit_peer *dispatch_route(struct emitter *emitter, struct route *r
 
 void session_routes_wake(struct emitter *emitter, struct session_id session)
 {
-    struct route *route = find_route(emitter, session);
+    struct route *route = emit_route_of(emitter, session);
     if (route != NULL)
         touch_route(emitter, route);
 }
@@ -580,7 +569,7 @@ void session_routes_dispatch(struct emitter *emitter, session_routes_peer_fn *op
 void session_routes_refuse(struct emitter *emitter, const struct transfer *transfer,
                            const struct emit_exception *exception)
 {
-    const struct route *route = find_route(emitter, exception->session);
+    const struct route *route = emit_route_of(emitter, exception->session);
     struct target *target = route == NULL ? NULL : first_target(route);
     for (; target != NULL && target->transfer == transfer; target = next_target(target)) {
         if (target->group == exception->group)

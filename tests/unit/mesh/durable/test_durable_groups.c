@@ -1,5 +1,7 @@
 /* test_durable_groups.c - durable members of groups, whose inboxes are replicated. */
+#include "mesh/core.h"
 #include "mesh/emit/marks.h"
+#include "mesh/emit/state.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 #define JOIN(client) SUBSCRIBE(client, "jobs/+", .group = span_text("workers"), .delivery = 1)
@@ -51,6 +53,37 @@ Test(durable_groups, a_retry_serves_them_if_the_first_node_is_lost_while_it_wait
     cluster_release();
     devices_await(device, KIND_EMITTED);
     EXPECT_VALUES(member, "1");
+}
+
+/* A connected member refuses messages, as it does while it awaits a merge, and has hints on the
+ * publisher's node. That node passes the group's message to an offline member instead. This one
+ * must keep it: every round trip between the two would leave another copy in its inbox. */
+Test(durable_groups, an_offline_member_passes_nothing_back_to_one_whose_route_is_parked)
+{
+    devices_start(3);
+    uint32_t publisher = emitters_open(0), offline = devices_open(0, DURABLE(.name = "offline"));
+    uint32_t refusing = devices_open(1, DURABLE());
+    JOIN(offline);
+    JOIN(refusing);
+    SUBSCRIBE(refusing, "own", .delivery = 1);
+    cluster_disconnect(offline);
+    cluster_wait_ms(1000);
+    struct mesh *host = cluster_nodes[1].mesh;
+    const struct session *session =
+        sessions_find(host->sessions, cluster_clients[refusing].session);
+    host->services->emitter->recipients[session->slot]->is_refusing = true;
+    EMIT(publisher, "own", "1", .delivery = 1);
+    devices_await(publisher, KIND_EMITTED);
+    EXPECT(publisher, "ok");
+    cr_assert_eq(cluster_count(0, COUNTER_hints), 1);
+
+    devices_emit(publisher, 1, "2");
+    cr_assert_leq(devices_total(COUNTER_emit_reassigned), 1);
+    cluster_disconnect(refusing);
+    refusing = devices_resume(2, DURABLE());
+    cluster_wait_ms(3000);
+    EXPECT_VALUES(refusing, "1 2");
+    EXPECT_VALUES(devices_resume(0, DURABLE(.name = "offline")), "");
 }
 
 Test(durable_groups, a_copy_lacks_a_message_that_has_returned_to_the_other)
