@@ -16,6 +16,7 @@
 #include "mesh/durable/unhosted.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier_requests.h"
+#include "mesh/emit/cancellations.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/recipient.h"
@@ -175,6 +176,15 @@ static void note_absent_copies(struct durable *durable, struct named *named,
                            name_index_find(durable, &named->key, named->id).lost.instance);
 }
 
+/* Returns whether an adopted copy keeps messages for subscriptions that it lacks. A replica with a
+ * cancellation does not, because its host may have failed before it withdrew that subscription from
+ * the directory. A file is written too late for that. */
+static bool may_accept_unmatched(const struct recipient *recipient,
+                                 const struct durable_peer *source)
+{
+    return source == NULL || cancellations_count(recipient) == 0;
+}
+
 /* Hosts a replica as an offline session, in place of one that it continues. Returns false, and
  * keeps the replica, at a limit. */
 static bool adopt(struct durable *durable, struct named *named, bool is_handover)
@@ -207,6 +217,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
                                        .is_fresh = record.is_fresh,
                                        .fresh_number = record.fresh_number};
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
+    recipient->may_be_outdated = !is_handover && may_accept_unmatched(recipient, source);
     host->is_stored = true;
     host->is_substitute = record.is_substitute;
     host->first_number = record.first_number;

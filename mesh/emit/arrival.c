@@ -254,8 +254,11 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
     if (target->group != 0)
         return ERROR_UNHANDLED;
     int level = find_level(arrival, recipient);
+    /* An adopted copy can be older than a subscription that the sender knows from the lost host's
+     * listing. A merge will bring that subscription, but not the messages that were dropped. */
     if (level < 0)
-        return ERROR_UNHANDLED;
+        return recipient->may_be_outdated ? deliver(arrival, recipient, target->delivery, NULL)
+                                          : ERROR_UNHANDLED;
     if (level == 0 &&
         !marks_lack(&arrival->emitter->marks, arrival->fields->origin, arrival->fields->seq)) {
         count(arrival->emitter->env.context, COUNTER_emit_deduplicated); /* (A3) */

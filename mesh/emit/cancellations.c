@@ -62,6 +62,7 @@ void cancellations_remove(struct recipient *recipient, uint64_t id)
 void cancellations_add(struct emitter *emitter, struct recipient *recipient,
                        struct cancellation added)
 {
+    recipient->may_be_outdated = false; /* a message without a subscription may be for this one */
     cancellations_remove(recipient, added.id);
     uint32_t at = cancellations_count(recipient);
     if (at == CANCELLATIONS_MAX) {

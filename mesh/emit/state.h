@@ -125,10 +125,11 @@ struct recipient {
     struct cancellations *cancellations; /* see cancellations.h; NULL: none */
     uint64_t last_stamp;                 /* the highest of those and of its subscriptions */
     uint32_t subscriptions_bytes;
-    bool has_had_group;  /* at level 1 or 2 */
-    bool has_hung_up;    /* its connection is lost, but input from it is still queued */
-    uint32_t subscribes; /* counts its SUBSCRIBEs */
-    uint32_t kept_bytes; /* this much of its encoded subscriptions is as its replicas have it */
+    bool may_be_outdated; /* it was adopted, and another copy may have further subscriptions */
+    bool has_had_group;   /* at level 1 or 2 */
+    bool has_hung_up;     /* its connection is lost, but input from it is still queued */
+    uint32_t subscribes;  /* counts its SUBSCRIBEs */
+    uint32_t kept_bytes;  /* this much of its encoded subscriptions is as its replicas have it */
     struct inbox inbox;
     uint64_t ticket;        /* of its newest operation that must commit; see struct emitter */
     uint8_t handover;       /* enum recipient_handover */

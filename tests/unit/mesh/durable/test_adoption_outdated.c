@@ -1,0 +1,84 @@
+/* test_adoption_outdated.c - a session continues from a copy that lacks its latest subscription,
+ * while the current copy is out of reach. Publishers' nodes still know the subscription from the
+ * lost host's listing, so its messages must not be dropped. */
+#include "tests/unit/mesh/cluster_disks.h"
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { HOST = 2 };
+static uint32_t holder, near; /* the replica is on one other node, and publishers use the last */
+
+static void begin(void)
+{
+    devices_begin();
+    cluster_disks_begin();
+}
+
+static void end(void)
+{
+    cluster_disks_clear();
+    cluster_end();
+}
+
+TestSuite(outdated_copy, .init = begin, .fini = end);
+
+static uint32_t open_session(void)
+{
+    devices_start(3);
+    uint32_t device = devices_open(HOST, DURABLE());
+    devices_await_replicas();
+    holder = devices_replicas_at(0) > 0 ? 0 : 1;
+    near = 1 - holder;
+    cr_assert_eq(devices_replicas_at(holder), 1);
+    return device;
+}
+
+/* The host subscribes after its file was written, and restarts while its replica is frozen. */
+static void restart_from_an_older_file(void)
+{
+    uint32_t device = open_session();
+    cr_assert(cluster_disks_save(HOST));
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_stop(holder);
+    cluster_crash(HOST);
+    cluster_disks_restore(HOST, near);
+    devices_await_adoption(1);
+    cr_assert_eq(cluster_count(HOST, COUNTER_sessions_adopted), 1);
+}
+
+Test(outdated_copy, keeps_the_messages_of_a_subscription_that_only_a_frozen_replica_has)
+{
+    restart_from_an_older_file();
+    uint32_t publisher = emitters_open(near);
+    devices_emit(publisher, 1, "1");
+    cluster_go_on(holder, true);
+    cluster_wait_ms(10000);
+    devices_emit(publisher, 1, "2");
+    EXPECT_VALUES(devices_resume(near, DURABLE()), "1 2");
+}
+
+Test(outdated_copy, keeps_none_after_its_client_has_unsubscribed)
+{
+    restart_from_an_older_file();
+    uint32_t device = devices_resume(HOST, DURABLE());
+    emitters_request(device, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+")});
+    devices_await(device, KIND_ERROR); /* this copy lacks it, but records the cancellation */
+    devices_emit(emitters_open(near), 1, "1");
+    EXPECT_VALUES(device, "");
+}
+
+/* The replica is current, and the publisher's node has missed the end of the subscription. */
+Test(outdated_copy, a_replica_keeps_none_for_a_subscription_that_it_knows_to_have_ended)
+{
+    uint32_t device = open_session();
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_hold(HOST, near, CHANNEL_FORWARD);
+    emitters_request(device, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+")});
+    devices_await(device, KIND_DONE);
+    cluster_crash(HOST);
+    cluster_drop_held();
+    devices_await_adoption(1);
+    devices_emit(emitters_open(near), 1, "1");
+    EXPECT_VALUES(devices_resume(near, DURABLE()), "");
+}
