@@ -78,7 +78,8 @@ enum {
 
     /* A node detects its own stall (durable.c), and synchronizes after it (peer_sync.c): */
     DURABLE_TICK_MS = 500,      /* while there are sessions, it has an input this often */
-    STALL_SUSPECTED_MS = 1500,  /* without one for so long, it may have been declared dead */
+    STALL_NOTICED_MS = 1000,    /* without one for so long, clients may have given up on it */
+    STALL_SUSPECTED_MS = 1500,  /* after so long, it may have been declared dead */
     STALL_ABANDONED_MS = 5000,  /* after so long, waiting clients may have gone to other nodes .. */
     STALL_BACKLOG_MS = 1000,    /* .. so it refuses the logins that it reads within this time */
     SYNC_ANSWER_MS = 1000,      /* it waits for the members' answers; then it goes on without */

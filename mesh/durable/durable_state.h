@@ -353,6 +353,7 @@ struct durable {
         uint64_t seen_ns;     /* of the last input */
         uint64_t stale_ns;    /* logins that began earlier may have waited out a long stall */
         uint64_t rejoined_ns; /* when it last reached writes.min_members again */
+        uint64_t stalled_ns, resumed_ns; /* the inputs around the last stall; see will.c */
         bool may_be_dead;
         bool has_joined_established; /* the cluster was serving before this node started */
         bool lacks_members;          /* of writes.min_members */

@@ -461,6 +461,23 @@ static void deny_impersonation(struct durable *durable, struct named_login *logi
     refuse(durable, login, ERROR_ACCESS_DENIED, why);
 }
 
+/* Returns whether the login may have waited in the kernel while this node was stalled, and its
+ * client has probably given up and connected elsewhere. Completing it would replace that connection
+ * and cause its will. After a short stall, that takes a login with this name since the stall
+ * began. */
+static bool is_abandoned(const struct durable *durable, const struct named_login *login)
+{
+    if (login->began_ns < durable->sync.stale_ns)
+        return true;
+    if (durable->sync.resumed_ns == 0 ||
+        login->began_ns >= durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS)
+        return false;
+    uint64_t since_ms = (durable_now_ns(durable) - durable->sync.stalled_ns) / MS_NS;
+    const struct name_entry live = name_index_find(durable, &login->key, login->id).live;
+    return live.instance != 0 && live.name.is_served &&
+           live.name.number + since_ms > durable->env.context->wall_ms + DURABLE_TICK_MS;
+}
+
 void named_login_advance(struct durable *durable, struct named_login *login)
 {
     struct client_refused closed;
@@ -480,9 +497,7 @@ void named_login_advance(struct durable *durable, struct named_login *login)
         refuse(durable, login, ERROR_LIMIT_REACHED,
                "the session does not fit on this node (sessions.max or memory.inboxes); try "
                "another node");
-    } else if (login->began_ns < durable->sync.stale_ns) {
-        /* This login has waited in the kernel while the node was stalled. Its client has probably
-         * given up and connected elsewhere, and completing it would replace that connection. */
+    } else if (is_abandoned(durable, login)) {
         refuse(durable, login, ERROR_NOT_READY, "this node was stalled; connect again");
     } else if (durable->sync.lacks_members) {
         refuse(durable, login, ERROR_CLUSTER_REPARTITION,

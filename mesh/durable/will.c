@@ -177,6 +177,36 @@ static void allow_for_connect_timeout(struct durable *durable, struct named *nam
         host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
 }
 
+/* Returns whether a stall of this node can be the reason why the client has no connection. A will
+ * that the client or a controller has asked for is due in any case, unless it has a delay, during
+ * which the stall may have kept the client from resuming its session. */
+static bool may_be_due_to_stall(const struct session *session)
+{
+    return session->reason == CLOSE_REASON_CONNECTION_LOST ||
+           session->reason == CLOSE_REASON_REPLACED ||
+           session->reason == CLOSE_REASON_QUEUE_LIMIT_REACHED || session->terms->will_delay_s > 0;
+}
+
+/* Clients give up on a stalled node as on a crashed one, so their wills get the same grace period,
+ * counted from the start of the stall. The node may learn only seconds after it has resumed that a
+ * connection was abandoned, for example from the client's next login. The grace period therefore
+ * covers every connection from before the stall, and those whose logins had waited in the kernel.
+ * A will that was due before the stall gains nothing, so repeated stalls cannot postpone it. */
+static void allow_for_stall(const struct durable *durable, struct named *named, uint64_t due_ns)
+{
+    struct hosted_part *host = &named->host;
+    uint64_t grace_ms = DURABLE_TICK_MS + durable->env.context->config->will_grace_ms;
+    uint64_t until_ns = durable->sync.stalled_ns + grace_ms * MS_NS;
+    uint64_t backlog_ns = durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS;
+    /* After a longer stall the period is over. It is still recorded, because emit_will then looks
+     * for a device that has returned under another name. */
+    bool is_affected = durable->sync.resumed_ns != 0 && host->connected_ns < backlog_ns &&
+                       due_ns > durable->sync.stalled_ns &&
+                       (due_ns < until_ns || due_ns < backlog_ns);
+    if (is_affected && host->grace_ns < until_ns && may_be_due_to_stall(named->session))
+        host->grace_ns = until_ns;
+}
+
 void will_update(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -193,6 +223,7 @@ void will_update(struct durable *durable, struct named *named)
     uint64_t due_ns = host->life == HOST_ENDING && host->expires_ns < host->will_ns
                           ? host->expires_ns
                           : host->will_ns;
+    allow_for_stall(durable, named, due_ns);
     due_ns = due_ns > host->grace_ns ? due_ns : host->grace_ns;
     if (now_ns < host->grace_ns && durable->stage == DURABLE_SERVING && will_awaits_logins(durable))
         name_index_register_grace(durable, named);

@@ -13,6 +13,8 @@ enum {
     ADOPTION_MS = 8000,   /* from a node's loss to the start of the grace period, at most */
     PUBLISHING_MS = 1000, /* from when it is due until it survives its node */
     CLOCK_ERROR_PERCENT = 6,
+    NOTICED_MS = 1000, /* the shortest keepalive; no client gives up on a shorter freeze */
+    FREEZE_GRACE_MS = FLEET_GRACE_MS * (100 + CLOCK_ERROR_PERCENT) / 100 + 1000, /* at most */
 };
 
 static struct will *will_at(const struct fleet *fleet, uint32_t record)
@@ -88,6 +90,41 @@ void check_wills_opened(struct fleet *fleet, const struct device *device, bool i
         will_at(fleet, device->will)->was_open = true;
 }
 
+/* A will is protected if a round freezes the node of its open connection. After other freezes, and
+ * in storms, the client may get a grace period, but cannot rely on it. */
+static void note_freeze(const struct fleet *fleet, struct will *will)
+{
+    const struct world *world = fleet->world;
+    uint64_t pending_ns = (FLEET_HALF_OPEN_MS + will->delay_ms + MARGIN_MS) * MS_NS;
+    if (!world_is_paused(world, will->node) || will->is_protected ||
+        (will->ended_ns != 0 && world->now_ns > will->ended_ns + pending_ns))
+        return;
+    will->frozen_ns = world->now_ns;
+    will->is_protected = fleet->incidents.is_scripted && will->was_open && will->ended_ns == 0 &&
+                         world->nodes[will->node].paused_until_ns >=
+                             world->now_ns + (NOTICED_MS + MARGIN_MS) * MS_NS;
+}
+
+/* Returns whether a freeze may have given the will a grace period. */
+static bool may_have_grace(const struct will *will)
+{
+    return will->frozen_ns != 0 && will->ended_ns < will->frozen_ns + FREEZE_GRACE_MS * MS_NS;
+}
+
+/* Returns until when a protected will must not be published, or 0. A client that asks for its will
+ * gets it. */
+static uint64_t protected_until_ns(const struct fleet *fleet, const struct will *will)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    if (!will->is_protected || will->ending == ENDING_WITH_WILL ||
+        incidents->loss_ns >= will->frozen_ns ||
+        incidents_any_impaired(incidents, ~NODE_BIT(will->node), will->frozen_ns) ||
+        incidents->onset_ns > will->frozen_ns)
+        return 0;
+    uint64_t grace_ms = FLEET_GRACE_MS * (100 - CLOCK_ERROR_PERCENT) / 100 - MARGIN_MS;
+    return will->frozen_ns + grace_ms * MS_NS;
+}
+
 void check_wills_watch(struct fleet *fleet)
 {
     uint64_t now_ns = fleet->world->now_ns;
@@ -97,6 +134,7 @@ void check_wills_watch(struct fleet *fleet)
             continue;
         if (will->failed_ns == 0 && fleet_has_node_failed(fleet, will->node, will->life))
             will->failed_ns = now_ns;
+        note_freeze(fleet, will);
         uint64_t risk_ns = (FLEET_HALF_OPEN_MS + will->delay_ms + PUBLISHING_MS) * MS_NS;
         if (will->ended_ns != 0 && !will->is_orphaned && now_ns < will->ended_ns + risk_ns)
             will->is_vague |=
@@ -176,8 +214,10 @@ static uint64_t earliest_ns(const struct will *will)
 static uint64_t latest_ns(const struct fleet *fleet, const struct will *will)
 {
     uint64_t loss_ns = fleet->incidents.loss_ns;
+    uint64_t due_ns = will->ended_ns + (FLEET_HALF_OPEN_MS + will->delay_ms + MARGIN_MS) * MS_NS;
+    uint64_t grace_ns = may_have_grace(will) ? will->frozen_ns + FREEZE_GRACE_MS * MS_NS : 0;
     if (!will->is_orphaned)
-        return will->ended_ns + (FLEET_HALF_OPEN_MS + will->delay_ms + MARGIN_MS) * MS_NS;
+        return due_ns > grace_ns ? due_ns : grace_ns;
     return (loss_ns > will->ended_ns ? loss_ns : will->ended_ns) +
            (ADOPTION_MS + FLEET_GRACE_MS) * MS_NS;
 }
@@ -188,9 +228,14 @@ static enum will_verdict decide(const struct fleet *fleet, const struct will *wi
         return WILL_OPTIONAL;
     if (!will->is_orphaned && will->ending == ENDING_CLEAN)
         return WILL_FORBIDDEN;
-    if (!will->is_orphaned && (will->delay_ms == 0 || will->has_returned_fresh))
+    if (will->returned_ns != 0 && will->returned_ns < protected_until_ns(fleet, will))
+        return WILL_FORBIDDEN;
+    bool is_due_at_once = !will->is_orphaned && (will->delay_ms == 0 || will->has_returned_fresh);
+    if (is_due_at_once &&
+        (!may_have_grace(will) ||
+         (will->ending == ENDING_WITH_WILL && will->delay_ms == 0 && will->attempted_ns == 0)))
         return WILL_REQUIRED;
-    if (will->returned_ns != 0 && will->returned_ns < earliest_ns(will))
+    if (!is_due_at_once && will->returned_ns != 0 && will->returned_ns < earliest_ns(will))
         return WILL_FORBIDDEN;
     uint64_t away_until_ns = will->attempted_ns != 0 ? will->attempted_ns : fleet->world->now_ns;
     if (away_until_ns > latest_ns(fleet, will) ||
@@ -202,6 +247,16 @@ static enum will_verdict decide(const struct fleet *fleet, const struct will *wi
 static void verify_published(struct fleet *fleet, const struct will *will)
 {
     enum waiver waiver = will_waiver(fleet, will);
+    uint64_t protected_ns = protected_until_ns(fleet, will);
+    bool is_back = will->returned_ns != 0 && will->returned_ns < protected_ns;
+    if (protected_ns > will->ended_ns) /* one freeze excuses nothing, even if it is a long one */
+        fleet_verify(
+            fleet, PROMISE_NO_WILL,
+            will->seen_ns == 0 || (!is_back && will->seen_ns >= protected_ns), WAIVER_NONE,
+            "the will m%u is published at %.3f s; its node froze at %.3f s, and the client "
+            "returned at %.3f s",
+            will->number, (double)will->seen_ns / 1e9, (double)will->frozen_ns / 1e9,
+            (double)will->returned_ns / 1e9);
     if (will->verdict == WILL_FORBIDDEN) {
         fleet_verify(fleet, PROMISE_NO_WILL, will->seen_ns == 0, waiver,
                      "the will m%u is published at %.3f s; its connection ended at %.3f s (ending "

@@ -177,6 +177,8 @@ struct will {
     enum will_verdict verdict;
     uint64_t ended_ns, failed_ns, attempted_ns, returned_ns, seen_ns; /* 0: not yet */
     uint64_t replugged_ns; /* when its unplugged node returns; 0: it was not unplugged */
+    uint64_t frozen_ns;    /* when its node last froze before it was due; 0: it has not */
+    bool is_protected;     /* that freeze was the only fault, and hit the open connection */
 };
 
 /* What has happened to a device while it was in a group. */

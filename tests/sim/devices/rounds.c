@@ -10,6 +10,7 @@ enum {
     ROUNDS = 2,
     SILENT_MS_MOST = 1200, /* below the time in which others declare a node dead */
     SAVED_MS = 2500,       /* a power cut loses the last 2 s */
+    KEEPALIVE_MS = 1500,
     UNPLUGGED_MS_MOST = 25000,
     SPLIT_MS = 22000, /* detection and the wait for an adoption are over by then */
     RECOVER_MS = 60000,
@@ -175,11 +176,29 @@ static void roll(struct fleet *fleet, uint32_t first)
 
 /* ---- impairments -----------------------------------------------------------------------------*/
 
+/* Some clients notice the silence, as by their keepalive, and return within the grace period. */
+static void abandon(struct fleet *fleet, uint32_t node)
+{
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        struct device *device = &fleet->devices[i];
+        if (device->state != DEVICE_OPEN || device->node != node || device->is_steady ||
+            device->is_twin || fleet_chance(fleet, 30))
+            continue;
+        device_leave(fleet, device, ENDING_BROKEN);
+        device->return_ns = fleet->world->now_ns + fleet_draw(fleet, FLEET_GRACE_MS) * MS_NS;
+    }
+}
+
 static void freeze(struct fleet *fleet, uint32_t node)
 {
     uint32_t ms = prolong(fleet, 1 + fleet_draw(fleet, fleet_chance(fleet, 50) ? 2000 : 12000));
     incidents_impair(&fleet->incidents, fleet->world, NODE_BIT(node));
     world_pause(fleet->world, node, ms, false);
+    if (ms > KEEPALIVE_MS) {
+        run(fleet, KEEPALIVE_MS);
+        abandon(fleet, node);
+        ms -= KEEPALIVE_MS;
+    }
     run(fleet, ms + 500);
 }
 
