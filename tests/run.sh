@@ -24,7 +24,7 @@ started=$SECONDS
 . examples/packages.sh
 packages="$PACKAGES_TO_BUILD ninja-build binutils git libcriterion-dev libcurl4-openssl-dev python3
     python3-zmq python3-jwt python3-cryptography python3-jsonschema nodejs node-ws php-cli curl
-    ca-certificates openssl procps iproute2 util-linux"
+    ca-certificates openssl procps iproute2 nftables util-linux"
 # The analysers and the fuzzers' compiler are larger than all the rest: lane_build installs them
 # while it builds the first profile.
 analysers="clang clang-format clang-tidy cppcheck libclang-rt-dev mypy flake8 python3-venv lintian

@@ -31,8 +31,12 @@ def enter_own_network():
                {**os.environ, MARK: str(os.getpid())})
 
 
-def change_rules(lines):
+def require_own_network():
     check(os.environ.get(MARK) == str(os.getpid()), "enter_own_network() was called")
+
+
+def change_rules(lines):
+    require_own_network()
     subprocess.run(["ip", "-batch", "-"], input="\n".join(lines), text=True, check=True)
 
 
