@@ -48,15 +48,15 @@ enum {
     ENDING_GROUPS_MS = 30000, /* for other members of its groups to acknowledge its messages */
     ENDING_MEMBER_MS = 1500,  /* after its adoption, for publishers' nodes to repeat theirs */
 
-    /* An overdue session waits before it expires (hosting.c, adoption.c): */
-    EXPIRY_LOGIN_MS = 100,       /* after a handover, for the login that has requested it */
-    EXPIRY_RIVAL_MS = 1000,      /* after its adoption, for a newer replica to merge with it */
-    EXPIRY_PROBE_MS = 20,        /* for its replicas to answer; then it looks again .. */
-    EXPIRY_PROBE_RETRY_MS = 500, /* .. at this interval, until they do or are given up */
-    EXPIRY_REPRIEVE_MS = 2000,   /* for news of a copy that may be in use; then it looks again .. */
-    EXPIRY_REPRIEVES_MAX = 8,    /* .. so many times, unless that copy's node is declared dead */
-    EXPIRY_RETURN_MS = 12000,    /* for a node that has returned to adopt its orphans */
-    EXPIRY_TOGETHER_MS = 8000,   /* replicas that are given up within it are behind one cut */
+    /* A session whose expiry has passed waits (adoption.c, expiry.c): */
+    EXPIRY_LOGIN_MS = 100,  /* after a handover, for the login that has requested it */
+    EXPIRY_RIVAL_MS = 1000, /* after its adoption, for the subscriptions of a newer replica */
+    EXPIRY_WILL_MS = 1000,  /* for its census before it emits a will with a longer delay */
+    EXPIRY_FULL_MS = 1000,  /* for its census on a full node; then it ends without proof */
+
+    /* A census and those who depend on it (census.c, name_tombstones.c): */
+    CENSUS_SILENT_MS = 500, /* a member whose stream makes no progress for so long fails it */
+    TOMBSTONE_MS = 1000,    /* a tombstone waits so long before it requests one */
 
     /* An orphan waits (orphan_review.c): */
     ORPHAN_RANK_MS = 2000,          /* for each better replica to adopt; then it is adopted .. */
@@ -168,8 +168,8 @@ _Static_assert(ORPHAN_RANKS_MAX *ORPHAN_RANK_MS < LOGIN_ADOPTION_MS,
                "the last replica adopts before a login opens another session");
 _Static_assert(ORPHAN_RECENT_FILE_MS <= MARK_QUEUED_S * 1000,
                "merging a file whose marks have expired would repeat most of its messages");
-_Static_assert(EXPIRY_RETURN_MS > SYNC_REJOIN_MS + ORPHAN_RANKS_MAX * ORPHAN_RANK_MS,
-               "a node that has returned synchronizes and adopts before other copies expire");
+_Static_assert(TOMBSTONE_MS > CENSUS_SILENT_MS,
+               "a census notices a replica that has missed the end of its session");
 _Static_assert(STALL_SUSPECTED_MS >= 3 * DURABLE_TICK_MS, "a late tick is no stall");
 _Static_assert(SYNC_ANSWER_MS == BARRIER_WAIT_MS, "both give a silent member the same time");
 _Static_assert(SYNC_REJOIN_MS == (int)SET_COLLECT_ALONE_MS, "topics and sessions rejoin together");
@@ -190,8 +190,6 @@ _Static_assert(LOGIN_DOUBT_MS >= DETECTION_TYPICAL_MS && LOGIN_TIMEOUT_MS > DETE
                "a login outlasts the detection of a silent host");
 _Static_assert(PAUSE_PARTITION_MS >= DETECTION_MAX_MS,
                "the nodes behind one cut count as one loss");
-_Static_assert(EXPIRY_REPRIEVES_MAX *EXPIRY_REPRIEVE_MS > DETECTION_MAX_MS,
-               "a member that is not declared dead by then is reachable through others");
 _Static_assert(PAUSE_REJOIN_MS >= DETECTION_RETURN_MS && SYNC_REJOIN_MS >= DETECTION_RETURN_MS &&
                    HANDOVER_REFUTATION_MS >= DETECTION_RETURN_MS,
                "a node that was wrongly declared dead returns before it is given up");

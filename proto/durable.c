@@ -22,6 +22,7 @@ FIELDS(durable_ack) = {
     FIELD(durable_ack, 7, is_full, BOOL, OPTIONAL, 0),
     FIELD(durable_ack, 8, is_busy, BOOL, OPTIONAL, 0),
     FIELD(durable_ack, 9, is_established, BOOL, OPTIONAL, 0),
+    FIELD(durable_ack, 10, view, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_ack, 20, refusals, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_ack);

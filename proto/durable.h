@@ -40,6 +40,7 @@ struct durable_ack {
     uint64_t index;      /* of the next chunk that the sender of this message expects */
     uint64_t probe;      /* the highest received */
     uint64_t head;       /* of its directory log */
+    uint64_t view;       /* with `probe`: a digest of its members; see mesh/durable/census.h */
     bool has_gap;        /* a later chunk arrived, so the missing ones must be resent */
     bool is_broken;      /* it cannot continue this stream */
     bool is_full;        /* with is_broken: for lack of memory */

@@ -7,6 +7,7 @@
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
+#include "mesh/durable/name_tombstones.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/orphan_review.h"
 #include "mesh/durable/peer_stream.h"
@@ -161,21 +162,6 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         host->grace_ns = now_ns + (keeps_grace ? record->grace_ms : config->will_grace_ms) * MS_NS;
 }
 
-static void note_absent_copies(struct durable *durable, struct named *named,
-                               const struct durable_record *record, bool is_replica)
-{
-    /* A node that started during the partition has never seen the absent node, and would not wait
-     * for it. A file's absent node is not reported, because it may be long gone. */
-    if (is_replica && durable_peer_of(durable, record->absent_copy) == NULL)
-        lost_nodes_report(&durable->env, record->absent_copy, record->absent_ms);
-    /* Only one absent copy is kept. The record's goes first, because the others can be looked up
-     * again. */
-    named_note_absent_copy(durable, named, record->absent_copy);
-    named_note_absent_copy(durable, named, named->host.adopted_from);
-    named_note_absent_copy(durable, named,
-                           name_index_find(durable, &named->key, named->id).lost.instance);
-}
-
 /* Returns whether an adopted copy keeps messages for subscriptions that it lacks. A replica with a
  * cancellation does not, because its host may have failed before it withdrew that subscription from
  * the directory. A file is written too late for that. */
@@ -218,6 +204,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
                                        .fresh_number = record.fresh_number};
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     recipient->may_be_outdated = !is_handover && may_accept_unmatched(recipient, source);
+    host->login_census = session->is_durable ? census_next(durable) : 0;
     host->is_stored = true;
     host->is_substitute = record.is_substitute;
     host->first_number = record.first_number;
@@ -232,7 +219,11 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
         marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
-    note_absent_copies(durable, named, &record, source != NULL);
+    /* A host of release 0.5.0 names the node that it expects only in its records. */
+    if (source != NULL && durable_peer_of(durable, record.absent_copy) == NULL)
+        lost_nodes_report(&durable->env, record.absent_copy, record.absent_ms);
+    named_note_absent_copy(durable, named, record.absent_copy);
+    named_note_absent_copy(durable, named, host->adopted_from);
     (void)name_index_register(durable, named,
                               &named->host.name); /* without memory, logins open another session */
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
@@ -285,11 +276,16 @@ static void discard(struct durable *durable, struct named *named)
     named_destroy(durable, named);
 }
 
-static bool is_discarded_by(const struct durable *durable, const struct named *named,
-                            const struct named *hosted)
+/* Returns whether the replica's client has discarded it.
+ *   hosted  this node's session with that name, or NULL */
+static bool is_discarded(const struct durable *durable, const struct named *named,
+                         const struct named *hosted)
 {
-    return !session_id_equal(hosted->id, named->id) &&
-           durable_name_discards(&hosted->host.name, state_codec_record(durable, named).number);
+    uint64_t number = state_codec_record(durable, named).number;
+    if (hosted != NULL && session_id_equal(hosted->id, named->id))
+        return false;
+    return (hosted != NULL && durable_name_discards(&hosted->host.name, number)) ||
+           number <= name_tombstones_find(durable, &named->key);
 }
 
 void adoption_fail_login(struct durable *durable, const struct named *named)
@@ -335,7 +331,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
         !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER) {
         /* A source that has just returned may not know that a fresh login has discarded its copy. A
          * merge would deliver messages that the client has asked to forget. */
-        if (is_discarded_by(durable, named, hosted))
+        if (is_discarded(durable, named, hosted))
             discard(durable, named);
         else
             merge_replica(durable, hosted, named);
@@ -400,10 +396,10 @@ void adoption_scan_replicas(struct durable *durable, const struct durable_peer *
     durable->has_work = true;
 }
 
-static bool is_resumable(const struct durable *durable, const struct named *named)
+/* An orphan whose expiry has passed counts too, because only a census may end it (expiry.h). */
+static bool is_durable(const struct durable *durable, const struct named *named)
 {
-    const struct durable_record record = state_codec_record(durable, named);
-    return record.expiry_s > 0 && (record.is_connected || record.expires_in_ms > 0);
+    return state_codec_record(durable, named).expiry_s > 0;
 }
 
 /* Returns whether the orphan comes from a later login that didn't continue the hosted session. */
@@ -445,12 +441,12 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     struct named *hosted = named_find_key(durable, &named->key);
     struct durable_peer *source = named->replica.source;
     /* The receiver of a handover may have served the client before it could answer. */
-    if (hosted == NULL || continues(durable, named, hosted)) {
+    if (hosted == NULL ? !is_discarded(durable, named, NULL) : continues(durable, named, hosted)) {
         if (!adopt(durable, named, false)) {
             /* It does not fit, but publishers must keep its messages. They find the subscriptions
              * of a replica in its lost source's shard. Those from a file are in no shard, so this
              * node lists them. */
-            if (source != NULL || !is_resumable(durable, named))
+            if (source != NULL || !is_durable(durable, named))
                 unhosted_withdraw(durable, named);
             else if (!unhosted_list(durable, named))
                 hints_note_loss(durable->emitter, named->id, HINTS_UNLISTED, 0);
@@ -458,13 +454,15 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
             return false;
         }
         count(durable->env.context, COUNTER_sessions_adopted);
+    } else if (hosted == NULL) {
+        discard(durable, named);
     } else if (host_state_is_frozen(durable, hosted) || hosted->host.life == HOST_OVER) {
         return false;
     } else if (replaces(durable, named, hosted)) {
         end_replaced(durable, hosted);
         return false;
     } else if (session_id_equal(hosted->id, named->id) ||
-               (!is_discarded_by(durable, named, hosted) && is_resumable(durable, named))) {
+               (!is_discarded(durable, named, hosted) && is_durable(durable, named))) {
         merge_replica(durable, hosted, named);
     } else {
         discard(durable, named);

@@ -2,12 +2,14 @@
 #include "mesh/durable/durable.h"
 
 #include "mesh/durable/adoption.h"
+#include "mesh/durable/expiry.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/hint_queues.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
+#include "mesh/durable/name_tombstones.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/named_login.h"
 #include "mesh/durable/orphan_review.h"
@@ -32,8 +34,6 @@
 enum { REPEAT_MS = 200 }; /* between barriers that wait for a silent member */
 
 enum { LATER_LOSSES_MAX = 32 };
-
-#define NUMBER_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
 
 /* ---- callbacks of mesh/emit ---- */
 
@@ -70,7 +70,7 @@ static void on_finished(void *self, uint64_t token, enum error code)
 static void note_number(struct durable *durable, uint64_t number)
 {
     uint64_t now_ns = durable_now_ns(durable);
-    if (number >= NUMBER_MAX ||
+    if (number >= NAME_NUMBER_MAX ||
         (durable->seen.number != 0 &&
          number <= durable->seen.number + (now_ns - durable->seen.ns) / MS_NS))
         return;
@@ -95,6 +95,17 @@ static bool may_lack_logins(const void *owner)
     return durable_holds_input(owner);
 }
 
+/* Reacts to another node's entry for that name. */
+static void wake_name(struct durable *durable, const struct name_key *key)
+{
+    struct named *named = named_find_key(durable, key);
+    if (named != NULL) {
+        expiry_reset(named);
+        named_wake(durable, named);
+    }
+    named_wake_login(durable, key);
+}
+
 static void on_name_registered(void *self, const struct handler *handler)
 {
     struct durable *durable = self;
@@ -105,19 +116,19 @@ static void on_name_registered(void *self, const struct handler *handler)
     if (entry.instance != durable->env.context->instance &&
         tombstones_parse(handler_index_path(handler), &closed))
         on_tombstone(durable, closed);
+    if (name_tombstones_parse(handler_index_path(handler), &key))
+        wake_name(durable, &key);
     if (!name_index_parse(handler_index_path(handler), &key) ||
         schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
         return;
     if (handler->shard->visibility == SHARD_LOST) /* a joiner is pulling it for hints */
         return;
     orphan_review_name_seen(durable, &key, &entry);
+    name_tombstones_note_login(durable, &key, entry.name.number);
     if (entry.instance == durable->env.context->instance)
         return;
     note_number(durable, entry.name.number);
-    struct named *named = named_find_key(durable, &key);
-    if (named != NULL)
-        named_wake(durable, named);
-    named_wake_login(durable, &key);
+    wake_name(durable, &key);
 }
 
 /* ---- lifecycle ---- */
@@ -211,6 +222,7 @@ void durable_destroy(struct durable **durable)
     chain_clear(&self->emitter->chains, &self->committing);
     chain_clear(&self->emitter->chains, &self->passing);
     chain_clear(&self->emitter->chains, &self->repeating);
+    chain_clear(&self->emitter->chains, &self->tombstones.written);
     chain_clear(&self->emitter->chains, &self->departure.undropped);
     timer_wheel_cancel(context->deadlines, &self->status.timer);
     mark_expiry_clear(self);
@@ -418,6 +430,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer == NULL || peer->is_member)
         return;
     peer->is_member = true;
+    census_members_changed(durable);
     peer->is_gone = false; /* another process may have held its name for a while */
     member_status_load(durable, peer);
     rebalance_members_changed(durable);
@@ -445,6 +458,7 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     if (peer == NULL)
         return;
     peer->is_gone = peer->is_gone || is_permanent;
+    census_members_changed(durable);
     if (peer->is_gone)
         chain_clear(&durable->emitter->chains, &peer->out.ousts);
     if (!peer->is_member)
@@ -453,6 +467,7 @@ void durable_node_gone(struct durable *durable, uint64_t instance, bool is_perma
     rebalance_members_changed(durable);
     peer->lost_ns = durable_now_ns(durable);
     survivors_register(durable, peer);
+    name_tombstones_inherit(durable, instance);
     peer->had_replicas = peer->had_replicas || peer->in.replicas > 0;
     /* The reader keeps the messages that this stream has defined, for operations that may refer to
      * them. To free them, the stream counts as broken, so that the peer starts another if it
@@ -586,6 +601,10 @@ static void update_node(struct durable *durable)
         adoption_update(durable);
     if (durable->sync.phase != SYNC_DONE)
         peer_sync_update(durable);
+    census_update(durable);
+    expiry_update(durable);
+    if (durable->tombstones.count > 0)
+        name_tombstones_update(durable);
 }
 
 /* Thousands of logins may have waited for the same event, and each takes up to 50 us. */
@@ -749,7 +768,7 @@ bool durable_is_flushed(const struct durable *durable)
 void durable_check(const struct durable *durable)
 {
     const struct named *named;
-    uint32_t hosted = 0, unreplicated = 0, offline = 0, unhosted = 0;
+    uint32_t hosted = 0, unreplicated = 0, offline = 0, unhosted = 0, overdue = 0;
     for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
         if (named->session == NULL) {
             inbox_check(&named->replica.inbox);
@@ -765,8 +784,10 @@ void durable_check(const struct durable *durable)
         hosted++;
         offline += host->life != HOST_CONNECTED;
         unreplicated += host->is_unreplicated;
+        overdue += host->overdue.since_ns != 0;
     }
     require(hosted == durable->by_key.count && durable->named.count == durable->by_handle.count);
     require(unreplicated == durable->unreplicated && unhosted == durable->unhosted);
     require(offline == durable->env.context->counters[COUNTER_sessions_offline]);
+    require(overdue == durable->env.context->counters[COUNTER_sessions_overdue]);
 }

@@ -13,6 +13,7 @@
 #ifndef WEFT_MESH_DURABLE_DURABLE_STATE_H
 #define WEFT_MESH_DURABLE_DURABLE_STATE_H
 
+#include "mesh/durable/census.h"
 #include "mesh/durable/departure.h"
 #include "mesh/durable/durable.h"
 #include "mesh/durable/mark_expiry.h"
@@ -33,6 +34,7 @@ enum {
 enum { VISIT_WORK = 8, MOVE_WORK = 200 };
 
 #define PPM UINT64_C(1000000)
+#define NAME_NUMBER_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
 
 /* A pass over all sessions and replicas, in slices. */
 struct named_scan {
@@ -72,12 +74,20 @@ enum host_life {
     HOST_OVER,   /* it has been closed for good, and is freed when that event is dispatched */
 };
 
+/* The wait of an offline session whose expiry has passed; see expiry.h. */
+struct overdue {
+    uint64_t since_ns; /* 0: it is not overdue */
+    uint64_t census;   /* after which it may end; 0: it needs another one */
+    bool is_evicted;   /* it must end anyway, because the node is full */
+    struct list_node in_waiting;
+};
+
 /* The part of a session that this node hosts. */
 struct hosted_part {
     struct durable_name name; /* as in the directory */
     enum host_life life;
     enum close_reason reason; /* why it is ending or over */
-    bool may_have_rival;      /* it has expired, but its messages may belong to another copy */
+    bool is_discarded;        /* it ends at its client's request, and so must its other copies */
     bool is_substitute;       /* as in struct durable_record */
     bool is_stored;           /* it is replicated and persisted */
     bool is_will_out;         /* the will is in the window */
@@ -86,16 +96,16 @@ struct hosted_part {
     bool is_unreplicated;
     bool is_only_copy; /* messages may have committed that none of its holders has confirmed */
     bool is_member;    /* it is not durable, and has had a group at level 1 or 2 */
-    uint8_t reprieves; /* of its expiry, in a row, for a member that has not responded */
     bool has_ousted;   /* `adopted_from` will be informed */
     struct name_key will_key;
-    uint32_t settling;      /* logins and transfers that await a commit and a barrier */
-    uint32_t arriving;      /* the transfers among them */
-    uint64_t adopted_from;  /* the node that was considered dead, until a client or a merge comes */
-    uint64_t expires_ns;    /* if it is offline; if it is ending, when it may close */
-    uint64_t absent_copy;   /* a node that was lost or fell silent while it had the session */
-    uint64_t expiry_ticket; /* its replicas have answered once this has committed; 0: not asked */
-    uint64_t first_number;  /* as in struct durable_record */
+    uint32_t settling;     /* logins and transfers that await a commit and a barrier */
+    uint32_t arriving;     /* the transfers among them */
+    uint64_t adopted_from; /* the node that was considered dead, until a client or a merge comes */
+    uint64_t expires_ns;   /* if it is offline; if it is ending, when it may close */
+    uint64_t absent_copy;  /* a node that was lost or fell silent while it had the session */
+    uint64_t first_number; /* as in struct durable_record */
+    uint64_t login_census; /* after it, the directory has all earlier logins with its name */
+    struct overdue overdue;
     uint64_t will_ns, grace_ns;
     uint64_t outlast_ns;   /* until then, it keeps its name against a session that it replaced */
     uint64_t connected_ns; /* when its last login completed */
@@ -223,7 +233,7 @@ struct durable_peer {
 
     struct {
         uint64_t probe, answered; /* see peer_sync.h */
-        uint64_t head;
+        uint64_t head, view;      /* as in struct durable_ack */
         bool is_busy, is_awaited;
     } sync;
 };
@@ -376,6 +386,20 @@ struct durable {
         uint64_t ticket, placed;   /* of the last change, and of the last queue for a new holder */
         uint64_t review_ns;
     } hints;
+
+    struct census census;
+    struct {
+        struct list waiting; /* sessions, for their census */
+        uint64_t iteration;
+    } overdue;
+
+    struct {
+        struct chain written; /* by this node, the oldest first; see name_tombstones.h */
+        uint32_t count;
+        uint64_t census, requested_ns; /* the one that is awaited; 0: none */
+        uint64_t confirmed_ns;         /* a census that began then or later has passed */
+        uint64_t iteration;
+    } tombstones;
 
     struct isolation isolation;
     struct mark_expiry mark_expiry;

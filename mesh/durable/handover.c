@@ -6,8 +6,10 @@
  *      wait for it. The old host stays listed until a barrier of the new one has skipped nobody. */
 #include "mesh/durable/handover.h"
 
+#include "mesh/durable/expiry.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/name_index.h"
+#include "mesh/durable/name_tombstones.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/peer_sync.h"
@@ -192,6 +194,8 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
     }
     if (host->life == HOST_ENDING ||
         (!is_same && durable_name_discards(&winner->name, host->name.number))) {
+        /* A tombstone covers a login number, so after a tie it would end the winner too. */
+        host->is_discarded |= host->life != HOST_ENDING && winner->name.number > host->name.number;
         thaw(durable, named);
         return is_same ? VERDICT_MOVED : VERDICT_REPLACED;
     }
@@ -206,15 +210,6 @@ static bool is_continuation(const struct name_entry *other, const struct named *
     return session_id_equal(other->session, named->id) &&
            (other->name.number != own->number ? other->name.number > own->number
                                               : other->name.base_epoch >= own->base_epoch);
-}
-
-/* Returns whether a node lists the session. A host that has passed it on gives up its name first,
- * but still lists it (H2), so a missing name alone does not mean that the session has ended. */
-static bool is_listed_by(const struct durable *durable, const struct named *named,
-                         uint64_t instance)
-{
-    const struct directory_shard *shard = directory_find_shard(durable->env.directory, instance);
-    return shard != NULL && directory_shard_session(shard, named->id).state != 0;
 }
 
 /* Returns whether the receiver of a handover has continued and ended the session, while a cut link
@@ -233,7 +228,7 @@ static bool has_ended_at_receiver(struct durable *durable, struct named *named,
         host_state_set_handover(durable, named, HANDOVER_ADOPTED);
     return host_state_handover(durable, named) == HANDOVER_ADOPTED && live->instance == 0 &&
            !holders->has_pending && holders->number <= host->name.number &&
-           !is_listed_by(durable, named, peer->instance);
+           !name_index_is_listed_by(durable, named->id, peer->instance);
 }
 
 /* Returns whether the node from which the session was adopted is back, and has ended it. */
@@ -245,7 +240,8 @@ static bool has_ended_there(struct durable *durable, struct named *named,
         holders->number > named->host.name.number || is_continuation(&holders->lost, named))
         return false;
     if (peer_sync_is_current(durable, peer) && directory_is_synced(durable->env.directory) &&
-        !routing_pause_is_active(durable->emitter) && !is_listed_by(durable, named, peer->instance))
+        !routing_pause_is_active(durable->emitter) &&
+        !name_index_is_listed_by(durable, named->id, peer->instance))
         return true;
     durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
     return false;
@@ -331,12 +327,19 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
     else if (host->contested_ns == 0)
         host->contested_ns = now_ns;
     durable->contested += host->contested_ns != 0;
-    if (host->contested_ns != 0)
+    if (host->contested_ns != 0) {
+        expiry_reset(named);
         durable_arm(durable, &named->timer, next_review_ns(durable, named));
+    }
     if (host_state_is_frozen(durable, named) && awaits_release(durable, named, winner))
         return VERDICT_WAITS;
     /* A receiver that has not answered may be serving the client behind a partition. */
     named_note_absent_copy(durable, named, host_state_receiver(durable, named));
+    /* A tombstone acts like the fresh session that has left it. */
+    const struct name_entry tombstone = {
+        .name = {.number = name_tombstones_find(durable, &named->key) + 1, .is_fresh = true}};
+    if (tombstone.name.number > host->name.number)
+        return lose(durable, named, &tombstone);
     if (winner != NULL) {
         recipient->is_refusing = recipient->is_refusing || holders.has_same_session;
         return lose(durable, named, winner);
@@ -346,7 +349,7 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
      * them ahead of the earlier ones that a merge brings, or drop those for a subscription that
      * only the other copy has. A merge that is overdue ends the refusal, because publishers' nodes
      * would give up. */
-    if (host->arriving > 0 || host->may_have_rival || awaits_former_host(durable, named) ||
+    if (host->arriving > 0 || awaits_former_host(durable, named) ||
         (holders.has_same_session && now_ns - host->contested_ns < HANDOVER_RELEASE_MS * MS_NS))
         recipient->is_refusing = true;
     else if (recipient->is_refusing || holders.has_same_session)
@@ -417,21 +420,6 @@ void handover_repeat_barriers(struct durable *durable)
     }
 }
 
-/* A member that missed the barrier may hold a replica of the former host, which cannot drop it any
- * more. If that member is cut off, it adopts the replica, and the client may resume it there. */
-static void note_skipped_members(struct durable *durable, struct named *named, uint64_t barrier)
-{
-    const struct durable_peer *peer;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        const struct emit_peer *member = emit_peer_of(durable->emitter, peer->instance);
-        bool was_skipped =
-            member != NULL ? member->barrier.confirmed < barrier
-                           : durable_now_ns(durable) - peer->lost_ns < HANDOVER_RELEASE_MS * MS_NS;
-        if (was_skipped && peer->has_streams)
-            named_note_absent_copy(durable, named, peer->instance);
-    }
-}
-
 void handover_settled(struct durable *durable, const struct settlement *settlement)
 {
     struct named *named = named_find_handle(durable, settlement->handle);
@@ -440,13 +428,15 @@ void handover_settled(struct durable *durable, const struct settlement *settleme
     if (named == NULL)
         return;
     struct hosted_part *host = &named->host;
-    if (host->name.base_version != 0 && settlement->barrier <= durable->emitter->barrier.incomplete)
-        note_skipped_members(durable, named, settlement->barrier);
     host->settling--;
     host->arriving -= settlement->release.instance != 0;
     struct recipient *recipient = named_recipient(durable, named);
     if (recipient->holds_welcome && settlement->number == host->name.number) {
         recipient->holds_welcome = recipient->skips_level_0 = false;
+        /* The barrier has brought the directory of every node that may have an older session. */
+        if (settlement->barrier > durable->emitter->barrier.incomplete &&
+            lost_nodes_first_expected(&durable->env) == 0)
+            host->login_census = 0;
         if (host->is_substitute)
             named_changed(durable, named, RECIPIENT_CHANGED_RECORD);
         host->is_substitute = false;

@@ -2,13 +2,14 @@
  * needlessly is harmless. */
 #include "mesh/durable/hosting.h"
 
+#include "mesh/durable/expiry.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
+#include "mesh/durable/name_tombstones.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
-#include "mesh/durable/peer_sync.h"
 #include "mesh/durable/replicator.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/will.h"
@@ -16,9 +17,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/following.h"
 #include "mesh/emit/recipient.h"
-#include "mesh/emit/routing_pause.h"
 #include "mesh/emit/window.h"
-#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
@@ -34,8 +33,7 @@ void hosting_connected(struct durable *durable, struct named *named)
     host->connected_ns = durable_now_ns(durable);
     host->is_will_out = false;
     merge_note_login(durable, named);
-    host->reprieves = 0;
-    host->expiry_ticket = 0;
+    named_clear_overdue(durable, named);
     host->adopted_from = host->expires_ns = host->will_ns = host->grace_ns = 0;
     session->terms->will_limit_ns = 0;
     host->taker.instance = 0;
@@ -68,6 +66,7 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
     if (host->life >= HOST_ENDING)
         return;
     host_state_set_life(durable, named, HOST_ENDING);
+    named_clear_overdue(durable, named);
     host->reason = reason;
     host->expires_ns = durable_now_ns(durable);
     named->session->terms->expiry_s = 0;
@@ -175,6 +174,8 @@ static void destroy(struct durable *durable, struct named *named)
     if (host->is_will_out) /* a login has stopped waiting for it */
         window_withdraw(durable->emitter, named->id);
     report_overrides(durable, named);
+    if (host_state_ends_here(durable, named))
+        name_tombstones_write(durable, named);
     replicator_forget(durable, named);
     if (host_state_is_frozen(durable, named)) /* its groups' messages have gone with it */
         inbox_clear(&durable->emitter->store, named_inbox(durable, named));
@@ -197,10 +198,14 @@ bool hosting_disconnected(struct durable *durable, struct named *named)
             session->is_retired = true;
         fanout_session_ended(&session->outbound);
         following_stop(durable->emitter, recipient);
-        if (host->life == HOST_CONNECTED)
+        bool was_connected = host->life == HOST_CONNECTED;
+        if (was_connected)
             end_connection(durable, named);
-        if (session->terms->expiry_s == 0 || !outlives(durable, session))
+        if (session->terms->expiry_s == 0 || !outlives(durable, session)) {
+            host->is_discarded |= was_connected && session->is_durable &&
+                                  session->reason != CLOSE_REASON_CLOSED_BY_CONTROLLER;
             hosting_end(durable, named, session->reason);
+        }
     }
     if (host->life == HOST_OVER || (host->life == HOST_ENDING && has_finished(durable, named))) {
         destroy(durable, named);
@@ -333,8 +338,10 @@ static void advance_offline(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     struct recipient *recipient = named_recipient(durable, named);
-    durable_arm(durable, &named->timer,
-                host->taker.instance == 0 ? host->expires_ns : host->taker.until_ns);
+    if (host->taker.instance != 0)
+        durable_arm(durable, &named->timer, host->taker.until_ns);
+    else if (host->overdue.since_ns == 0)
+        durable_arm(durable, &named->timer, host->expires_ns);
     if (recipient->has_stranded && host->taker.instance == 0) {
         recipient_reassign_stranded(durable->emitter, recipient);
         durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
@@ -359,125 +366,6 @@ static bool enforce_tombstone(struct durable *durable, struct named *named)
 {
     return !named->session->is_retired && !host_state_is_frozen(durable, named) &&
            tombstones_enforce(&durable->env, named->session);
-}
-
-/* Returns whether the expiry of this copy could lose acknowledged messages: it has some, or may be
- * sent some at any moment. */
-static bool may_lose_messages(const struct durable *durable, struct named *named)
-{
-    const struct recipient *recipient = named_recipient(durable, named);
-    bool has_messages = recipient->inbox.count > 0;
-    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next)
-        has_messages |= CONTAINER_OF(at, struct emit_subscription, of_recipient)->level > 0;
-    return has_messages && named->host.life != HOST_ENDING &&
-           durable->env.context->config->hint_window_ms != 0;
-}
-
-/* Returns whether each replica has answered since the expiry, or was given up. One that is cut off
- * would never learn of the end, and its client could resume it without the latest messages. */
-static bool has_probed_replicas(struct durable *durable, struct named *named)
-{
-    struct hosted_part *host = &named->host;
-    if (host->expiry_ticket == 0 && host->holder_count > 0) {
-        named_changed(durable, named, RECIPIENT_CHANGED_INBOX);
-        host->expiry_ticket = named_recipient(durable, named)->ticket;
-    }
-    for (uint32_t i = 0; i < host->holder_count; i++) { /* the scan may not have come this far */
-        const struct durable_peer *peer = host->holders[i].peer;
-        if (peer->out.has_failed || !peer->is_member)
-            named_note_absent_copy(durable, named, peer->instance);
-    }
-    return host->expiry_ticket <= durable->emitter->committed;
-}
-
-/* Returns whether a member has just returned, and its directory has not arrived yet. */
-static bool awaits_returned_member(const struct durable *durable)
-{
-    const struct durable_peer *peer;
-    if (durable_now_ns(durable) - durable->env.lost_nodes->returned_ns >= EXPIRY_RETURN_MS * MS_NS)
-        return false;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (peer->is_member && peer->has_streams && peer->lost_ns != 0 &&
-            !peer_sync_is_current(durable, peer))
-            return true;
-    }
-    return false;
-}
-
-/* A session records only one absent copy, but its host may have given up several replicas in turn.
- * When the recorded node is back, one that failed along with it takes its place. */
-static void note_other_absent_copies(const struct durable *durable, struct named *named)
-{
-    const uint64_t together_ns = EXPIRY_TOGETHER_MS * MS_NS;
-    const struct durable_peer *peer, *recorded = durable_peer_of(durable, named->host.absent_copy);
-    if (recorded == NULL || recorded->out.pause_ns == 0)
-        return;
-    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        if (peer->out.has_failed && peer->out.pause_ns + together_ns > recorded->out.pause_ns &&
-            recorded->out.pause_ns + together_ns > peer->out.pause_ns)
-            named_note_absent_copy(durable, named, peer->instance);
-    }
-}
-
-/* Returns whether the client may be using another copy of the session, behind a partition. If this
- * one expired, the messages that it has accepted meanwhile would be lost without a sign. */
-static bool may_be_in_use(const struct durable *durable, struct named *named)
-{
-    const struct name_holders holders = name_index_find(durable, &named->key, named->id);
-    if (holders.has_same_session && named->host.reprieves++ < EXPIRY_REPRIEVES_MAX)
-        return true; /* the two are about to merge */
-    /* A lost node still lists the session. It may have taken the session behind the partition, or
-     * be a former host that never received its RELEASE. The client can resume either copy. */
-    if (session_id_equal(holders.lost.session, named->id) &&
-        lost_nodes_may_return(&durable->env, holders.lost.instance))
-        named_note_absent_copy(durable, named, holders.lost.instance);
-    /* This copy was adopted from a replica, which does not know who else held one. Any member that
-     * was away may thus have adopted the session too, as only its directory will show. */
-    if (named->host.absent_copy == 0)
-        return named->host.adopted_from != 0 && awaits_returned_member(durable) &&
-               named->host.reprieves++ < EXPIRY_REPRIEVES_MAX;
-    if (lost_nodes_may_return(&durable->env, named->host.adopted_from))
-        named_note_absent_copy(durable, named, named->host.adopted_from);
-    note_other_absent_copies(durable, named);
-    const struct durable_peer *peer = durable_peer_of(durable, named->host.absent_copy);
-    if (peer == NULL || !peer->is_member) {
-        named->host.reprieves = 0;
-        return lost_nodes_may_return(&durable->env, named->host.absent_copy);
-    }
-    if (named->host.contested_ns != 0 || routing_pause_is_active(durable->emitter))
-        return true;
-    /* With writes.min_members, a node on the minority's side adopts nothing during the partition.
-     * It adopts its older copy only after its return, and the client may resume that one. */
-    uint64_t returned_ns = durable->env.lost_nodes->returned_ns;
-    bool may_adopt = durable->env.context->config->min_members > 1 && peer->lost_ns != 0 &&
-                     durable_now_ns(durable) - returned_ns < EXPIRY_RETURN_MS * MS_NS;
-    return (may_adopt || peer->out.has_failed || !peer_sync_is_current(durable, peer)) &&
-           named->host.reprieves++ < EXPIRY_REPRIEVES_MAX;
-}
-
-static void expire_session(struct durable *durable, struct named *named)
-{
-    struct hosted_part *host = &named->host;
-    uint64_t probe_ms = host->expiry_ticket == 0 ? EXPIRY_PROBE_MS : EXPIRY_PROBE_RETRY_MS;
-    bool is_at_risk = may_lose_messages(durable, named);
-    bool is_probing = is_at_risk && !has_probed_replicas(durable, named);
-    if (!is_probing && !(is_at_risk && may_be_in_use(durable, named))) {
-        /* A copy from a file may have a rival on a node whose directory has not arrived yet. If
-         * this one accepted messages while it is ending, they would be acknowledged and dropped. It
-         * refuses them instead, so their publishers' nodes keep them until they find the rival. */
-        if (is_at_risk && !host->name.is_served && host->adopted_from == 0 && !host->is_will_out)
-            host->may_have_rival = named_recipient(durable, named)->is_refusing = true;
-        hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
-        return;
-    }
-    /* The will is due when the session expires, even if its delay is longer. A reprieve can last as
-     * long as a partition, and subscribers should not see the client as online all that time, so
-     * the will keeps its original time. A probe normally takes milliseconds, so the will waits for
-     * it: a client that resumed the session meanwhile would have had a false will. */
-    if (!is_probing && host->expires_ns < host->will_ns)
-        host->will_ns = host->expires_ns;
-    host->expires_ns =
-        durable_now_ns(durable) + (is_probing ? probe_ms : EXPIRY_REPRIEVE_MS) * MS_NS;
 }
 
 void hosting_advance(struct durable *durable, struct named *named)
@@ -516,10 +404,13 @@ void hosting_advance(struct durable *durable, struct named *named)
         will_drop(durable, named);
         hosting_end(durable, named, CLOSE_REASON_ACCESS_DENIED);
     }
-    if (host->taker.instance != 0 && host->taker.is_fresh)
+    if (host->taker.instance != 0 && host->taker.is_fresh) {
+        host->is_discarded |= host->life != HOST_ENDING;
         hosting_end(durable, named, CLOSE_REASON_REPLACED);
-    else if (host->taker.instance == 0 && now_ns >= host->expires_ns)
-        expire_session(durable, named);
+    } else if (host->life == HOST_OFFLINE && host->taker.instance == 0 &&
+               now_ns >= host->expires_ns && expiry_review(durable, named)) {
+        hosting_end(durable, named, CLOSE_REASON_CONNECTION_LOST);
+    }
     will_update(durable, named);
     if (host->life == HOST_ENDING)
         advance_ending(durable, named);

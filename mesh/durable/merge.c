@@ -2,6 +2,7 @@
  * never had, and stamps show which request for a subscription was the last (cancellations.h). */
 #include "mesh/durable/merge.h"
 
+#include "mesh/durable/expiry.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/state_codec.h"
@@ -207,6 +208,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         into->session->phase == SESSION_PHASE_OPEN)
         (void)handover_reclaim(durable, into, epoch);
     named_note_absent_copy(durable, into, record.absent_copy); /* a third one */
+    expiry_merge(durable, into, &record);
     into->host.adopted_from = 0;
     count(durable->env.context, COUNTER_sessions_merged);
     named_destroy(durable, replica);

@@ -111,6 +111,24 @@ struct name_holders name_index_find(const struct durable *durable, const struct 
     return holders;
 }
 
+bool name_index_has_login(const struct durable *durable, const struct name_key *key,
+                          uint64_t number)
+{
+    for (const struct handler *at = find_first(durable, key); at != NULL;
+         at = handler_index_next_name(at)) {
+        if (at->shard->visibility != SHARD_LOST && session_names_decode(at).name.number <= number)
+            return true;
+    }
+    return false;
+}
+
+bool name_index_is_listed_by(const struct durable *durable, struct session_id session,
+                             uint64_t instance)
+{
+    const struct directory_shard *shard = directory_find_shard(durable->env.directory, instance);
+    return shard != NULL && directory_shard_session(shard, session).state != 0;
+}
+
 static struct directory_entry entry_of(const struct named *named, const struct name_key *key)
 {
     return (struct directory_entry){

@@ -43,6 +43,15 @@ struct hashmap_key name_index_hash(const struct name_key *key);
 struct name_holders name_index_find(const struct durable *durable, const struct name_key *key,
                                     struct session_id session);
 
+/* Returns whether a member has the name from a login with that number or an earlier one. */
+bool name_index_has_login(const struct durable *durable, const struct name_key *key,
+                          uint64_t number);
+
+/* Returns whether a node lists the session. A host that has passed it on gives up its name first,
+ * but still lists it (H2 in handover.c), so a missing name does not mean that it has ended. */
+bool name_index_is_listed_by(const struct durable *durable, struct session_id session,
+                             uint64_t instance);
+
 /* Returns whether the first entry keeps the name against the second. */
 bool name_index_outranks(const struct name_entry *a, const struct name_entry *b);
 

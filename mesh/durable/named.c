@@ -139,6 +139,14 @@ static void set_dirty(struct named *named, struct list *list)
     host->dirty = list;
 }
 
+void named_clear_overdue(struct durable *durable, struct named *named)
+{
+    struct hosted_part *host = &named->host;
+    durable->env.context->counters[COUNTER_sessions_overdue] -= host->overdue.since_ns != 0;
+    list_remove(&durable->overdue.waiting, &host->overdue.in_waiting);
+    host->overdue = (struct overdue){0};
+}
+
 static void clear_hosted(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -149,6 +157,7 @@ static void clear_hosted(struct durable *durable, struct named *named)
     set_dirty(named, NULL);
     list_remove(&durable->placing, &host->in_placing);
     list_remove(&durable->awake, &host->in_awake);
+    named_clear_overdue(durable, named);
     hashmap_remove(&durable->by_handle, own_key(durable, named->handle));
     hashmap_remove(&durable->by_key, name_index_hash(&named->key));
     durable->by_slot[named->session->slot] = NULL;
@@ -281,24 +290,9 @@ static bool has_departed(const struct durable *durable, uint64_t instance)
     return peer != NULL ? peer->is_gone : !lost_nodes_may_return(&durable->env, instance);
 }
 
-static bool is_silent_member(const struct durable *durable, const struct durable_peer *peer)
-{
-    return peer != NULL && peer->is_member &&
-           (peer->out.has_failed || !durable_is_reachable(durable, peer));
-}
-
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance)
 {
-    const struct durable_peer *peer = durable_peer_of(durable, instance);
-    /* A silent member may be behind a partition that is not detected yet. If one that was merely
-     * late replaced it, the session would expire here while its copy can still be resumed. */
-    if (peer != NULL && peer->is_member && !is_silent_member(durable, peer) &&
-        is_silent_member(durable, durable_peer_of(durable, named->host.absent_copy)))
-        return;
-    bool may_run =
-        (peer != NULL && peer->is_member) || lost_nodes_may_return(&durable->env, instance);
     if (instance != 0 && !has_departed(durable, instance) &&
-        (may_run || named->host.absent_copy == 0) &&
         !lost_nodes_may_return(&durable->env, named->host.absent_copy))
         named->host.absent_copy = instance;
 }

@@ -77,12 +77,16 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
 /* Starts replicating and persisting a hosted session. */
 void named_store(struct durable *durable, struct named *named);
 
-/* Records that a lost or silent node has a copy of a hosted session. Only one node is kept: a lost
- * one that may return is never replaced, and one whose process has ended replaces no other. */
+/* Records that a lost or silent node has a copy of a hosted session, which may therefore diverge.
+ * Replicas and files are then merged instead of dropped (orphan_review.h), and hosts of release
+ * 0.5.0 postpone the expiry. Only one node is kept, and a lost one is not replaced. */
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance);
 
 /* Forgets that node if it has left the cluster. */
 void named_review_absent_copy(struct durable *durable, struct named *named);
+
+/* Records that a hosted session no longer waits for its expiry to be confirmed. */
+void named_clear_overdue(struct durable *durable, struct named *named);
 
 void named_mark_unsaved(struct durable *durable, struct named *named);
 void named_drop_from_file(struct durable *durable, struct named *named);

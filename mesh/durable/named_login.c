@@ -7,6 +7,7 @@
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/isolation.h"
 #include "mesh/durable/name_index.h"
+#include "mesh/durable/name_tombstones.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/will.h"
@@ -168,6 +169,8 @@ static void open_new(struct durable *durable, struct named_login *login,
     struct recipient *recipient = recipient_get(durable->emitter, session);
     struct named *named =
         recipient == NULL ? NULL : named_new_hosted(durable, session, &login->key);
+    /* It only carries on an earlier fresh login, so a session that was opened since then stays. */
+    bool is_heir = !session->terms->is_fresh && discards(login, highest);
     bool is_listed = named != NULL && directory_session_opened(directory, session->id) == ERROR_OK;
     if (is_listed)
         named->host.name = (struct durable_name){
@@ -175,12 +178,14 @@ static void open_new(struct durable *durable, struct named_login *login,
                                   highest > login->gone_number ? highest : login->gone_number),
             .is_served = true,
             .is_durable = session->is_durable,
-            .is_fresh = discards(login, highest)};
+            .is_fresh = discards(login, highest),
+            .fresh_number = is_heir ? login->gone_number + 1 : 0};
     if (is_listed && name_index_register(durable, named, &named->host.name)) {
+        named->host.login_census = census_next(durable);
         /* The inbox of an unreachable session with this name may be merged into this one much
          * later. Its older messages would then look like repeats, unless the marks record what they
          * have skipped. */
-        if (!named->host.name.is_fresh &&
+        if (!session->terms->is_fresh &&
             (holders->number != 0 || lost_nodes_any_may_return(&durable->env, 0)))
             marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
         /* If the client misses this WELCOME, its next one must not report the session as present.
@@ -398,6 +403,11 @@ static bool check_capacity(struct durable *durable, struct named_login *login,
 static bool try_login(struct durable *durable, struct named_login *login)
 {
     struct named *named = named_find_key(durable, &login->key);
+    uint64_t discarded = name_tombstones_find(durable, &login->key);
+    if (discarded != 0 && discarded >= login->gone_number) {
+        login->gone_number = discarded;
+        login->gone_is_fresh = true;
+    }
     login->has_slot = login->has_slot || named != NULL;
     if (named != NULL && may_resume(durable, login, named)) {
         resume(durable, login, named);

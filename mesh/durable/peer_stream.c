@@ -262,6 +262,7 @@ static void send_acknowledgment(struct durable *durable, struct durable_peer *pe
                                  peer->in.index),
         .probe = answers ? peer->in.probe : 0,
         .head = answers ? directory_log_version(durable->env.directory) : 0,
+        .view = answers ? census_view(durable) : 0,
         .has_gap = peer->in.has_gap,
         .is_broken = peer->in.is_broken,
         .is_full = peer->in.is_full,

@@ -51,6 +51,7 @@ void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
         return;
     peer->sync.answered = ack->probe;
     peer->sync.head = ack->head;
+    peer->sync.view = ack->view;
     peer->sync.is_busy = ack->is_busy;
     if (ack->is_established &&
         durable_now_ns(durable) - durable->restored_ns < SYNC_ANSWER_MS * MS_NS)

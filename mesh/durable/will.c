@@ -86,11 +86,6 @@ static void emit_will(struct durable *durable, struct named *named)
                publish_internal(durable->emitter, named->session, &emit,
                                 named->session->terms->will_value, named->handle) == ERROR_OK) {
         named->host.is_will_out = true;
-        /* It stops refusing messages now. Two ending sessions that subscribe to each other's wills
-         * would otherwise each wait for the other to accept. */
-        if (named->host.may_have_rival)
-            named_wake(durable, named);
-        named->host.may_have_rival = false;
         count(context, COUNTER_wills_emitted);
         will_oust_former_host(durable, named);
     } else {

@@ -19,6 +19,7 @@ enum hints_loss {
     HINTS_STRANDED,
     HINTS_UNLISTED,
     HINTS_UNKNOWN,
+    HINTS_UNCONFIRMED,
     HINTS_LOSSES
 };
 

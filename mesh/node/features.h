@@ -28,6 +28,7 @@ enum feature {
     FEATURE_RETURNED_NOTICES = 1 << 11, /* repeats a missing-topic notice that is returned */
     FEATURE_UNCOUNTED_EDITS = 1 << 29,  /* retains amendments in addition to a rule's `last` */
     FEATURE_DIRECT_MOVES = 1 << 7, /* waits for moving direct handlers, and reports their return */
+    FEATURE_TOMBSTONES = 1 << 30,  /* enforces and inherits the tombstones of names */
 };
 
 /* Sets of enum feature. */

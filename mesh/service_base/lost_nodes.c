@@ -142,6 +142,22 @@ uint64_t lost_nodes_first_expected(const struct service_env *env)
     return 0;
 }
 
+uint64_t lost_nodes_given_up_ms(const struct service_env *env)
+{
+    const struct context *context = env->context;
+    uint64_t latest_ns = 0;
+    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+        const struct lost_node *lost = &env->lost_nodes->all[i];
+        uint64_t until_ns = lost->reported_until_ns != 0
+                                ? lost->reported_until_ns
+                                : lost->lost_ns + context->config->hint_window_ms * MS_NS;
+        if (lost->node.instance != 0 && !lost->is_removed && until_ns <= context->now_ns &&
+            until_ns > latest_ns)
+            latest_ns = until_ns;
+    }
+    return latest_ns == 0 ? 0 : context->wall_ms - (context->now_ns - latest_ns) / MS_NS;
+}
+
 bool lost_nodes_is_removed(const struct service_env *env, uint64_t instance)
 {
     const struct lost_node *lost = find_lost(env, instance);

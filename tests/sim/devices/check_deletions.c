@@ -249,15 +249,6 @@ static bool may_have_diverged(const struct incidents *incidents)
     return incidents->partition_ns == UINT64_MAX || incidents_overlap(incidents);
 }
 
-/* Returns whether a host that the client was not using may take the session for expired. */
-static bool may_seem_expired(const struct fleet *fleet, const struct inventory_holding *holding)
-{
-    const struct device *device = &fleet->devices[holding->item.device];
-    return holding->role == INVENTORY_HOST &&
-           (device->state != DEVICE_OPEN || device->node != holding->node) &&
-           fleet->world->now_ns >= fleet->incidents.period_ns + device->expiry_s * SECOND_NS;
-}
-
 static enum defect defect_of_deletion(const struct fleet *fleet,
                                       const struct inventory_holding *holding)
 {
@@ -272,7 +263,7 @@ static enum defect defect_of_deletion(const struct fleet *fleet,
         return DEFECT_ORPHAN;
     if (is_subscription && (hosts & ~NODE_BIT(holding->node)) != 0)
         return DEFECT_MERGE;
-    return may_seem_expired(fleet, holding) ? DEFECT_EXPIRY : DEFECT_NONE;
+    return DEFECT_NONE;
 }
 
 static enum defect defect_of_route(const struct fleet *fleet, struct inventory_item item)

@@ -15,12 +15,19 @@ enum {
     ROWS_MAX = 1000,
 };
 
-/* A session does not expire while a silent node has a copy, which its client might be using. */
+/* A session does not expire while a node is absent or silent, because that one might have a copy
+ * that its client is using. */
 static enum waiver expiry_waiver(const struct fleet *fleet, const struct device *device)
 {
     if (holders_vanished(fleet, device, fleet_before(device->attempt_ns, EXPIRY_MARGIN_MS)) != 0)
         return WAIVER_NODE_LOST;
-    /* The host cannot know whether a former replica has dropped its copy. */
+    uint64_t due_ns = fleet_before(device->ended_ns + device->expiry_s * SECOND_NS, SILENCE_MS);
+    enum waiver waiver = scope_trouble_waiver(
+        fleet, scope_of_nodes(fleet, NODE_BIT(fleet->world->nodes_count) - 1,
+                              due_ns > device->ended_ns ? due_ns : device->ended_ns));
+    if (waiver != WAIVER_NONE)
+        return waiver;
+    /* An adopter starts the expiry again. */
     struct scope scope = scope_of_nodes(
         fleet, scope_with_replicas(fleet, device, device->session_ns).nodes, device->ended_ns);
     scope_add_nodes(&scope, fleet, session_copies_assigned(fleet, device, device->ended_ns));
@@ -66,7 +73,11 @@ bool check_names_opened(struct fleet *fleet, const struct device *device, bool i
     enum waiver waiver =
         since_ns == 0 ? WAIVER_NONE
                       : scope_split_waiver(fleet, scope_with_replicas(fleet, device, since_ns));
-    if (waiver == WAIVER_NONE && device->is_discard_unsure)
+    /* Once the cluster has been whole again, a tombstone has ended the copies behind a partition. */
+    if (waiver == WAIVER_PARTITION && since_ns < fleet->incidents.period_ns &&
+        !fleet->world->outlasts_hints && fleet->incidents.partition_ns < fleet->incidents.period_ns)
+        waiver = WAIVER_NONE;
+    else if (waiver == WAIVER_NONE && device->is_discard_unsure)
         waiver = scope_trouble_waiver(
             fleet, scope_with_replicas(fleet, device, fleet_before(since_ns, SILENCE_MS)));
     fleet_verify(fleet, PROMISE_PRESENT, !is_resumed, waiver,

@@ -48,13 +48,6 @@ static void draw_slots(struct fleet *fleet, struct device *device)
             (struct slot){.is_wanted = true, .level = 2, .wants_replay = true};
 }
 
-/* Behind a cut, a session's other copy expires with its inbox if connections are refused, or when
- * the hint window ends, and nothing reports that. Only --strict provokes these known defects. */
-static bool allows_short_expiry(const struct world *world)
-{
-    return world->is_strict || (world->cut_kind == CUT_DROPS && !world->outlasts_hints);
-}
-
 static void draw_name(struct fleet *fleet, struct device *device)
 {
     static const char *const names[DEVICES_MAX] = {"a", "a", "c", "d", "e",
@@ -71,8 +64,6 @@ static void draw_name(struct fleet *fleet, struct device *device)
     if (device->index != 0 && device->expiry_s > 0 &&
         fleet_chance(fleet, fleet->world->has_splits ? 30 : 12))
         device->expiry_s = 2 + fleet_draw(fleet, 3);
-    if (device->expiry_s > 0 && !allows_short_expiry(fleet->world))
-        device->expiry_s = LONG_EXPIRY_S;
     if (fleet_chance(fleet, 40))
         device->will_delay_s = 1 + fleet_draw(fleet, 5);
 }

@@ -67,7 +67,6 @@
     X(NONE, "")                                                                                    \
     X(MERGE, "a merge drops the other copy's subscriptions")                                       \
     X(ORPHAN, "a replica or file is discarded with its subscriptions")                             \
-    X(EXPIRY, "a copy expires while its client uses another")                                      \
     X(OUTDATED, "an outdated copy hides a subscription from publishers")                           \
     X(IDENTIFIER, "a copy reuses a packet identifier that the client holds")
 

@@ -426,7 +426,10 @@ Test(isolation, a_session_does_not_expire_while_its_replica_is_silent)
     }
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 1);
     cr_assert_gt(cluster_count(0, COUNTER_replica_timeouts), 0);
-    cluster_wait_ms(20000); /* the members stay alive, so they have adopted nothing */
+    cluster_wait_ms(20000); /* the members stay alive, but that proves nothing about their copies */
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_overdue), 1);
+    cluster_release_all();
+    cluster_wait_ms(5000);
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
 }
 

@@ -18,10 +18,11 @@ Test(late_wills, a_delayed_will_waits_while_an_expiring_session_can_be_resumed)
     cluster_wait_ms(1900);
     cluster_hold(1, 0, CHANNEL_FORWARD);
     cluster_wait_ms(200);
-    cluster_release_all();
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_overdue), 1, "it has outlasted its expiry");
+    device = devices_hello(0, terms);
     cluster_wait_ms(200);
-    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 1, "it has outlasted its expiry");
-    (void)devices_resume(0, terms);
+    cluster_release_all();
+    cr_assert_str_eq(devices_answer(device), "resumed");
     cluster_wait_ms(1000);
     EXPECT_VALUES(witness, "");
 }

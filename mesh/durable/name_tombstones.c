@@ -1,0 +1,215 @@
+/* name_tombstones.c - an entry has the kind of names, which earlier releases store without reading.
+ * Its path is a letter and the name's digest, and its value the login's number as a u64. */
+#include "mesh/durable/name_tombstones.h"
+
+#include "mesh/durable/name_index.h"
+
+enum {
+    LETTER_TOMBSTONE = 'd',
+    /* In the whole cluster, because every node stores all of them. Each member may write its share.
+     * While a node is absent, every fresh session leaves one in case that node has an older session
+     * with its name. Those get half of the share, so that known copies still get theirs. */
+    TOMBSTONES_MAX = 262144,
+    REVIEWED_AT_ONCE = 512, /* about a millisecond */
+};
+
+/* One that this node has written. */
+struct name_tombstone {
+    struct name_key path;
+    uint64_t number; /* its entry may have a higher one by now */
+    uint64_t written_ns;
+};
+
+static struct name_key with_letter(const uint8_t *bytes, uint8_t letter)
+{
+    struct name_key key;
+    memcpy(key.bytes, bytes, sizeof key.bytes);
+    key.bytes[0] = letter;
+    return key;
+}
+
+bool name_tombstones_parse(struct span path, struct name_key *key)
+{
+    if (path.bytes != sizeof key->bytes || path.data[0] != LETTER_TOMBSTONE)
+        return false;
+    *key = with_letter(path.data, DURABLE_LETTER_NAME);
+    return true;
+}
+
+/* Returns the highest number at that path, or 0.
+ *   writer  0: any node, because an end stays true if the node that has recorded it is lost */
+static uint64_t find_number(const struct durable *durable, const struct name_key *path,
+                            uint64_t writer)
+{
+    uint64_t highest = 0;
+    for (const struct handler *at =
+             directory_first_name(durable->env.directory, name_key_span(path));
+         at != NULL; at = handler_index_next_name(at)) {
+        struct reader reader;
+        reader_init(&reader, handler_index_value(at));
+        uint64_t number = reader_u64(&reader);
+        if ((writer == 0 || at->shard->writer == writer) && number > highest &&
+            number < NAME_NUMBER_MAX)
+            highest = number;
+    }
+    return highest;
+}
+
+uint64_t name_tombstones_find(const struct durable *durable, const struct name_key *key)
+{
+    const struct name_key path = with_letter(key->bytes, LETTER_TOMBSTONE);
+    return find_number(durable, &path, 0);
+}
+
+static struct directory_entry entry_of(const struct durable *durable, const struct name_key *path)
+{
+    return (struct directory_entry){.session = {.instance = durable->env.context->instance,
+                                                .serial = name_index_hash(path).low},
+                                    .handler_kind = OWNERSHIP_KIND_NAME,
+                                    .path = name_key_span(path)};
+}
+
+static void enqueue(struct durable *durable, const struct name_tombstone *tombstone)
+{
+    struct name_tombstone *stored =
+        chain_push(&durable->emitter->chains, &durable->tombstones.written, sizeof *stored);
+    require_memory(stored);
+    *stored = *tombstone;
+    durable->tombstones.count++;
+    durable_tick_in(durable, TOMBSTONE_MS);
+}
+
+/* Adds a tombstone, or raises this node's own one for that name. Returns false at a limit. */
+static bool put_tombstone(struct durable *durable, const struct name_key *key, uint64_t number,
+                          uint32_t limit)
+{
+    const struct name_tombstone tombstone = {with_letter(key->bytes, LETTER_TOMBSTONE), number,
+                                             durable_now_ns(durable)};
+    uint64_t own = find_number(durable, &tombstone.path, durable->env.context->instance);
+    struct directory_entry entry = entry_of(durable, &tombstone.path);
+    uint8_t value[sizeof number];
+    struct writer writer;
+    if (own >= number)
+        return true;
+    writer_init(&writer, value, sizeof value);
+    writer_u64(&writer, number);
+    entry.value = span_of(value, sizeof value);
+    if ((own == 0 && durable->tombstones.count >= limit / durable->env.peers->count) ||
+        directory_put(durable->env.directory, &entry) != ERROR_OK)
+        return false;
+    if (own == 0)
+        enqueue(durable, &tombstone);
+    return true;
+}
+
+static void report_limit(struct context *context, struct session_id id)
+{
+    static const char why[] = "this node remembers no more ended sessions; a node that is absent "
+                              "now could bring this one back";
+    count(context, COUNTER_session_tombstones_evicted);
+    outbox_notice(context->outbox, NOTICE_COMMAND_FORGOTTEN, (uint64_t[4]){id.instance, id.serial},
+                  (struct span[3]){span_text(why)});
+}
+
+void name_tombstones_write(struct durable *durable, const struct named *named)
+{
+    const struct hosted_part *host = &named->host;
+    uint64_t number = host->is_discarded ? host->name.number : 0;
+    uint32_t limit = TOMBSTONES_MAX;
+    /* Only earlier sessions are covered: this one may just be an adopted copy that has expired. */
+    if (number == 0 && host->name.is_fresh) {
+        const struct name_holders holders = name_index_find(durable, &named->key, named->id);
+        bool is_known = holders.live.name.is_durable || holders.lost.name.is_durable;
+        if (is_known || !census_has_passed(durable, host->login_census))
+            number =
+                (host->name.fresh_number != 0 ? host->name.fresh_number : host->name.number) - 1;
+        limit /= is_known ? 1 : 2;
+    }
+    bool is_alone = durable->env.peers->count == 1 && census_view(durable) != CENSUS_INCOMPLETE;
+    if (number != 0 && !is_alone && !put_tombstone(durable, &named->key, number, limit))
+        report_limit(durable->env.context, named->id);
+}
+
+void name_tombstones_note_login(struct durable *durable, const struct name_key *key,
+                                uint64_t number)
+{
+    if (durable->tombstones.census != 0 && number <= name_tombstones_find(durable, key))
+        durable->tombstones.census = 0;
+}
+
+/* The member with the lowest instance does it. The first entry at the letter follows the cursor. */
+void name_tombstones_inherit(struct durable *durable, uint64_t instance)
+{
+    const struct directory_shard *shard = directory_find_shard(durable->env.directory, instance);
+    const uint8_t letter = LETTER_TOMBSTONE;
+    const struct directory_entry cursor = {.handler_kind = OWNERSHIP_KIND_NAME,
+                                           .path = span_of(&letter, 1)};
+    const struct durable_peer *peer;
+    const struct handler *handler;
+    struct name_key key;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (member_status_is_staying(peer) && peer->instance < durable->env.context->instance &&
+            durable_is_reachable(durable, peer) && !peer->out.has_failed &&
+            features_of_peer(&durable->env.context->features, peer->instance, FEATURE_TOMBSTONES))
+            return;
+    }
+    if (shard == NULL)
+        return;
+    for (struct sorted_position at = handler_index_after(shard, &cursor);
+         (handler = sorted_set_get(&shard->registered, at)) != NULL &&
+         name_tombstones_parse(handler_index_path(handler), &key);
+         at = sorted_set_next(&shard->registered, at)) {
+        if (!put_tombstone(durable, &key, name_tombstones_find(durable, &key), TOMBSTONES_MAX))
+            report_limit(durable->env.context, handler->session);
+    }
+}
+
+/* Removes the oldest tombstone, or queues it again if it is still needed. */
+static void review_oldest(struct durable *durable, bool has_lapsed)
+{
+    struct name_tombstone tombstone =
+        *(const struct name_tombstone *)chain_front(&durable->tombstones.written);
+    const struct name_key key = with_letter(tombstone.path.bytes, DURABLE_LETTER_NAME);
+    uint64_t number = find_number(durable, &tombstone.path, durable->env.context->instance);
+    const struct directory_entry entry = entry_of(durable, &tombstone.path);
+    chain_pop(&durable->emitter->chains, &durable->tombstones.written);
+    durable->tombstones.count--;
+    if (number == tombstone.number &&
+        (has_lapsed || !name_index_has_login(durable, &key, number))) {
+        directory_delete(durable->env.directory, &entry);
+        return;
+    }
+    tombstone.number = number;
+    tombstone.written_ns = durable_now_ns(durable);
+    enqueue(durable, &tombstone);
+}
+
+void name_tombstones_update(struct durable *durable)
+{
+    uint64_t now_ns = durable_now_ns(durable), pause_ns = TOMBSTONE_MS * MS_NS;
+    uint64_t window_ns = durable->env.context->config->hint_window_ms * MS_NS;
+    const struct name_tombstone *oldest;
+    if (durable->tombstones.census != 0 && census_has_passed(durable, durable->tombstones.census)) {
+        durable->tombstones.confirmed_ns = durable->tombstones.requested_ns;
+        durable->tombstones.census = 0;
+    }
+    for (uint32_t left = REVIEWED_AT_ONCE;
+         (oldest = chain_front(&durable->tombstones.written)) != NULL; left--) {
+        bool has_lapsed = now_ns >= oldest->written_ns + pause_ns + window_ns;
+        if (!has_lapsed && durable->tombstones.confirmed_ns < oldest->written_ns + pause_ns)
+            break;
+        if (left == 0 || (left == REVIEWED_AT_ONCE &&
+                          !durable_admit_slice(durable, &durable->tombstones.iteration))) {
+            durable_tick_in(durable, 0);
+            return;
+        }
+        review_oldest(durable, has_lapsed);
+    }
+    if (oldest == NULL)
+        return;
+    if (durable->tombstones.census == 0 && now_ns >= oldest->written_ns + pause_ns) {
+        durable->tombstones.census = census_request(durable);
+        durable->tombstones.requested_ns = now_ns;
+    }
+    durable_tick_in(durable, DURABLE_TICK_MS);
+}

@@ -1,0 +1,34 @@
+/* name_tombstones.h - keeps a named session ended after its client has discarded or closed it.
+ *
+ * A node that is frozen or cut off may still have a copy of that session. While the client's new
+ * session exists, its name shows that the old one was discarded. A tombstone in the directory shows
+ * the same after it has ended. It names the last login that it covers, and whichever node has a
+ * copy with no later login ends that copy. The tombstone is removed when a census has found no such
+ * copy, or after sessions.hint_window. tests/model/census.pml models this.
+ * Memory: about 250 bytes of MEMORY_DIRECTORY on every node for each tombstone. */
+#ifndef WEFT_MESH_DURABLE_NAME_TOMBSTONES_H
+#define WEFT_MESH_DURABLE_NAME_TOMBSTONES_H
+
+#include "mesh/durable/durable_state.h"
+
+/* Leaves a tombstone for a session that has ended here, if another copy may need one. */
+void name_tombstones_write(struct durable *durable, const struct named *named);
+
+/* Returns the number of the last login with that name that a tombstone covers; 0: there is none. */
+uint64_t name_tombstones_find(const struct durable *durable, const struct name_key *key);
+
+/* Converts a directory path to the key of its name. Returns false if it is not a tombstone. */
+bool name_tombstones_parse(struct span path, struct name_key *key);
+
+/* Voids the running census if a member has just listed a login that a tombstone covers. That copy
+ * may have left a replica on a member that has already answered. */
+void name_tombstones_note_login(struct durable *durable, const struct name_key *key,
+                                uint64_t number);
+
+/* Takes over the tombstones of a member that is gone, if this node is the one to do so. */
+void name_tombstones_inherit(struct durable *durable, uint64_t instance);
+
+/* Removes a slice of the tombstones that are no longer needed. */
+void name_tombstones_update(struct durable *durable);
+
+#endif

@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# long_census.sh - the model of the census holds in Spin, and fails without each of its rules.
+set -eu
+[ "${WEFT_PROFILE:-release}" = release ] || exit 0 # it contains no product code to sanitize
+model=$(cd "$(dirname "$0")/../model" && pwd)/census.pml
+build=$(mktemp -d)
+trap 'rm -r "$build"' EXIT
+cd "$build"
+status=0
+
+# expect ERRORS OPTION...
+expect() {
+    errors=$1
+    shift
+    spin "$@" -a "$model"
+    ${CC:-cc} -O1 -w -DSAFETY -DNOREDUCE -DHC4 -o pan pan.c
+    ./pan -m100000 -w26 -E -n >result
+    echo "$*: $(grep -Eo 'errors: [0-9]+|[0-9.e+]+ states, stored' result | xargs)"
+    if ! grep -q "errors: $errors\$" result || grep -Eq 'too small|out of memory' result; then
+        echo "FAILED: expected $errors errors"
+        status=1
+    fi
+}
+
+expect 0 -DN=3
+for rule in ORPHAN_RULE DROP_RULE STUB PROOF_OF_END RESTART LISTING_RULE NEW_LISTING_RULE TIME_LIMIT
+do
+    expect 1 -DN=3 "-DNO_$rule"
+done
+expect 1 -DN=3 -DREACH
+expect 0 -DN=4
+[ "$status" = 0 ]
