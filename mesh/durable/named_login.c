@@ -471,16 +471,14 @@ static void deny_impersonation(struct durable *durable, struct named_login *logi
     refuse(durable, login, ERROR_ACCESS_DENIED, why);
 }
 
-/* Returns whether the login may have waited in the kernel while this node was stalled, and its
- * client has probably given up and connected elsewhere. Completing it would replace that connection
- * and cause its will. After a short stall, that takes a login with this name since the stall
- * began. */
-static bool is_abandoned(const struct durable *durable, const struct named_login *login)
+/* Returns whether the login may have waited in the kernel during a short stall of this node, while
+ * its client has logged in elsewhere. Completing it would replace that connection and cause its
+ * will. A client that has given up has also closed its socket, so the login waits until this node
+ * has read its backlog. */
+static bool may_be_abandoned(const struct durable *durable, const struct named_login *login)
 {
-    if (login->began_ns < durable->sync.stale_ns)
-        return true;
     if (durable->sync.resumed_ns == 0 ||
-        login->began_ns >= durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS)
+        durable_now_ns(durable) >= durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS)
         return false;
     uint64_t since_ms = (durable_now_ns(durable) - durable->sync.stalled_ns) / MS_NS;
     const struct name_entry live = name_index_find(durable, &login->key, login->id).live;
@@ -507,13 +505,15 @@ void named_login_advance(struct durable *durable, struct named_login *login)
         refuse(durable, login, ERROR_LIMIT_REACHED,
                "the session does not fit on this node (sessions.max or memory.inboxes); try "
                "another node");
-    } else if (is_abandoned(durable, login)) {
+    } else if (login->began_ns < durable->sync.stale_ns) {
+        /* This login has waited in the kernel while the node was stalled. Its client has probably
+         * given up and connected elsewhere, and completing it would replace that connection. */
         refuse(durable, login, ERROR_NOT_READY, "this node was stalled; connect again");
     } else if (durable->sync.lacks_members) {
         refuse(durable, login, ERROR_CLUSTER_REPARTITION,
                "this node sees fewer members than writes.min_members; try another node");
     } else if (durable->sync.phase == SYNC_DONE && !isolation_holds_login(durable, login) &&
-               try_login(durable, login)) {
+               !may_be_abandoned(durable, login) && try_login(durable, login)) {
         return;
     } else if (durable_now_ns(durable) - login->began_ns >= LOGIN_TIMEOUT_MS * MS_NS) {
         count(durable->env.context, COUNTER_takeovers_refused);

@@ -134,9 +134,21 @@ Test(frozen_wills, are_not_caused_by_a_login_that_was_abandoned_at_the_frozen_no
     wait_until_ms(1000);
     uint32_t device = devices_resume(2, durable);
     thaw_at_ms(FROZEN, 4500);
-    cr_assert_str_eq(devices_answer(abandoned), "NOT_READY");
+    cluster_wait_ms(500); /* the end of the connection is further back in the backlog */
+    cluster_disconnect(abandoned);
     expect_no_will(witness);
     cr_assert_eq(devices_closed(device), 0);
+}
+
+Test(frozen_wills, do_not_keep_a_client_from_returning_to_the_node_that_was_frozen)
+{
+    (void)start(3);
+    devices_goodbye(devices_open(2, durable), (struct client_goodbye){.detach = true});
+    freeze(FROZEN);
+    wait_until_ms(1000);
+    devices_goodbye(devices_resume(2, durable), (struct client_goodbye){.detach = true});
+    thaw_at_ms(FROZEN, 4500);
+    (void)devices_resume(FROZEN, durable);
 }
 
 Test(frozen_wills, are_discarded_if_the_freeze_has_used_up_their_delay)
