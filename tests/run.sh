@@ -39,6 +39,7 @@ if [ "$scope" != quick ]; then
         packages="$packages $analysers"
     fi
 fi
+[ "$scope" != long ] || packages="$packages spin"
 # shellcheck disable=SC2086 # a list of words on purpose
 install_packages $packages || exit $?
 

@@ -13,7 +13,9 @@
 #ifndef N
 #define N 4
 #endif
+#ifndef MOVES
 #define MOVES 2
+#endif
 #define FORKS 1
 #define CRASHES 1
 

@@ -254,7 +254,8 @@ class Run:
             self.spawn(self.live(device, random.Random(self.random.random())))
         await asyncio.sleep(1)
         self.fault.began = now()
-        await {"freeze": self.freeze, "upgrade": self.upgrade}.get(self.plan.kind, self.partition)()
+        faults = {"freeze": self.freeze, "upgrade": self.upgrade}
+        await faults.get(self.plan.kind, self.partition)()
         self.note("the fault has ended")
         self.fault.settled = now() + SETTLE_S
         await sleep_until(self.fault.settled)

@@ -1,0 +1,161 @@
+/* test_expiry.c - a session that can have messages expires only after a census. */
+#include "tests/unit/mesh/durable/devices.h"
+
+enum {
+    EXPIRY_MS = 3000,
+    FAILOVER_MS = 15000, /* a node that is cut off has been declared dead by then */
+    MERGE_MS = 20000,    /* and the copies have merged this long after its return */
+    WINDOW_MS = 60000,
+};
+
+static const struct device terms = {.expiry_s = EXPIRY_MS / 1000};
+
+static void begin(void)
+{
+    devices_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.hint_window_ms = WINDOW_MS;
+}
+
+TestSuite(census_expiry, .init = begin, .fini = cluster_end);
+
+static void leave_subscribed(uint32_t node, struct device device, uint8_t level)
+{
+    uint32_t client = devices_open(node, device);
+    SUBSCRIBE(client, "jobs/+", .delivery = level);
+    cluster_disconnect(client);
+}
+
+/* Node 2 is absent, and has never had the session, which is overdue on node 0 with one message. */
+static void become_overdue(void)
+{
+    devices_start(3);
+    cluster_cut_off(2);
+    cluster_wait_ms(FAILOVER_MS);
+    leave_subscribed(0, terms, 1);
+    cluster_wait_ms(2 * EXPIRY_MS);
+    devices_emit(emitters_open(1), 1, "1");
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_overdue), 1);
+}
+
+static void expect_ended(uint64_t dropped)
+{
+    cr_assert_eq(devices_total(COUNTER_sessions_overdue), 0);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+    cr_assert_eq(devices_total(COUNTER_hints_dropped), dropped);
+}
+
+Test(census_expiry, is_punctual_while_no_node_is_absent)
+{
+    devices_start(3);
+    leave_subscribed(0, terms, 1);
+    devices_emit(emitters_open(1), 1, "1");
+    cluster_wait_ms(EXPIRY_MS - 100);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 1);
+    cluster_wait_ms(150);
+    expect_ended(0);
+}
+
+Test(census_expiry, does_not_wait_for_a_node_that_has_left)
+{
+    devices_start(3);
+    cluster_tell(cluster_connect(2), MESH_STOP);
+    cluster_wait_ms(3000);
+    leave_subscribed(0, terms, 1);
+    cluster_wait_ms(EXPIRY_MS + 50);
+    expect_ended(0);
+}
+
+Test(census_expiry, does_not_hold_a_session_that_can_have_no_message)
+{
+    devices_start(3);
+    cluster_cut_off(2);
+    cluster_wait_ms(FAILOVER_MS);
+    leave_subscribed(0, terms, 0);
+    cluster_wait_ms(EXPIRY_MS + 50);
+    expect_ended(0);
+}
+
+Test(census_expiry, an_overdue_session_accepts_messages_and_can_be_resumed)
+{
+    become_overdue();
+    uint32_t device = devices_resume(1, terms);
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "1");
+    cr_assert_eq(devices_total(COUNTER_sessions_overdue), 0);
+}
+
+Test(census_expiry, follows_the_return_of_the_absent_node)
+{
+    become_overdue();
+    cluster_heal(2);
+    cluster_wait_ms(MERGE_MS);
+    expect_ended(0);
+}
+
+Test(census_expiry, follows_a_restart_but_not_a_refused_connection)
+{
+    become_overdue();
+    cluster_crash(2);
+    cluster_heal(2);
+    cluster_refuse(2);
+    cluster_wait_ms(FAILOVER_MS);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_overdue), 1);
+    devices_restart(2, 0);
+    cluster_wait_ms(2000);
+    expect_ended(0);
+}
+
+Test(census_expiry, is_reported_at_the_end_of_the_hint_window)
+{
+    become_overdue();
+    cluster_wait_ms(WINDOW_MS - FAILOVER_MS - 3 * EXPIRY_MS);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_overdue), 1);
+    cluster_wait_ms(FAILOVER_MS + EXPIRY_MS);
+    expect_ended(1);
+    cr_assert(cluster_heard(0, NOTICE_HINTS_DROPPED));
+}
+
+Test(census_expiry, is_reported_when_a_full_node_needs_the_room)
+{
+    cluster_nodes[0].config.sessions_max = 2;
+    become_overdue();
+    (void)emitters_open(0);
+    cluster_wait_ms(2000);
+    expect_ended(1);
+    cr_assert(cluster_heard(0, NOTICE_HINTS_DROPPED));
+    (void)emitters_open(0);
+}
+
+Test(census_expiry, does_not_hold_up_a_will)
+{
+    devices_start(3);
+    cluster_cut_off(2);
+    cluster_wait_ms(FAILOVER_MS);
+    uint32_t witness = devices_witness(1);
+    leave_subscribed(
+        0, (struct device){.expiry_s = terms.expiry_s, .has_will = true, .will_delay_s = 600}, 1);
+    cluster_wait_ms(EXPIRY_MS + 1500);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_overdue), 1);
+    EXPECT_VALUES(witness, "offline");
+}
+
+/* The client leaves its host, and gets a substitute session on a node that has no copy and that the
+ * host has no reason to associate with the session. */
+Test(census_expiry, keeps_messages_for_a_substitute_behind_a_partition)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = 0;
+    devices_start(3);
+    cluster_cut_off(2);
+    cluster_wait_ms(FAILOVER_MS);
+    leave_subscribed(0, terms, 1);
+    uint32_t device = devices_open(2, terms);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    devices_emit(emitters_open(1), 1, "1");
+    cluster_wait_ms(3 * EXPIRY_MS);
+    devices_emit(emitters_open(1), 1, "2");
+    cluster_heal(2);
+    cluster_wait_ms(MERGE_MS);
+    EXPECT_VALUES(device, "1 2");
+}

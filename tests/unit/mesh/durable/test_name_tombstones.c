@@ -1,0 +1,163 @@
+/* test_name_tombstones.c - a session that its client has ended stays ended, although an unreachable
+ * node has a copy of it, and the client's later session is gone too. */
+#include "mesh/core.h"
+#include "mesh/durable/durable_state.h"
+#include "tests/unit/mesh/durable/devices.h"
+
+enum {
+    FAILOVER_MS = 15000, /* a node that is cut off has been declared dead by then */
+    MERGE_MS = 20000,    /* and the copies have met this long after its return */
+    ABSENT = 2,
+};
+
+enum fault { CUT, FREEZE, FAULTS };
+enum ending { CLEAN_SESSION, FRESH_THEN_CLOSED, FRESH_THEN_EXPIRED, RESUMED_THEN_CLOSED, ENDINGS };
+enum writer_fate { STAYS, CRASHES, LEAVES, WRITER_FATES };
+
+TestSuite(name_tombstones, .init = devices_begin, .fini = cluster_end);
+
+static void start_with_copies(uint32_t copies)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = copies;
+    devices_start(3);
+}
+
+/* Leaves a session with a message on the node that then becomes unreachable. */
+static void strand_session(enum fault fault)
+{
+    cluster_disconnect(devices_subscriber(ABSENT, 1));
+    devices_emit(emitters_open(ABSENT), 1, "old");
+    cluster_wait_ms(500);
+    if (fault == CUT)
+        cluster_cut_off(ABSENT);
+    else
+        cluster_stop(ABSENT);
+    cluster_wait_ms(FAILOVER_MS);
+}
+
+static void end_fault(enum fault fault)
+{
+    if (fault == CUT)
+        cluster_heal(ABSENT);
+    else
+        cluster_go_on(ABSENT, true);
+    cluster_wait_ms(MERGE_MS);
+}
+
+static void end_session(uint32_t node, enum ending ending)
+{
+    if (ending == CLEAN_SESSION)
+        cluster_disconnect(devices_open(node, (struct device){.is_fresh = true}));
+    else if (ending == FRESH_THEN_EXPIRED)
+        cluster_disconnect(devices_open(node, (struct device){.is_fresh = true, .expiry_s = 1}));
+    else if (ending == FRESH_THEN_CLOSED)
+        devices_goodbye(devices_open(node, DURABLE(.is_fresh = true)), (struct client_goodbye){0});
+    else
+        devices_goodbye(devices_resume(node, DURABLE()), (struct client_goodbye){0});
+    cluster_wait_ms(FAILOVER_MS);
+}
+
+static void play(enum fault fault, enum ending ending, enum writer_fate fate, uint32_t copies)
+{
+    start_with_copies(copies);
+    strand_session(fault);
+    end_session(1, ending);
+    if (fate == CRASHES)
+        cluster_crash(1);
+    else if (fate == LEAVES)
+        cluster_tell(cluster_connect(1), MESH_STOP);
+    cluster_wait_ms(fate == STAYS ? 0 : FAILOVER_MS);
+    end_fault(fault);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0,
+                 "fault %d, ending %d, fate %d, %u copies", fault, ending, fate, copies);
+    uint32_t device = devices_open(ABSENT, DURABLE());
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "");
+    cluster_end();
+    devices_begin();
+}
+
+static void play_all(enum fault fault)
+{
+    for (int ending = 0; ending < ENDINGS; ending++)
+        for (int fate = 0; fate < WRITER_FATES; fate++)
+            for (uint32_t copies = ending == RESUMED_THEN_CLOSED; copies <= 2; copies++)
+                play(fault, (enum ending)ending, (enum writer_fate)fate, copies);
+}
+
+Test(name_tombstones, end_a_copy_behind_a_partition)
+{
+    play_all(CUT);
+}
+
+Test(name_tombstones, end_a_copy_on_a_frozen_node)
+{
+    play_all(FREEZE);
+}
+
+Test(name_tombstones, spare_a_session_that_the_client_has_opened_since)
+{
+    start_with_copies(1);
+    strand_session(CUT);
+    end_session(1, CLEAN_SESSION);
+    cluster_disconnect(devices_subscriber(0, 1));
+    devices_emit(emitters_open(0), 1, "new");
+    end_fault(CUT);
+    uint32_t device = devices_resume(ABSENT, DURABLE());
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "new");
+}
+
+Test(name_tombstones, spare_a_copy_that_the_client_has_resumed_since)
+{
+    start_with_copies(1);
+    strand_session(CUT);
+    end_session(1, CLEAN_SESSION);
+    uint32_t device = devices_resume(ABSENT, DURABLE());
+    end_fault(CUT);
+    cr_assert_eq(devices_closed(device), 0);
+    devices_emit(emitters_open(0), 1, "new");
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "old new");
+}
+
+static uint32_t count_tombstones(void)
+{
+    uint32_t sum = 0;
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        sum += cluster_nodes[node].mesh->services->durable->tombstones.count;
+    return sum;
+}
+
+Test(name_tombstones, last_until_a_census_has_passed)
+{
+    start_with_copies(1);
+    strand_session(CUT);
+    end_session(1, CLEAN_SESSION);
+    cr_assert_eq(count_tombstones(), 1);
+    end_fault(CUT);
+    cr_assert_eq(count_tombstones(), 0);
+}
+
+Test(name_tombstones, end_with_the_hint_window)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.hint_window_ms = 60000;
+    start_with_copies(1);
+    strand_session(CUT);
+    end_session(1, CLEAN_SESSION);
+    cr_assert_eq(count_tombstones(), 1);
+    cluster_wait_ms(60000);
+    cr_assert_eq(count_tombstones(), 0);
+}
+
+Test(name_tombstones, are_not_left_by_clean_sessions_in_a_healthy_cluster)
+{
+    start_with_copies(1);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_disconnect(devices_open(node, (struct device){.is_fresh = true}));
+        cluster_wait_ms(10);
+        cr_assert_eq(count_tombstones(), 0);
+    }
+}
