@@ -148,6 +148,8 @@ static enum waiver ending_waiver(const struct fleet *fleet, struct inventory_ite
     const struct entry *entry = fleet_entry(fleet, item.number);
     if (is_unlearned(entry, receipt_of(fleet, item)))
         return WAIVER_UNLEARNED;
+    if (is_for_group(item) && check_groups_may_have_left(fleet, item.slot, entry))
+        return WAIVER_MEMBER_LEFT;
     if (is_outdated(fleet->world, entry))
         return WAIVER_EXPIRED;
     if (receipt_of(fleet, item)->is_dropped || fleet->deletions->counted_ns[node] >= since_ns)

@@ -225,6 +225,16 @@ static enum waiver member_waiver(const struct fleet *fleet, uint32_t slot,
     return member->ghost_ns >= since_ns ? WAIVER_MEMBER_LEFT : WAIVER_NONE;
 }
 
+bool check_groups_may_have_left(const struct fleet *fleet, uint32_t slot, const struct entry *entry)
+{
+    const struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];
+    for (uint32_t i = 0; i < fleet->count && receipt->level == 2; i++)
+        if ((receipt->assignees & DEVICE_BIT(i)) != 0 &&
+            fleet->members[slot - SLOT_GROUP][i].left_ns >= entry->sent_ns)
+            return true;
+    return false;
+}
+
 static enum waiver loss_waiver(const struct fleet *fleet, uint32_t slot, const struct entry *entry)
 {
     const struct receipt *receipt = &entry->groups[slot - SLOT_GROUP];

@@ -2,13 +2,15 @@
 
 /* The manual promises two things. Hints that are dropped at the end of the window are counted, in
  * `hints-dropped` under their client's name and in the metric `hints_dropped`. Later messages are
- * not counted, but their publisher's node logs the name of each client that it gives up.
+ * not counted, but their publisher's node logs the name of each client that it gives up. A copy
+ * that expires without a census is reported in the same way, by its host for all publishers.
  *
  * A period begins with a healthy cluster, so no window that opens in it can end before the period
  * is that old. An earlier line excuses nothing, because its hints were dropped too early. */
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "mesh/base/require.h"
 
@@ -48,7 +50,11 @@ static void on_notice(void *state, struct world *world, uint32_t node,
     struct hint_window *window = of_this_period(fleet);
     uint64_t messages = notice->values[2];
     window->logged += messages;
-    if (!span_equal(notice->texts[0], span_text("sessions.hint_window has passed")) ||
+    static const char expired[] = "the session has expired while";
+    bool has_expired = notice->texts[0].bytes >= sizeof expired &&
+                       memcmp(notice->texts[0].data, expired, sizeof expired - 1) == 0;
+    if ((!has_expired &&
+         !span_equal(notice->texts[0], span_text("sessions.hint_window has passed"))) ||
         world->now_ns < earliest_end_ns(fleet))
         return;
     for (uint32_t i = 0; i < fleet->count; i++) {
@@ -57,7 +63,7 @@ static void on_notice(void *state, struct world *world, uint32_t node,
             continue;
         world_note(world, "n%u reports %" PRIu64 " expired hints of d%u", node, messages, i);
         window->counted[i] += messages;
-        window->loggers[i] |= NODE_BIT(node);
+        window->loggers[i] |= has_expired ? UINT32_MAX : NODE_BIT(node);
     }
 }
 

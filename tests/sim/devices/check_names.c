@@ -15,6 +15,16 @@ enum {
     ROWS_MAX = 1000,
 };
 
+/* Returns whether a lost node has lacked a ready successor at any time since then. */
+static bool was_node_missing(const struct fleet *fleet, uint64_t since_ns)
+{
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
+        if (fleet->incidents.lost_ns[node] != 0 &&
+            session_copies_was_unready(fleet, node, since_ns))
+            return true;
+    return false;
+}
+
 /* A session does not expire while a node is absent or silent, because that one might have a copy
  * that its client is using. */
 static enum waiver expiry_waiver(const struct fleet *fleet, const struct device *device)
@@ -22,6 +32,8 @@ static enum waiver expiry_waiver(const struct fleet *fleet, const struct device 
     if (holders_vanished(fleet, device, fleet_before(device->attempt_ns, EXPIRY_MARGIN_MS)) != 0)
         return WAIVER_NODE_LOST;
     uint64_t due_ns = fleet_before(device->ended_ns + device->expiry_s * SECOND_NS, SILENCE_MS);
+    if (was_node_missing(fleet, due_ns))
+        return WAIVER_NODE_LOST;
     enum waiver waiver = scope_trouble_waiver(
         fleet, scope_of_nodes(fleet, NODE_BIT(fleet->world->nodes_count) - 1,
                               due_ns > device->ended_ns ? due_ns : device->ended_ns));

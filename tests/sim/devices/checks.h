@@ -43,6 +43,10 @@ void check_groups_hung_up(struct fleet *fleet, const struct device *device);
 
 /* Returns whether the message needs no further verdict. */
 bool check_groups_settle(struct fleet *fleet, struct entry *entry);
+/* Returns whether a level 2 message was assigned to a member whose session has ended since. That
+ * member may have received it, so MQTT forbids passing it to another. */
+bool check_groups_may_have_left(const struct fleet *fleet, uint32_t slot,
+                                const struct entry *entry);
 
 /* check_retained.c: stored values and their replay (I64) */
 
