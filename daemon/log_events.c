@@ -108,6 +108,8 @@ static const struct notice_form forms[] = {
 #define NOTICES_DISCONNECTED NOTICES_CLOSED
 #define NOTICES_DISCONNECTED_MATCHING NOTICES_CLOSED_MATCHING
 #define NOTICES_SESSIONS_UNHOSTED .values = {NULL, NULL, "sessions"}
+#define NOTICES_NODE_REMOVED .texts = {"name", "by"}
+#define NOTICES_NODE_FORGOTTEN .texts = {"name"}, .is_rate_limited = true
 #define NOTICES_REBALANCE_STARTED .values = {"clients", "offline", "rate"}
 #define NOTICES_REBALANCE_FINISHED                                                                 \
     .texts = {"outcome"}, .values = {"clients", "offline", "evicted", "migrated"}

@@ -72,6 +72,8 @@
     X(sessions_unreplicated,                                                                       \
       "Durable sessions, and sessions with a will, that have no replica or await adoption.")       \
     X(sessions_overdue, "Durable sessions past their expiry that wait for all nodes to answer.")   \
+    X(nodes_absent, "Lost nodes that are expected back, and for which overdue sessions wait.")     \
+    X(nodes_forgotten, "Expected nodes that were forgotten because 1,024 others are absent.")      \
     X(sessions_unhosted, "Sessions of lost nodes that this node keeps but has no room to host.")   \
     X(sessions_migrated, "Offline sessions that this node has pushed to another one.")             \
     X(capacity_permille, "Use of sessions.max or of memory.inboxes, whichever is higher.")         \

@@ -54,6 +54,7 @@ static void redial_member(struct mesh *mesh, uint64_t instance)
 static void dispatch_member_event(struct mesh *mesh, const struct member_event *event)
 {
     const struct member *member = membership_find(mesh->membership, event->instance);
+    uint64_t incarnation = member == NULL ? 0 : member->incarnation;
     switch (event->kind) {
     case MEMBER_EVENT_JOINED:
         if (member == NULL)
@@ -75,7 +76,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
         features_member_gone(&mesh->context.features, event->instance);
         directory_member_failed(mesh->directory, event->instance);
         topics_member_lost(mesh->topics, event->instance, false);
-        services_node_gone(mesh->services, event->instance, EVENT_MEMBER_FAILED);
+        services_node_gone(mesh->services, event->instance, incarnation, EVENT_MEMBER_FAILED);
         shared_config_members_gone(mesh->shared, event->instance);
         report_members_changed(mesh, false);
         break;
@@ -84,7 +85,7 @@ static void dispatch_member_event(struct mesh *mesh, const struct member_event *
         features_member_gone(&mesh->context.features, event->instance);
         directory_member_gone(mesh->directory, event->instance);
         topics_member_lost(mesh->topics, event->instance, true);
-        services_node_gone(mesh->services, event->instance,
+        services_node_gone(mesh->services, event->instance, incarnation,
                            event->kind == MEMBER_EVENT_LEFT ? EVENT_MEMBER_LEFT
                                                             : EVENT_MEMBER_REPLACED);
         shared_config_members_gone(mesh->shared, event->instance);

@@ -399,6 +399,13 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "This node keeps sessions of a lost node, such as `session`, but has no room to host "       \
       "them. At most once per minute.",                                                            \
       "their clients cannot resume them; add a node, or raise sessions.max")                       \
+    X(NODE_REMOVED, warn, "node-removed", "name by",                                               \
+      "An operator has declared a lost node ended, with `weftctl node remove`.",                   \
+      "sessions no longer wait for this node; if it is only cut off, its sessions can expire")     \
+    X(NODE_FORGOTTEN, warn, "node-forgotten", "name",                                              \
+      "More than 1,024 nodes are absent, so this one is no longer expected. At most 20 lines "     \
+      "per minute.",                                                                               \
+      "sessions no longer wait for this node; stop nodes with TERM, so that they leave")           \
     X(REBALANCE_STARTED, info, "rebalance-started", "clients offline rate",                        \
       "A rebalancing round has begun. The counts are this node's.", "")                            \
     X(REBALANCE_FINISHED, info, "rebalance-finished", "outcome clients offline evicted migrated",  \

@@ -121,7 +121,21 @@ void report_status(struct mesh *mesh)
     mesh->services->status = status;
 }
 
-static struct member_row row_of(const struct member *member)
+bool report_is_removed(const void *mesh, uint64_t instance)
+{
+    return lost_nodes_is_removed(&((const struct mesh *)mesh)->services->env, instance);
+}
+
+/* A removed member is shown as one that has left, which every client and alert knows to ignore. For
+ * gossip it stays dead, because a member that has left could never return. */
+static enum member_state state_of(const struct mesh *mesh, const struct member *member)
+{
+    return member->state == MEMBER_DEAD && report_is_removed(mesh, member->instance)
+               ? MEMBER_LEFT
+               : member->state;
+}
+
+static struct member_row row_of(const struct mesh *mesh, const struct member *member)
 {
     return (struct member_row){
         .name = span_text(member->name),
@@ -130,7 +144,7 @@ static struct member_row row_of(const struct member *member)
         .address = span_text(member->gossip_address),
         .instance = member->instance,
         .incarnation = member->incarnation,
-        .state = (uint8_t)member->state,
+        .state = (uint8_t)state_of(mesh, member),
         .sessions = member->sessions,
         .lag_us = member->lag_us,
         .rtt_us = member->rtt_us,
@@ -146,7 +160,7 @@ static void list_members(struct mesh *mesh, bool includes_gone, struct command_r
     struct writer writer;
     const struct member *member = NULL;
     while ((member = membership_next(mesh->membership, member)) != NULL) {
-        struct member_row row = row_of(member);
+        struct member_row row = row_of(mesh, member);
         if (includes_gone || is_live(member)) {
             bytes += 4 + schema_measure(&member_row_schema, &row);
             total++;
@@ -156,7 +170,7 @@ static void list_members(struct mesh *mesh, bool includes_gone, struct command_r
     if (!command_result_start_rows(&mesh->context, bytes, &writer, reply))
         return;
     while ((member = membership_next(mesh->membership, member)) != NULL) {
-        struct member_row row = row_of(member);
+        struct member_row row = row_of(mesh, member);
         bool fits = 4 + schema_measure(&member_row_schema, &row) <= writer.left;
         if (fits && (includes_gone || is_live(member)))
             schema_group_encode(&member_row_schema, &row, &writer);
@@ -213,7 +227,7 @@ static void list_verdicts(struct mesh *mesh, struct span name, struct command_re
             "no member of that name is known; MEMBERS with includes_gone lists them");
         return;
     }
-    reply->result.state = (uint8_t)member->state;
+    reply->result.state = (uint8_t)state_of(mesh, member);
     uint64_t instance = member->instance; /* `member` is valid only until the next one is read */
     while ((verdict = membership_verdict(mesh->membership, instance, count)) != NULL) {
         struct verdict_row row = verdict_row_of(mesh, verdict, helpers);
@@ -319,8 +333,8 @@ static struct span encode_member_rows(struct mesh *mesh)
     const struct member *member = NULL;
     while (count < STATS_MEMBERS_MAX &&
            (member = membership_next(mesh->membership, member)) != NULL) {
-        struct member_row row = row_of(member);
-        if (member->state == MEMBER_LEFT)
+        struct member_row row = row_of(mesh, member);
+        if (row.state == MEMBER_LEFT)
             continue;
         bytes += 4 + schema_measure(&member_row_schema, &row);
         count++;
@@ -331,8 +345,8 @@ static struct span encode_member_rows(struct mesh *mesh)
     writer_init(&writer, rows, bytes);
     member = NULL;
     while (written < count && (member = membership_next(mesh->membership, member)) != NULL) {
-        struct member_row row = row_of(member);
-        if (member->state == MEMBER_LEFT)
+        struct member_row row = row_of(mesh, member);
+        if (row.state == MEMBER_LEFT)
             continue;
         schema_group_encode(&member_row_schema, &row, &writer);
         written++;
@@ -361,6 +375,14 @@ void report_stats(struct mesh *mesh, struct mesh_stats *stats)
     };
     for (int state = MEMBER_ALIVE; state <= MEMBER_LEFT; state++)
         stats->members[state] = membership_in_state(mesh->membership, (enum member_state)state);
+    for (uint32_t i = 0; i < mesh->services->lost_nodes.count; i++) {
+        const struct member *member =
+            membership_find(mesh->membership, mesh->services->lost_nodes.all[i].node.instance);
+        if (member != NULL && state_of(mesh, member) != member->state) {
+            stats->members[MEMBER_DEAD]--;
+            stats->members[MEMBER_LEFT]++;
+        }
+    }
     fill_memory_stats(&context->memory, stats);
     memcpy(stats->counters, context->counters, sizeof stats->counters);
 }

@@ -28,4 +28,7 @@ void report_inboxes(struct mesh *mesh);
 /* Copies the outbox's totals to the counters. */
 void report_totals(struct mesh *mesh);
 
+/* Returns whether an operator has removed that node. `mesh` is a struct mesh. */
+bool report_is_removed(const void *mesh, uint64_t instance);
+
 #endif

@@ -21,6 +21,7 @@
 #include "mesh/requests/request_recovery.h"
 #include "mesh/requests/scatter.h"
 #include "mesh/requests/scatter_local.h"
+#include "mesh/service_base/lost_reports.h"
 #include "mesh/service_base/peers.h"
 #include "mesh/sessions/restoration.h"
 
@@ -55,6 +56,7 @@ struct services *services_new(struct context *context, struct sessions *sessions
     requests->report_gaps = command_coverage_of_request;
     requests->gaps_owner = commands;
     tombstones_init(&services->env);
+    lost_reports_init(&services->env);
     commands->on_timeout = commands_due;
     requests->on_timeout = request_recovery_due;
     distribute_env(services);
@@ -125,6 +127,7 @@ void services_destroy(struct services **services)
     command_jobs_clear(&self->commands);
     command_commit_clear(&self->commands);
     tombstones_clear(&self->env);
+    lost_reports_clear(&self->env);
     grant_confirm_clear(&self->grants);
     listeners_clear(&self->events);
     event_subscriptions_clear(&self->events);
@@ -163,10 +166,11 @@ void services_node_suspected(struct services *services, uint64_t instance, bool 
                      is_suspected ? EVENT_MEMBER_SUSPECTED : EVENT_MEMBER_REFUTED, node);
 }
 
-void services_node_gone(struct services *services, uint64_t instance, enum event_member event_type)
+void services_node_gone(struct services *services, uint64_t instance, uint64_t incarnation,
+                        enum event_member event_type)
 {
     struct node *node = peers_find(&services->peers, instance);
-    lost_nodes_gone(&services->env, instance, event_type != EVENT_MEMBER_FAILED);
+    lost_nodes_gone(&services->env, instance, incarnation, event_type != EVENT_MEMBER_FAILED);
     event_subscriptions_node_gone(&services->events, instance);
     durable_node_gone(services->durable, instance, event_type != EVENT_MEMBER_FAILED);
     if (node == NULL || instance == services->env.context->instance)

@@ -47,7 +47,8 @@ void services_node_suspected(struct services *services, uint64_t instance, bool 
 
 /* Removes a member that failed, left or was replaced, if it is still known. Requests from it end,
  * and requests to it are lost. */
-void services_node_gone(struct services *services, uint64_t instance, enum event_member event_type);
+void services_node_gone(struct services *services, uint64_t instance, uint64_t incarnation,
+                        enum event_member event_type);
 
 /* Handles the loss of a forward link: sent messages may be lost, unsent ones are rerouted. */
 void services_link_lost(struct services *services, uint64_t instance);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/ctl/cmd_remove.h"
 #include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
 #include "client/ctl/storage_check.h"
@@ -768,8 +769,9 @@ static enum verdict verdict_of_error(enum weft_error error)
     return error == WEFT_ACCESS_DENIED ? VERDICT_UNKNOWN : VERDICT_CRITICAL;
 }
 
-/* Probes the cluster once and describes the result in *text. */
-static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text, size_t text_bytes)
+/* Probes the cluster once. Describes the result in *text, and overdue sessions in *note. */
+static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text, size_t text_bytes,
+                                  char *note)
 {
     const struct weft_result *result = weft_status_wait(ctl->client, ctl->timeout_ms);
     if (result->error != WEFT_OK) {
@@ -778,6 +780,7 @@ static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text
         return verdict_of_error(result->error);
     }
     struct cluster_view view = cmd_node_cluster_view(result);
+    cmd_remove_note(result, note);
     bool are_all_ready = view.ready == view.nodes;
     if (view.ready >= expected && are_all_ready)
         (void)snprintf(text, text_bytes, "%u nodes ready%s, hashes %s", view.ready,
@@ -813,10 +816,11 @@ static bool is_elsewhere(const struct ctl *ctl)
 }
 
 /* Probes the cluster, unless the requested node itself is not ready. */
-static enum verdict check_cluster(struct ctl *ctl, uint32_t expected, char *text, size_t text_bytes)
+static enum verdict check_cluster(struct ctl *ctl, uint32_t expected, char *text, size_t text_bytes,
+                                  char *note)
 {
     if (!is_elsewhere(ctl))
-        return probe_cluster(ctl, expected, text, text_bytes);
+        return probe_cluster(ctl, expected, text, text_bytes, note);
     (void)snprintf(text, text_bytes, "the node at %s is not ready; the node %s is", ctl->servers,
                    weft_node(ctl->client));
     return VERDICT_CRITICAL;
@@ -877,11 +881,14 @@ int cmd_node_cluster_check(struct ctl *ctl)
         /* A probe can be lost while a link is rebuilt, so it leaves time for another. */
         uint32_t whole_ms = ctl->timeout_ms;
         ctl->timeout_ms = whole_ms / 2 < least_ms ? least_ms : whole_ms / 2;
-        enum verdict verdict = check_cluster(ctl, (uint32_t)expected, text, sizeof text);
+        char note[CMD_REMOVE_NOTE_BYTES] = "";
+        enum verdict verdict = check_cluster(ctl, (uint32_t)expected, text, sizeof text, note);
         ctl->timeout_ms = whole_ms;
         uint64_t now_ms = ctl_now_ms();
-        if (verdict == VERDICT_OK || now_ms >= end_ms)
+        if (verdict == VERDICT_OK || now_ms >= end_ms) {
+            (void)fputs(note, stderr); /* scripts compare the verdict's line */
             return print_verdict(ctl, add_storage(ctl, verdict, text, sizeof text), text);
+        }
         uint32_t left_ms = (uint32_t)(end_ms - now_ms);
         ctl->timeout_ms = left_ms < least_ms ? least_ms : left_ms;
         pause_between_probes(ctl);

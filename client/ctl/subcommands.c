@@ -17,6 +17,7 @@
 #include "client/ctl/cmd_migrate.h"
 #include "client/ctl/cmd_node.h"
 #include "client/ctl/cmd_rebalance.h"
+#include "client/ctl/cmd_remove.h"
 #include "client/ctl/cmd_req.h"
 #include "client/ctl/cmd_room.h"
 #include "client/ctl/cmd_session.h"
@@ -471,6 +472,12 @@ static const struct subcommand subcommands[] = {
      "Starts a round and waits for its end; the round continues if weftctl is interrupted. Exit 1: "
      "the cluster stays unbalanced.\n",
      rebalance_options, cmd_rebalance_run},
+    {"node", "remove", "NAME", 1, 1, SUBCOMMAND_ACTION, "declare that a dead node will not return",
+     "  weftctl node remove eu-c\n\n"
+     "Expiry, alerts, config push and backups no longer wait for it. A node that is only cut off "
+     "looks dead too, so check its machine first. If it returns, it is a member again. Needs the "
+     "permission configure. Exit 1: a member sees it alive. Exit 3: no such lost node.\n",
+     NULL, cmd_remove_run},
     {"session", "ls", NULL, 0, 0, SUBCOMMAND_LISTING, "list the sessions of all nodes",
      "  weftctl session ls\n"
      "  weftctl session ls -f \"tier is 'trial' and not has desk\" --keys '*U'\n"

@@ -108,6 +108,7 @@ static const char *const metrics_gauge_names[COUNTERS] = {
     [COUNTER_sessions_offline] = "sessions_offline",
     [COUNTER_sessions_unreplicated] = "sessions_unreplicated",
     [COUNTER_sessions_overdue] = "sessions_overdue",
+    [COUNTER_nodes_absent] = "nodes_absent",
     [COUNTER_sessions_unhosted] = "sessions_unhosted",
     [COUNTER_capacity_permille] = "capacity_ratio",
     [COUNTER_rebalance_active] = "rebalance_active",

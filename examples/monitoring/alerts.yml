@@ -29,7 +29,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $value }} nodes of the mesh are dead"
-          todo: "`weftctl node ls --all` names them. Start them again. A node that is gone for good is forgotten after gossip.tombstone_h; stop nodes with TERM, so that they leave."
+          todo: "`weftctl node ls --all` names them. Start them again, or run `weftctl node remove NAME` for one that is gone for good. Stop nodes with TERM, so that they leave."
 
       - alert: WeftMeshSplit
         expr: max by (job) (weft_members{state="alive"}) != min by (job) (weft_members{state="alive"})

@@ -13,6 +13,7 @@
 #include "mesh/queue/fanout.h"
 #include "mesh/requests/local_handlers.h"
 #include "mesh/requests/requests.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/session_match.h"
 #include "mesh/topics/index/subscription_index.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
@@ -247,10 +248,27 @@ void command_query_session(struct commands *commands, const struct session *sess
     reply->rows.bytes -= rows.writer.left;
 }
 
+static struct span join_expected(const struct service_env *env,
+                                 uint8_t text[EXPECTED_NAMES_BYTES_MAX])
+{
+    struct writer writer;
+    writer_init(&writer, text, EXPECTED_NAMES_BYTES_MAX);
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
+        const struct lost_node *lost = &env->lost_nodes->all[i];
+        if (!lost_nodes_is_expected(env, lost) || lost->node.name_bytes >= writer.left)
+            continue;
+        if (writer.left < EXPECTED_NAMES_BYTES_MAX)
+            writer_u8(&writer, ',');
+        writer_span(&writer, peers_name(&lost->node));
+    }
+    return span_of(text, EXPECTED_NAMES_BYTES_MAX - writer.left);
+}
+
 static void query_status(struct commands *commands, struct command_result *reply)
 {
     const struct mesh_config *config = commands->env.context->config;
     struct rows rows = {.schema = &status_row_schema};
+    uint8_t expected[EXPECTED_NAMES_BYTES_MAX];
     struct status_row row = {
         .is_ready = commands->env.status->is_ready && !disk_sync_is_failing(commands->env.context),
         .members = commands->env.status->members,
@@ -271,6 +289,8 @@ static void query_status(struct commands *commands, struct command_result *reply
         .copies_due = session_replicator_waiting(commands->failover),
         .named_due = durable_sessions_due(commands->durable),
         .hints = commands->env.context->counters[COUNTER_hints],
+        .overdue = (uint32_t)commands->env.context->counters[COUNTER_sessions_overdue],
+        .expected = join_expected(&commands->env, expected),
         .wall_ms = commands->env.context->wall_ms,
         .everyone = span_text(config->rooms_everyone),
     };
@@ -301,6 +321,22 @@ static void run_rebalance(struct commands *commands, const struct command *comma
         for (size_t i = 0; i < sizeof values / sizeof values[0]; i++)
             rows_add(&rows, &values[i]);
     } while (!rows.is_writing && rows_start_writing(commands, &rows, reply));
+}
+
+static void remove_node(const struct service_env *env, const struct command *command,
+                        struct command_result *reply)
+{
+    bool is_changed;
+    if (peers_named(env->peers, command->node) != NULL) {
+        command_result_refuse(reply, ERROR_UNSATISFIED_CONSTRAINT,
+                              "this node has not declared that member dead; nothing was removed");
+        return;
+    }
+    reply->result.matched = lost_nodes_remove(env, command->node, command->dry_run, &is_changed);
+    reply->result.applied = is_changed;
+    if (is_changed)
+        outbox_notice(env->context->outbox, NOTICE_NODE_REMOVED, NULL,
+                      (struct span[3]){command->node, command->principal});
 }
 
 static void add_counter_rows(const struct commands *commands, struct rows *rows)
@@ -575,6 +611,9 @@ void command_query(struct commands *commands, const struct command *command,
         break;
     case COMMAND_REBALANCE:
         run_rebalance(commands, command, reply);
+        break;
+    case COMMAND_REMOVE_NODE:
+        remove_node(&commands->env, command, reply);
         break;
     case COMMAND_BACKUP:
         commands->on_backup(commands->backup_owner, command, reply);

@@ -139,7 +139,7 @@ static bool is_in_time(const struct commands *commands, struct command *command)
         peer_clock_left_ms(commands->env.context, command->timeout_ms, command->until_ms);
     if (left_ms > 0)
         command->timeout_ms = left_ms;
-    else if (command->verb == COMMAND_REBALANCE)
+    else if (command->verb == COMMAND_REBALANCE || command->verb == COMMAND_REMOVE_NODE)
         return false;
     return left_ms > 0 || !command_apply_is_change(command->verb);
 }
@@ -211,6 +211,7 @@ enum error commands_from_session(struct commands *commands, struct session *sess
     case COMMAND_LIST_SESSIONS:
         return command_gather_by_filter(commands, session, &command, message, timeout_ms);
     case COMMAND_REBALANCE:
+    case COMMAND_REMOVE_NODE:
     case COMMAND_STATUS:
     case COMMAND_COUNTERS:
     case COMMAND_BACKUP:

@@ -26,6 +26,7 @@
 #include "mesh/emit/hints.h"
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/routing_pause.h"
+#include "mesh/service_base/lost_reports.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_terms.h"
@@ -113,6 +114,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     struct name_key key;
     struct session_id closed;
     member_status_read(durable, handler);
+    lost_reports_note_entry(&durable->env, handler);
     if (entry.instance != durable->env.context->instance &&
         tombstones_parse(handler_index_path(handler), &closed))
         on_tombstone(durable, closed);
@@ -123,6 +125,7 @@ static void on_name_registered(void *self, const struct handler *handler)
         return;
     if (handler->shard->visibility == SHARD_LOST) /* a joiner is pulling it for hints */
         return;
+    lost_reports_enable(&durable->env);
     orphan_review_name_seen(durable, &key, &entry);
     name_tombstones_note_login(durable, &key, entry.name.number);
     if (entry.instance == durable->env.context->instance)
@@ -715,6 +718,10 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
         peer_sync_update(durable);
     if (durable->sync.phase != SYNC_DONE)
         return false;
+    lost_reports_review(&durable->env);
+    lost_nodes_settle(&durable->env,
+                      durable->sync.has_joined_established ||
+                          durable->file.age_ms > durable->env.context->config->hint_window_ms);
     durable->status.own.state = STATUS_SERVING;
     member_status_publish(durable);
     rebalance_members_changed(durable);

@@ -420,6 +420,7 @@ struct durable {
         uint64_t dumping;    /* handle of the session whose dump spans blocks; 0: none */
         uint32_t dumping_slot;
         bool is_dump_outdated;
+        uint64_t nodes_saved[DURABLE_CHANNELS]; /* 1 + lost_nodes.changes then; 0: not yet */
     } file;
 
     struct {

@@ -43,11 +43,11 @@ static const struct node *find_keeper(const struct service_env *env, const struc
     const struct span name = peers_name(&host->node);
     const struct node *other = NULL;
     bool is_absent = name.bytes > 0 && peers_named(env->peers, name) == NULL;
-    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         const struct lost_node *lost = &env->lost_nodes->all[i];
-        if (lost_nodes_is_removed(env, lost->node.instance))
+        if (lost->state == LOST_REMOVED)
             is_absent = is_absent && !span_equal(peers_name(&lost->node), name);
-        else if (lost_nodes_may_return(env, lost->node.instance) &&
+        else if (lost_nodes_is_expected(env, lost) &&
                  lost->lost_ns < host->lost_ns + LOST_ORPHANED_MS * MS_NS)
             other = &lost->node;
     }
@@ -65,9 +65,13 @@ uint8_t named_control_lost_gaps(const struct durable *durable, const struct node
         if (node == NULL)
             continue;
         /* Shortly after the loss, a replica is probably about to be adopted, or this node has yet
-         * to learn that it was. Another round of the command then reaches the session. */
+         * to learn that it was. Another round of the command then reaches the session. A joiner
+         * tracks the host only since it has pulled its shard, which may be long after the loss. */
+        const struct lost_node *lost = lost_nodes_find(&durable->env, host->instance);
+        uint64_t lost_ns =
+            lost != NULL && lost->state == LOST_EXPECTED ? lost->lost_ns : host->lost_ns;
         bool is_recent = durable->env.context->config->copies_number > 0 &&
-                         durable_now_ns(durable) - host->lost_ns < LOST_OFFER_MS * MS_NS;
+                         durable_now_ns(durable) - lost_ns < LOST_OFFER_MS * MS_NS;
         gaps |= is_recent ? RESULT_GAP_SETTLING : RESULT_GAP_UNREACHABLE;
         if (keeper != NULL && !is_recent)
             *keeper = node;

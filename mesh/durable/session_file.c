@@ -10,6 +10,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/shard_file.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/service_base/lost_reports.h"
 
 /* An idle node records that it is running, because expiry timers stand still while it is not. */
 #define CLOCK_NS (60000 * MS_NS)
@@ -39,6 +40,29 @@ static void write_session(struct durable *durable, struct named *named,
     state_codec_write(durable, named, &durable->file.writers[channel], since, rank_of(named),
                       DURABLE_STAYS);
     named->is_in_file = true;
+}
+
+/* Writes the members and the expected nodes if they have changed. The stream of changes always ends
+ * with the latest list, so a dump needs only one. A drained node leaves an empty list. */
+static void write_nodes(struct durable *durable, enum durable_channel channel)
+{
+    const struct service_env *env = &durable->env;
+    uint64_t *saved = &durable->file.nodes_saved[channel];
+    uint64_t current = durable->file.is_emptied ? UINT64_MAX : 1 + env->lost_nodes->changes;
+    if (!env->lost_nodes->is_shared || *saved == current ||
+        (channel == DURABLE_DUMP && (*saved != 0 || durable->file.is_emptied)))
+        return;
+    size_t bytes = durable->file.is_emptied ? 0 : lost_reports_save(env, NULL);
+    uint8_t *list = memory_new(&env->context->memory, MEMORY_TABLES, bytes + 1);
+    struct writer writer;
+    require_memory(list);
+    writer_init(&writer, list, bytes);
+    if (bytes > 0)
+        (void)lost_reports_save(env, &writer);
+    op_stream_write(&durable->file.writers[channel],
+                    &(struct durable_op){.type = DURABLE_EXPECTED, .bytes = span_of(list, bytes)});
+    memory_free(&env->context->memory, MEMORY_TABLES, list, bytes + 1);
+    *saved = current;
 }
 
 /* Moves chunks into the block until it is full. */
@@ -98,6 +122,7 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
     }
     if (durable->file.round_left == 0)
         op_stream_forget(ops);
+    write_nodes(durable, DURABLE_CHANGES);
     shard_file_write(durable, DURABLE_CHANGES);
     durable->file.is_continuing = false;
     if (ops->first == NULL && !is_clock_due(durable))
@@ -133,7 +158,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
         op_stream_writer_clear(ops);
         shard_file_clear(durable, DURABLE_DUMP);
         op_stream_forget(&durable->file.writers[DURABLE_CHANGES]); /* the new file lacks them */
-        durable->file.dumping = 0;
+        durable->file.dumping = durable->file.nodes_saved[DURABLE_DUMP] = 0;
     }
     if (durable->file.dumping != 0 && ops->first == NULL)
         finish_dump(durable);
@@ -145,6 +170,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
         last = named;
     }
     if (ops->first == NULL) { /* all sessions are written */
+        write_nodes(durable, DURABLE_DUMP);
         shard_file_write(durable, DURABLE_DUMP);
         *cursor = ops->first == NULL ? *cursor : UINT32_MAX;
     }
@@ -169,6 +195,8 @@ static void restore_op(struct durable *durable, const struct op_reader *reader,
     struct named *named = named_find_replica(durable, NULL, op->handle);
     if (op->type == DURABLE_SHARD)
         shard_file_read(durable, (enum durable_channel)(reader - durable->file.readers), op);
+    if (op->type == DURABLE_EXPECTED)
+        lost_reports_load(&durable->env, op->bytes);
     if (op->type == DURABLE_DROP && named != NULL)
         named_destroy(durable, named);
     if (op->type != DURABLE_STATE || !state_codec_is_valid(op) || op->kept_bytes > 0)

@@ -380,7 +380,8 @@ void emitter_node_joined(struct emitter *emitter, const struct node *node)
     if (peer->barrier.was_absent)
         emitter->retained.returned_ns = peer->returned_ns = emit_now_ns(emitter);
     peer->barrier.was_dead =
-        lost_nodes_may_return(&emitter->env, node->instance) &&
+        (lost_nodes_may_return(&emitter->env, node->instance) ||
+         lost_nodes_is_removed(&emitter->env, node->instance)) &&
         features_of_peer(&emitter->env.context->features, node->instance, FEATURE_HINTS);
     barrier_report_absence(emitter, peer);
     emitter->is_congested = true; /* its link may not be up yet */

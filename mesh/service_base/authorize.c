@@ -41,6 +41,7 @@ enum permission authorize_of_command(uint8_t verb)
     case COMMAND_GET_SHARED:
     case COMMAND_PUSH_SHARED:
     case COMMAND_BACKUP:
+    case COMMAND_REMOVE_NODE:
         return PERMISSION_CONFIGURE;
     case COMMAND_ROOM_USERS:
     case COMMAND_ROOMS:

@@ -1,133 +1,386 @@
-/* lost_nodes.c - a small table, searched linearly. */
+/* lost_nodes.c - a small table, searched linearly.
+ *
+ * (L1) An instance has at most one record, and no record has the name of a member.
+ * (L2) For one instance, ENDED always wins over EXPECTED. Otherwise the higher incarnation wins,
+ *      and then REMOVED. A removal therefore covers one absence, and not the next one.
+ * (L3) A report of a known absence does not change its window. A record outlives its window, so
+ *      that a member whose clock is ahead cannot start it again. */
 #include "mesh/service_base/lost_nodes.h"
 
 /* A node that refuses connections is declared dead well within this time. An older refusal had
  * another cause, such as a proxy's restart. */
 #define REFUSAL_NS (10000 * MS_NS)
 
-static struct lost_node *find_lost(const struct service_env *env, uint64_t instance)
+#define HOUR_NS (3600000 * MS_NS)
+
+static uint64_t window_ns(const struct service_env *env)
 {
-    for (uint32_t i = 0; i < LOST_NODES_MAX && instance != 0; i++) {
+    return env->context->config->hint_window_ms * MS_NS;
+}
+
+static uint64_t age_ns(const struct service_env *env, const struct lost_node *lost)
+{
+    return env->context->now_ns - lost->lost_ns + lost->age_ns;
+}
+
+static uint64_t left_ns(const struct service_env *env, const struct lost_node *lost)
+{
+    if (lost == NULL || lost->state != LOST_EXPECTED || age_ns(env, lost) >= window_ns(env))
+        return 0;
+    return window_ns(env) - age_ns(env, lost);
+}
+
+/* A removal must outlast the tombstones of all members, which did not see the loss at one time. */
+static bool is_obsolete(const struct service_env *env, const struct lost_node *lost)
+{
+    bool has_tombstone = lost->source == LOST_WITNESSED || lost->state == LOST_REMOVED;
+    uint64_t tombstone_ns = (env->context->config->gossip.tombstone_h + 1) * HOUR_NS;
+    return age_ns(env, lost) >= 2 * window_ns(env) &&
+           (!has_tombstone || age_ns(env, lost) >= tombstone_ns);
+}
+
+/* ---- the table ---- */
+
+struct lost_node *lost_nodes_find(const struct service_env *env, uint64_t instance)
+{
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         if (env->lost_nodes->all[i].node.instance == instance)
             return &env->lost_nodes->all[i];
     }
     return NULL;
 }
 
-/* Returns a free entry, or else that of the earliest loss. */
-static struct lost_node *find_oldest(const struct service_env *env)
+void lost_nodes_review_at(const struct service_env *env, uint64_t at_ns)
 {
-    struct lost_node *all = env->lost_nodes->all, *oldest = all;
-    for (uint32_t i = 1; i < LOST_NODES_MAX; i++) {
-        if (all[i].lost_ns < oldest->lost_ns)
-            oldest = &all[i];
+    struct deadline *review = &env->lost_nodes->review;
+    if (!timer_wheel_is_set(review) || review->at_ns > at_ns)
+        timer_wheel_set(env->context->deadlines, review, at_ns);
+}
+
+static void note_change(const struct service_env *env)
+{
+    env->lost_nodes->changes++;
+    lost_nodes_review_at(env, env->context->now_ns);
+}
+
+static void delete_record(const struct service_env *env, struct lost_node *lost)
+{
+    *lost = env->lost_nodes->all[--env->lost_nodes->count];
+    note_change(env);
+}
+
+static bool grow_table(const struct service_env *env)
+{
+    struct lost_nodes *table = env->lost_nodes;
+    uint32_t capacity = table->capacity == 0 ? 4 : 2 * table->capacity;
+    struct lost_node *all =
+        capacity > LOST_NODES_MAX
+            ? NULL
+            : memory_resize(&env->context->memory, MEMORY_MEMBERS, table->all,
+                            table->capacity * sizeof *all, capacity * sizeof *all);
+    if (all == NULL)
+        return false;
+    table->all = all;
+    table->capacity = capacity;
+    return true;
+}
+
+/* Returns the oldest record, and if possible one of a node that is not expected. NULL: none. */
+static struct lost_node *find_victim(const struct service_env *env)
+{
+    struct lost_node *victim = NULL;
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
+        struct lost_node *lost = &env->lost_nodes->all[i];
+        if (victim == NULL || left_ns(env, lost) < left_ns(env, victim) ||
+            (left_ns(env, lost) == left_ns(env, victim) && lost->lost_ns < victim->lost_ns))
+            victim = lost;
     }
-    return oldest;
+    return victim;
 }
 
-void lost_nodes_restore(const struct service_env *env, uint64_t instance)
+static void report_forgotten(const struct service_env *env, const struct lost_node *lost)
 {
-    *find_oldest(env) = (struct lost_node){.node.instance = instance,
-                                           .lost_ns = env->context->now_ns,
-                                           .is_restored = true,
-                                           .is_vacated = true};
+    count(env->context, COUNTER_nodes_forgotten);
+    outbox_notice(env->context->outbox, NOTICE_NODE_FORGOTTEN, NULL,
+                  (struct span[3]){peers_name(&lost->node)});
 }
 
-void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance)
+/* Adds a record, or replaces that of its instance. In a full table, only a witnessed loss displaces
+ * an expected node. Reports would otherwise displace each other again at every review. */
+static void store_record(const struct service_env *env, const struct lost_node *record)
 {
-    struct lost_node *lost = find_lost(env, instance);
-    if (lost != NULL && lost->is_restored)
-        *lost = (struct lost_node){0};
+    struct lost_nodes *table = env->lost_nodes;
+    struct lost_node *lost = lost_nodes_find(env, record->node.instance);
+    bool is_witnessed = record->source == LOST_WITNESSED;
+    if (lost == NULL && (table->count < table->capacity || grow_table(env))) {
+        lost = &table->all[table->count++];
+    } else if (lost == NULL) {
+        lost = find_victim(env);
+        if (lost == NULL ||
+            (!is_witnessed && (left_ns(env, lost) > 0 || left_ns(env, record) == 0))) {
+            if (record->source != LOST_LEARNED && left_ns(env, record) > 0)
+                report_forgotten(env, record); /* a member's report is offered again */
+            return;
+        }
+        if (left_ns(env, lost) > 0)
+            report_forgotten(env, lost);
+    }
+    *lost = *record;
+    note_change(env);
 }
 
-void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms)
+void lost_nodes_expire(const struct service_env *env)
 {
-    if (left_ms == 0 || instance == 0 || peers_find(env->peers, instance) != NULL ||
-        find_lost(env, instance) != NULL)
-        return;
-    /* It was lost before any loss that this node has seen. */
-    *find_oldest(env) =
-        (struct lost_node){.node.instance = instance,
-                           .lost_ns = 1,
-                           .reported_until_ns = env->context->now_ns + left_ms * MS_NS,
-                           .is_vacated = true};
+    for (uint32_t i = env->lost_nodes->count; i-- > 0;) {
+        if (is_obsolete(env, &env->lost_nodes->all[i]))
+            delete_record(env, &env->lost_nodes->all[i]);
+    }
+    if (env->lost_nodes->count == 0)
+        lost_nodes_clear(env);
 }
 
-void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_permanent)
+void lost_nodes_clear(const struct service_env *env)
+{
+    struct lost_nodes *table = env->lost_nodes;
+    memory_free(&env->context->memory, MEMORY_MEMBERS, table->all,
+                table->capacity * sizeof *table->all);
+    table->all = NULL;
+    table->count = table->capacity = 0;
+}
+
+/* ---- what this node sees ---- */
+
+void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t incarnation,
+                     bool is_permanent)
 {
     const struct node *node = peers_find(env->peers, instance);
-    struct lost_node *lost = find_lost(env, instance);
+    struct lost_node *lost = lost_nodes_find(env, instance);
     uint64_t now_ns = env->context->now_ns;
-    if (is_permanent && lost != NULL)
-        *lost = (struct lost_node){0};
-    if (is_permanent || node == NULL || instance == env->context->instance)
+    if (is_permanent && lost != NULL) {
+        lost->state = LOST_ENDED;
+        lost->source = LOST_LEARNED;
+        lost->is_vacated = true;
+        note_change(env);
+    }
+    if (node == NULL || instance == env->context->instance)
         return;
-    env->lost_nodes->is_unreplaced = true;
-    lost = find_oldest(env);
-    *lost = (struct lost_node){
+    env->lost_nodes->is_unreplaced = env->lost_nodes->is_unreplaced || !is_permanent;
+    const struct lost_node record = {
         .node = *node,
+        .state = is_permanent ? LOST_ENDED : LOST_EXPECTED,
+        .source = is_permanent ? LOST_LEARNED : LOST_WITNESSED,
+        .incarnation = incarnation,
+        .lost_ms = env->context->wall_ms,
         .lost_ns = now_ns,
-        .is_vacated = node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS,
+        .is_vacated =
+            is_permanent || (node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS),
     };
+    env->lost_nodes->changes++;
+    store_record(env, &record);
 }
 
 void lost_nodes_returned(const struct service_env *env, uint64_t instance)
 {
-    struct lost_node *lost = find_lost(env, instance);
-    env->lost_nodes->is_unreplaced = false;
-    if (lost == NULL)
-        return;
-    *lost = (struct lost_node){0};
-    env->lost_nodes->returned_ns = env->context->now_ns;
+    struct lost_nodes *table = env->lost_nodes;
+    const struct node *node = peers_find(env->peers, instance);
+    table->is_unreplaced = false;
+    table->changes++;
+    for (uint32_t i = table->count; node != NULL && i-- > 0;) {
+        struct lost_node *lost = &table->all[i];
+        bool is_same = lost->node.instance == instance;
+        if (is_same && lost->state != LOST_ENDED && lost->source != LOST_FILE_MEMBER)
+            table->returned_ns = env->context->now_ns;
+        if (is_same || span_equal(peers_name(&lost->node), peers_name(node)))
+            delete_record(env, lost);
+    }
+    if (table->is_shared) /* the reports in its shard may count again */
+        lost_nodes_review_at(env, env->context->now_ns);
 }
 
 void lost_nodes_refused(const struct service_env *env, uint64_t instance)
 {
     struct node *node = peers_find(env->peers, instance);
-    struct lost_node *lost = find_lost(env, instance);
+    struct lost_node *lost = lost_nodes_find(env, instance);
     if (node != NULL)
         node->refused_ns = env->context->now_ns;
     if (lost != NULL)
         lost->is_vacated = true;
 }
 
+bool lost_nodes_remove(const struct service_env *env, struct span name, bool is_dry,
+                       bool *is_changed)
+{
+    bool is_found = false;
+    *is_changed = false;
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
+        struct lost_node *lost = &env->lost_nodes->all[i];
+        if (!span_equal(peers_name(&lost->node), name))
+            continue;
+        is_found = true;
+        if (is_dry || lost->state == LOST_REMOVED)
+            continue;
+        lost->state = LOST_REMOVED;
+        lost->source = lost->source == LOST_WITNESSED ? LOST_WITNESSED : LOST_LEARNED;
+        lost->is_vacated = *is_changed = true;
+        note_change(env);
+    }
+    if (*is_changed && lost_nodes_first_expected(env) == 0)
+        env->lost_nodes->is_unreplaced = false;
+    return is_found;
+}
+
+/* ---- what it learns from others ---- */
+
+static struct lost_node record_of(const struct service_env *env, const struct lost_report *report,
+                                  enum lost_source source)
+{
+    const struct context *context = env->context;
+    struct lost_node record = {
+        .node = {.instance = report->instance, .name_bytes = (uint8_t)report->name.bytes},
+        .state = report->state,
+        .source = source,
+        .incarnation = report->incarnation,
+        .lost_ms = report->lost_ms < context->wall_ms ? report->lost_ms : context->wall_ms,
+        .is_vacated = true, /* this node has never routed commands to it */
+    };
+    uint64_t ago_ms = context->wall_ms - record.lost_ms;
+    uint64_t ago_ns = ago_ms < INT64_MAX / MS_NS ? ago_ms * MS_NS : INT64_MAX;
+    memcpy(record.node.name, report->name.data, report->name.bytes);
+    record.lost_ns = ago_ns < context->now_ns ? context->now_ns - ago_ns : 1;
+    record.age_ns = ago_ns - (context->now_ns - record.lost_ns);
+    return record;
+}
+
+/* Incarnations start over when all nodes restart, and clocks differ, so both must agree. */
+static bool is_successor(const struct lost_node *later, const struct lost_node *earlier)
+{
+    return later->node.instance != earlier->node.instance &&
+           later->incarnation > earlier->incarnation && later->lost_ms > earlier->lost_ms &&
+           span_equal(peers_name(&later->node), peers_name(&earlier->node));
+}
+
+/* (L2) */
+static bool is_newer(const struct lost_node *record, const struct lost_node *known)
+{
+    if (known->source > LOST_LEARNED)
+        return true;
+    if (record->state == LOST_ENDED ||
+        (known->state == LOST_ENDED && record->state == LOST_EXPECTED))
+        return known->state == LOST_EXPECTED;
+    if (record->incarnation != known->incarnation)
+        return record->incarnation > known->incarnation;
+    return record->state == LOST_REMOVED && known->state != LOST_REMOVED;
+}
+
+void lost_nodes_merge(const struct service_env *env, const struct lost_report *report,
+                      enum lost_source source)
+{
+    struct lost_node record = record_of(env, report, source);
+    const struct lost_node *known = lost_nodes_find(env, report->instance);
+    if ((known != NULL && !is_newer(&record, known)) || is_obsolete(env, &record) ||
+        peers_find(env->peers, report->instance) != NULL ||
+        peers_named(env->peers, report->name) != NULL)
+        return;
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
+        struct lost_node *other = &env->lost_nodes->all[i];
+        if (record.state == LOST_EXPECTED && is_successor(other, &record))
+            record.state = LOST_ENDED;
+        if (other->state == LOST_EXPECTED && is_successor(&record, other))
+            other->state = LOST_ENDED;
+    }
+    if (known != NULL && known->source == LOST_WITNESSED) {
+        struct lost_node merged = record.lost_ns > known->lost_ns ? record : *known;
+        merged.node = known->node;
+        merged.source = LOST_WITNESSED;
+        merged.state = record.state;
+        merged.incarnation = record.incarnation;
+        merged.is_vacated = known->is_vacated || record.state != LOST_EXPECTED;
+        record = merged;
+    }
+    store_record(env, &record);
+}
+
+void lost_nodes_settle(const struct service_env *env, bool is_file_outdated)
+{
+    for (uint32_t i = env->lost_nodes->count; i-- > 0;) {
+        struct lost_node *lost = &env->lost_nodes->all[i];
+        if (lost->source != LOST_FILE_ABSENT && lost->source != LOST_FILE_MEMBER)
+            continue;
+        lost->source = LOST_LEARNED;
+        note_change(env);
+        if (is_file_outdated)
+            delete_record(env, lost);
+    }
+}
+
+static void add_unnamed(const struct service_env *env, uint64_t instance, uint64_t ago_ms)
+{
+    char name[2 * sizeof instance + 1] = "";
+    for (size_t i = 0; i < sizeof name - 1; i++)
+        name[i] = "0123456789abcdef"[instance >> (60 - 4 * i) & 15];
+    const struct lost_report report = {.instance = instance,
+                                       .lost_ms = env->context->wall_ms - ago_ms,
+                                       .state = LOST_EXPECTED,
+                                       .name = span_text(name)};
+    if (instance != 0 && lost_nodes_find(env, instance) == NULL)
+        lost_nodes_merge(env, &report, LOST_UNNAMED);
+}
+
+void lost_nodes_restore(const struct service_env *env, uint64_t instance)
+{
+    if (!env->lost_nodes->has_file_list)
+        add_unnamed(env, instance, 0);
+}
+
+void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance)
+{
+    struct lost_node *lost = lost_nodes_find(env, instance);
+    if (lost != NULL && lost->source == LOST_UNNAMED)
+        delete_record(env, lost);
+}
+
+void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms)
+{
+    uint64_t window_ms = env->context->config->hint_window_ms;
+    if (left_ms > 0)
+        add_unnamed(env, instance, left_ms < window_ms ? window_ms - left_ms : 0);
+}
+
+/* ---- queries ---- */
+
+bool lost_nodes_is_expected(const struct service_env *env, const struct lost_node *lost)
+{
+    return left_ns(env, lost) > 0 && lost->source != LOST_FILE_MEMBER;
+}
+
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns)
 {
-    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         const struct lost_node *lost = &env->lost_nodes->all[i];
-        if (lost->lost_ns > lost_ns && lost->reported_until_ns == 0)
+        if (lost->lost_ns > lost_ns && lost->state != LOST_ENDED)
             return true;
     }
     /* The inputs of one loop iteration share a clock reading, so an equal time may be later. */
     return env->lost_nodes->returned_ns != 0 && env->lost_nodes->returned_ns >= returned_ns;
 }
 
-static uint64_t left_ns(const struct service_env *env, const struct lost_node *lost)
-{
-    if (lost == NULL || lost->node.instance == 0)
-        return 0;
-    uint64_t until_ns = lost->reported_until_ns != 0
-                            ? lost->reported_until_ns
-                            : lost->lost_ns + env->context->config->hint_window_ms * MS_NS;
-    return until_ns > env->context->now_ns ? until_ns - env->context->now_ns : 0;
-}
-
 bool lost_nodes_may_return(const struct service_env *env, uint64_t instance)
 {
-    return left_ns(env, find_lost(env, instance)) > 0;
+    return lost_nodes_is_expected(env, lost_nodes_find(env, instance));
 }
 
 uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance)
 {
-    uint64_t left_ms = left_ns(env, find_lost(env, instance)) / MS_NS;
+    const struct lost_node *lost = lost_nodes_find(env, instance);
+    uint64_t left_ms = lost_nodes_is_expected(env, lost) ? left_ns(env, lost) / MS_NS : 0;
     return left_ms < UINT32_MAX ? left_ms : UINT32_MAX;
 }
 
 bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
 {
-    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         const struct lost_node *lost = &env->lost_nodes->all[i];
-        if (lost->lost_ns >= since_ns && lost->reported_until_ns == 0 && left_ns(env, lost) > 0)
+        if (lost->lost_ns >= since_ns && lost_nodes_is_expected(env, lost))
             return true;
     }
     return false;
@@ -135,7 +388,7 @@ bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
 
 uint64_t lost_nodes_first_expected(const struct service_env *env)
 {
-    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         if (left_ns(env, &env->lost_nodes->all[i]) > 0)
             return env->lost_nodes->all[i].node.instance;
     }
@@ -144,22 +397,17 @@ uint64_t lost_nodes_first_expected(const struct service_env *env)
 
 uint64_t lost_nodes_given_up_ms(const struct service_env *env)
 {
-    const struct context *context = env->context;
-    uint64_t latest_ns = 0;
-    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+    uint64_t least_ns = UINT64_MAX;
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         const struct lost_node *lost = &env->lost_nodes->all[i];
-        uint64_t until_ns = lost->reported_until_ns != 0
-                                ? lost->reported_until_ns
-                                : lost->lost_ns + context->config->hint_window_ms * MS_NS;
-        if (lost->node.instance != 0 && !lost->is_removed && until_ns <= context->now_ns &&
-            until_ns > latest_ns)
-            latest_ns = until_ns;
+        if (lost->state == LOST_EXPECTED && left_ns(env, lost) == 0 && age_ns(env, lost) < least_ns)
+            least_ns = age_ns(env, lost);
     }
-    return latest_ns == 0 ? 0 : context->wall_ms - (context->now_ns - latest_ns) / MS_NS;
+    return least_ns == UINT64_MAX ? 0 : env->context->wall_ms - (least_ns - window_ns(env)) / MS_NS;
 }
 
 bool lost_nodes_is_removed(const struct service_env *env, uint64_t instance)
 {
-    const struct lost_node *lost = find_lost(env, instance);
-    return lost != NULL && lost->is_removed;
+    const struct lost_node *lost = lost_nodes_find(env, instance);
+    return lost != NULL && lost->state == LOST_REMOVED;
 }

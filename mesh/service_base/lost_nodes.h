@@ -1,60 +1,131 @@
-/* lost_nodes.h - the members that were declared dead and may return. Such a node may only be paused
- * or cut off, and then it still has sessions that no command can reach.
- * Memory: fixed size. When the table is full, the earliest loss is forgotten. */
+/* lost_nodes.h - the former members, and which of them are *expected* back. A node that was
+ * declared dead may only be paused or cut off, and then it still has sessions. It has ended only if
+ * it has left, if a later instance has served under its name, or if an operator has removed it.
+ * Otherwise it is expected for sessions.hint_window after its loss.
+ *
+ *                 declared dead             `weftctl node remove`
+ *      member -------------------> EXPECTED ----------------------> REMOVED
+ *        |                            |                                ^
+ *        | leaves                     | is known to have left,         | `weftctl node remove`
+ *        |                            v or to have a successor         |
+ *        +------------------------> ENDED -----------------------------+
+ *
+ * A node that has left can still have sessions in its file, for which commands by filter wait. That
+ * is why it can be removed too.
+ *
+ * A record of any state is deleted when a member has its name. lost_reports.h passes the records on
+ * to the nodes that have not seen the loss.
+ * Memory: MEMORY_MEMBERS, up to LOST_NODES_MAX records. */
 #ifndef WEFT_MESH_SERVICE_BASE_LOST_NODES_H
 #define WEFT_MESH_SERVICE_BASE_LOST_NODES_H
 
+#include "mesh/base/timer_wheel.h"
 #include "mesh/service_base/service_env.h"
 
-enum { LOST_NODES_MAX = 64 };
+enum { LOST_NODES_MAX = 1024 }; /* three times the largest supported cluster */
+
+/* These numbers are in directory entries and files. */
+enum lost_state { LOST_EXPECTED = 1, LOST_REMOVED = 2, LOST_ENDED = 3 };
+
+/* How this node knows of an absence. */
+enum lost_source {
+    LOST_WITNESSED, /* it has declared the node dead, so membership has a tombstone */
+    LOST_LEARNED,   /* in any other way that members may rely on */
+    /* A file may be outdated, so the rest is not reported to members. See lost_nodes_settle. */
+    LOST_FILE_ABSENT, /* the sessions file lists the node as absent */
+    LOST_FILE_MEMBER, /* it lists the node as a member, which it probably still is */
+    LOST_UNNAMED,     /* an earlier release has recorded only the instance, which serves as name */
+};
+
+/* What nodes exchange about one absence. */
+struct lost_report {
+    uint64_t instance;
+    uint64_t incarnation; /* at the loss; a node that returns has a higher one. 0: unknown */
+    uint64_t lost_ms;     /* Unix time. It is passed on unchanged, so relaying extends no window */
+    enum lost_state state;
+    struct span name;
+};
 
 struct lost_node {
-    struct node node; /* as it was in peers.h; instance 0: the entry is free */
-    uint64_t lost_ns;
-    uint64_t reported_until_ns; /* if only a member has reported it: the end of its window */
+    struct node node; /* of a witnessed loss, as it was in peers.h; otherwise instance and name */
+    enum lost_state state;
+    enum lost_source source;
+    uint64_t incarnation, lost_ms;
+    uint64_t lost_ns;           /* 1 if that was before the clock began */
+    uint64_t age_ns;            /* of the loss at lost_ns, which is not 0 only in that case */
     struct session_id stranded; /* the session of it that was last found to be nowhere else */
-    bool is_restored;
-    bool is_removed; /* an operator has declared it ended */
-    bool is_vacated; /* its host refuses connections, or its sessions have moved or were closed */
+    bool is_vacated;  /* its host refuses connections, or its sessions have moved or were closed */
+    uint64_t list_ns; /* when lost_reports.c lists it in the directory; 0: it need not */
 };
 
 struct lost_nodes {
-    struct lost_node all[LOST_NODES_MAX];
-    uint64_t returned_ns; /* when one of them last became a member again; 0: never */
-    bool is_unreplaced;   /* a member was lost, and none has joined since */
+    struct lost_node *all; /* in no order; a change of the table moves them */
+    uint32_t count, capacity;
+    uint64_t changes;       /* counts those of the table and of the members */
+    uint64_t returned_ns;   /* when a lost node last became a member again; 0: never */
+    bool is_unreplaced;     /* a member was lost, and none has joined since */
+    bool is_shared;         /* the cluster has had named sessions, so absences matter to others */
+    bool has_file_list;     /* the sessions file had a list of nodes */
+    struct deadline review; /* of lost_reports.c; it follows every change */
 };
 
-/* Record membership changes. Call lost_nodes_gone while peers.h still has the node. */
-void lost_nodes_gone(const struct service_env *env, uint64_t instance, bool is_permanent);
+void lost_nodes_clear(const struct service_env *env);
+
+/* Record membership changes. Call both while peers.h has the node. */
+void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t incarnation,
+                     bool is_permanent);
 void lost_nodes_returned(const struct service_env *env, uint64_t instance);
-
-/* Records a node that was lost before this one restarted. Commands do not wait for it. */
-void lost_nodes_restore(const struct service_env *env, uint64_t instance);
-
-/* Forgets such a node, whose replacement membership would never report. */
-void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance);
-
-/* Records that a member still expects a node that this one has never seen. Only
- * lost_nodes_may_return and lost_nodes_left_ms consider it. */
-void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms);
 
 /* Records that a node's host has refused a connection. Commands then no longer wait for its unnamed
  * sessions. It stays expected, because firewalls and proxies refuse connections too. */
 void lost_nodes_refused(const struct service_env *env, uint64_t instance);
 
+/* Merges what a member or the file reports, unless this node knows better. */
+void lost_nodes_merge(const struct service_env *env, const struct lost_report *report,
+                      enum lost_source source);
+
+/* Ends the startup. The file's absences become this node's own knowledge, unless it is outdated.
+ * That is so if this node has joined an established cluster, which knows better, or if the file is
+ * older than sessions.hint_window. Nobody would then remember which of its members have left. */
+void lost_nodes_settle(const struct service_env *env, bool is_file_outdated);
+
+/* Records a node that was lost before this one restarted, if the file has no list of nodes. */
+void lost_nodes_restore(const struct service_env *env, uint64_t instance);
+
+/* Forgets such a node, whose replacement membership would never report. */
+void lost_nodes_forget_restored(const struct service_env *env, uint64_t instance);
+
+/* Records that a session of an earlier release still expects a node. */
+void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_t left_ms);
+
+/* Declares the lost nodes of that name ended, unless is_dry. Returns whether there is one, even if
+ * it was removed before. *is_changed: it was not. */
+bool lost_nodes_remove(const struct service_env *env, struct span name, bool is_dry,
+                       bool *is_changed);
+
+/* Deletes the records that no report and no tombstone of membership can refer to any more. */
+void lost_nodes_expire(const struct service_env *env);
+
+/* Schedules a review for that time, unless one is due earlier. */
+void lost_nodes_review_at(const struct service_env *env, uint64_t at_ns);
+
+/* All queries take O(records), and a cluster that is whole usually has none. */
+
+struct lost_node *lost_nodes_find(const struct service_env *env, uint64_t instance);
+bool lost_nodes_is_expected(const struct service_env *env, const struct lost_node *lost);
+
 /* Returns whether a node is lost, or has returned, since that time. */
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns);
 
-/* Return whether that node, or any that was lost since then, may still be running behind a
- * partition. After sessions.hint_window, none is expected back. */
+/* Return whether that node, or any that was lost since then, is expected. */
 bool lost_nodes_may_return(const struct service_env *env, uint64_t instance);
 bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns);
 
 /* Returns for how much longer lost_nodes_may_return holds, up to UINT32_MAX. */
 uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance);
 
-/* Returns the instance of any absent node that is expected back, or 0. Unlike
- * lost_nodes_any_may_return, it also considers the nodes that members have reported. */
+/* Returns the instance of any expected node, or 0. Unlike the functions above, it also considers
+ * the members in the file that a starting node has not met yet. */
 uint64_t lost_nodes_first_expected(const struct service_env *env);
 
 /* Returns whether an operator has declared that node ended, and it has not returned since. */

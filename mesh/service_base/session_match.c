@@ -235,10 +235,9 @@ static bool has_stranded(const struct service_env *env, struct lost_node *lost)
 const struct node *session_match_silent_node(const struct service_env *env)
 {
     uint64_t gone_ns = env->context->config->session_reconnect_ms * MS_NS;
-    for (uint32_t i = 0; i < LOST_NODES_MAX; i++) {
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
         struct lost_node *lost = &env->lost_nodes->all[i];
-        if (lost->node.instance == 0 || lost->is_vacated ||
-            env->context->now_ns - lost->lost_ns >= gone_ns)
+        if (lost->is_vacated || env->context->now_ns - lost->lost_ns >= gone_ns)
             continue;
         if (has_stranded(env, lost))
             return &lost->node;

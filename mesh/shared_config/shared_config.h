@@ -49,6 +49,9 @@ struct shared_config {
     struct context *context;
     struct sessions *sessions;
     struct membership *membership;
+    /* Returns whether an operator has removed that dead member. A push does not count it then. */
+    bool (*is_removed)(const void *owner, uint64_t instance);
+    const void *owner;
     struct shared_documents documents;
     /* What the daemon last validated; advertised to other nodes. */
     uint8_t versions[SHARED_VERSIONS_BYTES_MAX];

@@ -431,7 +431,8 @@ static struct node_answer answer_of(const struct shared_config *config,
     return answer;
 }
 
-/* Writes the answers of all members that have not left. Without a writer, only measures. */
+/* Writes the answers of all members that have neither left nor been removed. Without a writer,
+ * only measures. */
 static size_t answers_write(const struct shared_config *config, const struct shared_push *push,
                             struct writer *writer, struct result *result)
 {
@@ -441,7 +442,7 @@ static size_t answers_write(const struct shared_config *config, const struct sha
     while ((row = membership_next(config->membership, row)) != NULL) {
         struct node_answer answer = answer_of(config, push, row);
         size_t more = 4 + schema_measure(&node_answer_schema, &answer);
-        if (row->state == MEMBER_LEFT)
+        if (row->state == MEMBER_LEFT || config->is_removed(config->owner, row->instance))
             continue;
         result->nodes_asked++;
         result->nodes_answered += answer.code == ERROR_OK;

@@ -464,7 +464,9 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (18, "named_due", "uint", False, False, 4294967295),
         (19, "min_members", "uint", False, False, 4294967295),
         (24, "hints", "uint", False, False, 18446744073709551615),
-        (25, "syncs_always", "bool", False, False, 0)],
+        (25, "syncs_always", "bool", False, False, 0),
+        (26, "overdue", "uint", False, False, 4294967295),
+        (27, "expected", "text", False, False, 512)],
     "counter_row": [
         (1, "name", "text", True, False, 128),
         (2, "value", "uint", False, False, 18446744073709551615)],

@@ -116,6 +116,7 @@ class Verb(Number):
     ROOMS = 27
     EXPLAIN = 28
     REBALANCE = 40
+    REMOVE_NODE = 41
     BACKUP = 29
     TRACE = 44
     RECENT = 45

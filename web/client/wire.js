@@ -556,6 +556,8 @@ export const TABLES = {
         '19 min_members uint 4294967295',
         '24 hints uint',
         '25 syncs_always bool',
+        '26 overdue uint 4294967295',
+        '27 expected text 512',
     ],
     counter_row: [
         '1 name! text 128',
@@ -709,6 +711,7 @@ export const VERBS = {
     ROOMS: 27,
     EXPLAIN: 28,
     REBALANCE: 40,
+    REMOVE_NODE: 41,
     BACKUP: 29,
     TRACE: 44,
     RECENT: 45,

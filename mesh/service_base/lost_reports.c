@@ -1,0 +1,250 @@
+/* lost_reports.c - a report is a row of instance, incarnation and time of the loss (u64 each), the
+ * state and the length of the name (u8 each), and the name. In a file, a member has the time 0.
+ *
+ * In the directory, a report is the value of an entry with the kind of names, which earlier
+ * releases store without reading. All reports have one path, so that a review finds them, and
+ * differ in their pseudo-session. Only the shards of members count.
+ *
+ * An ENDED record is listed only while a member lists that node as expected. For example, a node
+ * that is declared dead and then leaves is unknown to the membership of a joiner, which has taken
+ * the report of its loss in between. The joiner lists it, and the others correct it. */
+#include "mesh/service_base/lost_reports.h"
+
+#include "proto/envelope.h"
+
+enum {
+    LETTER_ABSENT = 'x',
+    ROW_HEAD_BYTES = 26,
+    /* Only the lowest instances that know of an absence list it, and the higher ones give them time
+     * to. Otherwise each half of 300 nodes would replicate 22,500 entries after a partition. */
+    LISTERS = 3,
+    TURN_MS = 20,
+    TURNS_MAX = 50,
+    POLL_MS = 1000, /* the directory does not announce that an entry was withdrawn */
+    IDLE_MS = 60000,
+};
+
+static const uint8_t report_path[9] = {LETTER_ABSENT};
+
+/* ---- rows ---- */
+
+static struct lost_report report_of(const struct lost_node *lost)
+{
+    return (struct lost_report){lost->node.instance, lost->incarnation, lost->lost_ms, lost->state,
+                                peers_name(&lost->node)};
+}
+
+static size_t encode_row(const struct lost_report *report, struct writer *writer)
+{
+    if (writer != NULL) {
+        writer_u64(writer, report->instance);
+        writer_u64(writer, report->incarnation);
+        writer_u64(writer, report->lost_ms);
+        writer_u8(writer, (uint8_t)report->state);
+        writer_u8(writer, (uint8_t)report->name.bytes);
+        writer_span(writer, report->name);
+    }
+    return ROW_HEAD_BYTES + report->name.bytes;
+}
+
+static bool decode_row(struct reader *reader, struct lost_report *report)
+{
+    report->instance = reader_u64(reader);
+    report->incarnation = reader_u64(reader);
+    report->lost_ms = reader_u64(reader);
+    uint8_t state = reader_u8(reader);
+    report->name = reader_span(reader, reader_u8(reader));
+    if (reader->is_bad || state < LOST_EXPECTED || state > LOST_ENDED)
+        return false;
+    report->state = (enum lost_state)state;
+    return report->instance != 0 && report->name.bytes > 0 &&
+           report->name.bytes <= NAME_BYTES_MAX && envelope_mesh_name_is_valid(report->name);
+}
+
+/* ---- the directory ---- */
+
+static const struct handler *first_entry(const struct service_env *env)
+{
+    return directory_first_name(env->directory, span_of(report_path, sizeof report_path));
+}
+
+static struct directory_entry entry_of(const struct service_env *env, uint64_t instance)
+{
+    return (struct directory_entry){
+        .session = {.instance = env->context->instance, .serial = instance},
+        .handler_kind = OWNERSHIP_KIND_NAME,
+        .path = span_of(report_path, sizeof report_path)};
+}
+
+static bool is_own(const struct service_env *env, const struct handler *entry)
+{
+    return entry->shard->writer == env->context->instance;
+}
+
+/* Returns whether the entry is a valid report of another member. */
+static bool read_entry(const struct service_env *env, const struct handler *entry,
+                       struct lost_report *report)
+{
+    struct reader reader;
+    reader_init(&reader, handler_index_value(entry));
+    return entry->shard->visibility == SHARD_LIVE && !is_own(env, entry) &&
+           decode_row(&reader, report);
+}
+
+static bool must_list(const struct service_env *env, const struct lost_node *lost)
+{
+    struct lost_report report;
+    uint32_t listers = 0;
+    bool is_needed = lost->state == LOST_REMOVED ||
+                     (env->lost_nodes->is_shared && lost_nodes_is_expected(env, lost));
+    for (const struct handler *at = first_entry(env); at != NULL;
+         at = handler_index_next_name(at)) {
+        if (at->session.serial != lost->node.instance || !read_entry(env, at, &report))
+            continue;
+        is_needed = is_needed || (lost->state == LOST_ENDED && report.state == LOST_EXPECTED);
+        listers += at->shard->writer < env->context->instance && report.state == lost->state &&
+                   report.incarnation >= lost->incarnation;
+    }
+    return is_needed && listers < LISTERS && lost->source <= LOST_LEARNED;
+}
+
+static uint64_t turn_ns(const struct service_env *env)
+{
+    uint64_t lower = 0;
+    for (const struct node *node = NULL; (node = peers_next(env->peers, node)) != NULL;)
+        lower += node->instance < env->context->instance;
+    uint64_t turns = lower / LISTERS;
+    return env->context->now_ns + (turns < TURNS_MAX ? turns : TURNS_MAX) * TURN_MS * MS_NS;
+}
+
+static void list_record(const struct service_env *env, struct lost_node *lost)
+{
+    const struct lost_report report = report_of(lost);
+    struct directory_entry entry = entry_of(env, lost->node.instance);
+    uint8_t value[ROW_HEAD_BYTES + NAME_BYTES_MAX];
+    struct writer writer;
+    if (lost->list_ns == 0)
+        lost->list_ns = turn_ns(env);
+    if (lost->list_ns > env->context->now_ns) {
+        lost_nodes_review_at(env, lost->list_ns);
+        return;
+    }
+    writer_init(&writer, value, sizeof value);
+    entry.value = span_of(value, encode_row(&report, &writer));
+    (void)directory_put(env->directory, &entry); /* without memory, the next review tries again */
+}
+
+static void withdraw_entries(const struct service_env *env)
+{
+    const struct handler *next;
+    for (const struct handler *at = first_entry(env); at != NULL; at = next) {
+        next = handler_index_next_name(at);
+        if (!is_own(env, at))
+            continue;
+        const struct lost_node *lost = lost_nodes_find(env, at->session.serial);
+        const struct directory_entry entry = entry_of(env, at->session.serial);
+        if (lost == NULL || lost->list_ns == 0)
+            directory_delete(env->directory, &entry);
+    }
+}
+
+void lost_reports_review(const struct service_env *env)
+{
+    struct lost_nodes *table = env->lost_nodes;
+    struct lost_report report;
+    uint64_t expected = 0;
+    bool has_entries = false;
+    for (const struct handler *at = first_entry(env); at != NULL;
+         at = handler_index_next_name(at)) {
+        has_entries = has_entries || at->shard->visibility != SHARD_LOST;
+        if (!read_entry(env, at, &report))
+            continue;
+        table->is_shared = table->is_shared || report.state == LOST_EXPECTED;
+        lost_nodes_merge(env, &report, LOST_LEARNED);
+    }
+    lost_nodes_expire(env);
+    timer_wheel_cancel(env->context->deadlines, &table->review);
+    for (uint32_t i = 0; i < table->count; i++) {
+        struct lost_node *lost = &table->all[i];
+        expected += lost_nodes_is_expected(env, lost);
+        if (must_list(env, lost))
+            list_record(env, lost);
+        else
+            lost->list_ns = 0;
+    }
+    withdraw_entries(env);
+    env->context->counters[COUNTER_nodes_absent] = expected;
+    if (has_entries || table->count > 0)
+        lost_nodes_review_at(env, env->context->now_ns +
+                                      (has_entries || expected > 0 ? POLL_MS : IDLE_MS) * MS_NS);
+}
+
+static void review_due(struct deadline *due)
+{
+    lost_reports_review(due->owner);
+}
+
+void lost_reports_init(struct service_env *env)
+{
+    env->lost_nodes->review = deadline_make(review_due, env);
+}
+
+void lost_reports_clear(const struct service_env *env)
+{
+    timer_wheel_cancel(env->context->deadlines, &env->lost_nodes->review);
+    lost_nodes_clear(env);
+}
+
+void lost_reports_enable(const struct service_env *env)
+{
+    if (!env->lost_nodes->is_shared && env->lost_nodes->count > 0)
+        lost_nodes_review_at(env, env->context->now_ns);
+    env->lost_nodes->is_shared = true;
+}
+
+void lost_reports_note_entry(const struct service_env *env, const struct handler *handler)
+{
+    if (span_equal(handler_index_path(handler), span_of(report_path, sizeof report_path)) &&
+        !is_own(env, handler))
+        lost_nodes_review_at(env, env->context->now_ns);
+}
+
+/* ---- the sessions file ---- */
+
+size_t lost_reports_save(const struct service_env *env, struct writer *writer)
+{
+    const struct node *node = peers_next(env->peers, NULL); /* this node */
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
+        const struct lost_node *lost = &env->lost_nodes->all[i];
+        struct lost_report report = report_of(lost);
+        if (lost->source == LOST_FILE_MEMBER)
+            report.lost_ms = 0;
+        if (lost->source != LOST_UNNAMED &&
+            (lost->source == LOST_FILE_MEMBER || lost->state == LOST_REMOVED ||
+             lost_nodes_is_expected(env, lost)))
+            bytes += encode_row(&report, writer);
+    }
+    for (uint32_t i = 0; i < LOST_NODES_MAX && (node = peers_next(env->peers, node)) != NULL; i++) {
+        const struct lost_report member = {
+            .instance = node->instance, .state = LOST_EXPECTED, .name = peers_name(node)};
+        bytes += encode_row(&member, writer);
+    }
+    return bytes;
+}
+
+void lost_reports_load(const struct service_env *env, struct span list)
+{
+    struct lost_report report;
+    struct reader reader;
+    lost_nodes_clear(env);
+    env->lost_nodes->is_shared = env->lost_nodes->has_file_list = true;
+    for (reader_init(&reader, list); decode_row(&reader, &report);) {
+        /* For a member, the window begins now, because no session expires while its node is down.
+         * A removal needs no confirmation, because it cannot affect a later absence. */
+        enum lost_source source = report.lost_ms == 0 ? LOST_FILE_MEMBER : LOST_FILE_ABSENT;
+        if (report.lost_ms == 0)
+            report.lost_ms = env->context->wall_ms;
+        lost_nodes_merge(env, &report, report.state == LOST_REMOVED ? LOST_LEARNED : source);
+    }
+}
