@@ -514,7 +514,8 @@ void durable_observe_time(struct durable *durable)
      * stalled, and other nodes may have adopted its sessions meanwhile. */
     if (now_ns - durable->sync.seen_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)
         durable_held_dead(durable);
-    if (now_ns - durable->sync.seen_ns >= STALL_NOTICED_MS * MS_NS && durable->named.count > 0) {
+    if (now_ns - durable->sync.seen_ns >= STALL_NOTICED_MS * MS_NS && durable->named.count > 0 &&
+        durable->stage != DURABLE_STARTING) {
         durable->sync.stalled_ns = durable->sync.seen_ns;
         durable->sync.resumed_ns = now_ns;
     }

@@ -1,5 +1,8 @@
 /* test_will_freeze.c - one freeze causes no will for a client that logs in again within
  * sessions.will_grace of its start, and delays the wills of the others no further. */
+#include "mesh/core.h"
+#include "mesh/durable/durable_state.h"
+#include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 enum {
@@ -245,4 +248,17 @@ Test(frozen_wills, are_not_postponed_again_by_further_freezes)
     thaw_at_ms(0, 10000 + SUSPECTED_MS);
     wait_until_ms(GRACE_MS + TICK_MS + 100);
     EXPECT_VALUES(witness, "offline");
+}
+
+/* A real node is ready within the second in which it would refuse logins as abandoned. */
+Test(frozen_wills, a_restart_from_a_file_is_not_taken_for_a_stall)
+{
+    cluster_disks_begin();
+    (void)start(2);
+    (void)devices_open(1, durable);
+    cr_assert(cluster_disks_save(1));
+    cluster_crash(1);
+    cluster_disks_restore(1, 0);
+    cr_assert_eq(cluster_nodes[1].mesh->services->durable->sync.resumed_ns, 0);
+    cluster_disks_clear();
 }
