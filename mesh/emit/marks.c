@@ -35,7 +35,7 @@ static uint32_t add_origin(struct marks *marks, struct memory *memory, uint64_t 
 
 /* ---- listed gaps ---- */
 
-/* Each adoption adds one. Older ones belong to copies that are not coming back. */
+/* Each adoption adds one. */
 enum { GAPS_OF_ORIGIN_MAX = 4 };
 
 struct gap_list {
@@ -64,7 +64,25 @@ void marks_set_gaps(struct marks *marks, struct memory *memory, const struct mar
     memcpy(marks->gaps->all, gaps, count * sizeof *gaps);
 }
 
-/* Appends a gap unless it is empty. At a limit, the oldest gives way. */
+/* Joins the gap at that index with the next one of its origin, which may be `added`. Returns false
+ * if the origin has no other. */
+static bool join_gap(struct gap_list *list, uint32_t at, struct mark_gap *added)
+{
+    const struct mark_gap gap = list->all[at];
+    uint32_t next = at + 1;
+    while (next < list->count && list->all[next].origin != gap.origin)
+        next++;
+    struct mark_gap *into = next < list->count ? &list->all[next] : added;
+    if (into->origin != gap.origin)
+        return false;
+    into->from = gap.from < into->from ? gap.from : into->from;
+    into->to = gap.to > into->to ? gap.to : into->to;
+    return true;
+}
+
+/* Appends a gap unless it is empty. At a limit, two gaps of one origin are joined. A merge may then
+ * repeat the messages between them, whereas dropping a gap would lose those inside it. Only when
+ * each gap has another origin does the oldest give way. */
 static void add_gap(struct gap_list *list, struct mark_gap gap)
 {
     uint32_t oldest = 0, others = 0;
@@ -74,8 +92,12 @@ static void add_gap(struct gap_list *list, struct mark_gap gap)
         if (list->all[at].origin == gap.origin && others++ == 0)
             oldest = at;
     }
-    if (others >= GAPS_OF_ORIGIN_MAX || list->count == MARKS_GAPS_MAX)
+    if (others >= GAPS_OF_ORIGIN_MAX || list->count == MARKS_GAPS_MAX) {
+        while (oldest < list->count && !join_gap(list, oldest, &gap))
+            oldest++;
+        oldest = oldest < list->count ? oldest : 0;
         memmove(&list->all[oldest], &list->all[oldest + 1], (--list->count - oldest) * sizeof gap);
+    }
     list->all[list->count++] = gap;
 }
 
