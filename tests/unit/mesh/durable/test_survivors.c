@@ -218,3 +218,21 @@ Test(file_survivors, a_clean_session_from_a_fast_clock_does_not_replace_the_curr
     EXPECT_VALUES(device, "1 2");
     cr_assert_eq(devices_closed(device), 0);
 }
+
+/* The time before a node's start is no stall, during which the client could have gone elsewhere. */
+Test(file_survivors, a_node_that_has_just_read_its_file_lets_a_client_move_to_it)
+{
+    devices_start(1);
+    (void)devices_open(0, DURABLE(.name = "valve"));
+    cr_assert(cluster_disks_save(0));
+    cluster_crash(0);
+    devices_restart(1, 1);
+    (void)devices_open(1, DURABLE());
+    cluster_wait_ms(2000);
+    cluster_disks_restore(0, 1);
+    for (int ms = 0; mesh_stage(cluster_nodes[0].mesh) != MESH_READY; ms++) {
+        cr_assert_lt(ms, 900, "a stall would no longer count");
+        cluster_wait_ms(1);
+    }
+    (void)devices_resume(0, DURABLE());
+}
