@@ -182,6 +182,7 @@ struct oust {
 /* The buckets of a lost host that this node or its predecessors have continued. */
 struct survived_host {
     uint64_t instance, buckets, placement;
+    uint64_t lender, lent; /* a member that has passed these of the buckets on to this node */
 };
 
 /* A member, or a former one. */

@@ -108,7 +108,44 @@ static void unite_subscriptions(struct durable *durable, struct named *into,
     }
 }
 
+bool merge_has_later_request(const struct durable *durable, const struct named *hosted,
+                             const struct durable_record *record)
+{
+    const struct recipient *recipient = named_recipient(durable, hosted);
+    struct span groups = record->subscriptions, rows = record->cancellations;
+    struct subscription fields;
+    struct cancellation row;
+    uint64_t stamp;
+    /* A release without stamps leaves no cancellations, so its subscription may have ended. */
+    while (durable_subscription_next(&groups, &fields, &stamp)) {
+        if (stamp != 0 && emit_subscriptions_is_later(durable->emitter, recipient, &fields, stamp))
+            return true;
+    }
+    while (cancellations_next(&rows, &row)) {
+        const struct emit_subscription *own =
+            emit_subscription_of(durable->emitter, recipient, row.id);
+        if (own != NULL && own->stamp < row.stamp)
+            return true;
+    }
+    return false;
+}
+
 /* ---- inboxes ---- */
+
+/* Returns whether a node may have a copy that the directory does not show yet. */
+static bool may_be_divided(const struct durable *durable)
+{
+    return !census_has_passed(durable, durable->reunion_census) ||
+           census_view(durable) == CENSUS_INCOMPLETE;
+}
+
+void merge_note_resumption(struct durable *durable, struct named *named)
+{
+    struct recipient *recipient = named_recipient(durable, named);
+    /* The other copy may never merge, so only one round of all packet identifiers ends the risk. */
+    recipient->releases_until =
+        may_be_divided(durable) ? recipient->inbox.next + EMIT_POSITIONS_SPAN : 0;
+}
 
 void merge_mark_sent(struct inbox *inbox, const struct durable_record *record)
 {

@@ -15,6 +15,14 @@ bool merge_restore_subscriptions(struct durable *durable, struct session *sessio
 /* Makes the stamps of a new connection follow its login's number, and with it the fastest clock. */
 void merge_note_login(struct durable *durable, struct named *named);
 
+/* Returns whether a record has a SUBSCRIBE or UNSUBSCRIBE that would change the hosted copy. */
+bool merge_has_later_request(const struct durable *durable, const struct named *hosted,
+                             const struct durable_record *record);
+
+/* Decides whether a client that resumes its session may come from another copy that has not merged
+ * yet. It may then hold level 2 messages at positions that this copy has yet to use. O(members). */
+void merge_note_resumption(struct durable *durable, struct named *named);
+
 /* Marks the entries of a replica that its client may have received. The replica of a connected
  * session lags, but an entry is sent only after the replica has it within the window. */
 void merge_mark_sent(struct inbox *inbox, const struct durable_record *record);

@@ -7,6 +7,7 @@
 #include "mesh/durable/orphan_review.h"
 
 #include "mesh/durable/host_state.h"
+#include "mesh/durable/merge.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_sync.h"
 #include "mesh/durable/state_codec.h"
@@ -58,6 +59,13 @@ void orphan_review_name_seen(struct durable *durable, const struct name_key *key
 static bool is_superseded_by(const struct review *review, const struct name_entry *host)
 {
     return supersedes(host, review->orphan, &review->record);
+}
+
+/* Returns whether the orphan has anything that a merge could add to another copy. */
+static bool has_contents(const struct review *review)
+{
+    return review->orphan->replica.inbox.count > 0 || review->record.subscriptions.bytes > 0 ||
+           review->record.cancellations.bytes > 0;
 }
 
 /* ---- the steps that both decisions share ---- */
@@ -119,10 +127,11 @@ static enum orphan_verdict await_rank(struct durable *durable, const struct revi
 
 /* ---- replicas ---- */
 
-/* Returns whether a replica has a message that the session on this node has never had. A higher
- * epoch does not rule that out: it may go back to a replica that was older than this one. */
-static bool has_missing_message(const struct durable *durable, const struct named *named)
+/* Returns whether a replica has a message or a request that the session on this node has never had.
+ * A higher epoch does not rule that out: it may go back to a replica that was older than this one. */
+static bool is_ahead_of_hosted(const struct durable *durable, const struct review *review)
 {
+    const struct named *named = review->orphan;
     struct named *hosted = named_find_key(durable, &named->key);
     const struct inbox *inbox = &named->replica.inbox;
     if (hosted == NULL || !session_id_equal(hosted->id, named->id) ||
@@ -135,10 +144,10 @@ static bool has_missing_message(const struct durable *durable, const struct name
             marks_lack(marks, entry->message->origin, entry->message->seq))
             return true;
     }
-    return false;
+    return merge_has_later_request(durable, hosted, &review->record);
 }
 
-/* Returns whether a replica may have messages that another node's session lacks, although that
+/* Returns whether a replica may have changes that another node's session lacks, although that
  * seems to supersede it. If the replica's host had given up a node with a copy, that node may have
  * adopted its older copy. Both branches then count epochs and versions on their own, so only the
  * marks can compare them, and a merge is the only way to bring those together. */
@@ -148,7 +157,7 @@ static bool is_replica_ahead(const struct review *review)
     if (!is_superseded_by(review, &review->holders.live))
         return false;
     note_successor(&review->holders.live, review->orphan, &review->record);
-    return replica->is_ahead || (replica->inbox.count > 0 && !named_is_stale(replica) &&
+    return replica->is_ahead || (has_contents(review) && !named_is_stale(replica) &&
                                  !replica->is_continued && review->record.absent_copy != 0);
 }
 
@@ -172,7 +181,7 @@ static enum orphan_verdict decide_replica(struct durable *durable, const struct 
         return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
     /* The answer is kept, because a frozen session cannot merge the replica now, and may leave this
      * node at any moment. Its marks could then no longer be compared. */
-    bool is_missed_here = has_missing_message(durable, review->orphan);
+    bool is_missed_here = is_ahead_of_hosted(durable, review);
     replica->is_ahead = replica->is_ahead || is_missed_here;
     if (is_replica_ahead(review))
         return adopt_now(durable, review);
@@ -218,7 +227,7 @@ static bool may_have_diverged(const struct durable *durable, const struct review
                                      (review->record.absent_copy != 0 || may_have_older_file));
 }
 
-/* Returns whether the file may have acknowledged messages that the running session lacks. After a
+/* Returns whether the file may have confirmed changes that the running session lacks. After a
  * single crash the file can be ahead too, but only by what had not committed, and publishers' nodes
  * have repeated that. So no replica may have survived, or the adopter must be one that the writer
  * had given up. */
@@ -226,7 +235,7 @@ static bool is_file_ahead(const struct durable *durable, const struct review *re
                           const struct name_entry *running)
 {
     struct named *named = review->orphan;
-    if (named->replica.inbox.count == 0 || !session_id_equal(running->session, named->id))
+    if (!has_contents(review) || !session_id_equal(running->session, named->id))
         return false;
     const struct name_entry *copy =
         began_from_older(review, running) ? running : &review->holders.lost;

@@ -126,7 +126,8 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
         peer->in.placement = op->version;
         break;
     case DURABLE_SURVIVED:
-        survivors_add(durable, (struct survived_host){op->handle, op->number, op->version});
+        survivors_add(durable, (struct survived_host){op->handle, op->number, op->version,
+                                                      peer->instance, op->number});
         break;
     case DURABLE_POSTPONE:
         will_postpone(durable, op->id, op->age_ms);

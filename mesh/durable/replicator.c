@@ -190,10 +190,11 @@ static void remove_holder(struct named *named, uint32_t at)
 }
 
 /* Keeps the holders out of the record until one has confirmed. A restarted node discards a session
- * from its file if a listed holder is running, so that holder must have every committed message. */
+ * from its file if a listed holder is running, so that holder must have every committed change. */
 static void note_only_copy(const struct durable *durable, struct named *named)
 {
-    if (named->host.is_unreplicated && named_inbox(durable, named)->count > 0 &&
+    const struct recipient *recipient = named_recipient(durable, named);
+    if (named->host.is_unreplicated && (recipient->inbox.count > 0 || recipient->last_stamp != 0) &&
         durable->env.context->config->persists_topics)
         named->host.is_only_copy = true;
 }

@@ -14,6 +14,18 @@ static uint32_t count_hosts(const struct durable *durable)
     return durable->survived.count < SURVIVED_MAX ? durable->survived.count : SURVIVED_MAX;
 }
 
+/* The buckets of a second lender count as this node's own. */
+static void add_buckets(struct survived_host *known, const struct survived_host *host)
+{
+    if (known->lent == 0)
+        known->lender = host->lender;
+    if (host->lender == known->lender)
+        known->lent |= host->lent & ~known->buckets;
+    else
+        known->lent &= ~host->buckets;
+    known->buckets |= host->buckets;
+}
+
 void survivors_add(struct durable *durable, struct survived_host host)
 {
     uint8_t path[SESSION_NAMES_NODE_BYTES];
@@ -26,7 +38,7 @@ void survivors_add(struct durable *durable, struct survived_host host)
         if (host.placement > known->placement)
             *known = host;
         else if (host.placement == known->placement)
-            known->buckets |= host.buckets;
+            add_buckets(known, &host);
         return;
     }
     struct survived_host *oldest =
@@ -42,10 +54,11 @@ void survivors_write(const struct durable *durable, struct op_writer *writer, ui
     uint32_t first = durable->survived.count - count_hosts(durable);
     for (uint32_t i = first; i < durable->survived.count; i++) {
         const struct survived_host *host = &durable->survived.hosts[i % SURVIVED_MAX];
-        op_stream_write(writer, &(struct durable_op){.type = DURABLE_SURVIVED,
-                                                     .handle = host->instance,
-                                                     .number = host->buckets & buckets,
-                                                     .version = host->placement});
+        op_stream_write(writer,
+                        &(struct durable_op){.type = DURABLE_SURVIVED,
+                                             .handle = host->instance,
+                                             .number = host->buckets & ~host->lent & buckets,
+                                             .version = host->placement});
     }
 }
 
@@ -53,10 +66,18 @@ void survivors_register(struct durable *durable, const struct durable_peer *lost
 {
     uint8_t path[SESSION_NAMES_NODE_BYTES], value[VALUE_BYTES];
     struct writer writer;
-    survivors_add(durable,
-                  (struct survived_host){lost->instance, lost->in.buckets, lost->in.placement});
+    survivors_add(durable, (struct survived_host){.instance = lost->instance,
+                                                  .buckets = lost->in.buckets,
+                                                  .placement = lost->in.placement});
     for (uint32_t i = 0; i < count_hosts(durable); i++) {
-        const struct survived_host *host = &durable->survived.hosts[i];
+        struct survived_host *host = &durable->survived.hosts[i];
+        /* The lender may since have moved a bucket's replicas to another node. This one then has
+         * nothing to continue, and the earlier host's file may be the last copy. */
+        if (host->lender == lost->instance) {
+            if (lost->in.buckets != 0) /* a node without sessions reports none */
+                host->buckets &= ~host->lent | lost->in.buckets;
+            host->lent = 0;
+        }
         writer_init(&writer, value, sizeof value);
         writer_u64(&writer, host->buckets);
         writer_u64(&writer, host->placement);
@@ -95,8 +116,9 @@ bool survivors_exist(const struct durable *durable, const struct named *named,
 {
     struct reader reader;
     reader_init(&reader, record->nodes);
-    const struct survived_host host = {reader_u64(&reader), UINT64_C(1) << named_bucket(named),
-                                       record->placement};
+    const struct survived_host host = {.instance = reader_u64(&reader),
+                                       .buckets = UINT64_C(1) << named_bucket(named),
+                                       .placement = record->placement};
     /* The file can still list a replica that was dropped when its bucket moved to another node. */
     for (reader_init(&reader, record->nodes); reader.left > 0;) {
         uint64_t node = reader_u64(&reader);

@@ -88,6 +88,38 @@ Test(outdated_replicas, an_expired_replica_on_node_2_keeps_messages_for_the_curr
     crash_with_an_expired_replica_at(2);
 }
 
+/* Only one of two replicas has the latest subscription when the host crashes. The client resumes
+ * its session at the other one, and a message is published before the newer replica has merged. */
+static void crash_with_a_replica_that_lacks_a_subscription_at(uint32_t node)
+{
+    cluster_nodes[1].config.copies_number = 2;
+    devices_start(3);
+    uint32_t device = devices_open(1, DURABLE()), publisher = emitters_open(2 - node);
+    SUBSCRIBE(device, "other", .delivery = 1);
+    cluster_cut_off(node);
+    cluster_wait_ms(RECOVERY_MS);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_crash(1);
+    cluster_refuse(1);
+    cluster_heal(node);
+
+    device = devices_resume(node, DURABLE());
+    devices_emit(publisher, 1, "1");
+    cluster_wait_ms(RECOVERY_MS);
+    devices_emit(publisher, 1, "2");
+    EXPECT_VALUES(device, "1 2");
+}
+
+Test(outdated_replicas, a_subscription_outlives_the_older_replica_on_node_0)
+{
+    crash_with_a_replica_that_lacks_a_subscription_at(0);
+}
+
+Test(outdated_replicas, a_subscription_outlives_the_older_replica_on_node_2)
+{
+    crash_with_a_replica_that_lacks_a_subscription_at(2);
+}
+
 /* A starting node receives a replica, but its own frames stall, so it never obtains the host's
  * directory, and the host begins a new stream. Then the host crashes. The name is missing from the
  * directory although the session has not ended, and the stale replica is its last copy. */
@@ -149,19 +181,26 @@ static void hold_merges(uint32_t from, uint32_t to, const struct message *messag
         cluster_hold(from, to, CHANNEL_FORWARD);
 }
 
-/* Node 1 acknowledges a message behind a partition, while an older copy of the session ends up on
- * node 2. After the partition, node 2 receives a replica with that message and freezes its copy for
- * the merge, but node 1 crashes first. A waiting login takes the copy to node 0 as soon as it
- * thaws. Its epoch is then higher than the replica's, which must still be merged. */
-Test(outdated_replicas, a_replica_is_merged_after_the_frozen_session_beside_it_has_moved_on)
+/* Node 1 confirms a change behind a partition, while an older copy of the session ends up on node
+ * 2. After the partition, node 2 receives a replica with that change and freezes its copy for the
+ * merge, but node 1 crashes first. A waiting login takes the copy to node 0 as soon as it thaws.
+ * Its epoch is then higher than the replica's, which must still be merged. Returns the device. */
+static uint32_t move_on_beside_a_replica(bool is_subscription)
 {
     cluster_nodes[1].config.copies_number = 2;
     devices_start(2);
-    uint32_t publisher = emitters_open(1);
-    cluster_disconnect(devices_subscriber(1, 1));
+    uint32_t publisher = emitters_open(1), first = devices_subscriber(1, 1);
+    if (!is_subscription)
+        cluster_disconnect(first);
     cluster_cut_off(1);
     devices_await_adoption(1);
-    devices_emit(publisher, 1, "1");
+    if (is_subscription) {
+        cluster_wait_ms(5000);
+        SUBSCRIBE(first, "other", .delivery = 1);
+        cluster_disconnect(first);
+    } else {
+        devices_emit(publisher, 1, "1");
+    }
     devices_restart(2, 0);
     cluster_wait_ms(1000);
     devices_restart(0, 2);
@@ -180,8 +219,20 @@ Test(outdated_replicas, a_replica_is_merged_after_the_frozen_session_beside_it_h
     cluster_refuse(1);
     uint32_t device = devices_resume(0, DURABLE());
     cr_assert_eq(cluster_count(2, COUNTER_sessions_merged), 0);
-
     cluster_wait_ms(RECOVERY_MS);
+    return device;
+}
+
+Test(outdated_replicas, a_replica_is_merged_after_the_frozen_session_beside_it_has_moved_on)
+{
+    EXPECT_VALUES(move_on_beside_a_replica(false), "1");
+}
+
+Test(outdated_replicas, so_is_a_replica_that_is_ahead_only_by_a_subscription)
+{
+    uint32_t device = move_on_beside_a_replica(true);
+    EMIT(emitters_open(2), "other", "1", .delivery = 1);
+    cluster_wait_ms(100);
     EXPECT_VALUES(device, "1");
 }
 

@@ -219,6 +219,73 @@ Test(file_survivors, a_clean_session_from_a_fast_clock_does_not_replace_the_curr
     cr_assert_eq(devices_closed(device), 0);
 }
 
+/* Node 1 continues the sessions of node 0, and lets node 2 answer for them. A joining node then
+ * takes over some replicas, and crashes together with node 1. Only the first file has those. */
+Test(file_survivors, a_node_stops_answering_for_an_earlier_host_when_its_replicas_move_away)
+{
+    devices_start(2);
+    open_fleet(0);
+    cr_assert(cluster_disks_save(0));
+    cluster_crash(0);
+    devices_await_adoption(FLEET);
+    devices_restart(2, 1);
+    cluster_wait_ms(1000);
+    devices_restart(0, 1);
+    cluster_wait_ms(1000);
+    cluster_crash(0);
+    cluster_crash(1);
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_gt(cluster_count(2, COUNTER_sessions_adopted), 0);
+    cr_assert_lt(cluster_count(2, COUNTER_sessions_adopted), FLEET);
+
+    cluster_disks_restore(0, 2);
+    cluster_wait_ms(RECOVERY_MS);
+    expect_fleet(2);
+}
+
+/* The host confirms a subscription alone, and crashes. Its file has no messages, but must not give
+ * way to the older replica, which has continued the session behind the partition and moved it. */
+Test(file_survivors, a_subscription_that_only_the_file_has_is_merged)
+{
+    devices_start(2);
+    uint32_t device = devices_open(0, DURABLE());
+    SUBSCRIBE(device, "other", .delivery = 1);
+    devices_await_replicas();
+    cluster_cut_off(0);
+    cluster_wait_ms(2 * RECOVERY_MS);
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert(cluster_disks_save(0));
+    cluster_crash(0);
+    cluster_heal(0);
+    devices_restart(2, 1);
+    device = devices_resume(2, DURABLE());
+
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    devices_emit(emitters_open(1), 1, "1");
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1");
+}
+
+/* The host has confirmed a subscription alone, and crashes before its new replica has arrived. */
+Test(file_survivors, a_replica_that_is_on_its_way_does_not_count_as_a_survivor)
+{
+    devices_start(1);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    cluster_start(1);
+    cluster_wait_ms(1000);
+    cr_assert(cluster_disks_save(0));
+    cluster_crash(0);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    (void)devices_resume(1, DURABLE());
+}
+
 /* The time before a node's start is no stall, during which the client could have gone elsewhere. */
 Test(file_survivors, a_node_that_has_just_read_its_file_lets_a_client_move_to_it)
 {
