@@ -447,6 +447,8 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer->lost_ns != 0) {
         peer_sync_probe(durable, peer);
         adoption_scan_replicas(durable, peer);
+        if (durable->named.count > 0)
+            durable->reunion_census = census_request(durable);
     }
     /* Its names count again, without being registered anew. They may be here although this process
      * has never seen it, because lost shards also come from the file and from other members. */

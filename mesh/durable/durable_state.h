@@ -389,6 +389,8 @@ struct durable {
     } hints;
 
     struct census census;
+    uint64_t
+        reunion_census; /* after it, logins know the copies on all members that have returned */
     struct {
         struct list waiting; /* sessions, for their census */
         uint64_t iteration;

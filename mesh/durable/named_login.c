@@ -6,6 +6,7 @@
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
 #include "mesh/durable/isolation.h"
+#include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/name_tombstones.h"
 #include "mesh/durable/named.h"
@@ -258,6 +259,7 @@ static void resume(struct durable *durable, struct named_login *login, struct na
                               &named->host.name); /* without memory, the old number stays */
     outbox_charge(durable->env.context->outbox, MOVE_WORK);
     send_subscriptions(durable, named->session);
+    merge_note_resumption(durable, named);
     hosting_connected(durable, named);
 }
 

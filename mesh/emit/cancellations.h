@@ -20,7 +20,6 @@ struct cancellation {
 
 struct cancellations {
     uint32_t count, capacity;
-    uint64_t census, covered;  /* for mesh/durable/merge.c: it began after the stamps up to this */
     struct cancellation all[]; /* oldest first */
 };
 

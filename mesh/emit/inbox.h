@@ -24,11 +24,12 @@ struct inbox_entry {
     uint64_t ticket;              /* it is sent once this has committed: see struct emitter */
     uint8_t level;                /* 1 or 2; 0: settled */
     bool is_replay;
-    bool is_overdue;    /* it became a stub although the client has not acknowledged it */
-    bool was_sent;      /* the client may have it, so it no longer expires */
-    bool is_stub_due;   /* it became a stub after it was sent, and the client lacks the stub */
-    bool is_reassigned; /* it is on its way to another member of its group */
-    bool is_skipped;    /* it was so when the cursor passed it, so the client has not received it */
+    bool is_overdue;      /* it became a stub although the client has not acknowledged it */
+    bool was_sent;        /* the client may have it, so it no longer expires */
+    bool is_stub_due;     /* it became a stub after it was sent, and the client lacks the stub */
+    bool awaits_stub_ack; /* a stub has preceded it, whose ACK must not settle it */
+    bool is_reassigned;   /* it is on its way to another member of its group */
+    bool is_skipped; /* it was so when the cursor passed it, so the client has not received it */
 };
 
 struct inbox {

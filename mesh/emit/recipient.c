@@ -7,7 +7,11 @@
  * (R3) A durable session is sent only entries that are within its window at the replicas too, which
  *      learn of acknowledgements late. They can thus tell what its client may have. Replicas do not
  *      know which entries were reassigned, so while those extend the window, they are sent its
- *      end. */
+ *      end.
+ * (R4) Copies of a session number their entries independently. A client that comes from another
+ *      copy may still hold a level 2 position, and would discard a different message at it as a
+ *      repeat. A stub therefore releases each position below releases_until before its first
+ *      use. */
 #include "mesh/emit/recipient.h"
 
 #include "mesh/emit/cancellations.h"
@@ -287,11 +291,14 @@ static void send_entry(struct emitter *emitter, struct recipient *recipient, uin
 {
     const struct emit_message *message = entry->message;
     recipient->progress_ns = emit_now_ns(emitter);
-    if (message == NULL) {
+    entry->awaits_stub_ack = position < recipient->releases_until && message != NULL &&
+                             entry->level == EMIT_EXACTLY_ONCE && !entry->was_sent; /* (R4) */
+    if (message == NULL || entry->awaits_stub_ack) {
         const struct emit_delivery stub = {.position = position, .is_stub = true};
         recipient_send(emitter, recipient, (struct span){0}, &stub, (struct span){0});
-        return;
     }
+    if (message == NULL)
+        return;
     const struct emit_delivery own = {.position = position,
                                       .delivery = entry->level,
                                       .age_ms = emit_message_age_ms(message, emit_now_ns(emitter)),
@@ -543,6 +550,10 @@ void recipient_acknowledge(struct emitter *emitter, struct recipient *recipient,
         if (later != NULL)
             __builtin_prefetch(later->message);
         if (entry == NULL || !entry->was_sent)
+            continue;
+        bool is_for_stub = entry->awaits_stub_ack && !ack->is_received;
+        entry->awaits_stub_ack = false;
+        if (is_for_stub)
             continue;
         if (client_events_are_traced(emitter->env.sessions))
             trace_entry(emitter, recipient, "ack", at);

@@ -124,6 +124,7 @@ struct recipient {
     struct list downgrades;              /* see downgrades.h */
     struct cancellations *cancellations; /* see cancellations.h; NULL: none */
     uint64_t last_stamp;                 /* the highest of those and of its subscriptions */
+    uint64_t releases_until; /* a stub precedes new level 2 deliveries below it: recipient.c (R4) */
     uint32_t subscriptions_bytes;
     bool may_be_outdated; /* it was adopted, and another copy may have further subscriptions */
     bool has_had_group;   /* at level 1 or 2 */

@@ -158,6 +158,67 @@ Test(merge, prefers_a_later_subscription_to_an_unsubscription)
     EXPECT_PROBE("a");
 }
 
+/* Node 0 has a fast clock, which the other nodes follow in the numbers of their logins. */
+Test(merge, orders_requests_by_their_logins_although_clocks_differ)
+{
+    const uint64_t skew_ms = (uint64_t)DEVICES_HOUR_S * 1000;
+    begin();
+    cluster_wall_ms += skew_ms;
+    move_to(0, "resumed");
+    split();
+    unsubscribe("a", "done");
+    cluster_wall_ms -= skew_ms;
+    move_to(1, "resumed");
+    subscribe("a");
+    heal();
+    EXPECT_PROBE("a");
+}
+
+/* Both copies continue with the same position, which is an MQTT client's packet identifier. The
+ * client still holds it from the first copy, and would discard another message that has it. */
+Test(merge, releases_a_position_that_the_client_may_hold_from_the_other_copy)
+{
+    devices_start(3);
+    device = devices_subscriber(0, 2);
+    devices_await_replicas();
+    split();
+    cluster_forget(device);
+    devices_emit(emitters_open(0), 2, "first");
+    EXPECT(device, "jobs/a=first/2@1");
+    move_to(1, "resumed");
+    cluster_wait_ms(100);
+    cluster_forget(device);
+    devices_emit(emitters_open(1), 2, "second");
+    cluster_wait_ms(100);
+    EXPECT(device, "stub@1 jobs/a=second/2@1");
+
+    /* The answer to that stub does not settle the message, and a redelivery is not released. */
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    move_to(1, "resumed");
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_letters(device, KIND_DELIVER), 1);
+    EXPECT_VALUES(device, "second");
+    emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
+    cluster_wait_ms(100);
+    EXPECT(device, "stub@1");
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    move_to(1, "resumed");
+    cluster_wait_ms(100);
+    cr_assert_eq(cluster_letters(device, KIND_DELIVER), 0);
+}
+
+Test(merge, releases_no_position_in_a_whole_cluster)
+{
+    devices_start(3);
+    device = devices_subscriber(0, 2);
+    move_to(1, "resumed");
+    cluster_wait_ms(100);
+    cluster_forget(device);
+    devices_emit(emitters_open(1), 2, "first");
+    cluster_wait_ms(100);
+    EXPECT(device, "jobs/a=first/2@1");
+}
+
 /* Without replicas, the device gets a substitute session on the other side. */
 static void begin_with_substitute(void)
 {
