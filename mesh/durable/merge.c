@@ -68,10 +68,29 @@ static uint64_t lowest_stamp(const struct durable *durable, const struct named *
                        durable->file.age_ms > durable->env.context->config->hint_window_ms;
     if (is_outdated || record->expiry_s == 0)
         return UINT64_MAX;
-    if (session_id_equal(into->id, replica->id) || record->first_number > into->host.first_number ||
-        (recipient->subscriptions.count == 0 && cancellations_count(recipient) == 0))
+    if (session_id_equal(into->id, replica->id) || record->first_number > into->host.first_number)
         return 0;
+    if (recipient->subscriptions.count == 0 && cancellations_count(recipient) == 0)
+        return stamp_of_login(into->host.name.fresh_number);
     return stamp_of_login(into->host.first_number);
+}
+
+/* Applies the fresh login of the other session to this older one. The client has resumed it behind
+ * a partition since, so it goes on, but without the subscriptions that the login has ended. Those
+ * without a stamp stay, because they may be later. */
+static void apply_fresh_login(struct emitter *emitter, struct recipient *recipient,
+                              const struct durable_record *record)
+{
+    uint64_t stamp =
+        stamp_of_login(record->fresh_number != 0 ? record->fresh_number : record->number);
+    struct list_node *next;
+    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = next) {
+        const struct emit_subscription *own =
+            CONTAINER_OF(at, struct emit_subscription, of_recipient);
+        next = at->next;
+        if (own->stamp != 0)
+            emit_subscriptions_cancel(emitter, recipient, own->id, stamp);
+    }
 }
 
 /* Lists a subscription for a connected client, which has not received it with its WELCOME. The MQTT
@@ -106,6 +125,8 @@ static void unite_subscriptions(struct durable *durable, struct named *into,
             into->host.life == HOST_CONNECTED)
             announce(durable, into->session, &fields);
     }
+    if (record->is_fresh && !session_id_equal(into->id, replica->id))
+        apply_fresh_login(durable->emitter, recipient, record);
 }
 
 bool merge_has_later_request(const struct durable *durable, const struct named *hosted,

@@ -249,6 +249,43 @@ Test(merge, gives_a_substitute_with_subscriptions_only_those_that_were_made_sinc
     EXPECT_PROBE("b c");
 }
 
+/* The device starts clean on node 0, and then finds its old session on the other side. */
+static void start_clean_and_cross(const char *selector)
+{
+    begin();
+    split();
+    cluster_disconnect(device);
+    device = devices_open(0, DURABLE(.is_fresh = true));
+    if (selector != NULL)
+        subscribe(selector);
+    cluster_wait_ms(10);
+    move_to(1, "resumed");
+    subscribe("c");
+}
+
+Test(merge, ends_the_subscriptions_from_before_a_fresh_login)
+{
+    start_clean_and_cross("b");
+    heal();
+    cr_assert_str_eq(probe(), "b c");
+}
+
+Test(merge, keeps_a_subscription_that_was_repeated_after_a_fresh_login)
+{
+    start_clean_and_cross("a");
+    heal();
+    cr_assert_str_eq(probe(), "a c");
+}
+
+Test(merge, gives_a_fresh_session_only_the_subscriptions_that_were_made_since)
+{
+    start_clean_and_cross(NULL);
+    cluster_wait_ms(10);
+    move_to(0, "resumed");
+    heal();
+    cr_assert_str_eq(probe(), "c");
+}
+
 Test(merge, gives_the_old_session_the_subscriptions_of_its_substitute)
 {
     begin_with_substitute();
