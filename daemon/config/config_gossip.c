@@ -32,8 +32,8 @@ void config_gossip_warn(struct config *config)
     else if (max_ms > DETECTION_MAX_MS)
         config_warn(config,
                     "among %u nodes, an unconfirmed failure can go undetected for %" PRIu64 " ms, "
-                    "but named sessions assume at most %d ms: in a partition, a session may expire "
-                    "with messages that its other copy lacks; lower gossip.period_ms, "
+                    "but named sessions assume at most %d ms: after a partition, messages may miss "
+                    "sessions on the nodes that return last; lower gossip.period_ms, "
                     "gossip.suspicion_factor or gossip.suspicion_max",
                     members, max_ms, DETECTION_MAX_MS);
     /* The attempt that is running when the network returns may still fail. */
