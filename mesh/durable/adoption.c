@@ -162,6 +162,17 @@ static void start_timers(struct durable *durable, struct hosted_part *host,
         host->grace_ns = now_ns + (keeps_grace ? record->grace_ms : config->will_grace_ms) * MS_NS;
 }
 
+static void note_absent_copies(struct durable *durable, struct named *named,
+                               const struct durable_record *record, bool is_replica)
+{
+    /* A host of release 0.5.0 names the node that it expects only in its records. A file's absent
+     * node is not reported, because it may be long gone. */
+    if (is_replica && durable_peer_of(durable, record->absent_copy) == NULL)
+        lost_nodes_report(&durable->env, record->absent_copy, record->absent_ms);
+    named_note_absent_copy(durable, named, record->absent_copy);
+    named_note_absent_copy(durable, named, named->host.adopted_from);
+}
+
 /* Returns whether an adopted copy keeps messages for subscriptions that it lacks. A replica with a
  * cancellation does not, because its host may have failed before it withdrew that subscription from
  * the directory. A file is written too late for that. */
@@ -219,11 +230,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     marks_open_gaps(&recipient->inbox.marks);
     if (!is_handover)
         marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
-    /* A host of release 0.5.0 names the node that it expects only in its records. */
-    if (source != NULL && durable_peer_of(durable, record.absent_copy) == NULL)
-        lost_nodes_report(&durable->env, record.absent_copy, record.absent_ms);
-    named_note_absent_copy(durable, named, record.absent_copy);
-    named_note_absent_copy(durable, named, host->adopted_from);
+    note_absent_copies(durable, named, &record, source != NULL);
     (void)name_index_register(durable, named,
                               &named->host.name); /* without memory, logins open another session */
     named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);

@@ -85,7 +85,7 @@ bool check_names_opened(struct fleet *fleet, const struct device *device, bool i
     enum waiver waiver =
         since_ns == 0 ? WAIVER_NONE
                       : scope_split_waiver(fleet, scope_with_replicas(fleet, device, since_ns));
-    /* Once the cluster has been whole again, a tombstone has ended the copies behind a partition. */
+    /* Once the cluster has been whole again, a tombstone has ended all other copies. */
     if (waiver == WAIVER_PARTITION && since_ns < fleet->incidents.period_ns &&
         !fleet->world->outlasts_hints && fleet->incidents.partition_ns < fleet->incidents.period_ns)
         waiver = WAIVER_NONE;
