@@ -252,6 +252,19 @@ Test(expected_nodes, a_removal_ends_the_wait_on_every_member_and_a_dry_run_does_
     cr_assert(again.matched == 2 && again.applied == 0);
 }
 
+Test(expected_nodes, the_log_names_the_caller_and_not_a_principal_in_the_command)
+{
+    char expected[64];
+    (void)start(2);
+    crash(LOST);
+    const struct command command = {.verb = COMMAND_REMOVE_NODE,
+                                    .node = span_text(cluster_nodes[LOST].config.name),
+                                    .principal = span_text("ana")};
+    cr_assert_eq(cluster_command(emitters_open(NEAR), &command, 1).applied, 1);
+    snprintf(expected, sizeof expected, "%s||", cluster_nodes[LOST].config.name);
+    cr_assert_str_eq(cluster_said(NEAR, NOTICE_NODE_REMOVED), expected);
+}
+
 Test(expected_nodes, every_member_refuses_to_remove_a_live_node)
 {
     (void)start(3);
