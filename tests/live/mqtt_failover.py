@@ -64,11 +64,13 @@ def the_last_of_two_nodes_continues_every_exchange(mesh: Mesh) -> None:
     publish_numbers(writer, 4, 8)
     expect_numbers(return_to(b, "offline"), writer, 0, 8)
     slow = return_to(b, "slow", acknowledges=False)
-    again = [slow.message() for _ in range(8)]
+    again = [slow.message() for _ in range(10)]
     check([(got.id, got.payload, got.dup) for got in again[:4]] ==
           [(got.id, b"", False) if got is sent[1] else (got.id, got.payload, True) for got in sent],
           f"the same identifiers, and PUBREL for the released message: {again}")
-    check([got.payload for got in again[4:]] == numbered(4, 8), f"{again}")
+    check([got.payload for got in again[4:]] == [b"4", b"", b"5", b"6", b"", b"7"] and
+          all(again[at].kind == PUBREL and again[at].id == again[at + 1].id for at in (5, 8)),
+          f"while a node is absent, PUBREL precedes each new QoS 2 message: {again}")
     seller = return_to(b, "seller")
     for id, payload in ((7, b"unreleased"), (8, b"reused")):
         seller.send(publish_packet(V5, "orders", payload, 2, id, dup=id == 7))
