@@ -81,8 +81,11 @@ static uint64_t lowest_stamp(const struct durable *durable, const struct named *
 static void apply_fresh_login(struct emitter *emitter, struct recipient *recipient,
                               const struct durable_record *record)
 {
-    uint64_t stamp =
-        stamp_of_login(record->fresh_number != 0 ? record->fresh_number : record->number);
+    uint64_t number = record->fresh_number != 0 ? record->fresh_number : record->number;
+    /* Handovers may have raised both numbers above the stamps of that login's own requests. */
+    if (record->first_number != 0 && record->first_number < number)
+        number = record->first_number;
+    uint64_t stamp = stamp_of_login(number);
     struct list_node *next;
     for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = next) {
         const struct emit_subscription *own =

@@ -174,6 +174,28 @@ Test(merge, orders_requests_by_their_logins_although_clocks_differ)
     EXPECT_PROBE("a");
 }
 
+/* Numbers are ahead of the clocks, so the stamps of a connection are just above its number. The
+ * handover raises that number, but the subscriptions of the first connection still count. */
+Test(merge, keeps_the_subscriptions_of_a_fresh_session_that_has_moved)
+{
+    const uint64_t skew_ms = (uint64_t)DEVICES_HOUR_S * 1000;
+    begin();
+    cluster_wall_ms += skew_ms;
+    move_to(1, "resumed");
+    cluster_wall_ms -= skew_ms;
+    move_to(0, "resumed");
+    cluster_wait_ms(100);
+    split();
+    cluster_disconnect(device);
+    device = devices_open(1, DURABLE(.is_fresh = true));
+    subscribe("b");
+    move_to(2, "resumed");
+    cluster_wait_ms(5000);
+    move_to(0, "resumed");
+    heal();
+    EXPECT_PROBE("b");
+}
+
 /* Both copies continue with the same position, which is an MQTT client's packet identifier. The
  * client still holds it from the first copy, and would discard another message that has it. */
 Test(merge, releases_a_position_that_the_client_may_hold_from_the_other_copy)
