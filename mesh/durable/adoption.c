@@ -182,6 +182,14 @@ static bool may_accept_unmatched(const struct recipient *recipient,
     return source == NULL || cancellations_count(recipient) == 0;
 }
 
+static void restore_history(struct hosted_part *host, const struct durable_record *record,
+                            bool is_file)
+{
+    host->is_substitute = record->is_substitute;
+    host->is_from_file = record->is_from_file || is_file;
+    host->first_number = record->first_number;
+}
+
 /* Hosts a replica as an offline session, in place of one that it continues. Returns false, and
  * keeps the replica, at a limit. */
 static bool adopt(struct durable *durable, struct named *named, bool is_handover)
@@ -217,8 +225,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     recipient->may_be_outdated = !is_handover && may_accept_unmatched(recipient, source);
     host->login_census = session->is_durable ? census_next(durable) : 0;
     host->is_stored = true;
-    host->is_substitute = record.is_substitute;
-    host->first_number = record.first_number;
+    restore_history(host, &record, source == NULL);
     /* A cluster that kept running while this file's node was down has already emitted the will, or
      * has seen the client return. Emitting it now would report a connected client as offline. */
     if (source == NULL && durable->sync.has_joined_established)

@@ -166,9 +166,10 @@ static bool may_be_divided(const struct durable *durable)
 void merge_note_resumption(struct durable *durable, struct named *named)
 {
     struct recipient *recipient = named_recipient(durable, named);
+    bool may_lag = named->host.is_from_file || may_be_divided(durable);
     /* The other copy may never merge, so only one round of all packet identifiers ends the risk. */
-    recipient->releases_until =
-        may_be_divided(durable) ? recipient->inbox.next + EMIT_POSITIONS_SPAN : 0;
+    recipient->releases_until = may_lag ? recipient->inbox.next + EMIT_POSITIONS_SPAN : 0;
+    named->host.is_from_file = false;
 }
 
 void merge_mark_sent(struct inbox *inbox, const struct durable_record *record)

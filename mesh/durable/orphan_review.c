@@ -127,8 +127,8 @@ static enum orphan_verdict await_rank(struct durable *durable, const struct revi
 
 /* ---- replicas ---- */
 
-/* Returns whether a replica has a message or a request that the session on this node has never had.
- * A higher epoch does not rule that out: it may go back to a replica that was older than this one. */
+/* Returns whether a replica has a message or a request that the session on this node lacks. A
+ * higher epoch does not rule that out: it may go back to a replica that was older than this one. */
 static bool is_ahead_of_hosted(const struct durable *durable, const struct review *review)
 {
     const struct named *named = review->orphan;
@@ -263,6 +263,18 @@ static bool has_undecided_survivor(const struct durable *durable, const struct r
     return false;
 }
 
+/* Returns whether a member has continued the file's session, and would know of its end. One that
+ * only shared it before it moved to a host that is lost too proves nothing. */
+static bool is_survived(const struct durable *durable, const struct review *review)
+{
+    const struct name_entry *lost = &review->holders.lost;
+    bool is_running = review->holders.has_same_session ||
+                      session_id_equal(review->here.session, review->orphan->id);
+    if (!is_running && is_superseded_by(review, lost))
+        return survivors_exist_of(durable, review->orphan, lost->instance);
+    return survivors_exist(durable, review->orphan, &review->record);
+}
+
 static enum orphan_verdict decide_file(struct durable *durable, const struct review *review)
 {
     const struct replica_part *replica = &review->orphan->replica;
@@ -279,8 +291,8 @@ static enum orphan_verdict decide_file(struct durable *durable, const struct rev
         return ORPHAN_WAITS;
     /* A member that shared the session has continued it, and may have ended it since. That is asked
      * only until the orphan is first due: one that then found no room has no other copy. */
-    bool has_survivor = !replica->is_overflow && replica->listed_ns == 0 &&
-                        survivors_exist(durable, review->orphan, &review->record);
+    bool has_survivor =
+        !replica->is_overflow && replica->listed_ns == 0 && is_survived(durable, review);
     if (has_survivor || is_superseded_by(review, &review->here))
         return ORPHAN_IS_USELESS;
     if (is_superseded_by(review, live))

@@ -128,3 +128,10 @@ bool survivors_exist(const struct durable *durable, const struct named *named,
     }
     return is_registered(durable, &host, 0, true);
 }
+
+bool survivors_exist_of(const struct durable *durable, const struct named *named, uint64_t host)
+{
+    const struct survived_host asked = {.instance = host,
+                                        .buckets = UINT64_C(1) << named_bucket(named)};
+    return is_registered(durable, &asked, 0, true);
+}

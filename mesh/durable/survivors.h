@@ -14,8 +14,8 @@
 void survivors_add(struct durable *durable, struct survived_host host);
 
 /* Writes DURABLE_SURVIVED for each such host, limited to the buckets whose replicas precede it in
- * this stream. Those of other buckets may still be lost on their way to other members. What a member has
- * passed on to this node is left out until that member is lost. */
+ * this stream. Those of other buckets may still be lost on their way to other members. What a
+ * member has passed on to this node is left out until that member is lost. */
 void survivors_write(const struct durable *durable, struct op_writer *writer, uint64_t buckets);
 
 /* Adds a lost member whose buckets this node has replicated, and registers all such hosts. */
@@ -24,5 +24,8 @@ void survivors_register(struct durable *durable, const struct durable_peer *lost
 /* Returns whether a member has shared the session with the record's writer. O(members). */
 bool survivors_exist(const struct durable *durable, const struct named *named,
                      const struct durable_record *record);
+
+/* Returns whether a member has replicated the session's bucket for that lost host. */
+bool survivors_exist_of(const struct durable *durable, const struct named *named, uint64_t host);
 
 #endif

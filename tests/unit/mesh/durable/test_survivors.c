@@ -286,6 +286,48 @@ Test(file_survivors, a_replica_that_is_on_its_way_does_not_count_as_a_survivor)
     (void)devices_resume(1, DURABLE());
 }
 
+/* The files show the sessions on node 1, which has since handed them over to node 0. Some had their
+ * next replica on node 2, and both crash. Node 1 is still running, but has nothing of those. */
+Test(file_survivors, a_former_host_does_not_count_as_a_survivor)
+{
+    devices_start(3);
+    open_fleet(1);
+    cr_assert(cluster_disks_save(0) && cluster_disks_save(2));
+    for (uint32_t i = 0; i < FLEET; i++)
+        cluster_disconnect(devices_resume(0, fleet_member(i)));
+    cluster_wait_ms(1000);
+    cluster_crash(0);
+    cluster_crash(2);
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_lt(cluster_count(1, COUNTER_sessions_adopted), FLEET);
+
+    cluster_disks_restore(0, 1);
+    cluster_disks_restore(2, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    expect_fleet(1);
+}
+
+/* The client holds a level 2 position that the file does not know, and resumes at another node. */
+Test(file_survivors, a_session_from_a_file_releases_a_position_before_it_uses_it)
+{
+    devices_start(1);
+    uint32_t device = devices_subscriber(0, 2);
+    cr_assert(cluster_disks_save(0));
+    devices_emit(emitters_open(0), 2, "1");
+    EXPECT_VALUES(device, "1");
+    cluster_crash(0);
+    cluster_disks_restore(0, 0);
+    devices_await_adoption(1);
+    devices_restart(1, 0);
+    cluster_wait_ms(1000);
+
+    device = devices_resume(1, DURABLE());
+    cluster_forget(device);
+    devices_emit(emitters_open(1), 2, "2");
+    cluster_wait_ms(100);
+    EXPECT(device, "stub@1 jobs/a=2/2@1");
+}
+
 /* The time before a node's start is no stall, during which the client could have gone elsewhere. */
 Test(file_survivors, a_node_that_has_just_read_its_file_lets_a_client_move_to_it)
 {
