@@ -97,12 +97,14 @@ static bool is_owed(const struct fleet *fleet, struct inventory_item item)
            entry->acked_ns != 0 && slot->renounced_ns < entry->sent_ns;
 }
 
-/* A session that its client has discarded behind a partition stays a member of its groups there. */
+/* A session that its client has discarded behind a partition stays a member of its groups there.
+ * So does a clean one that it has left, which is owed nothing although its successor is durable. */
 static bool is_of_discarded_member(const struct fleet *fleet,
                                    const struct inventory_holding *holding)
 {
     return is_for_group(holding->item) && !is_in_last_session(fleet, holding) &&
-           fleet->devices[holding->item.device].discarded_ns >= fleet->incidents.period_ns;
+           (holding->is_clean ||
+            fleet->devices[holding->item.device].discarded_ns >= fleet->incidents.period_ns);
 }
 
 /* Returns whether the client has had no connection for its session's expiry interval. */
@@ -240,42 +242,23 @@ static bool verify_copies(struct fleet *fleet, const struct inventory_holding *h
 
 /* ---- known defects ---------------------------------------------------------------------------*/
 
-static bool has_collided(const struct fleet *fleet, struct inventory_item item)
+static enum defect defect_of(const struct fleet *fleet, struct inventory_item item)
 {
-    return item.number != 0 && fleet_entry(fleet, item.number)->receipts[item.device].has_collided;
-}
-
-/* Returns whether a node may host a copy of a session that its client does not use. */
-static bool may_have_diverged(const struct incidents *incidents)
-{
-    return incidents->partition_ns == UINT64_MAX || incidents_overlap(incidents);
-}
-
-static enum defect defect_of_deletion(const struct fleet *fleet,
-                                      const struct inventory_holding *holding)
-{
-    const struct inventory_item item = holding->item;
-    uint32_t hosts = inventory_find_hosts(fleet->deletions->inventory, item.device).nodes;
-    bool is_subscription = item.number == 0;
-    if (has_collided(fleet, item))
-        return DEFECT_IDENTIFIER;
-    if (!may_have_diverged(&fleet->incidents))
-        return DEFECT_NONE;
-    if (is_subscription && holding->role != INVENTORY_HOST && hosts != 0)
-        return DEFECT_ORPHAN;
-    if (is_subscription && (hosts & ~NODE_BIT(holding->node)) != 0)
-        return DEFECT_MERGE;
-    return DEFECT_NONE;
-}
-
-static enum defect defect_of_route(const struct fleet *fleet, struct inventory_item item)
-{
-    uint32_t lacking = inventory_find_hosts(fleet->deletions->inventory, item.device).lacking;
-    if (has_collided(fleet, item))
-        return DEFECT_IDENTIFIER;
-    return may_have_diverged(&fleet->incidents) && (lacking >> slot_of(fleet, item) & 1) != 0
-               ? DEFECT_OUTDATED
+    return item.number != 0 && fleet_entry(fleet, item.number)->receipts[item.device].has_collided
+               ? DEFECT_IDENTIFIER
                : DEFECT_NONE;
+}
+
+/* Only their clocks order two logins whose nodes know nothing of each other. */
+static bool may_be_misordered(const struct fleet *fleet, const struct inventory_holding *holding)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    const struct device *device = &fleet->devices[holding->item.device];
+    return faults_struck(incidents->faults)[FAULT_WALL] > 0 && holding->role == INVENTORY_HOST &&
+           (device->fresh_ns >= incidents->period_ns ||
+            device->forfeited_ns >= incidents->period_ns) &&
+           is_in_last_session(fleet, holding) &&
+           (incidents->partition_ns == UINT64_MAX || incidents_overlap(incidents));
 }
 
 /* ---- events ----------------------------------------------------------------------------------*/
@@ -318,7 +301,9 @@ static void on_deleted(struct fleet *fleet, const struct inventory_holding *hold
         return;
     fate->gone_ns = UINT64_MAX;
     fate->loss = (struct loss){ending_waiver(fleet, item, holding->node, fleet->world->now_ns),
-                               defect_of_deletion(fleet, holding)};
+                               defect_of(fleet, item)};
+    if (item.number == 0 && may_be_misordered(fleet, holding))
+        fate->loss.defect = DEFECT_CLOCK;
     if (holding->role == INVENTORY_HINTS && is_beyond_hint_window(fleet, holding->node))
         fate->loss.waiver = WAIVER_HINT_WINDOW;
     /* The node cannot know that the copy to which it has passed the item on has ended since. */
@@ -364,16 +349,13 @@ static struct loss loss_of_route(const struct fleet *fleet, const struct invento
         (subscription->gone_ns > slot->confirmed_ns &&
          subscription->gone_ns >= fleet->incidents.period_ns))
         return subscription->loss;
-    /* So does one that was made while another node hosted a copy too. */
-    if (slot->forked_ns >= slot->confirmed_ns && fleet->incidents.partition_ns == UINT64_MAX)
-        return (struct loss){.waiver = WAIVER_UNLEARNED};
     if (is_beyond_hint_window(fleet, route->node))
         return (struct loss){.waiver = WAIVER_HINT_WINDOW};
     /* A login that reaches no copy gets a new session, which has yet to subscribe. */
     if (device->forfeited_ns >= entry->sent_ns ||
-        inventory_find_hosts(fleet->deletions->inventory, item.device).has_other_session)
+        inventory_has_other_session(fleet->deletions->inventory, item.device))
         return (struct loss){.waiver = WAIVER_FORFEITED};
-    return (struct loss){.defect = defect_of_route(fleet, item)};
+    return (struct loss){.defect = defect_of(fleet, item)};
 }
 
 void check_deletions_acknowledged(struct fleet *fleet, const struct entry *entry)

@@ -366,14 +366,7 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
         return WAIVER_EXPIRED;
     if (incidents->partition_ns < since_ns)
         return WAIVER_NONE;
-    bool is_forked = device->slots[receipt->slot].forked_ns >= receipt->confirmed_ns;
-    if ((receipt->unaware & nodes) != 0 &&
-        (is_forked || receipt->is_unrouted || receipt->level == 0))
-        return WAIVER_UNLEARNED;
-    /* If its client changes sides, it may resume a copy that lacks the subscription. */
-    if (is_forked && receipt->confirmed_ns >= incidents->onset_ns &&
-        device->attempt_ns >= receipt->confirmed_ns &&
-        scope_split_waiver(fleet, scope) != WAIVER_NONE)
+    if ((receipt->unaware & nodes) != 0 && (receipt->is_unrouted || receipt->level == 0))
         return WAIVER_UNLEARNED;
     return receipt->has_collided ? WAIVER_PARTITION : WAIVER_NONE;
 }

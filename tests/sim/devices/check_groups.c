@@ -183,18 +183,6 @@ static bool has_lost_host(const struct fleet *fleet, const struct device *device
            fleet->incidents.loss_ns >= fleet_before(sent_ns, UNDETECTED_MS);
 }
 
-/* Returns whether a member has joined during a partition and has then changed sides, where it may
- * have resumed a copy of its session that lacks the membership. */
-static bool has_forked(const struct fleet *fleet, uint32_t slot, const struct entry *entry,
-                       const struct device *device)
-{
-    const struct slot *membership = &device->slots[slot];
-    return membership->confirmed_ns >= fleet->incidents.onset_ns &&
-           membership->forked_ns >= membership->confirmed_ns &&
-           device->attempt_ns >= membership->confirmed_ns &&
-           scope_split_waiver(fleet, scope_of_delivery(fleet, device, entry)) != WAIVER_NONE;
-}
-
 /* Returns why this member may neither have received the message nor have passed it on. */
 static enum waiver member_waiver(const struct fleet *fleet, uint32_t slot,
                                  const struct entry *entry, const struct device *device)
@@ -220,8 +208,6 @@ static enum waiver member_waiver(const struct fleet *fleet, uint32_t slot,
         return WAIVER_NONE;
     if (check_access_may_deny(fleet, device, entry))
         return WAIVER_REVOKED;
-    if (has_forked(fleet, slot, entry, device))
-        return WAIVER_UNLEARNED;
     return member->ghost_ns >= since_ns ? WAIVER_MEMBER_LEFT : WAIVER_NONE;
 }
 

@@ -306,8 +306,10 @@ static bool admit(struct fleet *fleet, struct device *device, const struct deliv
             (struct unreleased){delivery->position, number};
         return true;
     }
+    /* A node releases a position before its first use, but a redelivery must not be released. */
+    struct scope scope = scope_of_session(fleet, device, device->session_ns);
     fleet_verify(fleet, PROMISE_ONCE, known->number == number,
-                 scope_split_waiver(fleet, scope_of_session(fleet, device, device->session_ns)),
+                 delivery->is_redelivery ? scope_split_waiver(fleet, scope) : WAIVER_NONE,
                  "d%u receives m%u at position %" PRIu64 ", where m%u awaits its release",
                  device->index, number, delivery->position, known->number);
     if (known->number != number && number != 0)
@@ -378,6 +380,8 @@ void device_connect(struct fleet *fleet, struct device *device, uint32_t node, b
     device->life = world->nodes[node].life;
     device->visit++;
     device->is_fresh = is_fresh;
+    if (is_fresh)
+        device->fresh_ns = fleet->world->now_ns;
     device->is_durable = is_durable;
     device->former_attempt_ns = device->attempt_ns;
     device->attempt_ns = world->now_ns;

@@ -55,7 +55,6 @@ struct slot {
     uint64_t renounced_ns; /* the same as the next, unless the session was forfeited */
     uint64_t withdrawn_ns; /* the client gave it up */
     uint64_t ended_ns;     /* the node confirmed that */
-    uint64_t forked_ns;    /* after a partition began, a node hosted a copy that lacked it */
     uint64_t destroyed_ns; /* no running node had it, because the last that did had ended */
 };
 
@@ -136,6 +135,7 @@ struct device {
     uint64_t left_ns[INCIDENTS_NODES_MAX]; /* when it last turned from that node to another */
     uint64_t orphaned_ns;                  /* a node that may have hosted it was lost */
     uint64_t lapsed_ns;                    /* when it was last resumed after its expiry interval */
+    uint64_t fresh_ns;                     /* when it last asked for a fresh one */
     uint64_t forfeited_ns;                 /* when one was lost under a waiver */
     struct slot slots[SLOTS];
     struct inflight inflight[FLEET_INFLIGHT_MAX];

@@ -167,29 +167,12 @@ static void sample_will(struct fleet *fleet, uint32_t node, const struct inspect
     }
 }
 
-/* Records the recent subscriptions that a copy lacks. Another session under the same name
- * lacks them all, even if it has subscriptions of its own with the same selectors. */
-static void note_forks(struct fleet *fleet, uint32_t node, struct device *device,
-                       const struct inspect_session *session)
-{
-    bool is_rival = !session_id_equal(session->id, fleet->holders->sessions[device->index]);
-    for (uint32_t i = 0; i < SLOTS; i++) {
-        struct slot *slot = &device->slots[i];
-        if (slot->state == SLOT_CONFIRMED && slot->confirmed_ns >= fleet->incidents.onset_ns &&
-            slot->forked_ns < slot->confirmed_ns &&
-            (is_rival || !has_slot(mesh_of(fleet, node), session, device->index, i)))
-            slot->forked_ns = fleet->world->now_ns;
-    }
-}
-
 static void sample_hosted(struct fleet *fleet, uint32_t node, struct device *device,
                           const struct inspect_session *session)
 {
     struct session_id *id = &fleet->holders->sessions[device->index];
     bool is_used = device->state == DEVICE_OPEN && device->node == node &&
                    device->life == fleet->world->nodes[node].life;
-    if (fleet->incidents.partition_ns == UINT64_MAX)
-        note_forks(fleet, node, device, session);
     if (is_used)
         *id = session->id;
     if (!session_id_equal(session->id, *id))

@@ -42,6 +42,8 @@ static struct inspect_session describe_session(const struct durable *durable, st
     struct inspect_session session = {.id = named->id,
                                       .key = name_key_span(&named->key),
                                       .is_hosted = named->session != NULL,
+                                      .is_clean =
+                                          named->session != NULL && !named->session->is_durable,
                                       .named = named};
     session.is_released =
         session.is_hosted ? host_state_is_released(durable, named) : named->replica.seen_at != 0;

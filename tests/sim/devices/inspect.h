@@ -14,6 +14,7 @@ struct inspect_session {
     struct session_id id;
     struct span key; /* see inspect_name_key */
     bool is_hosted;
+    bool is_clean;     /* it is hosted, and not durable */
     bool is_released;  /* the session has moved on, and this outdated copy is about to be dropped */
     bool is_from_file; /* and not adopted yet */
     struct named *named;

@@ -118,6 +118,7 @@ static struct inventory_holding holding_of(const struct inventory *inventory, ui
                                       .node = node,
                                       .role = role,
                                       .session = copy->session.id,
+                                      .is_clean = copy->session.is_clean,
                                       .instance = inventory->nodes[node].instance,
                                       .handle = copy->handle,
                                       .since_ns = since_ns};
@@ -310,10 +311,14 @@ static bool holds(const struct fleet *fleet, const struct mirror *mirror,
     if (!mirror->is_used ||
         (mirror->copy.source == holding->instance && mirror->copy.source_handle == holding->handle))
         return false;
-    if (item.number == 0)
+    if (item.number == 0) {
+        const struct device *device = &fleet->devices[item.device];
+        bool is_merged = mirror->copy.session.is_hosted &&
+                         mirror->subscribed_ns[item.slot] > device->slots[item.slot].confirmed_ns;
         return mirror->device == item.device && mirror->subscribed_ns[item.slot] != 0 &&
-               (session_id_equal(id, holding->session) ||
-                session_id_equal(id, holders_last_session(fleet, &fleet->devices[item.device])));
+               (is_merged || session_id_equal(id, holding->session) ||
+                session_id_equal(id, holders_last_session(fleet, device)));
+    }
     if (item.slot == 0 && mirror->device != item.device && !mirror->copy.is_queue)
         return false;
     for (uint32_t i = mirror->count; i-- > 0;) {
@@ -338,22 +343,18 @@ uint32_t inventory_find(const struct inventory *inventory, const struct inventor
     return nodes;
 }
 
-struct inventory_hosts inventory_find_hosts(const struct inventory *inventory, uint32_t device)
+bool inventory_has_other_session(const struct inventory *inventory, uint32_t device)
 {
     const struct fleet *fleet = inventory->fleet;
     const struct session_id last = holders_last_session(fleet, &fleet->devices[device]);
-    struct inventory_hosts hosts = {0};
     for (uint32_t node = 0; node < fleet->world->nodes_count; node++) {
         const struct node_mirrors *mirrors = &inventory->nodes[node];
         for (uint32_t slot = 0; slot < mirrors->count; slot++) {
             const struct mirror *mirror = &mirrors->all[slot];
-            if (!mirror->copy.session.is_hosted || mirror->device != device)
-                continue;
-            hosts.nodes |= NODE_BIT(node);
-            for (uint32_t i = 0; i < SLOTS; i++)
-                hosts.lacking |= (uint32_t)(mirror->subscribed_ns[i] == 0) << i;
-            hosts.has_other_session |= !session_id_equal(mirror->copy.session.id, last);
+            if (mirror->copy.session.is_hosted && mirror->device == device &&
+                !session_id_equal(mirror->copy.session.id, last))
+                return true;
         }
     }
-    return hosts;
+    return false;
 }

@@ -23,6 +23,7 @@ struct inventory_holding {
     uint32_t node;
     enum inventory_role role;
     struct session_id session;
+    bool is_clean;             /* that session is not durable */
     uint64_t instance, handle; /* identify the copy */
     uint64_t since_ns;         /* when the copy got the item, or its present role */
 };
@@ -41,16 +42,11 @@ void inventory_forget(struct inventory *inventory, uint32_t node, inventory_fn *
 
 /* Returns the nodes that hold the item, apart from the replicas of the holding's own copy, which
  * will repeat its deletions. A group's message counts in the inbox of any member, and a
- * subscription only in the holding's session or the one that its client has used last. */
+ * subscription only in the holding's session, the one that its client has used last, or a hosted
+ * one that has taken it over. */
 uint32_t inventory_find(const struct inventory *inventory, const struct inventory_holding *holding);
 
-/* The sessions that are hosted under a device's name. */
-struct inventory_hosts {
-    uint32_t nodes;
-    uint32_t lacking;       /* the slots that some of them lack, as bits */
-    bool has_other_session; /* than the one that the device has used last */
-};
-
-struct inventory_hosts inventory_find_hosts(const struct inventory *inventory, uint32_t device);
+/* Returns whether a node hosts a session under the device's name that is not its last one. */
+bool inventory_has_other_session(const struct inventory *inventory, uint32_t device);
 
 #endif

@@ -65,10 +65,8 @@
  * X(NAME, text) */
 #define DEFECT_LIST(X)                                                                             \
     X(NONE, "")                                                                                    \
-    X(MERGE, "a merge drops the other copy's subscriptions")                                       \
-    X(ORPHAN, "a replica or file is discarded with its subscriptions")                             \
-    X(OUTDATED, "an outdated copy hides a subscription from publishers")                           \
-    X(IDENTIFIER, "a copy reuses a packet identifier that the client holds")
+    X(CLOCK, "a session that was opened under a fast clock overrides a later one")                 \
+    X(IDENTIFIER, "a redelivery has a packet identifier that the client holds from another copy")
 
 enum promise {
 #define PROMISE_ENUM(name, text) PROMISE_##name,
