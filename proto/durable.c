@@ -85,7 +85,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 34, pushed, BYTES, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 35, cancellations, BYTES, OPTIONAL, UINT16_MAX),
     FIELD(durable_record, 36, first_number, UINT, OPTIONAL, UINT64_MAX),
-    FIELD(durable_record, 37, is_from_file, BOOL, OPTIONAL, 0),
+    FIELD(durable_record, 37, must_release, BOOL, OPTIONAL, 0),
     FIELD(durable_record, 40, held_subscriptions, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 41, held_registrations, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 42, restored_ms, UINT, OPTIONAL, UINT64_MAX),

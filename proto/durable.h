@@ -130,7 +130,7 @@ struct durable_record {
     bool is_fresh;
     bool is_connected;
     bool has_password;  /* it ends when its user is deleted */
-    bool is_from_file;  /* it was adopted from a file, and its client has not resumed it since */
+    bool must_release;  /* its client may hold level 2 positions from another copy */
     bool is_substitute; /* it replaces an unreachable session, and has not sent WELCOME yet */
     uint32_t expiry_s, will_delay_s; /* as in HELLO */
     uint16_t window;

@@ -186,7 +186,7 @@ static void restore_history(struct hosted_part *host, const struct durable_recor
                             bool is_file)
 {
     host->is_substitute = record->is_substitute;
-    host->is_from_file = record->is_from_file || is_file;
+    host->must_release = record->must_release || is_file;
     host->first_number = record->first_number;
 }
 

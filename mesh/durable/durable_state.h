@@ -89,7 +89,7 @@ struct hosted_part {
     enum close_reason reason; /* why it is ending or over */
     bool is_discarded;        /* it ends at its client's request, and so must its other copies */
     bool is_substitute;       /* as in struct durable_record */
-    bool is_from_file;        /* likewise */
+    bool must_release;        /* likewise */
     bool is_stored;           /* it is replicated and persisted */
     bool is_will_out;         /* the will is in the window */
     bool has_will_key;        /* the directory has `will_key` */

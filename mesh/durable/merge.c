@@ -163,13 +163,19 @@ static bool may_be_divided(const struct durable *durable)
            census_view(durable) == CENSUS_INCOMPLETE;
 }
 
+/* The other copy may never merge, so only one round of all packet identifiers ends the risk. */
+static void release_positions(struct recipient *recipient)
+{
+    recipient->releases_until = recipient->inbox.next + EMIT_POSITIONS_SPAN;
+}
+
 void merge_note_resumption(struct durable *durable, struct named *named)
 {
     struct recipient *recipient = named_recipient(durable, named);
-    bool may_lag = named->host.is_from_file || may_be_divided(durable);
-    /* The other copy may never merge, so only one round of all packet identifiers ends the risk. */
-    recipient->releases_until = may_lag ? recipient->inbox.next + EMIT_POSITIONS_SPAN : 0;
-    named->host.is_from_file = false;
+    recipient->releases_until = 0;
+    if (named->host.must_release || may_be_divided(durable))
+        release_positions(recipient);
+    named->host.must_release = false;
 }
 
 void merge_mark_sent(struct inbox *inbox, const struct durable_record *record)
@@ -209,21 +215,28 @@ static void release_keys(struct durable *durable, struct recipient *recipient, s
 }
 
 /* The client may still hold level 2 messages from the other copy, at positions that this one has
- * yet to use. It would discard the messages that later get them, so stubs release them. */
-static void inherit_positions(struct emitter *emitter, struct recipient *recipient,
+ * yet to use. It would discard the messages that later get them, so stubs release them. Returns
+ * whether such a position already belongs to a message that has not been sent. */
+static bool inherit_positions(struct emitter *emitter, struct recipient *recipient,
                               const struct inbox *from)
 {
     enum { SKIPPED_MAX = 16384 }; /* an inbox must not span all 65,535 packet identifiers */
     struct inbox *inbox = &recipient->inbox;
     const uint64_t end = inbox->first + SKIPPED_MAX;
+    bool is_taken = false;
     for (uint64_t at = from->first; at < from->next && at <= from->sent && at < end; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);
-        if (entry == NULL || entry->level != EMIT_EXACTLY_ONCE || at < inbox->next)
+        if (entry == NULL || entry->level != EMIT_EXACTLY_ONCE)
             continue;
+        if (at < inbox->next) {
+            is_taken |= inbox_at(inbox, at) != NULL && !inbox_at(inbox, at)->was_sent;
+            continue;
+        }
         inbox_skip_to(&emitter->store, inbox, at);
         recipient_append(emitter, recipient,
                          &(struct inbox_entry){.level = EMIT_EXACTLY_ONCE, .was_sent = true});
     }
+    return is_taken;
 }
 
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
@@ -233,8 +246,12 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     const struct inbox *from = &replica->replica.inbox;
     const struct durable_record record = state_codec_record(durable, replica);
     merge_mark_sent(&replica->replica.inbox, &record);
-    if (session_id_equal(into->id, replica->id))
-        inherit_positions(emitter, recipient, from);
+    if (session_id_equal(into->id, replica->id) &&
+        (inherit_positions(emitter, recipient, from) || record.must_release)) {
+        release_positions(recipient);
+        into->host.must_release = true;
+        named_changed(durable, into, RECIPIENT_CHANGED_RECORD);
+    }
     for (uint64_t at = from->first; at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);
         const struct emit_message *message = entry == NULL ? NULL : entry->message;

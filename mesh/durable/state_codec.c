@@ -82,7 +82,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .absent_copy = host->absent_copy,
         .absent_ms = lost_nodes_left_ms(&durable->env, host->absent_copy),
         .is_substitute = host->is_substitute,
-        .is_from_file = host->is_from_file,
+        .must_release = host->must_release,
         .overrides = named->session->overrides,
         .pushed = named->session->pushed,
         .held_subscriptions = holdings.subscriptions,

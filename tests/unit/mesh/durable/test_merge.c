@@ -229,6 +229,24 @@ Test(merge, releases_a_position_that_the_client_may_hold_from_the_other_copy)
     cr_assert_eq(cluster_letters(device, KIND_DELIVER), 0);
 }
 
+/* The client returns only after the merge, and to a message that already has that position. */
+Test(merge, releases_a_position_that_both_copies_have_used_while_the_client_was_away)
+{
+    devices_start(3);
+    device = devices_subscriber(0, 2);
+    devices_await_replicas();
+    split();
+    devices_emit(emitters_open(0), 2, "first");
+    emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
+    move_to(1, "resumed");
+    cluster_disconnect(device);
+    cluster_wait_ms(100);
+    devices_emit(emitters_open(1), 2, "second");
+    heal();
+    device = devices_resume(2, DURABLE());
+    EXPECT(device, "stub@1 jobs/a=second/2@1");
+}
+
 Test(merge, releases_no_position_in_a_whole_cluster)
 {
     devices_start(3);
