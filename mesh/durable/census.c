@@ -36,7 +36,9 @@ uint64_t census_view(const struct durable *durable)
     const struct node *node = NULL;
     const struct durable_peer *peer;
     uint64_t sum = 0;
-    if (lost_nodes_first_expected(&durable->env) != 0)
+    /* A node that has just returned must see the caller's tombstones before they are removed. */
+    if (lost_nodes_first_expected(&durable->env) != 0 ||
+        !directory_is_synced(durable->env.directory))
         return CENSUS_INCOMPLETE;
     /* A member that does not acknowledge this node's stream may keep replicas that were dropped
      * here, and would adopt them if this node were lost. One that has asked for a pause is fine. */

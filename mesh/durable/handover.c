@@ -345,6 +345,8 @@ enum handover_verdict handover_review(struct durable *durable, struct named *nam
         return lose(durable, named, winner);
     }
     thaw(durable, named);
+    if (name_tombstones_apply(durable, named, tombstone.name.number - 1))
+        return VERDICT_WAITS;
     /* Messages are refused while another copy is known or suspected to exist. This copy would put
      * them ahead of the earlier ones that a merge brings, or drop those for a subscription that
      * only the other copy has. A merge that is overdue ends the refusal, because publishers' nodes

@@ -75,25 +75,19 @@ static uint64_t lowest_stamp(const struct durable *durable, const struct named *
     return stamp_of_login(into->host.first_number);
 }
 
-/* Applies the fresh login of the other session to this older one. The client has resumed it behind
- * a partition since, so it goes on, but without the subscriptions that the login has ended. Those
- * without a stamp stay, because they may be later. */
-static void apply_fresh_login(struct emitter *emitter, struct recipient *recipient,
-                              const struct durable_record *record)
+bool merge_cancel_before(struct durable *durable, struct named *named, uint64_t number)
 {
-    uint64_t number = record->fresh_number != 0 ? record->fresh_number : record->number;
-    /* Handovers may have raised both numbers above the stamps of that login's own requests. */
-    if (record->first_number != 0 && record->first_number < number)
-        number = record->first_number;
-    uint64_t stamp = stamp_of_login(number);
+    struct recipient *recipient = named_recipient(durable, named);
+    uint32_t count = recipient->subscriptions.count;
     struct list_node *next;
     for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = next) {
         const struct emit_subscription *own =
             CONTAINER_OF(at, struct emit_subscription, of_recipient);
         next = at->next;
         if (own->stamp != 0)
-            emit_subscriptions_cancel(emitter, recipient, own->id, stamp);
+            emit_subscriptions_cancel(durable->emitter, recipient, own->id, stamp_of_login(number));
     }
+    return recipient->subscriptions.count < count;
 }
 
 /* Lists a subscription for a connected client, which has not received it with its WELCOME. The MQTT
@@ -128,8 +122,9 @@ static void unite_subscriptions(struct durable *durable, struct named *into,
             into->host.life == HOST_CONNECTED)
             announce(durable, into->session, &fields);
     }
+    /* The client had discarded the hosted session, and has then resumed it behind a partition. */
     if (record->is_fresh && !session_id_equal(into->id, replica->id))
-        apply_fresh_login(durable->emitter, recipient, record);
+        (void)merge_cancel_before(durable, into, record->first_number);
 }
 
 bool merge_has_later_request(const struct durable *durable, const struct named *hosted,

@@ -15,6 +15,10 @@ bool merge_restore_subscriptions(struct durable *durable, struct session *sessio
 /* Makes the stamps of a new connection follow its login's number, and with it the fastest clock. */
 void merge_note_login(struct durable *durable, struct named *named);
 
+/* Ends the subscriptions that were made before the login with that number, and returns whether
+ * there were any. Those without a stamp stay, because they may be later. */
+bool merge_cancel_before(struct durable *durable, struct named *named, uint64_t number);
+
 /* Returns whether a record has a SUBSCRIBE or UNSUBSCRIBE that would change the hosted copy. */
 bool merge_has_later_request(const struct durable *durable, const struct named *hosted,
                              const struct durable_record *record);

@@ -2,7 +2,11 @@
  * Its path is a letter and the name's digest, and its value the login's number as a u64. */
 #include "mesh/durable/name_tombstones.h"
 
+#include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
+#include "mesh/durable/named.h"
+#include "mesh/durable/will.h"
+#include "mesh/emit/window.h"
 
 enum {
     LETTER_TOMBSTONE = 'd',
@@ -120,14 +124,48 @@ void name_tombstones_write(struct durable *durable, const struct named *named)
     if (number == 0 && host->name.is_fresh) {
         const struct name_holders holders = name_index_find(durable, &named->key, named->id);
         bool is_known = holders.live.name.is_durable || holders.lost.name.is_durable;
+        uint64_t fresh = host->name.fresh_number != 0 ? host->name.fresh_number : host->name.number;
+        if (host->first_number != 0 && host->first_number < fresh) /* a handover has raised it */
+            fresh = host->first_number;
         if (is_known || !census_has_passed(durable, host->login_census))
-            number =
-                (host->name.fresh_number != 0 ? host->name.fresh_number : host->name.number) - 1;
+            number = fresh - 1;
         limit /= is_known ? 1 : 2;
     }
     bool is_alone = durable->env.peers->count == 1 && census_view(durable) != CENSUS_INCOMPLETE;
     if (number != 0 && !is_alone && !put_tombstone(durable, &named->key, number, limit))
         report_limit(durable->env.context, named->id);
+}
+
+bool name_tombstones_apply(struct durable *durable, struct named *named, uint64_t number)
+{
+    struct recipient *recipient = named_recipient(durable, named);
+    struct hosted_part *host = &named->host;
+    if (host->first_number != 0 && host->first_number <= number && host->revived.number < number) {
+        host->revived.number = number;
+        host->revived.census = census_request(durable);
+    }
+    if (host->revived.census == 0)
+        return false;
+    /* If the client's fresh session still exists, their merge gives it what it expects instead. */
+    if (!census_has_passed(durable, host->revived.census) || host->contested_ns != 0) {
+        durable_arm(durable, &named->timer, durable_now_ns(durable) + DURABLE_TICK_MS * MS_NS);
+        return false;
+    }
+    host->revived.census = 0;
+    if (!merge_cancel_before(durable, named, host->revived.number + 1))
+        return false;
+    host->is_substitute = true;
+    /* The client will forget its level 2 keys, and may use them for new messages. */
+    while (recipient->keys.first != NULL)
+        window_remove_key(durable->emitter, recipient,
+                          CONTAINER_OF(recipient->keys.first, struct window_key, of_recipient));
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_INBOX);
+    if (host->life != HOST_CONNECTED)
+        return false;
+    will_drop(durable, named);
+    sessions_close(durable->env.sessions, named->session, CLOSE_REASON_CONNECTION_LOST,
+                   span_text("this session had ended on another node; connect again"));
+    return true;
 }
 
 void name_tombstones_note_login(struct durable *durable, const struct name_key *key,

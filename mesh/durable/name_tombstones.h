@@ -20,6 +20,13 @@ uint64_t name_tombstones_find(const struct durable *durable, const struct name_k
 /* Converts a directory path to the key of its name. Returns false if it is not a tombstone. */
 bool name_tombstones_parse(struct span path, struct name_key *key);
 
+/* Applies a tombstone to a session that its client has resumed since, behind a partition. What the
+ * client has done since then stays, but its earlier subscriptions end. It may rely on them, so it
+ * is disconnected, and its next login is told that the session is new.
+ *   number  of the name's tombstone; 0: there is none now, but one may still await its census
+ * Returns whether it has closed the connection. */
+bool name_tombstones_apply(struct durable *durable, struct named *named, uint64_t number);
+
 /* Voids the running census if a member has just listed a login that a tombstone covers. That copy
  * may have left a replica on a member that has already answered. */
 void name_tombstones_note_login(struct durable *durable, const struct name_key *key,

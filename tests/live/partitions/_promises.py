@@ -71,6 +71,7 @@ def unwanted_messages(run):
 def wrong_sessions(run):
     for device in run.devices:
         may_exist = False  # a login that was not answered may have opened a session
+        is_revived = False  # it has resumed an ended session, which must then be reported as new
         for login in device.logins:
             text = f"at {login.node.node_name} at {run.clock(login.began)}"
             is_apart = run.fault.pairs and run.fault.began < login.confirmed and \
@@ -80,8 +81,10 @@ def wrong_sessions(run):
                 continue
             if login.is_present and not login.had_session and not may_exist and not is_apart:
                 yield "ended session returns", device, text
-            if login.had_session and not (login.is_present or login.may_have_expired or is_apart):
+            if login.had_session and not (login.is_present or login.may_have_expired or is_apart or
+                                          is_revived):
                 yield "lost session", device, text
+            is_revived = login.is_present and (is_revived or not login.had_session)
             may_exist = False
 
 

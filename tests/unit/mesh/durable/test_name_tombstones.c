@@ -109,17 +109,44 @@ Test(name_tombstones, spare_a_session_that_the_client_has_opened_since)
     EXPECT_VALUES(device, "new");
 }
 
-Test(name_tombstones, spare_a_copy_that_the_client_has_resumed_since)
+/* The client finds the session that it has ended on the other side of the partition. */
+static uint32_t resume_ended_session(void)
 {
     start_with_copies(1);
     strand_session(CUT);
     end_session(1, CLEAN_SESSION);
-    uint32_t device = devices_resume(ABSENT, DURABLE());
+    uint32_t device = devices_resume(ABSENT, DURABLE(.has_will = true));
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "old");
+    return device;
+}
+
+Test(name_tombstones, spare_a_resumed_copy_whose_client_has_subscribed_again)
+{
+    uint32_t device = resume_ended_session();
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
     end_fault(CUT);
     cr_assert_eq(devices_closed(device), 0);
     devices_emit(emitters_open(0), 1, "new");
     cluster_wait_ms(1000);
-    EXPECT_VALUES(device, "old new");
+    EXPECT_VALUES(device, "new");
+}
+
+Test(name_tombstones, end_the_old_subscriptions_of_a_resumed_copy_and_report_it_as_new)
+{
+    uint32_t device = resume_ended_session();
+    uint32_t witness = devices_witness(0), publisher = emitters_open(0);
+    SUBSCRIBE(device, "later", .delivery = 1);
+    end_fault(CUT);
+    cr_assert_eq(devices_closed(device), CLOSE_REASON_CONNECTION_LOST);
+    EMIT(publisher, "jobs/a", "ended", .delivery = 1);
+    EMIT(publisher, "later", "kept", .delivery = 1);
+    device = devices_open(1, DURABLE());
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "old kept"); /* it has not acknowledged the first */
+    EXPECT_VALUES(witness, "");
+    cluster_disconnect(device);
+    (void)devices_resume(0, DURABLE());
 }
 
 static uint32_t count_tombstones(void)
