@@ -183,10 +183,10 @@ static bool may_accept_unmatched(const struct recipient *recipient,
 }
 
 static void restore_history(struct hosted_part *host, const struct durable_record *record,
-                            bool is_file)
+                            bool is_handover)
 {
     host->is_substitute = record->is_substitute;
-    host->must_release = record->must_release || is_file;
+    host->must_release = record->must_release || !is_handover;
     host->first_number = record->first_number;
 }
 
@@ -225,7 +225,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     recipient->may_be_outdated = !is_handover && may_accept_unmatched(recipient, source);
     host->login_census = session->is_durable ? census_next(durable) : 0;
     host->is_stored = true;
-    restore_history(host, &record, source == NULL);
+    restore_history(host, &record, is_handover);
     /* A cluster that kept running while this file's node was down has already emitted the will, or
      * has seen the client return. Emitting it now would report a connected client as offline. */
     if (source == NULL && durable->sync.has_joined_established)

@@ -241,8 +241,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     const struct inbox *from = &replica->replica.inbox;
     const struct durable_record record = state_codec_record(durable, replica);
     merge_mark_sent(&replica->replica.inbox, &record);
-    if (session_id_equal(into->id, replica->id) &&
-        (inherit_positions(emitter, recipient, from) || record.must_release)) {
+    if (!session_id_equal(into->id, replica->id) || inherit_positions(emitter, recipient, from) ||
+        record.must_release) {
         release_positions(recipient);
         into->host.must_release = true;
         named_changed(durable, into, RECIPIENT_CHANGED_RECORD);

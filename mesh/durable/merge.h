@@ -23,9 +23,9 @@ bool merge_cancel_before(struct durable *durable, struct named *named, uint64_t 
 bool merge_has_later_request(const struct durable *durable, const struct named *hosted,
                              const struct durable_record *record);
 
-/* Decides whether a client that resumes its session may come from a copy that has not merged, or
- * from a later state than a file's. It may then hold level 2 messages at positions that this copy
- * has yet to use. O(members). */
+/* Decides whether a client that resumes its session may come from another copy, or from a later
+ * state than this one's. It may then hold level 2 messages at positions that this copy has yet to
+ * use. O(members). */
 void merge_note_resumption(struct durable *durable, struct named *named);
 
 /* Marks the entries of a replica that its client may have received. The replica of a connected

@@ -292,8 +292,10 @@ static bool has_departed(const struct durable *durable, uint64_t instance)
 
 void named_note_absent_copy(const struct durable *durable, struct named *named, uint64_t instance)
 {
-    if (instance != 0 && !has_departed(durable, instance) &&
-        !lost_nodes_may_return(&durable->env, named->host.absent_copy))
+    if (instance == 0 || has_departed(durable, instance))
+        return;
+    named->host.must_release = true; /* it may serve the client, and end before any merge */
+    if (!lost_nodes_may_return(&durable->env, named->host.absent_copy))
         named->host.absent_copy = instance;
 }
 

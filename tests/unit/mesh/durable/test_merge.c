@@ -247,6 +247,41 @@ Test(merge, releases_a_position_that_both_copies_have_used_while_the_client_was_
     EXPECT(device, "stub@1 jobs/a=second/2@1");
 }
 
+/* The copy that the client has used is gone for good, and the cluster is whole again. */
+Test(merge, releases_a_position_that_a_crashed_copy_may_have_used)
+{
+    devices_start(3);
+    device = devices_subscriber(0, 2);
+    devices_await_replicas();
+    split();
+    devices_emit(emitters_open(0), 2, "first");
+    cluster_crash(0);
+    cluster_heal(0);
+    devices_restart(0, 1);
+    cluster_wait_ms(MERGE_MS);
+    devices_emit(emitters_open(1), 2, "second");
+    device = devices_resume(1, DURABLE());
+    EXPECT(device, "stub@1 jobs/a=second/2@1");
+}
+
+/* The same, but the copy that remains is the original one. */
+Test(merge, releases_a_position_that_a_lost_replica_may_have_used)
+{
+    devices_start(2);
+    device = devices_subscriber(0, 2);
+    devices_await_replicas();
+    split();
+    move_to(1, "resumed");
+    devices_emit(emitters_open(1), 2, "first");
+    cluster_crash(1);
+    cluster_heal(0);
+    devices_restart(1, 0);
+    cluster_wait_ms(MERGE_MS);
+    devices_emit(emitters_open(0), 2, "second");
+    device = devices_resume(0, DURABLE());
+    EXPECT(device, "stub@1 jobs/a=second/2@1");
+}
+
 Test(merge, releases_no_position_in_a_whole_cluster)
 {
     devices_start(3);
@@ -334,6 +369,18 @@ Test(merge, gives_the_old_session_the_subscriptions_of_its_substitute)
     subscribe("a");
     heal();
     EXPECT_PROBE("a b");
+}
+
+Test(merge, releases_a_position_that_the_client_may_hold_from_its_substitute)
+{
+    begin_with_substitute();
+    move_to(0, "resumed");
+    SUBSCRIBE(device, "jobs/+", .delivery = 2);
+    cluster_disconnect(device);
+    heal();
+    devices_emit(emitters_open(1), 2, "1");
+    device = devices_resume(1, DURABLE());
+    EXPECT(device, "stub@1 jobs/a=1/2@1");
 }
 
 static size_t largest_record;
