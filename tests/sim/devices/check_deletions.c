@@ -293,6 +293,8 @@ static void on_deleted(struct fleet *fleet, const struct inventory_holding *hold
     struct fate *fate = fate_of(fleet, item);
     char text[DESCRIPTION_BYTES];
     trace(fleet, holding, "deletes");
+    if (holding->is_clean && is_of_discarded_member(fleet, holding)) /* its replicas follow */
+        *fate = (struct fate){.gone_ns = UINT64_MAX, .loss.waiver = WAIVER_MEMBER_LEFT};
     if (fate->gone_ns == UINT64_MAX || !is_owed(fleet, item) ||
         is_of_discarded_member(fleet, holding))
         return;
