@@ -182,11 +182,21 @@ static bool may_be_due_to_stall(const struct session *session)
            session->reason == CLOSE_REASON_QUEUE_LIMIT_REACHED || session->terms->will_delay_s > 0;
 }
 
+/* Returns whether the client may have given up its connection during the last stall. For one from
+ * before the stall, the node may learn that only seconds later, for example from the client's next
+ * login. If the login itself had waited in the kernel, the end of the connection is in the same
+ * backlog, so a connection that outlasts the backlog was not affected. */
+static bool may_have_met_stall(const struct durable *durable, const struct named *named,
+                               uint64_t backlog_ns)
+{
+    uint64_t delay_ns = (uint64_t)named->session->terms->will_delay_s * 1000 * MS_NS;
+    return named->host.connected_ns < durable->sync.resumed_ns ||
+           named->host.will_ns < backlog_ns + delay_ns;
+}
+
 /* Clients give up on a stalled node as on a crashed one, so their wills get the same grace period,
- * counted from the start of the stall. The node may learn only seconds after it has resumed that a
- * connection was abandoned, for example from the client's next login. The grace period therefore
- * covers every connection from before the stall, and those whose logins had waited in the kernel.
- * A will that was due before the stall gains nothing, so repeated stalls cannot postpone it. */
+ * counted from the start of the stall. A will that was due before the stall gains nothing, so
+ * repeated stalls cannot postpone it. */
 static void allow_for_stall(const struct durable *durable, struct named *named, uint64_t due_ns)
 {
     struct hosted_part *host = &named->host;
@@ -195,9 +205,9 @@ static void allow_for_stall(const struct durable *durable, struct named *named, 
     uint64_t backlog_ns = durable->sync.resumed_ns + STALL_BACKLOG_MS * MS_NS;
     /* After a longer stall the period is over. It is still recorded, because emit_will then looks
      * for a device that has returned under another name. */
-    bool is_affected = durable->sync.resumed_ns != 0 && host->connected_ns < backlog_ns &&
-                       due_ns > durable->sync.stalled_ns &&
-                       (due_ns < until_ns || due_ns < backlog_ns);
+    bool is_affected =
+        durable->sync.resumed_ns != 0 && may_have_met_stall(durable, named, backlog_ns) &&
+        due_ns > durable->sync.stalled_ns && (due_ns < until_ns || due_ns < backlog_ns);
     if (is_affected && host->grace_ns < until_ns && may_be_due_to_stall(named->session))
         host->grace_ns = until_ns;
 }

@@ -14,6 +14,7 @@ enum {
     PUBLISHING_MS = 1000, /* from when it is due until it survives its node */
     CLOCK_ERROR_PERCENT = 6,
     NOTICED_MS = 1000, /* the shortest keepalive; no client gives up on a shorter freeze */
+    BACKLOG_MS = 1000 * (100 + CLOCK_ERROR_PERCENT) / 100, /* a node reads it after a freeze */
     FREEZE_GRACE_MS = FLEET_GRACE_MS * (100 + CLOCK_ERROR_PERCENT) / 100 + 1000, /* at most */
 };
 
@@ -155,6 +156,10 @@ void check_wills_ended(struct fleet *fleet, struct device *device, enum ending e
     device->will = 0;
     will->ended_ns = now_ns;
     will->ending = ending;
+    /* The node cannot tell this connection from one that was abandoned during its freeze. */
+    if (!will->is_protected && node->paused_until_ns != 0 && now_ns >= node->paused_until_ns &&
+        now_ns < node->paused_until_ns + BACKLOG_MS * MS_NS)
+        will->frozen_ns = node->paused_until_ns;
     if (!will->was_open) { /* the session may have been opened, or a takeover left half done */
         device->raced_ns[PATH_STATUS] = now_ns;
         for (uint32_t i = fleet->wills_settled; i < fleet->wills_count; i++)

@@ -237,6 +237,37 @@ Test(frozen_wills, do_not_wait_if_the_client_asks_for_them_or_has_connected_sinc
     EXPECT_VALUES(witness, "offline");
 }
 
+Test(frozen_wills, do_not_wait_if_a_connection_from_just_after_the_freeze_has_lasted)
+{
+    uint32_t witness = start(3);
+    (void)devices_open(FROZEN, DURABLE(.name = "lamp"));
+    freeze(FROZEN);
+    thaw_at_ms(FROZEN, UNNOTICED_MS);
+    cluster_wait_ms(100);
+    (void)devices_open(FROZEN, durable);
+    uint32_t other = devices_open(FROZEN, DURABLE(.name = "fan", .has_will = true));
+    wait_until_ms(UNNOTICED_MS + 1100);
+    (void)devices_resume(FROZEN, DURABLE());
+    EXPECT_VALUES(witness, "offline");
+    cluster_disconnect(other);
+    cluster_wait_ms(50);
+    EXPECT_VALUES(witness, "offline");
+}
+
+Test(frozen_wills, are_discarded_if_an_abandoned_login_succeeds_before_its_end_is_read)
+{
+    uint32_t witness = start(1);
+    (void)devices_open(0, DURABLE(.name = "lamp"));
+    freeze(0);
+    uint32_t abandoned = devices_hello(0, clean);
+    thaw_at_ms(0, SUSPECTED_MS);
+    cr_assert_str_eq(devices_answer(abandoned), "new");
+    cluster_disconnect(abandoned);
+    wait_until_ms(6000);
+    log_in(0, (struct device){.is_fresh = true});
+    expect_no_will(witness);
+}
+
 Test(frozen_wills, are_not_postponed_again_by_further_freezes)
 {
     uint32_t witness = start(1), old = devices_open(0, clean);
