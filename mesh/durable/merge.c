@@ -14,6 +14,9 @@
 #include "mesh/sessions/session_named.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 
+/* A connection that ends before it has passed so many positions leaves the releases to the next. */
+enum { RELEASED_MIN = 64 };
+
 /* ---- subscriptions ---- */
 
 static uint64_t stamp_of_login(uint64_t number)
@@ -164,11 +167,20 @@ static void release_positions(struct recipient *recipient)
     recipient->releases_until = recipient->inbox.next + EMIT_POSITIONS_SPAN;
 }
 
+bool merge_must_release(const struct durable *durable, const struct named *named)
+{
+    const struct recipient *recipient = named_recipient(durable, named);
+    uint64_t until = recipient->releases_until;
+    return named->host.must_release ||
+           (until != 0 && recipient->inbox.first < until - EMIT_POSITIONS_SPAN + RELEASED_MIN);
+}
+
 void merge_note_resumption(struct durable *durable, struct named *named)
 {
     struct recipient *recipient = named_recipient(durable, named);
+    bool must_release = merge_must_release(durable, named);
     recipient->releases_until = 0;
-    if (named->host.must_release || may_be_divided(durable))
+    if (must_release || may_be_divided(durable))
         release_positions(recipient);
     named->host.must_release = false;
 }

@@ -23,6 +23,9 @@ bool merge_cancel_before(struct durable *durable, struct named *named, uint64_t 
 bool merge_has_later_request(const struct durable *durable, const struct named *hosted,
                              const struct durable_record *record);
 
+/* Returns whether the session's next connection must release positions, on whichever node. */
+bool merge_must_release(const struct durable *durable, const struct named *named);
+
 /* Decides whether a client that resumes its session may come from another copy, or from a later
  * state than this one's. It may then hold level 2 messages at positions that this copy has yet to
  * use. O(members). */

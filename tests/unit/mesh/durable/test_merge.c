@@ -264,6 +264,28 @@ Test(merge, releases_a_position_that_a_crashed_copy_may_have_used)
     EXPECT(device, "stub@1 jobs/a=second/2@1");
 }
 
+/* The client's first connections after that end before any message has reached the position. */
+Test(merge, releases_a_position_although_the_client_has_reconnected_and_moved)
+{
+    devices_start(3);
+    device = devices_subscriber(0, 2);
+    devices_await_replicas();
+    split();
+    devices_emit(emitters_open(0), 2, "first");
+    cluster_crash(0);
+    cluster_heal(0);
+    devices_restart(0, 1);
+    cluster_wait_ms(MERGE_MS);
+    device = devices_resume(1, DURABLE());
+    move_to(1, "resumed");
+    move_to(2, "resumed");
+    cluster_wait_ms(100);
+    cluster_forget(device);
+    devices_emit(emitters_open(1), 2, "second");
+    cluster_wait_ms(100);
+    EXPECT(device, "stub@1 jobs/a=second/2@1");
+}
+
 /* The same, but the copy that remains is the original one. */
 Test(merge, releases_a_position_that_a_lost_replica_may_have_used)
 {
