@@ -137,6 +137,16 @@ static uint32_t count_failures(const struct bound *bound, uint32_t nodes, uint64
     return count + (uint32_t)__builtin_popcount(absent);
 }
 
+/* A drain passes messages on before its node has ended, and is counted as a failure from then. */
+static uint32_t count_drains(const struct world *world, uint32_t nodes)
+{
+    uint32_t count = 0;
+    for (uint32_t node = 0; node < world->nodes_count; node++)
+        count += (nodes & NODE_BIT(node)) != 0 && world->nodes[node].core != NULL &&
+                 world->nodes[node].was_told_to_stop;
+    return count;
+}
+
 static uint32_t count_moves(const struct bound *bound, uint32_t devices, uint64_t since_ns)
 {
     uint32_t count = 0;
@@ -161,7 +171,7 @@ static uint32_t count_causes(const struct fleet *fleet, const struct device *dev
     if (entry->retain) /* any member can be the path's sequencer, and passes its value on */
         nodes = UINT32_MAX;
     uint64_t since_ns = fleet_before(entry->sent_ns, entry->retain ? MERGE_MS : LOGIN_MS);
-    return count_failures(fleet->bound, nodes, since_ns) +
+    return count_failures(fleet->bound, nodes, since_ns) + count_drains(fleet->world, nodes) +
            count_moves(fleet->bound, devices, fleet_before(entry->sent_ns, LOGIN_MS));
 }
 
