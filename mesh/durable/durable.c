@@ -509,23 +509,28 @@ void durable_held_dead(struct durable *durable)
         peer_sync_begin(durable, true);
 }
 
+/* Returns whether a timer has been due for that long. */
+static bool is_late(const struct durable *durable, uint64_t ms)
+{
+    return timer_wheel_earliest_ns(durable->env.context->deadlines) <=
+           durable_now_ns(durable) - ms * MS_NS;
+}
+
 void durable_observe_time(struct durable *durable)
 {
-    uint64_t now_ns = durable_now_ns(durable);
+    uint64_t now_ns = durable_now_ns(durable), gap_ns = now_ns - durable->sync.seen_ns;
+    bool has_started = durable->stage != DURABLE_STARTING;
     /* A running node with sessions has an input at least every tick. A longer gap means that it was
      * stalled, and other nodes may have adopted its sessions meanwhile. */
-    if (now_ns - durable->sync.seen_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)
+    if (gap_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)
         durable_held_dead(durable);
-    if (now_ns - durable->sync.seen_ns >= STALL_NOTICED_MS * MS_NS && durable->named.count > 0 &&
-        durable->stage != DURABLE_STARTING) {
+    /* A node without sessions may just have been idle, but then no timer is overdue. */
+    if (gap_ns >= STALL_NOTICED_MS * MS_NS && has_started &&
+        (durable->named.count > 0 || is_late(durable, DURABLE_TICK_MS))) {
         durable->sync.stalled_ns = durable->sync.seen_ns;
         durable->sync.resumed_ns = now_ns;
     }
-    /* A node without sessions may just have been idle, but then no timer is overdue. */
-    if (now_ns - durable->sync.seen_ns >= STALL_ABANDONED_MS * MS_NS &&
-        durable->stage != DURABLE_STARTING &&
-        timer_wheel_earliest_ns(durable->env.context->deadlines) <=
-            now_ns - STALL_SUSPECTED_MS * MS_NS)
+    if (gap_ns >= STALL_ABANDONED_MS * MS_NS && has_started && is_late(durable, STALL_SUSPECTED_MS))
         durable->sync.stale_ns = now_ns + STALL_BACKLOG_MS * MS_NS;
     durable->sync.seen_ns = now_ns;
 }

@@ -128,7 +128,7 @@ Test(frozen_wills, are_discarded_if_the_login_waits_for_the_frozen_node)
     expect_no_will(witness);
 }
 
-Test(frozen_wills, are_not_caused_by_a_login_that_was_abandoned_at_the_frozen_node)
+static void abandon_login(void)
 {
     uint32_t witness = start(3);
     devices_goodbye(devices_open(2, durable), (struct client_goodbye){.detach = true});
@@ -141,6 +141,18 @@ Test(frozen_wills, are_not_caused_by_a_login_that_was_abandoned_at_the_frozen_no
     cluster_disconnect(abandoned);
     expect_no_will(witness);
     cr_assert_eq(devices_closed(device), 0);
+}
+
+Test(frozen_wills, are_not_caused_by_a_login_that_was_abandoned_at_the_frozen_node)
+{
+    abandon_login();
+}
+
+Test(frozen_wills, are_not_caused_by_a_login_that_was_abandoned_at_a_node_without_sessions)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = 0;
+    abandon_login();
 }
 
 Test(frozen_wills, do_not_keep_a_client_from_returning_to_the_node_that_was_frozen)
