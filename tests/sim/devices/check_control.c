@@ -45,6 +45,7 @@ struct sighting {
     uint32_t orphaned_at;           /* the node of that process */
     uint8_t key[DURABLE_KEY_BYTES]; /* its name there */
     uint64_t ended_ns;              /* when a copy of it last ended, other than by moving */
+    uint64_t relisted_ns;           /* when a listing first had it after that */
     uint64_t replaced_ns;           /* when a fresh login last ended a copy of it */
     uint32_t listing;               /* the last one that had it */
     uint32_t values[REGISTERS];
@@ -363,6 +364,8 @@ static void read_row(struct fleet *fleet, struct session_row *row, uint32_t list
     if (listing < session->listing)
         return;
     session->listing = listing;
+    if (session->relisted_ns < session->ended_ns)
+        session->relisted_ns = fleet->world->now_ns;
     memset(session->values, 0, sizeof session->values);
     session->values[REGISTER_UNCONFLATED] = !row->is_conflated;
     while (schema_group_next(&property_schema, &row->properties, &property, &error))
@@ -410,9 +413,11 @@ static enum waiver order_waiver(const struct fleet *fleet, const struct sighting
     /* One twin's fresh login ends the session, and the other resumes it across the partition. */
     if (session->replaced_ns >= order->sent_ns && order->target != REGISTER_CLOSED)
         return scope_division_waiver(fleet, scope);
-    /* The session has ended with the change, and an older file has brought it back. */
-    bool is_restored = fleet->world->disk_topics != NULL && session->ended_ns >= order->sent_ns &&
-                       order->target != REGISTER_CLOSED;
+    /* The session has ended, before the change or with it, and an old file has brought it back. */
+    bool is_restored =
+        fleet->world->disk_topics != NULL &&
+        (session->ended_ns >= order->sent_ns || session->relisted_ns >= order->sent_ns) &&
+        order->target != REGISTER_CLOSED;
     return is_restored || session->destroyed_ns[order->target] >= order->sent_ns
                ? scope_overlap_waiver(fleet, scope)
                : WAIVER_NONE;

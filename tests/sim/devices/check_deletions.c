@@ -24,6 +24,7 @@ struct fate {
     uint64_t gone_ns;   /* when it last had none; UINT64_MAX: it still has none */
     struct loss loss;   /* why */
     uint64_t passed_ns; /* the latest time at which it reached a copy that has ended with a node */
+    uint64_t stamp;     /* of a subscription, in the last copy that has ended with its node */
 };
 
 struct message_fates {
@@ -276,14 +277,26 @@ static void trace(struct fleet *fleet, const struct inventory_holding *holding, 
                    describe(holding->item, text), roles[holding->role], holding->session.serial);
 }
 
+/* Returns whether a subscription stems from an earlier request than the confirmed one, whose copies
+ * have all ended with their nodes. The client has ended or replaced that request in between. */
+static bool is_earlier_request(const struct fleet *fleet, const struct inventory_holding *holding,
+                               const struct fate *fate)
+{
+    const struct slot *slot = &fleet->devices[holding->item.device].slots[holding->item.slot];
+    return slot->state == SLOT_CONFIRMED && holding->stamp < fate->stamp;
+}
+
 static void on_added(struct fleet *fleet, const struct inventory_holding *holding)
 {
     struct fate *fate = fate_of(fleet, holding->item);
     trace(fleet, holding, "stores");
     /* A subscription in another session under the same name is not the one that was confirmed. */
     if (fate->gone_ns == UINT64_MAX &&
-        (holding->item.number != 0 || is_in_last_session(fleet, holding)))
+        (holding->item.number != 0 ||
+         (is_in_last_session(fleet, holding) && !is_earlier_request(fleet, holding, fate)))) {
         fate->gone_ns = fleet->world->now_ns;
+        fate->stamp = 0;
+    }
 }
 
 /* Once an item is gone, the replicas that repeat its deletion need no verdict of their own. */
@@ -329,6 +342,7 @@ static void on_lost(struct fleet *fleet, const struct inventory_holding *holding
         return;
     fate->gone_ns = UINT64_MAX;
     fate->loss = (struct loss){.waiver = WAIVER_BEYOND};
+    fate->stamp = holding->stamp;
 }
 
 /* Returns why a message that has just been acknowledged may be in no inbox or hint. */

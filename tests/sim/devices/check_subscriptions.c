@@ -19,6 +19,7 @@ enum {
     STEP_MS = 5,
     READY_MS = 45000,    /* as long as a period may take to settle */
     DELIVERY_MS = 15000, /* a route may wait 10 s for a session that moves */
+    RELEASE_MS = 100,    /* level 2 messages take room in an inbox until they are released */
     GRANT_MS = 1000,     /* a suspended membership needs a moment to spread again */
 };
 
@@ -143,6 +144,7 @@ static void probe_node(struct probe *probe, uint32_t node)
     while (!review_messages(probe, first, last, node, false) && (ms += STEP_MS) < DELIVERY_MS);
     if (!world_has_failed(fleet->world))
         (void)review_messages(probe, first, last, node, true);
+    world_run_ms(fleet->world, RELEASE_MS);
 }
 
 /* ---- groups ----------------------------------------------------------------------------------*/

@@ -101,8 +101,9 @@ static bool has_slot(const struct mesh *mesh, const struct inspect_session *sess
                      uint32_t device, uint32_t slot)
 {
     char text[LEDGER_TEXT_BYTES];
+    uint64_t stamp;
     return inspect_is_subscribed(mesh, session, span_text(ledger_group(slot)),
-                                 ledger_selector(device, slot, text));
+                                 ledger_selector(device, slot, text), &stamp);
 }
 
 struct marking {

@@ -42,8 +42,6 @@ static struct inspect_session describe_session(const struct durable *durable, st
     struct inspect_session session = {.id = named->id,
                                       .key = name_key_span(&named->key),
                                       .is_hosted = named->session != NULL,
-                                      .is_clean =
-                                          named->session != NULL && !named->session->is_durable,
                                       .named = named};
     session.is_released =
         session.is_hosted ? host_state_is_released(durable, named) : named->replica.seen_at != 0;
@@ -145,23 +143,32 @@ bool inspect_has_tombstone(const struct mesh *mesh, struct session_id id)
     return tombstones_has(&mesh->services->env, id);
 }
 
+bool inspect_is_clean(const struct mesh *mesh, const struct inspect_session *session)
+{
+    const struct named *named = session->named;
+    return session->is_hosted
+               ? !named->session->is_durable
+               : !name_index_is_queue(&named->key) &&
+                     state_codec_record(mesh->services->durable, named).expiry_s == 0;
+}
+
 bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session *session,
-                           struct span group, struct span selector)
+                           struct span group, struct span selector, uint64_t *stamp)
 {
     uint8_t bytes[SUBSCRIPTIONS_BYTES];
     struct subscription subscription;
     struct span encoded;
-    enum error error;
     if (session->is_hosted) {
         struct writer writer;
         writer_init(&writer, bytes, sizeof bytes);
-        emit_subscriptions_encode(mesh->services->emitter, session->named->session, &writer);
+        emit_subscriptions_encode_from(mesh->services->emitter, session->named->session, 0,
+                                       &writer);
         require(!writer.is_bad);
         encoded = span_of(bytes, sizeof bytes - writer.left);
     } else {
         encoded = state_codec_record(mesh->services->durable, session->named).subscriptions;
     }
-    while (schema_group_next(&subscription_schema, &encoded, &subscription, &error))
+    while (durable_subscription_next(&encoded, &subscription, stamp))
         if (span_equal(subscription.group, group) && span_equal(subscription.selector, selector))
             return true;
     return false;

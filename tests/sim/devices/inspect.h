@@ -14,7 +14,6 @@ struct inspect_session {
     struct session_id id;
     struct span key; /* see inspect_name_key */
     bool is_hosted;
-    bool is_clean;     /* it is hosted, and not durable */
     bool is_released;  /* the session has moved on, and this outdated copy is about to be dropped */
     bool is_from_file; /* and not adopted yet */
     struct named *named;
@@ -76,8 +75,12 @@ bool inspect_is_substitute(const struct mesh *mesh, const struct inspect_session
 
 bool inspect_has_tombstone(const struct mesh *mesh, struct session_id id);
 
+/* Returns whether the copy is of a session that is not durable. */
+bool inspect_is_clean(const struct mesh *mesh, const struct inspect_session *session);
+
+/* If it returns true, *stamp is that of the request which has made the subscription. */
 bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session *session,
-                           struct span group, struct span selector);
+                           struct span group, struct span selector, uint64_t *stamp);
 
 /* Returns whether the node's directory lists that session, on a live or a lost node. */
 bool inspect_knows_session(const struct mesh *mesh, struct span key, struct session_id id);

@@ -17,10 +17,11 @@ struct mirrored_entry {
 };
 
 struct mirror {
-    bool is_used;
+    bool is_used, is_clean;
     struct inspect_copy copy; /* as last read; its pointers are no longer valid */
     uint8_t device;
     uint64_t subscribed_ns[SLOTS]; /* 0: it lacks that subscription */
+    uint64_t stamps[SLOTS];
     struct mirrored_entry *entries;
     uint32_t count, capacity;
 };
@@ -118,9 +119,10 @@ static struct inventory_holding holding_of(const struct inventory *inventory, ui
                                       .node = node,
                                       .role = role,
                                       .session = copy->session.id,
-                                      .is_clean = copy->session.is_clean,
+                                      .is_clean = mirror->is_clean,
                                       .instance = inventory->nodes[node].instance,
                                       .handle = copy->handle,
+                                      .stamp = item.number == 0 ? mirror->stamps[item.slot] : 0,
                                       .since_ns = since_ns};
 }
 
@@ -182,10 +184,12 @@ static void read_subscriptions(const struct reading *reading, struct mirror *mir
 {
     char text[LEDGER_TEXT_BYTES];
     for (uint32_t slot = 0; slot < SLOTS && mirror->device != NO_DEVICE; slot++) {
-        uint64_t *since_ns = &mirror->subscribed_ns[slot];
+        uint64_t stamp, *since_ns = &mirror->subscribed_ns[slot];
         bool is_held = inspect_is_subscribed(reading->mesh, &mirror->copy.session,
                                              span_text(ledger_group(slot)),
-                                             ledger_selector(mirror->device, slot, text));
+                                             ledger_selector(mirror->device, slot, text), &stamp);
+        if (is_held)
+            mirror->stamps[slot] = stamp;
         if (is_held && *since_ns == 0) {
             *since_ns = reading->now_ns;
             report_added(reading, mirror, subscription_of(mirror, slot));
@@ -235,8 +239,10 @@ static bool read_changes(const struct reading *reading, struct mirror *mirror,
     bool is_revised = !mirror->is_used || mirror->copy.revision != copy->revision;
     if (!is_revised && next == copy->next && mirror->count == copy->entries)
         return true;
-    if (is_revised)
+    if (is_revised) {
         mirror->device = find_device(reading->inventory, copy->session.key, copy->session.id);
+        mirror->is_clean = inspect_is_clean(reading->mesh, &copy->session);
+    }
     mirror->is_used = true;
     mirror->copy = *copy;
     if (is_revised)
