@@ -108,6 +108,7 @@ FIELDS(durable_name) = {
     FIELD(durable_name, 7, is_certified, BOOL, OPTIONAL, 0),
     FIELD(durable_name, 8, client, BYTES, OPTIONAL, DURABLE_CLIENT_BYTES_MAX),
     FIELD(durable_name, 9, fresh_number, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_name, 10, base_host, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_name);
 

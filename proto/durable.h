@@ -87,6 +87,11 @@ enum durable_op_type {
 /* Why a STATE transfers the session to its receiver. */
 enum durable_transfer { DURABLE_STAYS, DURABLE_HANDOVER, DURABLE_MERGE };
 
+/* A MERGE of a copy that its sender does not host is an *offer*, and is ignored if it adds nothing.
+ * A message counts as new if the receiver's marks lack it. Marks expire, so a CAUTIOUS offer needs
+ * more: the receiver has a mark of that origin, or cannot have removed one. */
+enum durable_offer { DURABLE_NO_OFFER, DURABLE_OFFER, DURABLE_CAUTIOUS_OFFER };
+
 /* A group: one operation. Packed rows are little-endian. */
 struct durable_op {
     uint8_t type;         /* enum durable_op_type; unknown ones are skipped */
@@ -95,10 +100,12 @@ struct durable_op {
     struct session_id id; /* MESSAGE: its origin and seq, or for a replayed value 0 and a number */
     uint64_t age_ms;      /* of the message or the record */
     /* STATE: */
-    uint64_t version;   /* counts the session's changes */
-    bool is_whole;      /* it replaces what the receiver has; RELEASE: all members know the host */
-    uint8_t transfer;   /* enum durable_transfer */
-    uint8_t rank;       /* with a record: the receiver's among the nodes that may adopt it */
+    uint64_t version; /* counts the session's changes */
+    bool is_whole;    /* it replaces what the receiver has; RELEASE: all members know the host */
+    uint8_t transfer; /* enum durable_transfer */
+    /* With a record: the receiver's among the nodes that may adopt it. In a MERGE, it is an enum
+     * durable_offer instead. */
+    uint8_t rank;
     struct span record; /* one group of durable_record; empty: unchanged */
     /* its subscriptions follow this much of those in the previous record; never in a file */
     uint32_t kept_bytes;
@@ -179,6 +186,7 @@ struct durable_name {
     /* Of a durable session, for log events: its principal if that fits, a zero, and its name. */
     struct span client;
     uint64_t fresh_number; /* with is_fresh, the number of that login; 0: it is still `number` */
+    uint64_t base_host;    /* the instance that had written that replica; 0: unknown */
 };
 
 /* Returns whether the session was opened to discard one whose last login had that number. A later

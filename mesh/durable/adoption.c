@@ -35,6 +35,8 @@ enum {
     OVERFLOW_LOG_MS = 60000,
     ADOPTED_AT_ONCE = 128, /* about five milliseconds of work */
     ADOPTED_PER_BARRIER = 512,
+    OFFER_REPEAT_MS = 1000,        /* a host refuses an offer while its session is moving */
+    OFFERS_BYTES_MAX = 512 * 1024, /* unacknowledged; more would delay commits behind them */
 };
 
 /* ---- hosting a replica ---- */
@@ -138,6 +140,18 @@ static uint64_t number_after_handover(const struct durable *durable, const struc
     return record->number + !is_pushed_on;
 }
 
+static struct durable_name adopted_name(const struct durable *durable, const struct named *named,
+                                        const struct durable_record *record, bool is_handover)
+{
+    return (struct durable_name){
+        .number = is_handover ? number_after_handover(durable, named, record) : record->number,
+        .base_epoch = record->epoch,
+        .base_version = named->version,
+        .base_host = state_codec_host(record),
+        .is_fresh = record->is_fresh,
+        .fresh_number = record->fresh_number};
+}
+
 static void start_timers(struct durable *durable, struct hosted_part *host,
                          const struct durable_record *record, bool is_handover)
 {
@@ -209,18 +223,14 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     const struct durable_peer *source = named->replica.source;
     state_codec_restore_intents(durable, recipient, named->replica.intents, is_handover);
     bool is_member = has_group(record.subscriptions);
-    uint64_t number = is_handover ? number_after_handover(durable, named, &record) : record.number;
+    const struct durable_name name = adopted_name(durable, named, &record, is_handover);
     if (!named_promote(durable, named, session)) { /* the record's spans are invalid after it */
         sessions_close(durable->env.sessions, session, CLOSE_REASON_MOVED, (struct span){0});
         return false;
     }
     struct hosted_part *host = &named->host;
-    host->name = (struct durable_name){.number = number,
-                                       .base_epoch = record.epoch,
-                                       .base_version = named->version,
-                                       .is_durable = session->is_durable,
-                                       .is_fresh = record.is_fresh,
-                                       .fresh_number = record.fresh_number};
+    host->name = name;
+    host->name.is_durable = session->is_durable;
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     recipient->may_be_outdated = !is_handover && may_accept_unmatched(recipient, source);
     host->login_census = session->is_durable ? census_next(durable) : 0;
@@ -325,6 +335,25 @@ static bool accept_handover(struct durable *durable, struct named *named)
     return false;
 }
 
+/* Drops an orphan that another node has offered, and returns true, if the hosted session lacks none
+ * of its messages and subscriptions. That is the usual case, and must not disturb the session. */
+static bool dismiss_offer(struct durable *durable, struct named *named, struct named *hosted)
+{
+    enum durable_offer offer = (enum durable_offer)named->replica.rank;
+    if (offer == DURABLE_NO_OFFER || !session_id_equal(hosted->id, named->id) ||
+        merge_would_add(durable, hosted, named, offer))
+        return false;
+    const struct durable_record record = state_codec_record(durable, named);
+    merge_overrides(durable, hosted->session, &record);
+    peer_stream_send(durable, named->replica.source->instance,
+                     &(struct durable_op){.type = DURABLE_RELEASE,
+                                          .handle = named->replica.source_handle,
+                                          .version = named->version,
+                                          .is_whole = true});
+    named_destroy(durable, named);
+    return true;
+}
+
 void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind)
 {
     struct named *hosted = named_find_key(durable, &named->key);
@@ -343,6 +372,8 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
     }
     if (is_able && kind == DURABLE_MERGE && hosted != NULL &&
         !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER) {
+        if (dismiss_offer(durable, named, hosted))
+            return;
         /* A source that has just returned may not know that a fresh login has discarded its copy. A
          * merge would deliver messages that the client has asked to forget. */
         if (is_discarded(durable, named, hosted))
@@ -486,6 +517,33 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
     return true;
 }
 
+/* Sends an orphan to the session's host for a merge, and keeps it until the host has answered.
+ * Adopting it would have the same result, but the session would refuse messages meanwhile, and
+ * could move here without its will. Returns whether it was sent. */
+static bool offer_orphan(struct durable *durable, struct named *named, enum durable_offer offer)
+{
+    struct replica_part *replica = &named->replica;
+    struct durable_peer *host =
+        durable_peer_of(durable, name_index_find(durable, &named->key, named->id).live.instance);
+    uint64_t now_ns = durable_now_ns(durable);
+    if (host == NULL || !host->is_member || host->out.has_failed ||
+        host->out.ops.bytes >= OFFERS_BYTES_MAX ||
+        (replica->offered_ns != 0 && now_ns - replica->offered_ns < OFFER_REPEAT_MS * MS_NS) ||
+        !named_note_offer(durable, named))
+        return false;
+    outbox_charge(durable->env.context->outbox, MOVE_WORK);
+    state_codec_write(durable, named, peer_stream_writer(durable, host, false),
+                      &(struct state_cursor){0}, (uint8_t)offer, DURABLE_MERGE);
+    return true;
+}
+
+void adoption_released(struct durable *durable, const struct durable_op *op)
+{
+    struct named *named = named_find_offered(durable, op->handle);
+    if (named != NULL && named->version == op->version)
+        named->replica.is_continued = true;
+}
+
 /* Reviews the next orphans, and returns how many it has adopted. Each goes to the end of the list,
  * which therefore needs no cursor. */
 static uint32_t review_some(struct durable *durable)
@@ -502,6 +560,10 @@ static uint32_t review_some(struct durable *durable)
         enum orphan_verdict verdict = orphan_review_decide(durable, named);
         if (verdict == ORPHAN_IS_DUE)
             adopted += adopt_orphan(durable, named);
+        if (verdict == ORPHAN_IS_OFFERED)
+            adopted += offer_orphan(durable, named, DURABLE_OFFER);
+        if (verdict == ORPHAN_IS_OFFERED_CAUTIOUSLY)
+            adopted += offer_orphan(durable, named, DURABLE_CAUTIOUS_OFFER);
         if (verdict != ORPHAN_IS_USELESS)
             continue;
         if (named->replica.source != NULL)

@@ -8,6 +8,9 @@
 /* Hosts or merges a replica that its source has transferred, or drops it. */
 void adoption_accept(struct durable *durable, struct named *named, enum durable_transfer kind);
 
+/* Handles DURABLE_RELEASE for an orphan that this node has offered to the session's host. */
+void adoption_released(struct durable *durable, const struct durable_op *op);
+
 /* Ends a local login, if one waits for this replica, which does not fit. */
 void adoption_fail_login(struct durable *durable, const struct named *named);
 

@@ -181,6 +181,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     hashmap_init_trusted(&durable->by_handle, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->orphans_by_key, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->offered, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->logins_by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->peers_by_instance, memory, MEMORY_TABLES, salt);
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++) {
@@ -235,6 +236,7 @@ void durable_destroy(struct durable **durable)
     hashmap_clear(&self->by_handle);
     hashmap_clear(&self->by_key);
     hashmap_clear(&self->orphans_by_key);
+    hashmap_clear(&self->offered);
     hashmap_clear(&self->logins_by_key);
     hashmap_clear(&self->peers_by_instance);
     timer_wheel_cancel(context->deadlines, &self->tick);

@@ -144,10 +144,10 @@ struct replica_part {
     uint64_t seen_at;            /* a live node that has hosted it since its source was lost */
     uint64_t successor;          /* the last such node, even if it is lost too */
     uint64_t listed_ns;          /* when unhosted.h last listed it; 0: it is not listed */
+    uint64_t offered_ns;         /* when it was last sent to a host for a merge; 0: never */
     uint8_t rank;
     bool is_overflow;  /* it is an orphan that was due, but did not fit */
-    bool is_ahead;     /* it has a message that the session lacked while that was on this node */
-    bool is_continued; /* a node has adopted this very state, or a later one of the same epoch */
+    bool is_continued; /* a host has adopted or merged this very state, or a later one */
     struct list_node in_orphans;
     struct named *next_orphan; /* with the same name */
     struct list_node in_returning;
@@ -351,6 +351,7 @@ struct durable {
 
     struct list orphans;           /* replicas whose source is lost */
     struct hashmap orphans_by_key; /* the first of each name */
+    struct hashmap offered;        /* those that were sent to a host, by handle */
     uint32_t unhosted;             /* of these, those that no live node is known to host */
     uint32_t overflow;             /* of these, those that did not fit */
     uint64_t overflow_log_ns;      /* when they may be logged again */

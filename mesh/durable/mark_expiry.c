@@ -48,6 +48,11 @@ static bool is_pinned(const struct durable *durable, uint64_t origin)
     return false;
 }
 
+bool mark_expiry_is_kept(const struct durable *durable, uint64_t origin)
+{
+    return is_member(durable, origin) || is_pinned(durable, origin);
+}
+
 static struct pin *pin_at(struct list_node *node)
 {
     return LIST_ITEM(node, struct pin, link);

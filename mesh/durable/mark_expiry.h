@@ -31,6 +31,9 @@ void mark_expiry_clear(struct durable *durable);
 /* Pins a member that is gone. is_permanent: it has left or was replaced, and never returns. */
 void mark_expiry_node_gone(struct durable *durable, uint64_t instance, bool is_permanent);
 
+/* Returns whether the marks of an origin cannot expire at present. */
+bool mark_expiry_is_kept(const struct durable *durable, uint64_t origin);
+
 /* Schedules a sweep, because a session has arrived whose marks may name unknown nodes. */
 void mark_expiry_request_sweep(struct durable *durable);
 

@@ -4,6 +4,7 @@
 
 #include "mesh/durable/expiry.h"
 #include "mesh/durable/handover.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/emit/cancellations.h"
@@ -130,8 +131,9 @@ static void unite_subscriptions(struct durable *durable, struct named *into,
         (void)merge_cancel_before(durable, into, record->first_number);
 }
 
-bool merge_has_later_request(const struct durable *durable, const struct named *hosted,
-                             const struct durable_record *record)
+/* Returns whether a record has a SUBSCRIBE or UNSUBSCRIBE that would change the hosted copy. */
+static bool has_later_request(const struct durable *durable, const struct named *hosted,
+                              const struct durable_record *record)
 {
     const struct recipient *recipient = named_recipient(durable, hosted);
     struct span groups = record->subscriptions, rows = record->cancellations;
@@ -246,6 +248,41 @@ static bool inherit_positions(struct emitter *emitter, struct recipient *recipie
     return is_taken;
 }
 
+static bool is_new_message(const struct durable *durable, struct marks *marks,
+                           const struct inbox *from, const struct inbox_entry *entry,
+                           enum durable_offer offer)
+{
+    uint64_t origin = entry->message->origin, seq = entry->message->seq;
+    if (offer != DURABLE_CAUTIOUS_OFFER)
+        return marks_lack_of(marks, &from->marks, origin, seq, entry->group);
+    return marks_lack(marks, origin, seq) &&
+           (marks_find(marks, origin) != NULL || mark_expiry_is_kept(durable, origin));
+}
+
+bool merge_would_add(const struct durable *durable, const struct named *hosted,
+                     const struct named *replica, enum durable_offer offer)
+{
+    struct marks *marks = &named_recipient(durable, hosted)->inbox.marks;
+    const struct inbox *from = &replica->replica.inbox;
+    if (host_state_ends_here(durable, hosted))
+        return false;
+    for (uint64_t at = from->first; at < from->next; at++) {
+        const struct inbox_entry *entry = inbox_at(from, at);
+        if (entry != NULL && entry->message != NULL && !entry->is_replay &&
+            is_new_message(durable, marks, from, entry, offer))
+            return true;
+    }
+    const struct durable_record record = state_codec_record(durable, replica);
+    return has_later_request(durable, hosted, &record);
+}
+
+void merge_overrides(struct durable *durable, struct session *session,
+                     const struct durable_record *record)
+{
+    pushed_subscriptions_merge(durable->env.topics, session, record->pushed);
+    session_named_merge(durable->env.sessions, session, record);
+}
+
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
 {
     struct emitter *emitter = durable->emitter;
@@ -281,10 +318,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
     unite_subscriptions(durable, into, replica, &record);
     uint32_t epoch = record.epoch;
-    if (session_id_equal(into->id, replica->id)) {
-        pushed_subscriptions_merge(durable->env.topics, into->session, record.pushed);
-        session_named_merge(durable->env.sessions, into->session, &record);
-    }
+    if (session_id_equal(into->id, replica->id))
+        merge_overrides(durable, into->session, &record);
     if (session_id_equal(into->id, replica->id) && epoch == into->host.name.base_epoch &&
         into->host.name.base_version != 0 && replica->version > into->host.name.base_version)
         release_keys(durable, recipient, replica->replica.intents);

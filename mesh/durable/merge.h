@@ -19,9 +19,14 @@ void merge_note_login(struct durable *durable, struct named *named);
  * there were any. Those without a stamp stay, because they may be later. */
 bool merge_cancel_before(struct durable *durable, struct named *named, uint64_t number);
 
-/* Returns whether a record has a SUBSCRIBE or UNSUBSCRIBE that would change the hosted copy. */
-bool merge_has_later_request(const struct durable *durable, const struct named *hosted,
-                             const struct durable_record *record);
+/* Returns whether a replica of the same session has a message, a SUBSCRIBE or an UNSUBSCRIBE that
+ * the hosted copy has never had, and still needs. */
+bool merge_would_add(const struct durable *durable, const struct named *hosted,
+                     const struct named *replica, enum durable_offer offer);
+
+/* Gives a session the later changes that controllers have made to another copy of it. */
+void merge_overrides(struct durable *durable, struct session *session,
+                     const struct durable_record *record);
 
 /* Returns whether the session's next connection must release positions, on whichever node. */
 bool merge_must_release(const struct durable *durable, const struct named *named);

@@ -107,6 +107,8 @@ static void clear_replica(struct durable *durable, struct named *named)
     struct replica_part *replica = &named->replica;
     unhosted_withdraw(durable, named);
     named_set_orphan(durable, named, false, 0);
+    if (replica->offered_ns != 0)
+        hashmap_remove(&durable->offered, own_key(durable, named->handle));
     list_remove(&durable->returning, &replica->in_returning);
     list_remove(&durable->hints.replicas, &replica->in_queues);
     named_keep(durable, &replica->record, (struct span){0});
@@ -224,6 +226,20 @@ struct named *named_find_key(const struct durable *durable, const struct name_ke
 struct named *named_find_orphan(const struct durable *durable, const struct name_key *key)
 {
     return find(durable, &durable->orphans_by_key, name_index_hash(key));
+}
+
+bool named_note_offer(struct durable *durable, struct named *named)
+{
+    if (named->replica.offered_ns == 0 &&
+        !hashmap_put(&durable->offered, own_key(durable, named->handle), named->slot))
+        return false;
+    named->replica.offered_ns = durable_now_ns(durable);
+    return true;
+}
+
+struct named *named_find_offered(const struct durable *durable, uint64_t handle)
+{
+    return find(durable, &durable->offered, own_key(durable, handle));
 }
 
 struct named_login *named_find_login(const struct durable *durable, const struct name_key *key)

@@ -29,6 +29,11 @@ struct named *named_find_key(const struct durable *durable, const struct name_ke
 struct named *named_find_orphan(const struct durable *durable, const struct name_key *key);
 struct named_login *named_find_login(const struct durable *durable, const struct name_key *key);
 
+/* Records that an orphan is being sent to a host, so that the answer finds it by its handle.
+ * Returns false without memory. */
+bool named_note_offer(struct durable *durable, struct named *named);
+struct named *named_find_offered(const struct durable *durable, uint64_t handle);
+
 static inline struct recipient *named_recipient(const struct durable *durable,
                                                 const struct named *named)
 {

@@ -3,10 +3,13 @@
  *
  * A replica has every committed change up to its host's loss, so it is usually the copy to adopt. A
  * file is read after a restart, by which time a replica has usually continued the session. The two
- * therefore have a decision each (decide_replica, decide_file), and share only the last steps. */
+ * therefore have a decision each (decide_replica, decide_file), and share only the last steps.
+ *
+ * Both use epochs and versions, which only suggest that a running session has all that the orphan
+ * has: a copy that continues from an older state counts them on its own. Before an orphan gives way
+ * to such a session, the two are therefore compared by their contents (compare_contents). */
 #include "mesh/durable/orphan_review.h"
 
-#include "mesh/durable/host_state.h"
 #include "mesh/durable/merge.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_sync.h"
@@ -33,12 +36,19 @@ static bool supersedes(const struct name_entry *host, const struct named *named,
                                                    : host->name.base_version >= named->version);
 }
 
-/* Only an adoption within the orphan's own epoch proves that a host has all that the orphan has. A
- * higher epoch may go back to an older replica, which was adopted twice in a row. */
+/* Only an adoption from the orphan's own host and epoch proves that a node has all that the orphan
+ * has. Two nodes that adopt one session while they are apart can claim the same epoch. A member of
+ * release 0.5.0 does not name the host, so its epoch has to suffice. */
 static void note_successor(const struct name_entry *host, struct named *named,
                            const struct durable_record *record)
 {
-    if (supersedes(host, named, record) && host->name.base_epoch == record->epoch)
+    if (supersedes(host, named, record) && host->name.base_epoch == record->epoch &&
+        (host->name.base_host == 0 || host->name.base_host == state_codec_host(record)))
+        named->replica.is_continued = true;
+    /* The file of a holder, whose host has had the session ever since. */
+    if (host->instance != 0 && host->instance == state_codec_host(record) &&
+        session_id_equal(host->session, named->id) &&
+        (host->name.base_version == 0 || host->name.base_epoch < record->epoch))
         named->replica.is_continued = true;
 }
 
@@ -127,40 +137,6 @@ static enum orphan_verdict await_rank(struct durable *durable, const struct revi
 
 /* ---- replicas ---- */
 
-/* Returns whether a replica has a message or a request that the session on this node lacks. A
- * higher epoch does not rule that out: it may go back to a replica that was older than this one. */
-static bool is_ahead_of_hosted(const struct durable *durable, const struct review *review)
-{
-    const struct named *named = review->orphan;
-    struct named *hosted = named_find_key(durable, &named->key);
-    const struct inbox *inbox = &named->replica.inbox;
-    if (hosted == NULL || !session_id_equal(hosted->id, named->id) ||
-        host_state_ends_here(durable, hosted))
-        return false;
-    const struct marks *marks = &named_inbox(durable, hosted)->marks;
-    for (uint64_t at = inbox->first; at < inbox->next; at++) {
-        const struct inbox_entry *entry = inbox_at(inbox, at);
-        if (entry != NULL && entry->message != NULL && !entry->is_replay && entry->group == 0 &&
-            marks_lack(marks, entry->message->origin, entry->message->seq))
-            return true;
-    }
-    return merge_has_later_request(durable, hosted, &review->record);
-}
-
-/* Returns whether a replica may have changes that another node's session lacks, although that
- * seems to supersede it. If the replica's host had given up a node with a copy, that node may have
- * adopted its older copy. Both branches then count epochs and versions on their own, so only the
- * marks can compare them, and a merge is the only way to bring those together. */
-static bool is_replica_ahead(const struct review *review)
-{
-    const struct replica_part *replica = &review->orphan->replica;
-    if (!is_superseded_by(review, &review->holders.live))
-        return false;
-    note_successor(&review->holders.live, review->orphan, &review->record);
-    return replica->is_ahead || (has_contents(review) && !named_is_stale(replica) &&
-                                 !replica->is_continued && review->record.absent_copy != 0);
-}
-
 /* Returns whether the source had ended the session. A stale replica is one that the source's new
  * stream has not repeated, so it would have missed that end, and no node lists the name any more.
  * The second fact proves nothing if the source was lost while this node was starting, before its
@@ -175,25 +151,17 @@ static bool has_ended_at_source(const struct durable *durable, const struct revi
 
 static enum orphan_verdict decide_replica(struct durable *durable, const struct review *review)
 {
-    struct replica_part *replica = &review->orphan->replica;
     const struct name_entry *live = &review->holders.live;
-    if (replica->source->is_member)
-        return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
-    /* The answer is kept, because a frozen session cannot merge the replica now, and may leave this
-     * node at any moment. Its marks could then no longer be compared. */
-    bool is_missed_here = is_ahead_of_hosted(durable, review);
-    replica->is_ahead = replica->is_ahead || is_missed_here;
-    if (is_replica_ahead(review))
-        return adopt_now(durable, review);
     if (is_superseded_by(review, &review->here))
-        return is_missed_here ? ORPHAN_IS_DUE : ORPHAN_IS_USELESS;
+        return ORPHAN_IS_USELESS;
     if (is_superseded_by(review, live))
         return linger(durable, review);
     if (has_ended_at_successor(durable, review) || has_ended_at_source(durable, review))
         return ORPHAN_IS_USELESS;
     /* An older replica of the same epoch has adopted the session. By its record, the client may be
      * long gone, so that copy could expire with its inbox while this one awaited its turn. */
-    if (!named_is_stale(replica) && session_id_equal(live->session, review->orphan->id) &&
+    if (!named_is_stale(&review->orphan->replica) &&
+        session_id_equal(live->session, review->orphan->id) &&
         live->name.base_epoch == review->record.epoch)
         return adopt_now(durable, review);
     return await_rank(durable, review);
@@ -216,17 +184,6 @@ static bool was_only_copy(const struct review *review)
     return review->record.nodes.bytes == sizeof(uint64_t);
 }
 
-/* Returns whether the running session may descend from an older copy than the file's. Such a copy
- * exists if the file's writer went on without replicas, or without a node that had one. Without
- * fsync, the file of another node that failed with this one can be older too. */
-static bool may_have_diverged(const struct durable *durable, const struct review *review)
-{
-    bool may_have_older_file =
-        !durable->env.context->config->syncs_always && durable->file.age_ms < ORPHAN_RECENT_FILE_MS;
-    return was_only_copy(review) || (!review->orphan->replica.is_continued &&
-                                     (review->record.absent_copy != 0 || may_have_older_file));
-}
-
 /* Returns whether the file may have confirmed changes that the running session lacks. After a
  * single crash the file can be ahead too, but only by what had not committed, and publishers' nodes
  * have repeated that. So no replica may have survived, or the adopter must be one that the writer
@@ -245,8 +202,8 @@ static bool is_file_ahead(const struct durable *durable, const struct review *re
         return true;
     if (survivors_exist(durable, named, &review->record))
         return began_from_older(review, copy) && copy->instance == review->record.absent_copy;
-    note_successor(running, named, &review->record);
-    return began_from_older(review, copy) || may_have_diverged(durable, review);
+    return began_from_older(review, copy) || was_only_copy(review) ||
+           (!named->replica.is_continued && review->record.absent_copy != 0);
 }
 
 /* Returns whether a member that shared the session may not have adopted it yet. If that one is
@@ -301,10 +258,54 @@ static enum orphan_verdict decide_file(struct durable *durable, const struct rev
                                                    : await_rank(durable, review);
 }
 
+/* ---- the comparison of contents ---- */
+
+/* Returns how a running session is compared with the orphan, if at all. Only a durable session has
+ * marks for all its messages.
+ *
+ * After an ordinary restart, a file must repeat nothing, although marks may have expired since it
+ * was written. Its offer is therefore cautious, which release 0.5.0 does not understand. Beyond the
+ * hint window, the session no longer knows which subscriptions its client has ended. */
+static enum durable_offer choose_offer(const struct durable *durable, const struct review *review)
+{
+    const struct context *context = durable->env.context;
+    const struct named *named = review->orphan;
+    uint64_t age_ms =
+        durable->file.age_ms + (durable_now_ns(durable) - durable->run_since_ns) / MS_NS;
+    if (named->replica.is_continued || !has_contents(review) || review->record.expiry_s == 0)
+        return DURABLE_NO_OFFER;
+    if (named->replica.source != NULL ||
+        (age_ms < ORPHAN_RECENT_FILE_MS && !survivors_exist(durable, named, &review->record)))
+        return DURABLE_OFFER;
+    return age_ms < context->config->hint_window_ms &&
+                   features_of_all(&context->features, FEATURE_TOMBSTONES)
+               ? DURABLE_CAUTIOUS_OFFER
+               : DURABLE_NO_OFFER;
+}
+
+/* Returns the verdict for an orphan that would otherwise give way to a running session. */
+static enum orphan_verdict compare_contents(struct durable *durable, const struct review *review,
+                                            enum orphan_verdict otherwise)
+{
+    struct named *named = review->orphan;
+    enum durable_offer offer = choose_offer(durable, review);
+    if (offer == DURABLE_NO_OFFER)
+        return otherwise;
+    if (session_id_equal(review->here.session, named->id)) {
+        const struct named *hosted = named_find_key(durable, &named->key);
+        return merge_would_add(durable, hosted, named, offer) ? ORPHAN_IS_DUE : otherwise;
+    }
+    if (!session_id_equal(review->holders.live.session, named->id))
+        return otherwise;
+    return offer == DURABLE_OFFER ? ORPHAN_IS_OFFERED : ORPHAN_IS_OFFERED_CAUTIOUSLY;
+}
+
 enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *named)
 {
     const struct durable_peer *source = named->replica.source;
     const struct named *hosted = named_find_key(durable, &named->key);
+    if (source != NULL && source->is_member)
+        return ORPHAN_WAITS; /* it has returned, and the scan has not come this far */
     struct review review = {.orphan = named,
                             .record = state_codec_record(durable, named),
                             .holders = name_index_find(durable, &named->key, named->id),
@@ -312,5 +313,11 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
     if (hosted != NULL)
         review.here =
             (struct name_entry){durable->env.context->instance, hosted->id, hosted->host.name};
-    return source == NULL ? decide_file(durable, &review) : decide_replica(durable, &review);
+    note_successor(&review.here, named, &review.record);
+    note_successor(&review.holders.live, named, &review.record);
+    enum orphan_verdict verdict =
+        source == NULL ? decide_file(durable, &review) : decide_replica(durable, &review);
+    bool gives_way = verdict == ORPHAN_IS_USELESS ||
+                     (verdict == ORPHAN_WAITS && is_superseded_by(&review, &review.holders.live));
+    return gives_way ? compare_contents(durable, &review, verdict) : verdict;
 }

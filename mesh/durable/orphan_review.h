@@ -6,7 +6,13 @@
 
 #include "mesh/durable/name_index.h"
 
-enum orphan_verdict { ORPHAN_WAITS, ORPHAN_IS_DUE, ORPHAN_IS_USELESS };
+enum orphan_verdict {
+    ORPHAN_WAITS,
+    ORPHAN_IS_DUE,     /* it is adopted, or merged with the session on this node */
+    ORPHAN_IS_OFFERED, /* to the session's live host, which may lack some of its contents */
+    ORPHAN_IS_OFFERED_CAUTIOUSLY, /* see enum durable_offer */
+    ORPHAN_IS_USELESS,
+};
 
 /* Compares an orphan with the copies that the directory lists, and records its successor. */
 enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *named);

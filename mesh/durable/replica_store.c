@@ -7,6 +7,7 @@
 #include "mesh/durable/hint_queues.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
+#include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/named_login.h"
@@ -16,8 +17,6 @@
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
-#include "mesh/sessions/session_named.h"
-#include "mesh/topics/read/pushed_subscriptions.h"
 
 /* Refuses a session for lack of memory. `named` is its incomplete replica, or NULL. */
 static void refuse_state(struct durable *durable, struct durable_peer *peer, struct named *named,
@@ -69,6 +68,7 @@ static void apply_state(struct durable *durable, struct durable_peer *peer,
         return;
     }
     named->replica.stream = peer->in.stream;
+    named->replica.is_continued = false; /* its source had only been cut off */
     if (op->transfer != DURABLE_STAYS)
         adoption_accept(durable, named, (enum durable_transfer)op->transfer);
 }
@@ -96,8 +96,7 @@ static void apply_overrides(struct durable *durable, const struct durable_op *op
     const struct named *named = named_find_key(durable, &key);
     uint64_t next = holders.has_same_session ? holders.live.instance : 0;
     if (named != NULL && session_id_equal(named->id, record.session)) {
-        pushed_subscriptions_merge(durable->env.topics, named->session, record.pushed);
-        session_named_merge(durable->env.sessions, named->session, &record);
+        merge_overrides(durable, named->session, &record);
         next = host_state_receiver(durable, named);
     }
     if (op->version < RELAYS_MAX)
@@ -140,6 +139,7 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
         break;
     case DURABLE_RELEASE:
         handover_released(durable, peer->instance, op);
+        adoption_released(durable, op);
         break;
     case DURABLE_REFUSED:
         apply_refusal(durable, peer, op);

@@ -41,4 +41,12 @@ struct durable_record state_codec_record(const struct durable *durable, const st
 void state_codec_restore_intents(struct durable *durable, struct recipient *recipient,
                                  struct span intents, bool is_handover);
 
+/* Returns the instance that has written a record as the session's host, or 0. */
+static inline uint64_t state_codec_host(const struct durable_record *record)
+{
+    struct reader reader;
+    reader_init(&reader, record->nodes);
+    return reader_u64(&reader);
+}
+
 #endif

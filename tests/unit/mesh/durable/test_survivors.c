@@ -345,3 +345,110 @@ Test(file_survivors, a_node_that_has_just_read_its_file_lets_a_client_move_to_it
     }
     (void)devices_resume(0, DURABLE());
 }
+
+/* The file has a message that the replica never gets. The host gives up on that replica,
+ * acknowledges the message alone, and crashes before its file records the loss of the replica. */
+static void confirm_alone_and_crash(void)
+{
+    devices_start(2);
+    uint32_t publisher = emitters_open(0);
+    uint32_t device = devices_open(0, DURABLE(.has_will = true, .will_delay_s = 60));
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    devices_await_replicas();
+    cluster_hold(0, 1, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert(cluster_disks_save(0));
+    devices_await(publisher, KIND_EMITTED);
+    cluster_crash(0);
+    cluster_drop_held();
+    devices_await_adoption(1);
+}
+
+/* The session stays where it is, and so keeps its will. */
+Test(file_survivors, a_file_that_still_lists_its_lost_replica_is_merged)
+{
+    confirm_alone_and_crash();
+    uint32_t witness = devices_witness(1);
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(60000 + RECOVERY_MS);
+    EXPECT_VALUES(witness, "offline");
+    EXPECT_VALUES(devices_resume(1, DURABLE()), "1");
+    cr_assert_eq(devices_total(COUNTER_sessions_adopted), 1);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
+}
+
+Test(file_survivors, so_it_is_after_the_session_has_moved_on_to_a_higher_epoch)
+{
+    confirm_alone_and_crash();
+    devices_restart(2, 1);
+    uint32_t device = devices_resume(2, DURABLE());
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(device, "1");
+    cr_assert_eq(devices_closed(device), 0);
+}
+
+Test(file_survivors, so_it_is_after_half_an_hour)
+{
+    confirm_alone_and_crash();
+    cluster_wait_ms(1800000);
+    cluster_disks_restore(0, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(devices_resume(1, DURABLE()), "1");
+}
+
+/* The client has received a message whose origin has since been replaced. Minutes later, a file
+ * with that message is compared with the session, whose mark of that origin has expired. */
+Test(file_survivors, a_file_repeats_no_message_of_a_node_that_is_long_gone)
+{
+    devices_start(2);
+    uint32_t device = devices_subscriber(0, 1);
+    devices_emit(emitters_open(0), 1, "1");
+    cr_assert(cluster_disks_save(1));
+    EXPECT_VALUES(device, "1");
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    cluster_wait_ms(100);
+    cluster_crash(0);
+    devices_await_adoption(1);
+    devices_restart(0, 1);
+    cluster_disconnect(devices_resume(0, DURABLE()));
+    cluster_wait_ms(1000);
+    cluster_crash(1);
+    cluster_wait_ms(240000);
+
+    cluster_disks_restore(1, 0);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(devices_resume(0, DURABLE()), "");
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 0);
+    cr_assert_eq(devices_replicas_at(1), 1, "the file's copy is still there");
+}
+
+/* Two nodes adopt the session while they are apart, and claim the same epoch. The copy without the
+ * message changes more often and then moves, so by its numbers it continues the other one. */
+Test(file_survivors, an_adoption_in_the_same_epoch_of_another_host_proves_nothing)
+{
+    cluster_nodes[1].config.copies_number = 2;
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(1, 1));
+    cluster_wait_ms(100);
+    cluster_cut_off(0);
+    cluster_crash(1);
+    devices_await_adoption(2);
+    devices_restart(1, 2);
+    cluster_wait_ms(1000);
+    devices_emit(emitters_open(2), 1, "1");
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert(cluster_disks_save(2));
+    cluster_crash(1);
+    cluster_crash(2);
+    cluster_heal(0);
+    devices_restart(1, 0);
+    for (int i = 0; i < 10; i++)
+        cluster_disconnect(devices_resume(0, DURABLE()));
+    uint32_t device = devices_resume(1, DURABLE());
+
+    cluster_disks_restore(2, 0);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(device, "1");
+}
