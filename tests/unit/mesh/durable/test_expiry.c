@@ -116,6 +116,17 @@ Test(census_expiry, is_reported_at_the_end_of_the_hint_window)
     cr_assert(cluster_heard(0, NOTICE_HINTS_DROPPED));
 }
 
+/* Login numbers follow the fastest clock, and stay ahead after it has been corrected. */
+Test(census_expiry, is_reported_even_if_a_clock_was_ahead_at_the_login)
+{
+    const uint64_t hour_ms = UINT64_C(1000) * DEVICES_HOUR_S;
+    cluster_wall_ms += hour_ms;
+    become_overdue();
+    cluster_wall_ms -= hour_ms;
+    cluster_wait_ms(WINDOW_MS - 2 * EXPIRY_MS);
+    expect_ended(1);
+}
+
 Test(census_expiry, is_reported_when_a_full_node_needs_the_room)
 {
     cluster_nodes[0].config.sessions_max = 2;
