@@ -18,6 +18,7 @@ struct last_session {
     uint64_t held_ns[NODES_MAX];     /* UINT64_MAX: the last sample showed a copy there */
     uint64_t assigned_ns[NODES_MAX]; /* its host assumed a copy on that absent node */
     uint64_t lost_ns;                /* when a copy last ended with its process */
+    uint32_t lingering;              /* the nodes whose process had a copy, and is leaving */
     bool is_destroyed;
     enum waiver forfeited; /* why an unanswered login could open another session */
     uint32_t traced;       /* the nodes that the trace has last shown */
@@ -112,9 +113,23 @@ static void drop_copies(struct fleet *fleet, uint32_t node)
     fleet->session_copies->ended_lives[node] = fleet->world->nodes[node].life;
     for (uint32_t i = 0; i < fleet->count; i++) {
         struct last_session *last = &fleet->session_copies->sessions[i];
-        if (last->held_ns[node] >= fleet->world->now_ns)
+        if (last->held_ns[node] >= fleet->world->now_ns) {
             last->lost_ns = fleet->world->now_ns;
+            last->lingering |= NODE_BIT(node);
+        }
         last->held_ns[node] = 0;
+    }
+}
+
+/* A stopping node's copy no longer counts, but its frames can release another one until it ends. */
+static void note_lingering(struct fleet *fleet, uint32_t node, bool is_lingering)
+{
+    for (uint32_t i = 0; i < fleet->count; i++) {
+        struct last_session *last = &fleet->session_copies->sessions[i];
+        if (!is_lingering)
+            last->lingering &= ~NODE_BIT(node);
+        else if ((last->lingering & NODE_BIT(node)) != 0)
+            last->lost_ns = fleet->world->now_ns;
     }
 }
 
@@ -173,6 +188,7 @@ void session_copies_sample(struct fleet *fleet)
         for (uint32_t i = 0; i < fleet->count; i++)
             if (copies->sessions[i].held_ns[node] == UINT64_MAX)
                 copies->sessions[i].held_ns[node] = fleet->world->now_ns;
+        note_lingering(fleet, node, n->core != NULL && n->life == copies->ended_lives[node]);
         if (n->core == NULL || n->life == copies->ended_lives[node])
             continue;
         sample_sessions(fleet, node);
