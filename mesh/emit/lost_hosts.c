@@ -191,11 +191,14 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
 /* ---- offers ---- */
 
 /* Returns whether some sessions of the host may never be adopted. After a single loss, replicas
- * adopt all of them within seconds, so a node that restarts then need not pull the shard. */
+ * adopt all of them within seconds, so a node that restarts then need not pull the shard. A node that
+ * was lost at about the same time may have had the replicas, even if it had no sessions. */
 static bool may_lack_replicas(const struct emitter *emitter, const struct lost_host *host)
 {
     const struct lost_host *other = lost_hosts_at(emitter->lost.hosts.first);
-    while (other != NULL && (other == host || other->is_settled))
+    while (other != NULL &&
+           (other == host ||
+            (other->is_settled && other->lost_ns + LOST_VERDICT_MS * MS_NS < host->lost_ns)))
         other = lost_hosts_at(other->link.next);
     return other != NULL || emitter->env.context->config->copies_number == 0 ||
            emit_now_ns(emitter) - host->lost_ns >= LOST_OFFER_MS * MS_NS;
@@ -534,6 +537,12 @@ void lost_hosts_add(struct emitter *emitter, uint64_t instance)
         return;
     host->node = *peers_find(emitter->env.peers, instance);
     host->is_pulling = lacks_shard;
+    /* It may have had the replicas of an earlier one, whose shard a joiner needs from now on. */
+    for (struct lost_host *other = lost_hosts_at(emitter->lost.hosts.first); other != host;
+         other = lost_hosts_at(other->link.next)) {
+        if (!other->is_settled && !other->is_offered)
+            other->due_ns = emit_now_ns(emitter);
+    }
     /* This node may stop before a scan shows that the shard is needed. A drain does, because this
      * verdict ends its wait for the member. */
     if (!lacks_shard && lost_nodes_may_return(&emitter->env, instance))

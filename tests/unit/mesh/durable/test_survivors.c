@@ -288,7 +288,7 @@ Test(file_survivors, a_replica_that_is_on_its_way_does_not_count_as_a_survivor)
 
 /* The files show the sessions on node 1, which has since handed them over to node 0. Some had their
  * next replica on node 2, and both crash. Node 1 is still running, but has nothing of those. */
-Test(file_survivors, a_former_host_does_not_count_as_a_survivor)
+static void move_away_and_crash(uint64_t downtime_ms)
 {
     devices_start(3);
     open_fleet(1);
@@ -298,13 +298,26 @@ Test(file_survivors, a_former_host_does_not_count_as_a_survivor)
     cluster_wait_ms(1000);
     cluster_crash(0);
     cluster_crash(2);
-    cluster_wait_ms(RECOVERY_MS);
+    cluster_refuse(0);
+    cluster_refuse(2);
+    cluster_wait_ms(downtime_ms);
     cr_assert_lt(cluster_count(1, COUNTER_sessions_adopted), FLEET);
 
     cluster_disks_restore(0, 1);
     cluster_disks_restore(2, 1);
     cluster_wait_ms(RECOVERY_MS);
     expect_fleet(1);
+}
+
+Test(file_survivors, a_former_host_does_not_count_as_a_survivor)
+{
+    move_away_and_crash(RECOVERY_MS);
+}
+
+/* Node 2 had no sessions of its own, but its loss shows that some of node 0 may lack a replica. */
+Test(file_survivors, nor_does_it_if_the_nodes_restart_at_once)
+{
+    move_away_and_crash(1500);
 }
 
 /* The client holds a level 2 position that the file does not know, and resumes at another node. */
