@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "client/ctl/cmd_remove.h"
 #include "client/lib/core/query.h"
 #include "daemon/storage/backup_file.h"
 
@@ -189,6 +190,10 @@ static void check_size(struct backup_run *run)
         fail_node(run, result->node, result->error, result->text);
     for (struct weft_rows rows = result->rows; weft_next_member(&rows, &row);)
         dead += row.state == WEFT_MEMBER_DEAD;
+    /* A node that has started since a loss has no such member, but expects it. */
+    uint32_t absent =
+        cmd_remove_count_expected(weft_status_wait(run->ctl->client, run->ctl->timeout_ms));
+    dead = absent > dead ? absent : dead;
     if (dead >= run->count || dead > run->copies)
         fail(run, WEFT_CLUSTER_REPARTITION,
              "%u of %u nodes are unreachable, and may have newer data; if they are gone, pass "

@@ -107,17 +107,38 @@ static void add_names(char *list, size_t list_bytes, struct span names)
     }
 }
 
+/* Returns an empty row for a node that has not answered. */
+static struct status_row decode_status(const struct weft_node_answer *answer)
+{
+    struct span rows = span_of(answer->rows.data, answer->rows.bytes);
+    struct status_row row;
+    enum error error;
+    if (answer->error != WEFT_OK || !schema_group_next(&status_row_schema, &rows, &row, &error))
+        return (struct status_row){0};
+    return row;
+}
+
+uint32_t cmd_remove_count_expected(const struct weft_result *status)
+{
+    struct weft_node_answer answer = {0};
+    uint32_t most = 0;
+    while (coverage_next(status, &answer)) {
+        const struct span names = decode_status(&answer).expected;
+        uint32_t count = names.bytes > 0;
+        for (size_t at = 0; at < names.bytes; at++)
+            count += names.data[at] == ',';
+        most = count > most ? count : most;
+    }
+    return most;
+}
+
 void cmd_remove_note(const struct weft_result *status, char note[CMD_REMOVE_NOTE_BYTES])
 {
     struct weft_node_answer answer = {0};
     char names[EXPECTED_NAMES_BYTES_MAX] = "";
     unsigned long long overdue = 0;
     while (coverage_next(status, &answer)) {
-        struct span rows = span_of(answer.rows.data, answer.rows.bytes);
-        struct status_row row;
-        enum error error;
-        if (answer.error != WEFT_OK || !schema_group_next(&status_row_schema, &rows, &row, &error))
-            continue;
+        const struct status_row row = decode_status(&answer);
         overdue += row.overdue;
         add_names(names, sizeof names, row.expected);
     }

@@ -7,6 +7,9 @@
 /* Declares a lost node ended. Returns EXIT_NOTHING if no member knows a lost node of that name. */
 int cmd_remove_run(struct ctl *ctl);
 
+/* Returns the highest number of absent nodes that a member expects, in a result of weft_status. */
+uint32_t cmd_remove_count_expected(const struct weft_result *status);
+
 enum { CMD_REMOVE_NOTE_BYTES = 1024 };
 
 /* Writes a line about the overdue sessions in a result of weft_status, and the nodes for which they

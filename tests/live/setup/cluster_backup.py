@@ -145,6 +145,18 @@ def a_majority_that_may_lack_sessions_is_refused(mesh):
     check("2 of 5 nodes are unreachable" in error, error)
 
 
+def a_joiner_counts_the_nodes_that_were_lost_before_it(mesh):
+    nodes, path = _mqtt.cluster(mesh, 3), f"{mesh.folder}/backup"
+    _mqtt.connect(nodes[0], "pump", persistent=True)
+    for lost in nodes[1:]:
+        lost.kill()
+    mesh.wait_agreed(nodes[0])
+    joiner = _mqtt.start(mesh, "d", seeds=nodes[:1])
+    mesh.wait_agreed(nodes[0], joiner)
+    error = mesh.ctl(joiner, "-t", "2s", "cluster", "backup", path, code=1)[1]
+    check("2 of 4 nodes are unreachable" in error, error)
+
+
 def a_backup_requires_configure(mesh):
     a = mesh.start("a", "--set", 'permissions={"*": ["view_mesh", "view_session", "read_topic"]}')
     mesh.wait_ready(a)
@@ -180,4 +192,5 @@ run_tests([five_nodes_under_load_restore_onto_three, what_moves_to_a_node_that_w
            a_large_inbox_is_restored_on_one_shard, a_change_of_members_fails_the_backup,
            missing_nodes_leave_the_old_file, a_backup_requires_configure,
            a_cluster_that_lost_its_data_does_not_destroy_the_backup,
-           a_majority_that_may_lack_sessions_is_refused, stale_files_do_not_replace_a_backup])
+           a_majority_that_may_lack_sessions_is_refused, stale_files_do_not_replace_a_backup,
+           a_joiner_counts_the_nodes_that_were_lost_before_it])
