@@ -95,8 +95,10 @@ def claims_give_nothing_at_an_old_node_and_return_with_a_renewal(mesh, release):
     a = mesh.start("a", *with_claims)
     old = start(mesh, release, "old", "old", *login_words(mesh, "old"), seeds=[a])
     mesh.wait_agreed(a, old)
-    mesh.ctl_stream(a, "handler", "auth", "corp", "--allow", "--role", "member", "--claim",
-                    "team=acme", "--lasts", "2s")
+    # An old node does not hold a login for a handler that is moving, so it has one of its own.
+    for node in (a, old):
+        mesh.ctl_stream(node, "handler", "auth", "corp", "--allow", "--role", "member", "--claim",
+                        "team=acme", "--lasts", "2s")
     secret = os.path.join(mesh.folder, "secret")
     with open(os.open(secret, os.O_CREAT | os.O_WRONLY, 0o600), "w") as file:
         file.write("x\n")
