@@ -168,7 +168,7 @@
     X(session_overrides_dropped,                                                                   \
       "Controllers' changes of ended sessions that were not kept for a lost node, at a limit.")    \
     X(session_tombstones_evicted,                                                                  \
-      "Records of closed or discarded sessions that were dropped or not kept, at their limit.")       \
+      "Records of ended sessions that were dropped early or not kept, at their limit.")       \
     X(topic_updates, "Topic updates and messages sequenced by this node.")                         \
     X(topic_updates_forwarded, "Topic updates forwarded to their sequencer.")                      \
     X(topic_updates_parked, "Topic updates held in a queue until they could be sequenced.")        \

@@ -4,6 +4,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/emit/hints.h"
+#include "mesh/emit/inbox_limits.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_capacity.h"
 
@@ -69,6 +70,8 @@ static void await_census(struct durable *durable, struct named *named)
     if (host->overdue.since_ns == 0) {
         host->overdue.since_ns = durable_now_ns(durable);
         durable->env.context->counters[COUNTER_sessions_overdue]++;
+        named->session->is_overdue = true;
+        quotas_assign(&durable->env.sessions->quotas, named->session);
     }
     host->overdue.census = census_request(durable);
     list_remove(&durable->overdue.waiting, &host->overdue.in_waiting);
@@ -128,7 +131,9 @@ void expiry_update(struct durable *durable)
     uint32_t evictable = 0;
     if (named == NULL)
         return;
-    if (!session_capacity_has_room(durable->env.sessions))
+    /* Overdue sessions must not cost other sessions their logins or their messages. */
+    if (!session_capacity_has_room(durable->env.sessions) ||
+        inbox_limits_is_tight(durable->emitter))
         evictable = 1 + durable->env.context->config->sessions_max / EVICTED_SHARE;
     for (uint32_t woken = 0; named != NULL; named = first_overdue(durable), woken++) {
         struct overdue *overdue = &named->host.overdue;

@@ -147,6 +147,10 @@ void named_clear_overdue(struct durable *durable, struct named *named)
     durable->env.context->counters[COUNTER_sessions_overdue] -= host->overdue.since_ns != 0;
     list_remove(&durable->overdue.waiting, &host->overdue.in_waiting);
     host->overdue = (struct overdue){0};
+    bool was_overdue = named->session->is_overdue;
+    named->session->is_overdue = false;
+    if (was_overdue && named->session->quota.account != NULL)
+        quotas_assign(&durable->env.sessions->quotas, named->session);
 }
 
 static void clear_hosted(struct durable *durable, struct named *named)

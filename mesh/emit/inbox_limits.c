@@ -197,6 +197,11 @@ static bool has_reached(const struct emitter *emitter, uint64_t bytes)
            used_bytes(emitter) >= bytes;
 }
 
+bool inbox_limits_is_tight(const struct emitter *emitter)
+{
+    return has_reached(emitter, config_of(emitter)->inbox_memory_max / 4 * 3);
+}
+
 static bool keeps_up(const struct emitter *emitter, const struct recipient *recipient)
 {
     return !recipient->session->is_connection_lost &&

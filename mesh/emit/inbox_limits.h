@@ -15,6 +15,9 @@ bool inbox_limits_has_space(struct emitter *emitter, struct recipient *recipient
 bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient,
                         const struct emit_message *message);
 
+/* Returns whether the node's inboxes have reached three quarters of memory.inboxes. */
+bool inbox_limits_is_tight(const struct emitter *emitter);
+
 /* Returns the limit that another message of the inbox's mean size would exceed; NULL: none. */
 const char *inbox_limits_reached(const struct emitter *emitter, const struct recipient *recipient);
 

@@ -130,8 +130,10 @@ void quotas_release(struct quotas *quotas, struct session *session)
 
 void quotas_assign(struct quotas *quotas, struct session *session)
 {
-    const struct mesh_quota *quota = find_quota(quotas, session);
-    struct quota_account *account = get_account(quotas, compute_key(quotas, session, quota));
+    const struct mesh_quota *quota = session->is_overdue ? NULL : find_quota(quotas, session);
+    struct quota_account *account = session->is_overdue
+                                        ? &quotas->fallback
+                                        : get_account(quotas, compute_key(quotas, session, quota));
     if (quota != NULL && account != &quotas->fallback) {
         account->has_quota = true;
         account->limits = quota->limits;

@@ -47,7 +47,7 @@ struct quotas {
     struct context *context;
     struct slots accounts;
     struct hashmap by_key;
-    struct quota_account fallback;  /* of sessions for whose own account there was no memory */
+    struct quota_account fallback;  /* of overdue sessions, and if there is no memory for one */
     uint64_t used[QUOTA_RESOURCES]; /* by all accounts */
     uint64_t reserve_used_bytes;    /* used by subscription_limits.c */
     struct log_limiter logged;

@@ -154,6 +154,7 @@ struct session {
     bool is_over_rate;        /* exceeding its rate limit has been logged */
     bool is_durable; /* it has a name and an expiry, so its inbox outlives its connection */
     bool is_retired; /* a named session that a controller has closed, or another node has taken */
+    bool is_overdue; /* it has expired but is still kept, so it counts toward no tenant's quota */
     uint8_t changes; /* pending bits of enum session_change */
     struct send_queue outbound; /* to its client; use sessions_send */
     struct properties properties;

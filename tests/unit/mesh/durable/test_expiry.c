@@ -138,6 +138,39 @@ Test(census_expiry, is_reported_when_a_full_node_needs_the_room)
     (void)emitters_open(0);
 }
 
+Test(census_expiry, is_reported_before_other_sessions_lack_memory)
+{
+    static char value[20000];
+    memset(value, 'x', sizeof value - 1);
+    cluster_nodes[0].config.inbox_memory_max = 2 * 1024 * 1024;
+    become_overdue();
+    uint32_t publisher = emitters_open(0), valid = devices_open(0, DURABLE(.name = "fan"));
+    SUBSCRIBE(valid, "other", .delivery = 1);
+    cluster_disconnect(valid);
+    for (int i = 0; i < 110; i++) {
+        EMIT(publisher, i < 50 ? "jobs/a" : "other", value, .delivery = 1);
+        cluster_wait_ms(10);
+        EXPECT(publisher, "ok");
+    }
+    cr_assert_eq(devices_total(COUNTER_emit_dropped_inbox), 0);
+    cr_assert_eq(devices_total(COUNTER_sessions_overdue), 0);
+    cr_assert_eq(devices_total(COUNTER_hints_dropped), 51);
+}
+
+Test(census_expiry, an_overdue_session_counts_toward_its_quota_only_when_it_is_resumed)
+{
+    static const struct mesh_quota quota = {"*", "", {.sessions = 2}};
+    cluster_nodes[0].config.quotas = &quota;
+    cluster_nodes[0].config.quotas_count = 1;
+    become_overdue();
+    (void)devices_open(0, (struct device){.name = "fan"});
+    cluster_disconnect(devices_open(0, (struct device){.name = "lamp"}));
+    cluster_wait_ms(100);
+    (void)devices_resume(0, terms);
+    cr_assert_str_eq(devices_answer(devices_hello(0, (struct device){.name = "lamp"})),
+                     "LIMIT_REACHED");
+}
+
 Test(census_expiry, does_not_hold_up_a_will)
 {
     devices_start(3);
