@@ -191,8 +191,8 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
 /* ---- offers ---- */
 
 /* Returns whether some sessions of the host may never be adopted. After a single loss, replicas
- * adopt all of them within seconds, so a node that restarts then need not pull the shard. A node that
- * was lost at about the same time may have had the replicas, even if it had no sessions. */
+ * adopt all of them within seconds, so a node that restarts then need not pull the shard. A node
+ * that was lost at about the same time may have had the replicas, even if it had no sessions. */
 static bool may_lack_replicas(const struct emitter *emitter, const struct lost_host *host)
 {
     const struct lost_host *other = lost_hosts_at(emitter->lost.hosts.first);
