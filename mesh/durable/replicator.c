@@ -482,7 +482,9 @@ void replicator_flush(struct durable *durable)
     if (!durable->reports_buckets && durable->named.count > 0 &&
         durable->env.context->config->persists_topics)
         durable->reports_buckets = durable->needs_sweep = true;
-    if (durable->needs_sweep && !durable_is_placing(durable))
+    /* A frozen session gets no new replica, so a stale one may be the only other copy. */
+    bool may_need_stale = durable->unreplicated > 0 && durable->contested > 0;
+    if (durable->needs_sweep && !durable_is_placing(durable) && !may_need_stale)
         sweep_peers(durable);
     if (durable->survived.is_due && !durable_is_placing(durable) && durable->unhosted == 0 &&
         !durable->replica_scan.is_running)

@@ -259,3 +259,37 @@ Test(outdated_replicas, a_former_host_that_does_not_answer_is_sent_each_notice_o
     }
     cr_assert_eq(sent[1][0].ousts, count, "%u", sent[1][0].ousts);
 }
+
+/* An adopter has given up its holder, and freezes the session to merge it with the returning host.
+ * It then places no new replica, so it must not make the holder drop the old one. */
+Test(outdated_replicas, a_stale_replica_is_kept_while_its_session_is_frozen_without_another)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cluster_cut_off(0);
+    devices_await_adoption(1);
+    cluster_wait_ms(1000);
+    uint32_t adopter = cluster_count(1, COUNTER_sessions_adopted) == 1 ? 1 : 2,
+             holder = 3 - adopter;
+    devices_emit(emitters_open(adopter), 1, "1");
+    cluster_hold(holder, adopter, CHANNEL_FORWARD);
+    EMIT(emitters_open(adopter), "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(2500);
+    cr_assert_eq(cluster_count(adopter, COUNTER_replica_timeouts), 1);
+    watch_links();
+    cluster_tap = hold_merges;
+    cluster_heal(0);
+    for (int ms = 0; sent[adopter][0].merges == 0; ms++) {
+        cr_assert_lt(ms, RECOVERY_MS);
+        cluster_wait_ms(1);
+    }
+    cluster_nodes[holder].waits_to[adopter] = 0;
+    cluster_release();
+    cluster_wait_ms(1500);
+    cluster_tap = NULL;
+    cluster_crash(0);
+    cluster_crash(adopter);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(devices_resume(holder, DURABLE()), "1 2");
+}
