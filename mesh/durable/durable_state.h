@@ -108,7 +108,8 @@ struct hosted_part {
     uint64_t login_census; /* after it, the directory has all earlier logins with its name */
     struct {
         uint64_t number, census; /* of a tombstone that is yet to be applied; 0: none */
-    } revived;                   /* see name_tombstones_apply */
+        uint64_t merged; /* the first login of the newest other session that has merged into it */
+    } revived;           /* see name_tombstones_apply */
     struct overdue overdue;
     uint64_t will_ns, grace_ns;
     uint64_t outlast_ns;   /* until then, it keeps its name against a session that it replaced */

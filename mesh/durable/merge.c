@@ -15,9 +15,6 @@
 #include "mesh/sessions/session_named.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 
-/* A connection that ends before it has passed so many positions leaves the releases to the next. */
-enum { RELEASED_MIN = 64 };
-
 /* ---- subscriptions ---- */
 
 static uint64_t stamp_of_login(uint64_t number)
@@ -126,6 +123,9 @@ static void unite_subscriptions(struct durable *durable, struct named *into,
             into->host.life == HOST_CONNECTED)
             announce(durable, into->session, &fields);
     }
+    if (!session_id_equal(into->id, replica->id) &&
+        record->first_number > into->host.revived.merged)
+        into->host.revived.merged = record->first_number;
     /* The client had discarded the hosted session, and has then resumed it behind a partition. */
     if (record->is_fresh && !session_id_equal(into->id, replica->id))
         (void)merge_cancel_before(durable, into, record->first_number);
@@ -169,18 +169,10 @@ static void release_positions(struct recipient *recipient)
     recipient->releases_until = recipient->inbox.next + EMIT_POSITIONS_SPAN;
 }
 
-bool merge_must_release(const struct durable *durable, const struct named *named)
-{
-    const struct recipient *recipient = named_recipient(durable, named);
-    uint64_t until = recipient->releases_until;
-    return named->host.must_release ||
-           (until != 0 && recipient->inbox.first < until - EMIT_POSITIONS_SPAN + RELEASED_MIN);
-}
-
 void merge_note_resumption(struct durable *durable, struct named *named)
 {
     struct recipient *recipient = named_recipient(durable, named);
-    bool must_release = merge_must_release(durable, named);
+    bool must_release = named_must_release(durable, named);
     recipient->releases_until = 0;
     if (must_release || may_be_divided(durable))
         release_positions(recipient);

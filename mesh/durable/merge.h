@@ -28,9 +28,6 @@ bool merge_would_add(const struct durable *durable, const struct named *hosted,
 void merge_overrides(struct durable *durable, struct session *session,
                      const struct durable_record *record);
 
-/* Returns whether the session's next connection must release positions, on whichever node. */
-bool merge_must_release(const struct durable *durable, const struct named *named);
-
 /* Decides whether a client that resumes its session may come from another copy, or from a later
  * state than this one's. It may then hold level 2 messages at positions that this copy has yet to
  * use. O(members). */

@@ -152,7 +152,9 @@ bool name_tombstones_apply(struct durable *durable, struct named *named, uint64_
         return false;
     }
     host->revived.census = 0;
-    if (!merge_cancel_before(durable, named, host->revived.number + 1))
+    /* A client that has had a new session since the tombstone does not rely on the old one. */
+    if (!merge_cancel_before(durable, named, host->revived.number + 1) ||
+        host->revived.merged > host->revived.number)
         return false;
     host->is_substitute = true;
     /* The client will forget its level 2 keys, and may use them for new messages. */

@@ -141,6 +141,16 @@ static void set_dirty(struct named *named, struct list *list)
     host->dirty = list;
 }
 
+bool named_must_release(const struct durable *durable, const struct named *named)
+{
+    /* A connection that ends before it has passed so many positions leaves the task to the next. */
+    enum { RELEASED_MIN = 64 };
+    const struct recipient *recipient = named_recipient(durable, named);
+    uint64_t until = recipient->releases_until;
+    return named->host.must_release ||
+           (until != 0 && recipient->inbox.first < until - EMIT_POSITIONS_SPAN + RELEASED_MIN);
+}
+
 void named_clear_overdue(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;

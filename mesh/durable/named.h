@@ -90,6 +90,9 @@ void named_note_absent_copy(const struct durable *durable, struct named *named, 
 /* Forgets that node if it has left the cluster. */
 void named_review_absent_copy(struct durable *durable, struct named *named);
 
+/* Returns whether the session's next connection must release positions (merge.h), on any node. */
+bool named_must_release(const struct durable *durable, const struct named *named);
+
 /* Records that a hosted session no longer waits for its expiry to be confirmed. */
 void named_clear_overdue(struct durable *durable, struct named *named);
 

@@ -1,7 +1,6 @@
 /* state_codec.c - each part of STATE is packed into one buffer, which is measured first. */
 #include "mesh/durable/state_codec.h"
 
-#include "mesh/durable/merge.h"
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/record_delta.h"
@@ -83,7 +82,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .absent_copy = host->absent_copy,
         .absent_ms = lost_nodes_left_ms(&durable->env, host->absent_copy),
         .is_substitute = host->is_substitute,
-        .must_release = merge_must_release(durable, named),
+        .must_release = named_must_release(durable, named),
         .overrides = named->session->overrides,
         .pushed = named->session->pushed,
         .held_subscriptions = holdings.subscriptions,

@@ -34,8 +34,8 @@ static const char *const reasons[HINTS_LOSSES] = {
     [HINTS_UNLISTED] = "this node has no memory for the subscriptions of the restored session",
     [HINTS_UNKNOWN] =
         "this node accepted messages before it knew of the session, which may lack them",
-    [HINTS_UNCONFIRMED] = "the session has expired while a node that may have a newer copy was "
-                          "absent, because sessions.hint_window has passed or this node is full",
+    [HINTS_UNCONFIRMED] =
+        "the session has expired while a node was absent, at sessions.hint_window or a limit",
 };
 
 struct commit {

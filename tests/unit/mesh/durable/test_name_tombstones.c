@@ -149,6 +149,28 @@ Test(name_tombstones, end_the_old_subscriptions_of_a_resumed_copy_and_report_it_
     (void)devices_resume(0, DURABLE());
 }
 
+Test(name_tombstones, do_not_disturb_a_client_that_has_had_a_new_session_since)
+{
+    start_with_copies(1);
+    strand_session(CUT);
+    uint32_t clean = devices_open(1, (struct device){.is_fresh = true});
+    cluster_wait_ms(FAILOVER_MS);
+    uint32_t device = devices_open(0, DURABLE());
+    cluster_disconnect(clean);
+    SUBSCRIBE(device, "later", .delivery = 1);
+    cluster_disconnect(device);
+    cluster_wait_ms(100);
+    device = devices_resume(ABSENT, DURABLE());
+    end_fault(CUT);
+    cr_assert_eq(devices_closed(device), 0);
+    cluster_forget(device);
+    uint32_t publisher = emitters_open(0);
+    EMIT(publisher, "jobs/a", "ended", .delivery = 1);
+    EMIT(publisher, "later", "kept", .delivery = 1);
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "kept");
+}
+
 static uint32_t count_tombstones(void)
 {
     uint32_t sum = 0;
