@@ -188,6 +188,23 @@ static void match_reassigned(void *state, const struct inspect_message *message)
                                                         ledger_selector(0, slot, text));
 }
 
+/* Returns whether a session that replaces an assignee has the message, which is then no longer
+ * marked as its group's. */
+static bool is_with_heir(const struct fleet *fleet, struct inventory_item item)
+{
+    const struct inventory *inventory = fleet->deletions->inventory;
+    for (uint32_t i = 0; i < fleet->count && is_for_group(item); i++) {
+        const struct inventory_holding own = {.item = {.number = item.number, .device = (uint8_t)i},
+                                              .instance = INVENTORY_NO_COPY};
+        if ((receipt_of(fleet, item)->assignees >> i & 1) != 0 &&
+            (fleet->devices[i].forfeited_ns >= fleet_entry(fleet, item.number)->sent_ns ||
+             inventory_has_other_session(inventory, i)) &&
+            inventory_find(inventory, &own) != 0)
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether a group's message is on its way to another member. */
 static bool is_reassigned(const struct fleet *fleet, struct inventory_item item)
 {
@@ -230,7 +247,7 @@ static bool verify_copies(struct fleet *fleet, const struct inventory_holding *h
     const struct inventory_item item = holding->item;
     uint32_t nodes = inventory_find(fleet->deletions->inventory, holding);
     if (nodes == 0)
-        return is_reassigned(fleet, item);
+        return is_reassigned(fleet, item) || is_with_heir(fleet, item);
     if (__builtin_popcount(nodes) > 1 || is_for_group(item) || !needs_replica(fleet))
         fleet_verify(fleet, PROMISE_DELETION, true, WAIVER_NONE, "it has other copies");
     else
