@@ -28,5 +28,5 @@ do
     expect 1 -DN=3 "-DNO_$rule"
 done
 expect 1 -DN=3 -DREACH
-expect 0 -DN=4
+expect 0 -DN=4 -DMOVES=1
 [ "$status" = 0 ]
