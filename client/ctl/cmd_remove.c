@@ -101,7 +101,7 @@ static void add_names(char *list, size_t list_bytes, struct span names)
         char item[EXPECTED_NAMES_BYTES_MAX + 3];
         (void)snprintf(item, sizeof item, " %.*s,", (int)bytes, (const char *)names.data);
         if (strstr(list, item) == NULL && used + strlen(item) < list_bytes)
-            (void)snprintf(list + used, list_bytes - used, "%s", item);
+            memcpy(list + used, item, strlen(item) + 1);
         bytes += comma != NULL;
         names = span_of(names.data + bytes, names.bytes - bytes);
     }
