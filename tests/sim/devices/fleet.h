@@ -205,6 +205,7 @@ struct fleet {
     struct bound *bound;             /* see check_bound.h */
     struct hint_window *hint_window; /* see check_hint_window.h */
     struct deletions *deletions;     /* see check_deletions.h */
+    struct name_trace *name_trace;   /* see name_trace.h */
     struct promises promises;
     struct device devices[DEVICES_MAX];
     uint32_t count, first_line;

@@ -37,6 +37,11 @@ uint64_t inspect_group(struct span group, struct span selector)
     return interest_index_id(group, selector);
 }
 
+const struct durable *inspect_durable(const struct mesh *mesh)
+{
+    return mesh->services->durable;
+}
+
 static struct inspect_session describe_session(const struct durable *durable, struct named *named)
 {
     struct inspect_session session = {.id = named->id,

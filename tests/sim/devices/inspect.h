@@ -50,6 +50,8 @@ typedef void inspect_message_fn(void *state, const struct inspect_message *messa
 void inspect_name_key(const char *principal, const char *name, uint8_t key[DURABLE_KEY_BYTES]);
 uint64_t inspect_group(struct span group, struct span selector);
 
+const struct durable *inspect_durable(const struct mesh *mesh);
+
 /* Iterates from a cursor of 0. Returns false at the end. */
 bool inspect_next_session(const struct mesh *mesh, uint32_t *cursor,
                           struct inspect_session *session);

@@ -14,6 +14,7 @@
 #include "tests/sim/devices/device.h"
 #include "tests/sim/devices/front_ends.h"
 #include "tests/sim/devices/habits.h"
+#include "tests/sim/devices/name_trace.h"
 #include "tests/sim/devices/rounds.h"
 #include "tests/sim/disk_topics.h"
 
@@ -97,6 +98,7 @@ static void *create(struct world *world, const struct faults *faults, struct sim
     check_control_init(fleet);
     check_hint_window_init(fleet);
     check_deletions_init(fleet);
+    fleet->name_trace = name_trace_new(fleet);
     world->front_ends = front_ends_new(world->nodes_count);
     if (world->subject == SUBJECT_MQTT &&
         (fleet_chance(fleet, FILES_PERCENT) || world->syncs_always))
@@ -119,6 +121,7 @@ static void destroy(void *state)
     check_control_clear(fleet);
     check_hint_window_clear(fleet);
     check_deletions_clear(fleet);
+    name_trace_destroy(&fleet->name_trace);
     holders_clear(fleet);
     ledger_clear(&fleet->ledger);
     free(fleet->wills);
