@@ -18,15 +18,12 @@ static struct named *first_overdue(const struct durable *durable)
     return EMIT_ITEM(durable->overdue.waiting.first, named, host.overdue.in_waiting);
 }
 
-/* Returns whether the expiry of this copy could lose acknowledged messages: it has some, or may be
- * sent some at any moment. */
-static bool may_lose_messages(const struct durable *durable, const struct named *named)
+/* Returns whether the expiry of this copy could lose anything that was confirmed to a client. */
+static bool needs_proof(const struct durable *durable, const struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);
-    bool has_messages = recipient->inbox.count > 0;
-    for (struct list_node *at = recipient->subscriptions.first; at != NULL; at = at->next)
-        has_messages |= CONTAINER_OF(at, struct emit_subscription, of_recipient)->level > 0;
-    return has_messages && durable->env.context->config->hint_window_ms != 0;
+    return (recipient->inbox.count > 0 || recipient->subscriptions.count > 0) &&
+           durable->env.context->config->hint_window_ms != 0;
 }
 
 /* Returns whether a member has the session's name, or still lists the session. The second covers a
@@ -86,7 +83,7 @@ bool expiry_review(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     uint64_t window_ns = durable->env.context->config->hint_window_ms * MS_NS;
-    if (!may_lose_messages(durable, named))
+    if (!needs_proof(durable, named))
         return true;
     bool has_passed = host->overdue.census != 0 && census_has_passed(durable, host->overdue.census);
     if (has_passed && !is_listed_elsewhere(durable, named)) {

@@ -1,8 +1,8 @@
 /* expiry.h - decides when an offline session whose expiry has passed may end.
  *
  * Its client may be using another copy, on a node that this one cannot reach. The messages that
- * this copy has accepted must then last until the two merge. A session that has or can receive
- * messages of level 1 or 2 is therefore *overdue* first: it still accepts messages and can be
+ * this copy has accepted must then last until the two merge. A session with a subscription
+ * or a message is therefore *overdue* first: it still accepts messages and can be
  * resumed. It ends once a census that began after its expiry has passed, and has shown no other
  * copy. Without that proof, it ends after sessions.hint_window or when the node is full, and
  * `hints-dropped` reports it.

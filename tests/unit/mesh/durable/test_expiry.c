@@ -66,12 +66,12 @@ Test(census_expiry, does_not_wait_for_a_node_that_has_left)
     expect_ended(0);
 }
 
-Test(census_expiry, does_not_hold_a_session_that_can_have_no_message)
+Test(census_expiry, does_not_hold_a_session_without_subscriptions)
 {
     devices_start(3);
     cluster_cut_off(2);
     cluster_wait_ms(FAILOVER_MS);
-    leave_subscribed(0, terms, 0);
+    cluster_disconnect(devices_open(0, terms));
     cluster_wait_ms(EXPIRY_MS + 50);
     expect_ended(0);
 }
@@ -202,4 +202,22 @@ Test(census_expiry, keeps_messages_for_a_substitute_behind_a_partition)
     cluster_heal(2);
     cluster_wait_ms(MERGE_MS);
     EXPECT_VALUES(device, "1 2");
+}
+
+/* The client subscribes at one side of a partition, and then stays connected to the other. */
+Test(census_expiry, keeps_a_level_0_subscription_for_the_merge)
+{
+    devices_start(2);
+    cluster_disconnect(devices_open(0, DURABLE()));
+    cluster_cut_off(1);
+    cluster_wait_ms(FAILOVER_MS);
+    uint32_t device = devices_resume(1, terms);
+    SUBSCRIBE(device, "jobs/+", .delivery = 0);
+    cluster_disconnect(device);
+    device = devices_resume(0, DURABLE());
+    cluster_wait_ms(2 * EXPIRY_MS);
+    cluster_heal(1);
+    cluster_wait_ms(MERGE_MS);
+    devices_emit(emitters_open(1), 1, "1");
+    EXPECT_VALUES(device, "1");
 }
