@@ -9,6 +9,7 @@ FIELDS(durable_chunk) = {
     FIELD(durable_chunk, 1, stream, UINT, REQUIRED, UINT64_MAX),
     FIELD(durable_chunk, 2, index, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_chunk, 3, probe, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_chunk, 4, clock_ms, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_chunk);
 
@@ -23,6 +24,7 @@ FIELDS(durable_ack) = {
     FIELD(durable_ack, 8, is_busy, BOOL, OPTIONAL, 0),
     FIELD(durable_ack, 9, is_established, BOOL, OPTIONAL, 0),
     FIELD(durable_ack, 10, view, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_ack, 11, clock_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_ack, 20, refusals, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(durable_ack);

@@ -11,6 +11,7 @@ enum {
     DURABLE_KEY_BYTES = 17, /* a directory path of OWNERSHIP_KIND_NAME: a letter and a digest */
     DURABLE_CLIENT_BYTES_MAX = 400, /* what a directory value has room for */
     DURABLE_LETTER_NAME = 'n',
+    DURABLE_LETTER_TOMBSTONE = 'd',
     DURABLE_LETTER_QUEUE = 'q', /* in the record of a hint queue, which is not in the directory */
     DURABLE_NODES_MAX = 8, /* that share a session: its host, and present and former replicas */
     DURABLE_OP_BYTES_MAX = 1100 * 1024, /* fits a message of 1 MiB; more is sent in pieces */
@@ -29,9 +30,10 @@ enum {
 
 /* KIND_REPLICATE. Body: groups of durable_op; empty: it only requests REPLICATED. */
 struct durable_chunk {
-    uint64_t stream; /* a higher one starts over, and makes the sender's replicas stale */
-    uint64_t index;  /* counts the stream's chunks with a body, from 0 */
-    uint64_t probe;  /* returned in REPLICATED */
+    uint64_t stream;   /* a higher one starts over, and makes the sender's replicas stale */
+    uint64_t index;    /* counts the stream's chunks with a body, from 0 */
+    uint64_t probe;    /* returned in REPLICATED */
+    uint64_t clock_ms; /* with `probe`, from a node that serves: its mesh/emit/login_clock.h */
 };
 
 /* KIND_REPLICATED: a cumulative acknowledgment. */
@@ -41,6 +43,7 @@ struct durable_ack {
     uint64_t probe;      /* the highest received */
     uint64_t head;       /* of its directory log */
     uint64_t view;       /* with `probe`: a digest of its members; see mesh/durable/census.h */
+    uint64_t clock_ms;   /* with `probe`: its mesh/emit/login_clock.h */
     bool has_gap;        /* a later chunk arrived, so the missing ones must be resent */
     bool is_broken;      /* it cannot continue this stream */
     bool is_full;        /* with is_broken: for lack of memory */
@@ -176,7 +179,7 @@ enum durable_override {
 /* The value of a name in the directory. Of two sessions with one name, the one that is higher in
  * these fields keeps it, then the one on the higher instance. */
 struct durable_name {
-    uint64_t number;       /* rises with each login; at least the Unix time in ms */
+    uint64_t number;       /* rises with each login; see mesh/emit/login_clock.h */
     bool is_served;        /* that login took place on this node */
     uint32_t base_epoch;   /* of the replica from which this node adopted the session .. */
     uint64_t base_version; /* .. and its version */

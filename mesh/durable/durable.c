@@ -68,19 +68,6 @@ static void on_finished(void *self, uint64_t token, enum error code)
         will_finished(self, named);
 }
 
-static void note_number(struct durable *durable, uint64_t number)
-{
-    uint64_t now_ns = durable_now_ns(durable);
-    if (number >= NAME_NUMBER_MAX ||
-        (durable->seen.number != 0 &&
-         number <= durable->seen.number + (now_ns - durable->seen.ns) / MS_NS))
-        return;
-    if (durable->seen.number == 0)
-        durable_review_in(durable, 0); /* the cluster has named sessions, and needs the status */
-    durable->seen.number = number;
-    durable->seen.ns = now_ns;
-}
-
 /* Ends this node's copy of a session that a controller has closed on another one. */
 static void on_tombstone(struct durable *durable, struct session_id id)
 {
@@ -128,9 +115,13 @@ static void on_name_registered(void *self, const struct handler *handler)
     lost_reports_enable(&durable->env);
     orphan_review_name_seen(durable, &key, &entry);
     name_tombstones_note_login(durable, &key, entry.name.number);
+    /* Members of release 0.5.0 and files convey their clocks only in the numbers of their logins. */
+    login_clock_advance(&durable->emitter->login_clock, durable->env.context, entry.name.number);
     if (entry.instance == durable->env.context->instance)
         return;
-    note_number(durable, entry.name.number);
+    if (!durable->has_seen_names)
+        durable_review_in(durable, 0); /* the cluster has named sessions, and needs the status */
+    durable->has_seen_names = true;
     wake_name(durable, &key);
 }
 
@@ -522,6 +513,8 @@ void durable_observe_time(struct durable *durable)
 {
     uint64_t now_ns = durable_now_ns(durable), gap_ns = now_ns - durable->sync.seen_ns;
     bool has_started = durable->stage != DURABLE_STARTING;
+    if (durable->sync.seen_ns == 0) /* the first input starts the login clock */
+        (void)emit_login_ms(durable->emitter);
     /* A running node with sessions has an input at least every tick. A longer gap means that it was
      * stalled, and other nodes may have adopted its sessions meanwhile. */
     if (gap_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)
@@ -594,6 +587,10 @@ static void update_node(struct durable *durable)
         handover_repeat_barriers(durable);
     }
     if (durable->is_tick_due) {
+        if ((durable->named.count > 0 || durable->has_seen_names) &&
+            durable->status.own.state != STATUS_STARTING &&
+            login_clock_take_step(&durable->emitter->login_clock, durable->env.context))
+            peer_sync_probe_members(durable);
         limit_lost_peers(durable);
         named_continue_waking(durable);
         replicator_continue_scan(durable);

@@ -34,7 +34,6 @@ enum {
 enum { VISIT_WORK = 8, MOVE_WORK = 200 };
 
 #define PPM UINT64_C(1000000)
-#define NAME_NUMBER_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
 
 /* A pass over all sessions and replicas, in slices. */
 struct named_scan {
@@ -315,11 +314,8 @@ struct durable {
     struct list awake;
     struct named_scan wake_scan;
     uint32_t unreplicated;
-    uint32_t contested; /* hosted ones whose name another node has too */
-
-    struct {
-        uint64_t number, ns; /* of the name whose number was furthest ahead when it came */
-    } seen;
+    uint32_t contested;  /* hosted ones whose name another node has too */
+    bool has_seen_names; /* of other nodes */
 
     struct slots logins;
     struct hashmap logins_by_key;

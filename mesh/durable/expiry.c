@@ -46,19 +46,12 @@ static void report_unconfirmed(struct durable *durable, const struct named *name
     hints_note_loss(durable->emitter, named->id, HINTS_UNCONFIRMED, inbox->count - inbox->stubs);
 }
 
-/* Returns whether the last login preceded the end of an absent node's hint window. Login numbers
- * follow the fastest clock that any node has had, so they can be far ahead of this node's. */
+/* Returns whether the last login preceded the end of an absent node's hint window. */
 static bool is_older_than_given_up_node(const struct durable *durable, const struct named *named)
 {
-    const struct hosted_part *host = &named->host;
-    uint64_t now_ns = durable_now_ns(durable), wall_ms = durable->env.context->wall_ms;
     uint64_t given_up_ms = lost_nodes_given_up_ms(&durable->env);
-    uint64_t seen_ms = durable->seen.number + (now_ns - durable->seen.ns) / MS_NS;
-    if (given_up_ms == 0)
-        return false;
-    if (host->connected_ns != 0) /* that login took place here */
-        return wall_ms < given_up_ms + (now_ns - host->connected_ns) / MS_NS;
-    return host->name.number < given_up_ms + (seen_ms > wall_ms ? seen_ms - wall_ms : 0);
+    uint64_t ago_ms = durable->env.context->wall_ms - given_up_ms;
+    return given_up_ms != 0 && named->host.name.number + ago_ms < emit_login_ms(durable->emitter);
 }
 
 static void await_census(struct durable *durable, struct named *named)

@@ -31,9 +31,8 @@ uint64_t member_status_capacity_ppm(const struct durable *durable)
 
 static bool is_needed(const struct durable *durable)
 {
-    return durable->seen.number != 0 || durable->named.count > 0 ||
-           durable->status.own.round != 0 || durable->status.own.state == STATUS_LEAVING ||
-           durable->status.next_ns != 0;
+    return durable->has_seen_names || durable->named.count > 0 || durable->status.own.round != 0 ||
+           durable->status.own.state == STATUS_LEAVING || durable->status.next_ns != 0;
 }
 
 void member_status_publish(struct durable *durable)

@@ -6,10 +6,10 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/will.h"
+#include "mesh/emit/session_names.h"
 #include "mesh/emit/window.h"
 
 enum {
-    LETTER_TOMBSTONE = 'd',
     /* In the whole cluster, because every node stores all of them. Each member may write its share.
      * While a node is absent, every fresh session leaves one in case that node has an older session
      * with its name. Those get half of the share, so that known copies still get theirs. */
@@ -34,35 +34,21 @@ static struct name_key with_letter(const uint8_t *bytes, uint8_t letter)
 
 bool name_tombstones_parse(struct span path, struct name_key *key)
 {
-    if (path.bytes != sizeof key->bytes || path.data[0] != LETTER_TOMBSTONE)
+    if (path.bytes != sizeof key->bytes || path.data[0] != DURABLE_LETTER_TOMBSTONE)
         return false;
     *key = with_letter(path.data, DURABLE_LETTER_NAME);
     return true;
 }
 
-/* Returns the highest number at that path, or 0.
- *   writer  0: any node, because an end stays true if the node that has recorded it is lost */
-static uint64_t find_number(const struct durable *durable, const struct name_key *path,
-                            uint64_t writer)
+static uint64_t find_own(const struct durable *durable, const struct name_key *key)
 {
-    uint64_t highest = 0;
-    for (const struct handler *at =
-             directory_first_name(durable->env.directory, name_key_span(path));
-         at != NULL; at = handler_index_next_name(at)) {
-        struct reader reader;
-        reader_init(&reader, handler_index_value(at));
-        uint64_t number = reader_u64(&reader);
-        if ((writer == 0 || at->shard->writer == writer) && number > highest &&
-            number < NAME_NUMBER_MAX)
-            highest = number;
-    }
-    return highest;
+    return session_names_find_tombstone(durable->env.directory, name_key_span(key),
+                                        durable->env.context->instance);
 }
 
 uint64_t name_tombstones_find(const struct durable *durable, const struct name_key *key)
 {
-    const struct name_key path = with_letter(key->bytes, LETTER_TOMBSTONE);
-    return find_number(durable, &path, 0);
+    return session_names_find_tombstone(durable->env.directory, name_key_span(key), 0);
 }
 
 static struct directory_entry entry_of(const struct durable *durable, const struct name_key *path)
@@ -87,9 +73,9 @@ static void enqueue(struct durable *durable, const struct name_tombstone *tombst
 static bool put_tombstone(struct durable *durable, const struct name_key *key, uint64_t number,
                           uint32_t limit)
 {
-    const struct name_tombstone tombstone = {with_letter(key->bytes, LETTER_TOMBSTONE), number,
-                                             durable_now_ns(durable)};
-    uint64_t own = find_number(durable, &tombstone.path, durable->env.context->instance);
+    const struct name_tombstone tombstone = {with_letter(key->bytes, DURABLE_LETTER_TOMBSTONE),
+                                             number, durable_now_ns(durable)};
+    uint64_t own = find_own(durable, key);
     struct directory_entry entry = entry_of(durable, &tombstone.path);
     uint8_t value[sizeof number];
     struct writer writer;
@@ -181,7 +167,7 @@ void name_tombstones_note_login(struct durable *durable, const struct name_key *
 void name_tombstones_inherit(struct durable *durable, uint64_t instance)
 {
     const struct directory_shard *shard = directory_find_shard(durable->env.directory, instance);
-    const uint8_t letter = LETTER_TOMBSTONE;
+    const uint8_t letter = DURABLE_LETTER_TOMBSTONE;
     const struct directory_entry cursor = {.handler_kind = OWNERSHIP_KIND_NAME,
                                            .path = span_of(&letter, 1)};
     const struct durable_peer *peer;
@@ -210,7 +196,7 @@ static void review_oldest(struct durable *durable, bool has_lapsed)
     struct name_tombstone tombstone =
         *(const struct name_tombstone *)chain_front(&durable->tombstones.written);
     const struct name_key key = with_letter(tombstone.path.bytes, DURABLE_LETTER_NAME);
-    uint64_t number = find_number(durable, &tombstone.path, durable->env.context->instance);
+    uint64_t number = find_own(durable, &key);
     const struct directory_entry entry = entry_of(durable, &tombstone.path);
     chain_pop(&durable->emitter->chains, &durable->tombstones.written);
     durable->tombstones.count--;

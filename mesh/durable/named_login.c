@@ -110,22 +110,16 @@ void named_login_begin(struct durable *durable, struct session *session)
 
 /* ---- completing ---- */
 
-/* Returns the number by which a login ranks. Numbers follow the wall clock, so that the later login
- * wins even if a partition hid the earlier one from it. They follow the fastest clock seen, because
- * a replica can bring back an ended name from a node whose clock was ahead, which would then
- * outrank the session in use. A login counts from its arrival: while it waits, its client may give
- * up and log in elsewhere, and that later connection must not be replaced. */
+/* Returns the number by which a login ranks. Numbers follow the login clock, so that the later login
+ * wins even if a partition hid the earlier one from it. A login counts from its arrival: while it
+ * waits, its client may give up and log in elsewhere, and that later connection must not be
+ * replaced. */
 static uint64_t next_number(const struct durable *durable, const struct named_login *login,
                             uint64_t highest)
 {
     uint64_t waited_ms = (durable_now_ns(durable) - login->began_ns) / MS_NS;
-    uint64_t wall_ms = durable->env.context->wall_ms;
-    uint64_t seen_ms = durable->seen.number + (durable_now_ns(durable) - durable->seen.ns) / MS_NS;
-    wall_ms -= waited_ms < wall_ms ? waited_ms : wall_ms;
-    seen_ms -= waited_ms < seen_ms ? waited_ms : seen_ms;
-    if (durable->seen.number != 0 && seen_ms > highest)
-        highest = seen_ms;
-    return highest >= wall_ms ? highest + 1 : wall_ms;
+    uint64_t now_ms = emit_login_ms(durable->emitter);
+    return highest + waited_ms >= now_ms ? highest + 1 : now_ms - waited_ms;
 }
 
 /* Returns whether the session's node is lost, and a replica may still adopt it. */
@@ -485,7 +479,7 @@ static bool may_be_abandoned(const struct durable *durable, const struct named_l
     uint64_t since_ms = (durable_now_ns(durable) - durable->sync.stalled_ns) / MS_NS;
     const struct name_entry live = name_index_find(durable, &login->key, login->id).live;
     return live.instance != 0 && live.name.is_served &&
-           live.name.number + since_ms > durable->env.context->wall_ms + DURABLE_TICK_MS;
+           live.name.number + since_ms > emit_login_ms(durable->emitter) + DURABLE_TICK_MS;
 }
 
 void named_login_advance(struct durable *durable, struct named_login *login)

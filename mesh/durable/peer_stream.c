@@ -183,13 +183,14 @@ bool peer_stream_is_silent(const struct durable *durable, const struct durable_p
 
 /* ---- sending ---- */
 
-static bool send_chunk(struct link *link, const struct durable_peer *peer, struct span body)
+static bool send_chunk(const struct durable *durable, struct link *link,
+                       const struct durable_peer *peer, struct span body)
 {
-    const struct durable_chunk fields = {
-        .stream = peer->out.stream,
-        .index = peer->out.sent,
-        .probe =
-            peer->sync.answered < peer->sync.probe || peer->sync.is_awaited ? peer->sync.probe : 0};
+    struct durable_chunk fields = {.stream = peer->out.stream, .index = peer->out.sent};
+    if (peer->sync.answered < peer->sync.probe || peer->sync.is_awaited)
+        fields.probe = peer->sync.probe;
+    if (fields.probe != 0 && durable->status.own.state != STATUS_STARTING)
+        fields.clock_ms = emit_login_ms(durable->emitter);
     const struct outgoing message = {
         .kind = KIND_REPLICATE, .schema = &durable_chunk_schema, .fields = &fields, .body = body};
     return link->forward.bytes < LINK_BYTES_MAX &&
@@ -263,6 +264,7 @@ static void send_acknowledgment(struct durable *durable, struct durable_peer *pe
         .probe = answers ? peer->in.probe : 0,
         .head = answers ? directory_log_version(durable->env.directory) : 0,
         .view = answers ? census_view(durable) : 0,
+        .clock_ms = answers ? emit_login_ms(durable->emitter) : 0,
         .has_gap = peer->in.has_gap,
         .is_broken = peer->in.is_broken,
         .is_full = peer->in.is_full,
@@ -293,7 +295,7 @@ static void flush_peer(struct durable *durable, struct durable_peer *peer)
         send_acknowledgment(durable, peer, link);
     const struct op_chunk *chunk;
     while ((chunk = peer->out.unsent) != NULL &&
-           send_chunk(link, peer, span_of(chunk->data, chunk->bytes))) {
+           send_chunk(durable, link, peer, span_of(chunk->data, chunk->bytes))) {
         peer->out.unsent = chunk->next;
         peer->out.sent++;
     }
@@ -302,7 +304,7 @@ static void flush_peer(struct durable *durable, struct durable_peer *peer)
     if (awaits_answer(peer) && now_ns >= peer->out.ping_ns) {
         peer->out.ping_ns = now_ns + PING_MS * MS_NS;
         if (!link->forward.is_blocked)
-            (void)send_chunk(link, peer, (struct span){0});
+            (void)send_chunk(durable, link, peer, (struct span){0});
     }
     if (peer->out.unsent != NULL && !link->forward.is_blocked)
         durable_tick_in(durable, 1);

@@ -41,6 +41,18 @@ void peer_sync_rejoin(struct durable *durable)
     }
 }
 
+/* A running cluster keeps its login clock if a node joins with a wrong wall clock. Nodes that start
+ * together cannot tell which of theirs is right, and agree on the latest. */
+static void merge_clock(struct durable *durable, const struct durable_ack *ack)
+{
+    struct login_clock *clock = &durable->emitter->login_clock;
+    bool is_starting = durable->status.own.state == STATUS_STARTING;
+    if (ack->is_established && is_starting && !durable->sync.has_joined_established)
+        login_clock_join(clock, durable->env.context, ack->clock_ms);
+    else if (ack->is_established || (is_starting && !durable->sync.has_joined_established))
+        login_clock_advance(clock, durable->env.context, ack->clock_ms);
+}
+
 void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
                         const struct durable_ack *ack)
 {
@@ -53,6 +65,7 @@ void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
     peer->sync.head = ack->head;
     peer->sync.view = ack->view;
     peer->sync.is_busy = ack->is_busy;
+    merge_clock(durable, ack);
     if (ack->is_established &&
         durable_now_ns(durable) - durable->restored_ns < SYNC_ANSWER_MS * MS_NS)
         durable->sync.has_joined_established = true;

@@ -40,9 +40,9 @@ static uint32_t find_row(const struct recipient *recipient, uint64_t id)
     return at;
 }
 
-uint64_t cancellations_next_stamp(const struct emitter *emitter, struct recipient *recipient)
+uint64_t cancellations_next_stamp(struct emitter *emitter, struct recipient *recipient)
 {
-    uint64_t now = emitter->env.context->wall_ms * STAMPS_PER_MS;
+    uint64_t now = emit_login_ms(emitter) * STAMPS_PER_MS;
     return recipient->last_stamp = now > recipient->last_stamp ? now : recipient->last_stamp + 1;
 }
 

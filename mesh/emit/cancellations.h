@@ -2,7 +2,7 @@
  *
  * A merge unites the subscriptions of two copies of a session, so it would bring back one that the
  * client has ended on only one of them. Each SUBSCRIBE and UNSUBSCRIBE therefore gets a stamp, and
- * the later one wins. A stamp is the Unix time in microseconds, and above all earlier ones of the
+ * the later one wins. A stamp is the login clock in microseconds, and above all earlier ones of the
  * session. A subscription from a release without stamps has 0.
  * Memory: one block of MEMORY_INBOXES, of at most CANCELLATIONS_MAX rows. */
 #ifndef WEFT_MESH_EMIT_CANCELLATIONS_H
@@ -29,7 +29,7 @@ static inline uint32_t cancellations_count(const struct recipient *recipient)
 }
 
 /* Returns the stamp for a request of the session's client. */
-uint64_t cancellations_next_stamp(const struct emitter *emitter, struct recipient *recipient);
+uint64_t cancellations_next_stamp(struct emitter *emitter, struct recipient *recipient);
 
 /* Returns the stamp with which that subscription was cancelled; 0: it was not. */
 uint64_t cancellations_find(const struct recipient *recipient, uint64_t id);

@@ -555,7 +555,7 @@ void lost_hosts_remove(struct emitter *emitter, uint64_t instance)
     struct emit_peer *peer = emit_peer_of(emitter, instance);
     if (peer != NULL && emitter->lost.has_accepted &&
         !directory_has_log(emitter->env.directory, instance, 1))
-        peer->unknown_ms = emitter->env.context->wall_ms;
+        peer->unknown_ms = emit_login_ms(emitter);
     if (host == NULL)
         return;
     release_shard(emitter, host);

@@ -1,4 +1,5 @@
 #include "mesh/emit/session_names.h"
+#include "mesh/emit/login_clock.h"
 
 enum { LETTER_UNHOSTED = 'u' };
 
@@ -82,6 +83,26 @@ struct listed_name session_names_find_later(const struct directory *directory, s
             latest = listed;
     }
     return latest;
+}
+
+uint64_t session_names_find_tombstone(const struct directory *directory, struct span key,
+                                      uint64_t writer)
+{
+    uint8_t path[DURABLE_KEY_BYTES] = {DURABLE_LETTER_TOMBSTONE};
+    uint64_t highest = 0;
+    if (key.bytes != sizeof path)
+        return 0;
+    memcpy(path + 1, key.data + 1, sizeof path - 1);
+    for (const struct handler *at = directory_first_name(directory, span_of(path, sizeof path));
+         at != NULL; at = handler_index_next_name(at)) {
+        struct reader reader;
+        reader_init(&reader, handler_index_value(at));
+        uint64_t number = reader_u64(&reader);
+        if ((writer == 0 || at->shard->writer == writer) && number > highest &&
+            number < LOGIN_CLOCK_MAX)
+            highest = number;
+    }
+    return highest;
 }
 
 bool session_names_is_replaced(const struct directory *directory, struct session_id session,

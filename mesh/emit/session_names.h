@@ -37,6 +37,12 @@ struct listed_name session_names_find(const struct directory *directory, struct 
 struct listed_name session_names_find_later(const struct directory *directory, struct span key,
                                             uint64_t number);
 
+/* Returns the last login with that name that a tombstone covers (mesh/durable/name_tombstones.h),
+ * or 0.
+ *   writer  0: any node, because an end stays true if the node that has recorded it is lost */
+uint64_t session_names_find_tombstone(const struct directory *directory, struct span key,
+                                      uint64_t writer);
+
 /* Returns whether a node still lists a session whose client has since logged in on another one. */
 bool session_names_is_replaced(const struct directory *directory, struct session_id session,
                                uint64_t instance);

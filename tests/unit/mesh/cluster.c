@@ -353,7 +353,8 @@ static void tell(uint32_t node, struct mesh_input input)
 {
     struct mesh_output output;
     input.now_ns = cluster_now_ns + cluster_nodes[node].ahead_ns;
-    input.wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS;
+    input.wall_ms =
+        cluster_wall_ms + cluster_now_ns / MS_NS + (uint64_t)cluster_nodes[node].wall_offset_ms;
     mesh_receive(cluster_nodes[node].mesh, &input);
     if (cluster_nodes[node].stops_before_pull) {
         cluster_nodes[node].stops_before_pull = false;

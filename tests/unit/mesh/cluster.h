@@ -48,8 +48,9 @@ struct cluster_node {
     bool is_cut_off;               /* no frame passes between it and other nodes */
     bool is_refusing;              /* see cluster_refuse */
     enum mesh_notice_code stopped_with;
-    uint64_t ahead_ns; /* its clock minus the cluster's; set it before cluster_start */
-    bool is_standing;  /* see cluster_stop */
+    uint64_t ahead_ns;      /* its clock minus the cluster's; set it before cluster_start */
+    int64_t wall_offset_ms; /* the error of its wall clock */
+    bool is_standing;       /* see cluster_stop */
     uint64_t stood_since_ns;
     bool stops_before_pull;          /* it stops when it has taken the next input */
     uint8_t waits_to[CLUSTER_NODES]; /* bits of channels: see cluster_hold */

@@ -1,0 +1,103 @@
+/* test_durable_clocks.c - a client's requests on two sides of a partition keep their order, whatever
+ * has happened to the clocks of one side. */
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { NEAR = 0, FAR = 2, FAILOVER_MS = 15000, MERGE_MS = 20000, PAUSE_MS = 40000 };
+
+enum accident {
+    JOINS_WITH_IT,
+    STEPS_BEFORE,
+    STEPS_DURING,
+    STANDS_BEFORE,
+    STANDS_DURING,
+    ACCIDENTS
+};
+
+TestSuite(clock_errors, .init = devices_begin, .fini = cluster_end);
+
+static void suspend(uint64_t ms)
+{
+    cluster_stop(FAR);
+    cluster_wait_ms(ms);
+    cluster_go_on(FAR, false);
+}
+
+/* Leaves a subscribed session with a copy on each side. */
+static void divide(enum accident accident, int64_t error_ms)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = 2;
+    devices_start(2);
+    cluster_wait_ms(3000);
+    cluster_nodes[FAR].wall_offset_ms = accident == JOINS_WITH_IT ? error_ms : 0;
+    devices_restart(FAR, NEAR);
+    cluster_disconnect(devices_subscriber(NEAR, 1));
+    if (accident == STEPS_BEFORE)
+        cluster_nodes[FAR].wall_offset_ms = error_ms;
+    if (accident == STANDS_BEFORE)
+        suspend(2 * PAUSE_MS);
+    cluster_wait_ms(MERGE_MS);
+    cluster_cut_off(FAR);
+    if (accident == STEPS_DURING) /* up to a minute, that cannot be told from the next accident */
+        cluster_nodes[FAR].wall_offset_ms = 3 * error_ms;
+    if (accident == STANDS_DURING)
+        suspend(PAUSE_MS);
+    cluster_wait_ms(FAILOVER_MS);
+}
+
+static void start_fresh(uint32_t node, const char *selector)
+{
+    uint32_t device = devices_open(node, DURABLE(.is_fresh = true));
+    SUBSCRIBE(device, selector, .delivery = 1);
+    cluster_disconnect(device);
+    cluster_wait_ms(500);
+}
+
+static void start_fresh_twice(uint32_t first, uint32_t second)
+{
+    start_fresh(first, "other");
+    start_fresh(second, "jobs/+");
+}
+
+static void unsubscribe_and_subscribe(uint32_t first, uint32_t second)
+{
+    uint32_t device = devices_resume(first, DURABLE());
+    emitters_request(device, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("jobs/+")});
+    devices_await(device, KIND_DONE);
+    cluster_disconnect(device);
+    cluster_wait_ms(500);
+    device = devices_resume(second, DURABLE());
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_disconnect(device);
+}
+
+/* The client's last request, on the second node, is for a subscription. */
+static void expect_subscribed_after(void (*requests)(uint32_t first, uint32_t second))
+{
+    static const int64_t errors_ms[] = {30000, -30000, INT64_C(86400000)};
+    for (uint32_t i = 0; i < ACCIDENTS * 3 * 2; i++) {
+        enum accident accident = (enum accident)(i / 6);
+        uint32_t first = i % 2 == 0 ? NEAR : FAR;
+        divide(accident, errors_ms[i / 2 % 3]);
+        requests(first, NEAR + FAR - first);
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+            cluster_nodes[node].reconnections++; /* links may have been closed and opened again */
+        cluster_heal(FAR);
+        cluster_wait_ms(MERGE_MS);
+        devices_emit(emitters_open(1), 1, "1");
+        cr_assert_str_eq(devices_values(devices_resume(1, DURABLE())), "1", "case %u", i);
+        cluster_end();
+        devices_begin();
+    }
+}
+
+Test(clock_errors, the_later_clean_start_prevails)
+{
+    expect_subscribed_after(start_fresh_twice);
+}
+
+Test(clock_errors, a_subscription_prevails_over_an_earlier_unsubscription)
+{
+    expect_subscribed_after(unsubscribe_and_subscribe);
+}
