@@ -247,7 +247,9 @@ static bool is_new_message(const struct durable *durable, struct marks *marks,
     uint64_t origin = entry->message->origin, seq = entry->message->seq;
     if (offer != DURABLE_CAUTIOUS_OFFER)
         return marks_lack_of(marks, &from->marks, origin, seq, entry->group);
-    return marks_lack(marks, origin, seq) &&
+    /* The record of a group's arrival expires early, and a level 2 message must not repeat. */
+    uint64_t group = entry->level == EMIT_EXACTLY_ONCE ? 0 : entry->group;
+    return marks_lack_of(marks, &from->marks, origin, seq, group) &&
            (marks_find(marks, origin) != NULL || mark_expiry_is_kept(durable, origin));
 }
 
@@ -275,6 +277,14 @@ void merge_overrides(struct durable *durable, struct session *session,
     session_named_merge(durable->env.sessions, session, record);
 }
 
+static bool has_entry_at(const struct inbox *inbox, uint64_t at, const struct inbox_entry *entry)
+{
+    const struct inbox_entry *own = inbox_at(inbox, at);
+    return own != NULL && own->message != NULL && own->group == entry->group &&
+           own->message->origin == entry->message->origin &&
+           own->message->seq == entry->message->seq;
+}
+
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
 {
     struct emitter *emitter = durable->emitter;
@@ -293,10 +303,12 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         const struct emit_message *message = entry == NULL ? NULL : entry->message;
         if (message == NULL || entry->is_replay)
             continue;
-        /* At level 1, the marks don't cover a message from another member of its group. */
+        /* Marks remember only so many messages from other members of a group. At level 1, such a
+         * message is therefore repeated in doubt. */
         if (!marks_lack_of(&recipient->inbox.marks, &from->marks, message->origin, message->seq,
                            entry->group) &&
-            (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE))
+            (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE ||
+             has_entry_at(&recipient->inbox, at, entry)))
             continue;
         if (!inbox_limits_admit(emitter, recipient, message))
             emit_note_refusal(emitter, entry->group == 0 ? into->session : NULL, message);

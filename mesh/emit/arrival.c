@@ -368,8 +368,7 @@ static enum error deliver_once(struct arrival *arrival, struct recipient *recipi
     }
     enum error code =
         is_expired(arrival) ? ERROR_OK : deliver_addressed(arrival, recipient, target);
-    if (code == ERROR_OK && group != 0 && target->delivery == EMIT_EXACTLY_ONCE &&
-        recipient->session->is_durable && is_retry(arrival))
+    if (code == ERROR_OK && group != 0 && recipient->session->is_durable && is_retry(arrival))
         marks_add_group_arrival(marks, &emitter->env.context->memory, arrival->fields->origin,
                                 arrival->fields->seq, group);
     if (code != ERROR_OK && group != 0 && arrival->seq != 0 && recipient->is_tracked)

@@ -76,7 +76,7 @@ static inline bool marks_have_refusal(const struct marks *marks, uint64_t origin
     return marks_have_retry(marks, origin ^ group, seq);
 }
 
-/* Returns the origin under which a retry records that a group's level 2 message has come out of
+/* Returns the origin under which a retry records that a group's message has come out of
  * order, for example from another member. */
 static inline uint64_t marks_group_origin(uint64_t origin, uint64_t group)
 {
