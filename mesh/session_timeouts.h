@@ -39,6 +39,8 @@ enum {
     HANDOVER_MERGE_MS = 1000,         /* for that of a merge, if the winner's name has gone */
     HANDOVER_LOST_RECEIVER_MS = 2000, /* for a lost receiver's replica, which may be newer */
 
+    HANDOVER_REPLICA_MS = 4000, /* the receiver waits for a replica; then it releases without */
+
     /* After RELEASE it waits until all members know the new host, and then closes the session: */
     HANDOVER_LISTED_MS = 60000,    /* at most */
     HANDOVER_BROKEN_MS = 15000,    /* if the last RELEASE may have been lost with its stream */
@@ -158,6 +160,7 @@ _Static_assert(TAKEOVER_WILL_MS > (int)SET_UNBEGUN_MS, "a will's write outwaits 
 _Static_assert(TAKEOVER_WILL_MS < LOGIN_ENDING_MS, "the will precedes the next connection");
 _Static_assert(HANDOVER_RELEASE_MS < ROUTE_PARKED_MS, "refused messages outlast a failed handover");
 _Static_assert(HANDOVER_LOST_RECEIVER_MS >= ORPHAN_RANK_MS, "the receiver's replica goes first");
+_Static_assert(HANDOVER_REPLICA_MS < HANDOVER_RELEASE_MS, "a missing replica fails no handover");
 _Static_assert(HANDOVER_BROKEN_MS < HANDOVER_LISTED_MS, "a broken stream shortens the wait");
 _Static_assert(HANDOVER_LISTED_MS < ROUTE_REFUSED_MS, "messages outlast a former host's listing");
 _Static_assert(PEER_LOST_MS >= HANDOVER_LISTED_MS && PEER_LOST_MS >= LOGIN_ADOPTION_MS,

@@ -268,6 +268,7 @@ struct settlement {
     uint64_t number; /* of the login whose WELCOME it releases; 0: none */
     struct {
         uint64_t instance, handle, version; /* of the transfer that it answers; 0: none */
+        uint64_t copy, replica_ns; /* the session here, and until when it may await its replica */
         uint64_t until_ns; /* it is repeated until then, as long as barriers skip a member */
     } release;
 };

@@ -374,7 +374,8 @@ void handover_defer_review(struct durable *durable, struct named *named)
 
 void handover_settle(struct durable *durable, struct named *named, struct settlement settlement)
 {
-    settlement.handle = named->handle;
+    settlement.handle = settlement.release.copy = named->handle;
+    settlement.release.replica_ns = durable_now_ns(durable) + HANDOVER_REPLICA_MS * MS_NS;
     settlement.ticket = named_recipient(durable, named)->ticket;
     settlement.barrier = barrier_request(durable->emitter);
     bool is_committed = settlement.ticket <= durable->emitter->committed;
@@ -391,12 +392,34 @@ static bool has_reached_all(const struct durable *durable, uint64_t barrier)
            !lost_nodes_any_may_return(&durable->env, now_ns > recent_ns ? now_ns - recent_ns : 0);
 }
 
+/* Returns whether the transfer has committed without a replica, as it does just after a partition,
+ * when no stream is usable yet. The sender then still has the only other copy. */
+static bool awaits_replica(const struct durable *durable, const struct settlement *settlement)
+{
+    const struct named *named = named_find_handle(durable, settlement->release.copy);
+    const struct durable_peer *sender = durable_peer_of(durable, settlement->release.instance);
+    return named != NULL && named->host.is_unreplicated && sender != NULL &&
+           sender->out.full_until_ns == 0 && durable->env.context->config->copies_number > 0 &&
+           durable_now_ns(durable) < settlement->release.replica_ns;
+}
+
+static void repeat_settlement(struct durable *durable, struct settlement settlement)
+{
+    settlement.handle = 0;
+    named_await(durable, &durable->repeating, &settlement);
+    durable_tick_in(durable, DURABLE_TICK_MS);
+}
+
 /* Sends RELEASE. If the barrier skipped a member, the former host must keep listing the session
  * (H2), so barriers are repeated, and a second RELEASE follows the first complete one. */
 static void send_release(struct durable *durable, struct settlement settlement)
 {
     bool is_repeat = settlement.release.until_ns != 0;
     bool is_whole = has_reached_all(durable, settlement.barrier);
+    if (!is_repeat && awaits_replica(durable, &settlement)) {
+        repeat_settlement(durable, settlement);
+        return;
+    }
     if (is_whole || !is_repeat)
         peer_stream_send(durable, settlement.release.instance,
                          &(struct durable_op){.type = DURABLE_RELEASE,
@@ -405,11 +428,8 @@ static void send_release(struct durable *durable, struct settlement settlement)
                                               .is_whole = is_whole});
     if (!is_repeat)
         settlement.release.until_ns = durable_now_ns(durable) + HANDOVER_LISTED_MS * MS_NS;
-    if (is_whole || durable_now_ns(durable) >= settlement.release.until_ns)
-        return;
-    settlement.handle = 0;
-    named_await(durable, &durable->repeating, &settlement);
-    durable_tick_in(durable, DURABLE_TICK_MS);
+    if (!is_whole && durable_now_ns(durable) < settlement.release.until_ns)
+        repeat_settlement(durable, settlement);
 }
 
 void handover_repeat_barriers(struct durable *durable)
