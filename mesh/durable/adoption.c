@@ -189,11 +189,12 @@ static void note_absent_copies(struct durable *durable, struct named *named,
 
 /* Returns whether an adopted copy keeps messages for subscriptions that it lacks. A replica with a
  * cancellation does not, because its host may have failed before it withdrew that subscription from
- * the directory. A file is written too late for that. */
-static bool may_accept_unmatched(const struct recipient *recipient,
+ * the directory. A file is written too late for that, unless it is synced. */
+static bool may_accept_unmatched(const struct durable *durable, const struct recipient *recipient,
                                  const struct durable_peer *source)
 {
-    return source == NULL || cancellations_count(recipient) == 0;
+    return (source == NULL && !durable->env.context->config->syncs_always) ||
+           cancellations_count(recipient) == 0;
 }
 
 static void restore_history(struct hosted_part *host, const struct durable_record *record,
@@ -232,7 +233,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     host->name = name;
     host->name.is_durable = session->is_durable;
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
-    recipient->may_be_outdated = !is_handover && may_accept_unmatched(recipient, source);
+    recipient->may_be_outdated = !is_handover && may_accept_unmatched(durable, recipient, source);
     host->login_census = session->is_durable ? census_next(durable) : 0;
     host->is_stored = true;
     restore_history(host, &record, is_handover);

@@ -437,8 +437,9 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
         peer_stream_activate(durable, peer);
     }
     durable->is_tick_due = durable->has_work = true;
-    if (peer->lost_ns != 0) {
+    if (peer->lost_ns != 0 || durable->orphans.count > 0)
         peer_sync_probe(durable, peer);
+    if (peer->lost_ns != 0) {
         adoption_scan_replicas(durable, peer);
         if (durable->named.count > 0)
             durable->reunion_census = census_request(durable);

@@ -126,7 +126,12 @@ static uint64_t next_number(const struct durable *durable, const struct named_lo
 static bool may_be_adopted(const struct durable *durable, const struct named_login *login,
                            const struct name_entry *lost)
 {
+    /* If an adopter was lost too, the name still ranks highest on the host of the last login. */
     const struct durable_peer *peer = durable_peer_of(durable, lost->instance);
+    const struct durable_peer *last =
+        durable_peer_of(durable, directory_locate(durable->env.directory, lost->session).instance);
+    if (last != NULL && !last->is_member && (peer == NULL || last->lost_ns > peer->lost_ns))
+        peer = last;
     uint32_t slot = 0;
     if (lost->name.number <= login->gone_number ||
         durable->env.context->config->copies_number == 0 ||

@@ -15,6 +15,7 @@
 #include "mesh/durable/peer_sync.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
+#include "mesh/emit/lost_hosts.h"
 
 /* An orphan, and the other copies of its name. */
 struct review {
@@ -103,12 +104,26 @@ static enum orphan_verdict linger(struct durable *durable, const struct review *
     return has_waited(durable, since_ns, ORPHAN_LINGER_MS) ? ORPHAN_IS_USELESS : ORPHAN_WAITS;
 }
 
+/* Returns whether a lost node still lists the session, and nothing is known to have continued or
+ * ended it. Publishers then keep hints for it, and no member can claim to have seen its end. */
+static bool is_unreachable(const struct durable *durable, const struct review *review)
+{
+    const struct session_id id = review->orphan->id;
+    const struct session_location at = directory_locate(durable->env.directory, id);
+    if (!at.is_host_down || !session_id_equal(review->holders.lost.session, id) ||
+        !review->holders.lost.name.is_durable)
+        return false;
+    enum session_fate fate = lost_hosts_fate(durable->emitter, id, &at);
+    return fate == FATE_UNREACHABLE || fate == FATE_REPLACED;
+}
+
 /* Returns whether a member has hosted the session since. The caller has found that none lists it
  * now, so it has ended there, and adopting the orphan would bring it back. */
 static bool has_ended_at_successor(const struct durable *durable, const struct review *review)
 {
     uint64_t seen_at = review->orphan->replica.seen_at;
-    return seen_at != 0 && peers_find(durable->env.peers, seen_at) != NULL;
+    return seen_at != 0 && peers_find(durable->env.peers, seen_at) != NULL &&
+           !is_unreachable(durable, review);
 }
 
 /* Lets the copies of a session adopt it one after another, by rank. If all did so at once, each
@@ -227,6 +242,8 @@ static bool is_survived(const struct durable *durable, const struct review *revi
     const struct name_entry *lost = &review->holders.lost;
     bool is_running = review->holders.has_same_session ||
                       session_id_equal(review->here.session, review->orphan->id);
+    if (!is_running && is_unreachable(durable, review))
+        return false;
     if (!is_running && is_superseded_by(review, lost))
         return survivors_exist_of(durable, review->orphan, lost->instance);
     return survivors_exist(durable, review->orphan, &review->record);
@@ -300,6 +317,15 @@ static enum orphan_verdict compare_contents(struct durable *durable, const struc
     return offer == DURABLE_OFFER ? ORPHAN_IS_OFFERED : ORPHAN_IS_OFFERED_CAUTIOUSLY;
 }
 
+/* Returns whether the member that lists the session has yet to answer this node. Gossip introduces
+ * members that have crashed a moment ago, and their copies are no reason to drop this one. */
+static bool awaits_host(const struct durable *durable, const struct review *review)
+{
+    const struct durable_peer *host = durable_peer_of(durable, review->holders.live.instance);
+    return review->holders.has_same_session && host != NULL && host->has_streams &&
+           !peer_sync_is_current(durable, host);
+}
+
 enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *named)
 {
     const struct durable_peer *source = named->replica.source;
@@ -319,5 +345,10 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
         source == NULL ? decide_file(durable, &review) : decide_replica(durable, &review);
     bool gives_way = verdict == ORPHAN_IS_USELESS ||
                      (verdict == ORPHAN_WAITS && is_superseded_by(&review, &review.holders.live));
-    return gives_way ? compare_contents(durable, &review, verdict) : verdict;
+    if (gives_way)
+        verdict = compare_contents(durable, &review, verdict);
+    if (verdict != ORPHAN_IS_USELESS || !awaits_host(durable, &review))
+        return verdict;
+    (void)linger(durable, &review);
+    return ORPHAN_WAITS;
 }

@@ -10,8 +10,7 @@ enum { BUSY_SKIPPED_MAX = 32 }; /* bounds the work per message when all members 
 
 bool groups_is_orphaned(const struct emitter *emitter, const struct interest *interest)
 {
-    const struct directory_shard *shard = interest->shard;
-    return interest->is_durable && shard->visibility == SHARD_LOST && shard->lost_ns != 0 &&
+    return interest->is_durable && interest->shard->visibility == SHARD_LOST &&
            lost_hosts_is_awaited(emitter, interest);
 }
 

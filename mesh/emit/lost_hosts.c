@@ -181,6 +181,9 @@ bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest 
         if (get_fate(lost_hosts_find(emitter, last), interest->session) > FATE_CONTINUED)
             return false;
     }
+    /* The shard has never been live here. What has been pulled of it counts at once. */
+    if (interest->shard->lost_ns == 0)
+        return host != NULL && host->is_pulling && fate == FATE_UNREACHABLE;
     /* An adopter's subscriptions may arrive later than its name. Until they can have, the lost
      * host's stay in use, or messages in between would find no subscriber. */
     if (emit_now_ns(emitter) - interest->shard->lost_ns < LOST_ORPHANED_MS * MS_NS)
@@ -441,6 +444,10 @@ static bool scan_session(struct emitter *emitter, struct lost_host *host, struct
         fate = lost_hosts_fate(emitter, session, &at);
     if (fate == FATE_UNREACHABLE)
         fate = compare_names(&live, &lost);
+    /* The client's next session would otherwise inherit the hints of the one that it has ended. */
+    if (fate != FATE_CONTINUED &&
+        lost.name.number <= session_names_find_tombstone(directory, lost.key, 0))
+        fate = FATE_DISCARDED;
     advance_fate(host, session, fate);
     return fate == FATE_UNREACHABLE;
 }
