@@ -24,7 +24,7 @@ struct fate {
     uint64_t gone_ns;   /* when it last had none; UINT64_MAX: it still has none */
     struct loss loss;   /* why */
     uint64_t passed_ns; /* the latest time at which it reached a copy that has ended with a node */
-    uint64_t stamp;     /* of a subscription, in the last copy that has ended with its node */
+    uint64_t stamp;     /* of a subscription: the latest in a copy that has ended with its node */
 };
 
 struct message_fates {
@@ -267,16 +267,14 @@ static enum defect defect_of(const struct fleet *fleet, struct inventory_item it
                : DEFECT_NONE;
 }
 
-/* Only their clocks order two logins whose nodes know nothing of each other. */
-static bool may_be_misordered(const struct fleet *fleet, const struct inventory_holding *holding)
+/* Returns whether the client has used a node whose name another process has too. */
+static bool has_used_namesake(const struct fleet *fleet, const struct device *device)
 {
-    const struct incidents *incidents = &fleet->incidents;
-    const struct device *device = &fleet->devices[holding->item.device];
-    return faults_struck(incidents->faults)[FAULT_WALL] > 0 && holding->role == INVENTORY_HOST &&
-           (device->fresh_ns >= incidents->period_ns ||
-            device->forfeited_ns >= incidents->period_ns) &&
-           is_in_last_session(fleet, holding) &&
-           (incidents->partition_ns == UINT64_MAX || incidents_overlap(incidents));
+    uint32_t nodes = fleet_nodes_of(fleet, device, fleet->world->now_ns);
+    for (uint32_t node = 0; node < fleet->world->nodes_count; node++)
+        if ((nodes & NODE_BIT(node)) != 0 && world_has_namesake(fleet->world, node))
+            return true;
+    return false;
 }
 
 /* ---- events ----------------------------------------------------------------------------------*/
@@ -334,10 +332,21 @@ static void on_deleted(struct fleet *fleet, const struct inventory_holding *hold
     fate->gone_ns = UINT64_MAX;
     fate->loss = (struct loss){ending_waiver(fleet, item, holding->node, fleet->world->now_ns),
                                defect_of(fleet, item)};
-    if (item.number == 0 && may_be_misordered(fleet, holding))
-        fate->loss.defect = DEFECT_CLOCK;
     if (holding->role == INVENTORY_HINTS && is_beyond_hint_window(fleet, holding->node))
         fate->loss.waiver = WAIVER_HINT_WINDOW;
+    /* The client had ended this request, and its next one has been lost with a node. */
+    if (item.number == 0 && is_earlier_request(fleet, holding, fate) &&
+        fleet->devices[item.device].slots[item.slot].renounced_ns >= fleet->incidents.period_ns)
+        fate->loss.waiver = WAIVER_BEYOND;
+    /* Beyond the window, a session expires although its client uses another one behind the cut. The
+     * messages of the one that it uses must be counted. */
+    if ((item.number == 0 || !is_in_last_session(fleet, holding)) && holding->is_overdue &&
+        is_beyond_hint_window(fleet, holding->node))
+        fate->loss.waiver = WAIVER_HINT_WINDOW;
+    /* A node counts as ended once another process serves under its name, even if it is only cut
+     * off and still serves the client. */
+    if (holding->is_overdue && has_used_namesake(fleet, &fleet->devices[item.device]))
+        fate->loss.defect = DEFECT_NAMESAKE;
     /* The node cannot know that the copy to which it has passed the item on has ended since. */
     if (fate->loss.waiver == WAIVER_NONE && fate->passed_ns > holding->since_ns)
         fate->loss.waiver = WAIVER_BEYOND;
@@ -354,12 +363,13 @@ static void on_lost(struct fleet *fleet, const struct inventory_holding *holding
         return;
     if (holding->since_ns > fate->passed_ns)
         fate->passed_ns = holding->since_ns;
+    if (holding->stamp > fate->stamp)
+        fate->stamp = holding->stamp;
     any.instance = INVENTORY_NO_COPY; /* its replicas outlive it */
     if (inventory_find(fleet->deletions->inventory, &any) != 0)
         return;
     fate->gone_ns = UINT64_MAX;
     fate->loss = (struct loss){.waiver = WAIVER_BEYOND};
-    fate->stamp = holding->stamp;
 }
 
 /* Returns why a message that has just been acknowledged may be in no inbox or hint. */

@@ -128,6 +128,22 @@ static void mark_message(void *state, const struct inspect_message *message)
             entry->groups[slot - SLOT_GROUP].copies = marking->copies;
 }
 
+/* Returns whether the node knows a matching subscription that the client has not ended. */
+static bool is_routed(const struct fleet *fleet, const struct mesh *mesh, const struct entry *entry,
+                      uint32_t device, bool is_latest)
+{
+    char text[LEDGER_TEXT_BYTES];
+    for (uint32_t slot = 0; slot < SLOT_GROUP; slot++) {
+        bool is_wanted = slot == entry->receipts[device].slot ||
+                         fleet->devices[device].slots[slot].state == SLOT_CONFIRMED;
+        if (is_wanted && ledger_matches(device, slot, entry) &&
+            inspect_routes_to(mesh, ledger_selector(device, slot, text),
+                              fleet->holders->sessions[device], is_latest))
+            return true;
+    }
+    return false;
+}
+
 /* Records the sessions to which the node could not address the message now. */
 static void note_unknown_sessions(struct fleet *fleet, struct entry *entry, uint32_t node)
 {
@@ -136,11 +152,10 @@ static void note_unknown_sessions(struct fleet *fleet, struct entry *entry, uint
         struct receipt *receipt = &entry->receipts[i];
         struct session_id id = fleet->holders->sessions[i];
         if ((fleet->incidents.unsynced & NODE_BIT(node)) != 0)
-            receipt->is_unlisted |=
-                !inspect_knows_session(mesh, key_of(fleet, i), id) ||
-                (receipt->is_owed && !inspect_routes_to(mesh, path_of(fleet, entry), id, false));
+            receipt->is_unlisted |= !inspect_knows_session(mesh, key_of(fleet, i), id) ||
+                                    (receipt->is_owed && !is_routed(fleet, mesh, entry, i, false));
         if (receipt->is_owed && fleet->incidents.partition_ns == UINT64_MAX)
-            receipt->is_unrouted |= !inspect_routes_to(mesh, path_of(fleet, entry), id, true);
+            receipt->is_unrouted |= !is_routed(fleet, mesh, entry, i, true);
     }
 }
 

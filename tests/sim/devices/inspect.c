@@ -84,6 +84,7 @@ bool inspect_next_copy(const struct mesh *mesh, uint32_t *cursor, struct inspect
                                   .is_queue = name_index_is_queue(&named->key)};
     if (named->session != NULL) { /* a faulty removal may not count as a change of the record */
         copy->revision += (uint64_t)named_recipient(durable, named)->subscriptions.count << 32;
+        copy->expires_ns = named->host.expires_ns;
     } else if (named->replica.source != NULL) {
         copy->source = named->replica.source->instance;
         copy->source_handle = named->replica.source_handle;
@@ -199,20 +200,17 @@ static bool is_interest_of(const struct mesh *mesh, const struct interest *inter
              lost_hosts_is_awaited(mesh->services->emitter, interest)));
 }
 
-/* Matching writes only the links of its result, which the core does not keep between calls. */
-bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id,
+bool inspect_routes_to(const struct mesh *mesh, struct span selector, struct session_id id,
                        bool is_latest)
 {
-    const struct selector_node *node = interest_index_match(&mesh->services->emitter->index, path);
-    for (; node != NULL; node = node->trie.next) {
-        if (is_interest_of(mesh, node->sole, id, is_latest))
-            return true;
-        struct list_node *at = node->audience == NULL ? NULL : node->audience->interests.first;
-        for (; at != NULL; at = at->next)
-            if (is_interest_of(mesh, interest_of(at), id, is_latest))
-                return true;
-    }
-    return false;
+    const struct selector_node *node =
+        selector_trie_find(&mesh->services->emitter->index.trie, selector);
+    if (node == NULL)
+        return false;
+    struct list_node *at = node->audience == NULL ? NULL : node->audience->interests.first;
+    while (at != NULL && !is_interest_of(mesh, interest_of(at), id, is_latest))
+        at = at->next;
+    return at != NULL || is_interest_of(mesh, node->sole, id, is_latest);
 }
 
 /* In a hint queue, each message follows its address; see hint_queues.c. */

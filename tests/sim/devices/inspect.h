@@ -34,6 +34,7 @@ struct inspect_copy {
     uint64_t source, source_handle; /* of a replica: the instance and the copy that it follows */
     uint64_t revision;              /* changes whenever its subscriptions do */
     uint64_t first, next;           /* the range of its positions */
+    uint64_t expires_ns;            /* of a hosted session without a connection; otherwise 0 */
     uint32_t entries;               /* positions that are occupied */
     bool is_queue;
 };
@@ -87,9 +88,9 @@ bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session
 /* Returns whether the node's directory lists that session, on a live or a lost node. */
 bool inspect_knows_session(const struct mesh *mesh, struct span key, struct session_id id);
 
-/* Returns whether the node would address a message at this path to the session, outside groups.
+/* Returns whether the node would address messages to that subscription, outside groups.
  * is_latest ignores lost hosts of earlier epochs, which may list cancelled subscriptions. */
-bool inspect_routes_to(const struct mesh *mesh, struct span path, struct session_id id,
+bool inspect_routes_to(const struct mesh *mesh, struct span selector, struct session_id id,
                        bool is_latest);
 
 /* Visits the messages of all inboxes and hint queues, including replicas. */

@@ -22,12 +22,13 @@ struct mirror {
     uint8_t device;
     uint64_t subscribed_ns[SLOTS]; /* 0: it lacks that subscription */
     uint64_t stamps[SLOTS];
+    uint64_t expires_ns; /* by the clock of its node, before the present step; 0: it is in use */
     struct mirrored_entry *entries;
     uint32_t count, capacity;
 };
 
 struct node_mirrors {
-    uint64_t instance;
+    uint64_t instance, clock_ns;
     struct mirror *all; /* by slot */
     uint32_t count;
 };
@@ -120,6 +121,9 @@ static struct inventory_holding holding_of(const struct inventory *inventory, ui
                                       .role = role,
                                       .session = copy->session.id,
                                       .is_clean = mirror->is_clean,
+                                      .is_overdue =
+                                          mirror->expires_ns != 0 &&
+                                          mirror->expires_ns <= inventory->nodes[node].clock_ns,
                                       .instance = inventory->nodes[node].instance,
                                       .handle = copy->handle,
                                       .stamp = item.number == 0 ? mirror->stamps[item.slot] : 0,
@@ -217,6 +221,19 @@ static void read_new_entries(const struct reading *reading, struct mirror *mirro
     }
 }
 
+/* Returns whether the step has moved the entry to the end of its inbox, as a compaction does. */
+static bool has_moved(const struct reading *reading, const struct mirror *mirror, uint32_t at)
+{
+    const struct inventory_item item = mirror->entries[at].item;
+    for (uint32_t i = mirror->count - 1; i > at && mirror->entries[i].since_ns == reading->now_ns;
+         i--) {
+        const struct inventory_item other = mirror->entries[i].item;
+        if (other.number == item.number && other.device == item.device && other.slot == item.slot)
+            return true;
+    }
+    return false;
+}
+
 static void remove_deleted_entries(const struct reading *reading, struct mirror *mirror)
 {
     uint32_t kept = 0;
@@ -224,7 +241,7 @@ static void remove_deleted_entries(const struct reading *reading, struct mirror 
         const struct mirrored_entry entry = mirror->entries[i];
         if (inspect_position(reading->mesh, &mirror->copy, entry.position, NULL))
             mirror->entries[kept++] = entry;
-        else if (entry.item.number != 0)
+        else if (entry.item.number != 0 && !has_moved(reading, mirror, i))
             note_deleted(reading->inventory, reading->node, mirror, entry.item, entry.since_ns);
     }
     mirror->count = kept;
@@ -286,11 +303,13 @@ void inventory_update(struct inventory *inventory, uint32_t node, inventory_fn *
     struct inspect_copy copy;
     uint32_t slot = 0;
     mirrors->instance = world->nodes[node].instance;
+    mirrors->clock_ns = clocks_read_ns(&world->nodes[node].clock, world->now_ns);
     for (uint32_t cursor = 0; inspect_next_copy(reading.mesh, &cursor, &copy);) {
         /* A former host never uses a released session again, so that is as good as deleted. */
         if (copy.session.is_hosted && copy.session.is_released)
             continue;
         read_copy(&reading, get_mirror(mirrors, copy.slot), &copy);
+        mirrors->all[copy.slot].expires_ns = copy.expires_ns;
         for (; slot < copy.slot; slot++)
             empty_mirror(inventory, node, &mirrors->all[slot]);
         slot++;

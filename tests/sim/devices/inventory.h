@@ -24,6 +24,7 @@ struct inventory_holding {
     enum inventory_role role;
     struct session_id session;
     bool is_clean;             /* that session is not durable */
+    bool is_overdue;           /* its expiry interval had passed without a login */
     uint64_t instance, handle; /* identify the copy */
     uint64_t stamp;            /* of a subscription's request; 0: it has none */
     uint64_t since_ns;         /* when the copy got the item, or its present role */

@@ -65,7 +65,7 @@
  * X(NAME, text) */
 #define DEFECT_LIST(X)                                                                             \
     X(NONE, "")                                                                                    \
-    X(CLOCK, "a session that was opened under a fast clock overrides a later one")                 \
+    X(NAMESAKE, "a copy expires after another process has taken the name of its host")             \
     X(IDENTIFIER, "a redelivery has a packet identifier that the client holds from another copy")
 
 enum promise {
