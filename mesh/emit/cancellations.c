@@ -40,12 +40,6 @@ static uint32_t find_row(const struct recipient *recipient, uint64_t id)
     return at;
 }
 
-uint64_t cancellations_next_stamp(struct emitter *emitter, struct recipient *recipient)
-{
-    uint64_t now = emit_login_ms(emitter) * STAMPS_PER_MS;
-    return recipient->last_stamp = now > recipient->last_stamp ? now : recipient->last_stamp + 1;
-}
-
 uint64_t cancellations_find(const struct recipient *recipient, uint64_t id)
 {
     uint32_t at = find_row(recipient, id);

@@ -333,9 +333,8 @@ static bool subscribe(struct emitter *emitter, struct session *session,
     bool is_applied = subscription != NULL && apply_options(emitter, subscription, fields, is_new);
     if (is_applied) {
         subscription->serial = ++recipient->subscribes;
-        subscription->stamp =
-            reply.is_silent ? stamp : cancellations_next_stamp(emitter, recipient);
-        emit_note_stamp(recipient, stamp);
+        subscription->stamp = reply.is_silent ? stamp : recipient->last_stamp + 1;
+        emit_note_stamp(recipient, subscription->stamp);
         cancellations_remove(recipient, id);
         recipient->skips_level_0 = false;
         if (replays)
@@ -424,8 +423,7 @@ static bool unsubscribe(struct emitter *emitter, struct session *session,
         recipient == NULL ? NULL : emit_subscription_of(emitter, recipient, id);
     /* Another copy of the session may have the subscription even if this one does not. */
     if (recipient != NULL && session->is_durable) {
-        cancellations_add(emitter, recipient,
-                          (struct cancellation){id, cancellations_next_stamp(emitter, recipient)});
+        cancellations_add(emitter, recipient, (struct cancellation){id, recipient->last_stamp + 1});
         emit_note_change(emitter, recipient, RECIPIENT_CHANGED_RECORD);
     }
     if (subscription == NULL)

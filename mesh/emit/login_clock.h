@@ -1,4 +1,4 @@
-/* login_clock.h - the clock that orders logins and subscription requests across a partition.
+/* login_clock.h - the clock that orders logins across a partition.
  *
  * Two nodes that cannot reach each other can order a client's requests only by time. If they used
  * their wall clocks, a step of one clock would make an earlier Clean Start discard a later session.

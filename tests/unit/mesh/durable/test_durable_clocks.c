@@ -101,3 +101,29 @@ Test(clock_errors, a_subscription_prevails_over_an_earlier_unsubscription)
 {
     expect_subscribed_after(unsubscribe_and_subscribe);
 }
+
+/* A node reads the client's last request only after the client has reversed it elsewhere. */
+Test(clock_errors, a_request_that_is_read_late_does_not_undo_a_later_one)
+{
+    const struct subscription jobs = {.selector = span_text("jobs/+"), .delivery = 1};
+    for (uint32_t subscribes = 0; subscribes < 2; subscribes++) {
+        devices_start(3);
+        uint32_t device = devices_subscriber(FAR, 1);
+        cluster_hold(FAR, FAR, CHANNEL_CLIENT);
+        emitters_request(device, subscribes ? KIND_UNSUBSCRIBE : KIND_SUBSCRIBE, jobs);
+        cluster_cut_off(FAR);
+        cluster_wait_ms(FAILOVER_MS);
+        device = devices_resume(NEAR, DURABLE());
+        emitters_request(device, subscribes ? KIND_SUBSCRIBE : KIND_UNSUBSCRIBE, jobs);
+        devices_await(device, KIND_DONE);
+        cluster_wait_ms(1000);
+        cluster_release_all();
+        cluster_heal(FAR);
+        cluster_wait_ms(MERGE_MS);
+        cluster_forget(device);
+        devices_emit(emitters_open(1), 1, "1");
+        EXPECT_VALUES(device, subscribes ? "1" : "");
+        cluster_end();
+        devices_begin();
+    }
+}
