@@ -239,7 +239,8 @@ void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *
     const struct durable *durable = mesh->services->durable;
     struct named *named;
     for (uint32_t cursor = 0; (named = slots_next(&durable->named, &cursor)) != NULL;)
-        visit_inbox(durable, named, visit, state);
+        if (named->session == NULL || !host_state_is_released(durable, named))
+            visit_inbox(durable, named, visit, state);
 }
 
 void inspect_left_behind(const struct mesh *mesh, inspect_message_fn *visit, void *state)
