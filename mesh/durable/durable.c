@@ -426,6 +426,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer == NULL || peer->is_member)
         return;
     peer->is_member = true;
+    login_clock_share(&durable->emitter->login_clock, durable->env.context);
     census_members_changed(durable);
     peer->is_gone = false; /* another process may have held its name for a while */
     member_status_load(durable, peer);
@@ -514,8 +515,6 @@ void durable_observe_time(struct durable *durable)
 {
     uint64_t now_ns = durable_now_ns(durable), gap_ns = now_ns - durable->sync.seen_ns;
     bool has_started = durable->stage != DURABLE_STARTING;
-    if (durable->sync.seen_ns == 0) /* the first input starts the login clock */
-        (void)emit_login_ms(durable->emitter);
     /* A running node with sessions has an input at least every tick. A longer gap means that it was
      * stalled, and other nodes may have adopted its sessions meanwhile. */
     if (gap_ns >= STALL_SUSPECTED_MS * MS_NS && durable->named.count > 0)

@@ -20,7 +20,8 @@ static void set_clock(struct login_clock *clock, const struct context *context, 
 uint64_t login_clock_read(struct login_clock *clock, const struct context *context)
 {
     uint64_t ms = clock->ms + (context->now_ns - clock->at_ns) / MS_NS;
-    uint64_t step_ms = clock->ms == 0 || context->wall_ms < ms ? 0 : context->wall_ms - ms;
+    uint64_t step_ms =
+        !clock->is_shared || clock->ms == 0 || context->wall_ms < ms ? 0 : context->wall_ms - ms;
     if (step_ms <= STEP_MS_MAX) {
         clock->behind_ns = 0;
     } else if (clock->behind_ns == 0) {
@@ -34,6 +35,12 @@ uint64_t login_clock_read(struct login_clock *clock, const struct context *conte
     set_clock(clock, context, context->wall_ms);
     clock->behind_ns = 0;
     return clock->ms;
+}
+
+void login_clock_share(struct login_clock *clock, const struct context *context)
+{
+    (void)login_clock_read(clock, context);
+    clock->is_shared = true;
 }
 
 void login_clock_advance(struct login_clock *clock, const struct context *context, uint64_t ms)

@@ -16,10 +16,14 @@ struct login_clock {
     uint64_t ms, at_ns; /* a reading, and the monotonic time at which it was valid */
     uint64_t behind_ns; /* since when the wall clock has been far ahead of it; 0: it is not */
     bool has_stepped;
+    bool is_shared; /* see login_clock_share */
 };
 
 /* Returns the time in milliseconds. It is the Unix time, unless a wall clock has been wrong. */
 uint64_t login_clock_read(struct login_clock *clock, const struct context *context);
+
+/* Records that the node has a member. Until then, the clock follows any step ahead at once. */
+void login_clock_share(struct login_clock *clock, const struct context *context);
 
 /* Advances the clock to another node's reading or to a login's number, if that is later. */
 void login_clock_advance(struct login_clock *clock, const struct context *context, uint64_t ms);

@@ -6,7 +6,7 @@
 enum { START_MS = 1000000, DAY_MS = 86400000, HOUR_MS = 3600000 };
 
 static struct context context = {.now_ns = MS_NS, .wall_ms = START_MS};
-static struct login_clock login_clock;
+static struct login_clock login_clock = {.is_shared = true};
 
 static uint64_t read_after(uint64_t ms)
 {
@@ -35,4 +35,13 @@ Test(login_clock, ignores_an_earlier_or_impossible_time)
     login_clock_advance(&login_clock, &context, UINT64_MAX);
     login_clock_join(&login_clock, &context, 0); /* from a member of release 0.5.0 */
     cr_assert_eq(read_after(5), 5);
+}
+
+/* A machine without a battery starts its node before the time has been set. */
+Test(login_clock, follows_any_step_until_the_node_has_a_member)
+{
+    login_clock.is_shared = false;
+    cr_assert_eq(read_after(0), 0);
+    context.wall_ms += DAY_MS;
+    cr_assert_eq(read_after(0), DAY_MS);
 }
