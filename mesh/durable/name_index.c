@@ -2,6 +2,7 @@
 #include "mesh/durable/name_index.h"
 
 #include "mesh/base/blake2b.h"
+#include "mesh/emit/lost_hosts.h"
 #include "mesh/emit/session_names.h"
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
@@ -116,7 +117,10 @@ bool name_index_has_login(const struct durable *durable, const struct name_key *
 {
     for (const struct handler *at = find_first(durable, key); at != NULL;
          at = handler_index_next_name(at)) {
-        if (at->shard->visibility != SHARD_LOST && session_names_decode(at).name.number <= number)
+        /* Joiners pull a lost shard that is not settled, and keep hints for whatever it lists. */
+        const struct lost_host *lost = lost_hosts_find(durable->emitter, at->shard->writer);
+        if ((at->shard->visibility != SHARD_LOST || (lost != NULL && !lost->is_settled)) &&
+            session_names_decode(at).name.number <= number)
             return true;
     }
     return false;

@@ -254,8 +254,16 @@ static enum orphan_verdict decide_file(struct durable *durable, const struct rev
     const struct replica_part *replica = &review->orphan->replica;
     const struct name_entry *live = &review->holders.live;
     const struct name_entry *running = review->here.instance != 0 ? &review->here : live;
-    if (is_file_ahead(durable, review, running))
-        return adopt_now(durable, review);
+    if (is_file_ahead(durable, review, running)) {
+        /* A file's copy has no will in a running cluster. It would outrank an adopted copy of the
+         * same login, whose will would then be missing. */
+        if (running != live || live->name.number != review->record.number ||
+            review->record.will.bytes == 0 || !durable->sync.has_joined_established)
+            return adopt_now(durable, review);
+        if (replica->offered_ns != 0 && replica->is_continued)
+            return linger(durable, review);
+        return ORPHAN_IS_OFFERED;
+    }
     /* A session without an expiry has no state to resume, and its client has another one by now.
      * If the old login's clock was ahead, adopting it would discard the session that is in use. */
     if (review->record.expiry_s == 0 && running->name.is_served)

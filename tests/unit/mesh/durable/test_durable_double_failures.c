@@ -224,3 +224,44 @@ Test(double_failures, a_merge_does_not_repeat_a_groups_message_that_both_copies_
     cluster_wait_ms(RECOVERY_MS);
     EXPECT_VALUES(devices_resume(0, DURABLE()), "1");
 }
+
+/* Another session of the lost host stays unreachable, so the joiner pulls that host's directory. */
+Test(double_failures, a_joiner_keeps_no_hints_for_a_session_that_was_discarded_before)
+{
+    cluster_nodes[HOST].config.copies_number = 0;
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(HOST, 1));
+    cluster_disconnect(devices_open(HOST, DURABLE(.name = "valve")));
+    devices_restart(HOST, 0);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_disconnect(devices_open(0, (struct device){.is_fresh = true}));
+    cluster_wait_ms(RECOVERY_MS);
+    devices_restart(0, HOST); /* its log would show the fresh login */
+    cluster_wait_ms(RECOVERY_MS);
+    devices_restart(1, 0);
+    cluster_wait_ms(2000);
+    devices_emit(emitters_open(1), 1, "1");
+    cr_assert_eq(cluster_count(1, COUNTER_hints), 0);
+    uint32_t device = devices_open(0, DURABLE());
+    cluster_wait_ms(1000);
+    EXPECT_VALUES(device, "");
+}
+
+/* The host has given up its holder, so its file is ahead of the copy that the holder adopts. */
+Test(double_failures, a_file_that_is_ahead_does_not_cancel_the_will_of_the_adopted_copy)
+{
+    cluster_nodes[0].config.will_grace_ms = RECOVERY_MS / 2;
+    devices_start(2);
+    uint32_t witness = devices_witness(0), device = devices_open(1, DURABLE(.has_will = true));
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    devices_emit(emitters_open(1), 1, "1");
+    cr_assert(cluster_disks_save(1));
+    kill_node(1);
+    cluster_drop_held();
+    devices_await_adoption(1);
+    cluster_disks_restore(1, 0);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(witness, "offline");
+    EXPECT_VALUES(devices_resume(0, DURABLE()), "1");
+}

@@ -210,3 +210,27 @@ Test(name_tombstones, are_not_left_by_clean_sessions_in_a_healthy_cluster)
         cr_assert_eq(count_tombstones(), 0);
     }
 }
+
+/* The count stands in for that many other names, which would take minutes to log in. */
+Test(name_tombstones, report_the_session_for_which_the_limit_leaves_no_room)
+{
+    const uint32_t share = 262144 / 2; /* two members are left */
+    start_with_copies(1);
+    strand_session(CUT);
+    uint32_t *count = &cluster_nodes[0].mesh->services->durable->tombstones.count;
+    uint32_t device = devices_resume(0, DURABLE());
+    *count += share - 1;
+    devices_goodbye(device, (struct client_goodbye){0});
+    cluster_wait_ms(100);
+    cr_assert_eq(*count, share);
+    cr_assert_not(cluster_heard(0, NOTICE_COMMAND_FORGOTTEN));
+
+    devices_goodbye(devices_open(0, DURABLE(.name = "valve")), (struct client_goodbye){0});
+    cluster_wait_ms(100);
+    cr_assert_eq(*count, share);
+    cr_assert_eq(cluster_count(0, COUNTER_session_tombstones_evicted), 1);
+    cr_assert(cluster_heard(0, NOTICE_COMMAND_FORGOTTEN));
+    *count -= share - 1;
+    end_fault(CUT);
+    (void)devices_open(ABSENT, DURABLE()); /* the earlier tombstone has stayed */
+}
