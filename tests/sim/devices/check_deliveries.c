@@ -360,8 +360,10 @@ static enum waiver partition_waiver(const struct fleet *fleet, const struct devi
     if (scope_is_damaged(fleet, scope) &&
         (has_no_copy(fleet, device, entry) || receipt->has_collided))
         return WAIVER_BEYOND;
-    /* A file can bring back a session that has expired with its inbox. */
-    if (scope_is_damaged(fleet, scope) && fleet->world->disk_topics != NULL &&
+    /* A file can bring back a session that has expired with its inbox, and so can a node that has
+     * been absent for longer than the hint window. */
+    if (((scope_is_damaged(fleet, scope) && fleet->world->disk_topics != NULL) ||
+         (fleet->world->outlasts_hints && incidents->partition_ns >= since_ns)) &&
         device->lapsed_ns >= since_ns)
         return WAIVER_EXPIRED;
     if (incidents->partition_ns < since_ns)

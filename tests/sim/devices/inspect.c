@@ -194,10 +194,10 @@ static bool is_interest_of(const struct mesh *mesh, const struct interest *inter
 {
     return interest != NULL && interest->level > 0 && session_id_equal(interest->session, id) &&
            interest->shard->visibility != SHARD_STAGED &&
-           (interest->shard->visibility == SHARD_LIVE || !is_latest ||
-            (directory_shard_session(interest->shard, id).claim >=
-                 directory_locate(mesh->directory, id).epoch &&
-             lost_hosts_is_awaited(mesh->services->emitter, interest)));
+           (!is_latest || (directory_shard_session(interest->shard, id).claim >=
+                               directory_locate(mesh->directory, id).epoch &&
+                           (interest->shard->visibility == SHARD_LIVE ||
+                            lost_hosts_is_awaited(mesh->services->emitter, interest))));
 }
 
 bool inspect_routes_to(const struct mesh *mesh, struct span selector, struct session_id id,

@@ -89,7 +89,7 @@ bool inspect_is_subscribed(const struct mesh *mesh, const struct inspect_session
 bool inspect_knows_session(const struct mesh *mesh, struct span key, struct session_id id);
 
 /* Returns whether the node would address messages to that subscription, outside groups.
- * is_latest ignores lost hosts of earlier epochs, which may list cancelled subscriptions. */
+ * is_latest ignores hosts of earlier epochs, which may list cancelled subscriptions. */
 bool inspect_routes_to(const struct mesh *mesh, struct span selector, struct session_id id,
                        bool is_latest);
 

@@ -338,8 +338,10 @@ static bool holds(const struct fleet *fleet, const struct mirror *mirror,
         return false;
     if (item.number == 0) {
         const struct device *device = &fleet->devices[item.device];
-        bool is_merged = mirror->copy.session.is_hosted &&
-                         mirror->subscribed_ns[item.slot] > device->slots[item.slot].confirmed_ns;
+        bool is_merged =
+            mirror->copy.session.is_hosted &&
+            (mirror->subscribed_ns[item.slot] > device->slots[item.slot].confirmed_ns ||
+             mirror->stamps[item.slot] == holding->stamp);
         return mirror->device == item.device && mirror->subscribed_ns[item.slot] != 0 &&
                (is_merged || session_id_equal(id, holding->session) ||
                 session_id_equal(id, holders_last_session(fleet, device)));
