@@ -111,6 +111,7 @@ FIELDS(durable_name) = {
     FIELD(durable_name, 8, client, BYTES, OPTIONAL, DURABLE_CLIENT_BYTES_MAX),
     FIELD(durable_name, 9, fresh_number, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_name, 10, base_host, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_name, 11, is_heir, BOOL, OPTIONAL, 0),
 };
 SCHEMA(durable_name);
 

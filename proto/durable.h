@@ -33,7 +33,7 @@ struct durable_chunk {
     uint64_t stream;   /* a higher one starts over, and makes the sender's replicas stale */
     uint64_t index;    /* counts the stream's chunks with a body, from 0 */
     uint64_t probe;    /* returned in REPLICATED */
-    uint64_t clock_ms; /* with `probe`, from a node that serves: its mesh/emit/login_clock.h */
+    uint64_t clock_ms; /* with `probe`, from a node that serves: its mesh/node/shared_clock.h */
 };
 
 /* KIND_REPLICATED: a cumulative acknowledgment. */
@@ -43,7 +43,7 @@ struct durable_ack {
     uint64_t probe;      /* the highest received */
     uint64_t head;       /* of its directory log */
     uint64_t view;       /* with `probe`: a digest of its members; see mesh/durable/census.h */
-    uint64_t clock_ms;   /* with `probe`: its mesh/emit/login_clock.h */
+    uint64_t clock_ms;   /* with `probe`: its mesh/node/shared_clock.h */
     bool has_gap;        /* a later chunk arrived, so the missing ones must be resent */
     bool is_broken;      /* it cannot continue this stream */
     bool is_full;        /* with is_broken: for lack of memory */
@@ -179,13 +179,16 @@ enum durable_override {
 /* The value of a name in the directory. Of two sessions with one name, the one that is higher in
  * these fields keeps it, then the one on the higher instance. */
 struct durable_name {
-    uint64_t number;       /* rises with each login; see mesh/emit/login_clock.h */
+    uint64_t number;       /* rises with each login; see mesh/node/shared_clock.h */
     bool is_served;        /* that login took place on this node */
     uint32_t base_epoch;   /* of the replica from which this node adopted the session .. */
     uint64_t base_version; /* .. and its version */
     bool is_durable;
     bool is_fresh;     /* the session was opened to discard an older one */
     bool is_certified; /* its client has a certificate, so a token cannot take the name */
+    /* It stands in for an unreachable session, and its client has not subscribed or unsubscribed
+     * since. The messages for that session's subscriptions therefore still go to it. */
+    bool is_heir;
     /* Of a durable session, for log events: its principal if that fits, a zero, and its name. */
     struct span client;
     uint64_t fresh_number; /* with is_fresh, the number of that login; 0: it is still `number` */

@@ -149,6 +149,8 @@ static struct durable_name adopted_name(const struct durable *durable, const str
         .base_version = named->version,
         .base_host = state_codec_host(record),
         .is_fresh = record->is_fresh,
+        .is_heir =
+            record->subscriptions.bytes + record->cancellations.bytes == 0 && record->expiry_s > 0,
         .fresh_number = record->fresh_number};
 }
 

@@ -40,6 +40,11 @@ uint64_t census_view(const struct durable *durable)
     if (lost_nodes_first_expected(&durable->env) != 0 ||
         !directory_is_synced(durable->env.directory))
         return CENSUS_INCOMPLETE;
+    /* A login that this node holds back has not requested its session yet. That must not expire
+     * meanwhile, because its client has returned in time. */
+    if (durable->sync.login_held_ns != 0 &&
+        durable_now_ns(durable) - durable->sync.login_held_ns < CENSUS_SILENT_MS * MS_NS)
+        return CENSUS_INCOMPLETE;
     /* A member that does not acknowledge this node's stream may keep replicas that were dropped
      * here, and would adopt them if this node were lost. One that has asked for a pause is fine. */
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {

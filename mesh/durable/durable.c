@@ -22,6 +22,7 @@
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
+#include "mesh/emit/cancellations.h"
 #include "mesh/emit/emitter.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/recipient.h"
@@ -48,6 +49,10 @@ static void on_changed(void *self, struct recipient *recipient, unsigned change)
         session_backup_preserve(durable, named);
     if (recipient->has_stranded && named->host.life != HOST_CONNECTED)
         durable_arm(durable, &named->timer, durable_now_ns(durable) + STRANDED_MS * MS_NS);
+    if (named->host.name.is_heir && cancellations_has_requests(recipient)) {
+        named->host.name.is_heir = false;
+        (void)name_index_register(durable, named, &named->host.name); /* else messages repeat */
+    }
     if (!recipient->session->is_durable) {
         if ((change & RECIPIENT_CHANGED_RECORD) != 0 && !named->host.is_member &&
             recipient->has_had_group) {
@@ -102,6 +107,8 @@ static void on_name_registered(void *self, const struct handler *handler)
     struct session_id closed;
     member_status_read(durable, handler);
     lost_reports_note_entry(&durable->env, handler);
+    if (!durable->sync.has_sent_clock)
+        durable_tick_in(durable, 1); /* after the reports have been reviewed */
     if (entry.instance != durable->env.context->instance &&
         tombstones_parse(handler_index_path(handler), &closed))
         on_tombstone(durable, closed);
@@ -116,7 +123,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     orphan_review_name_seen(durable, &key, &entry);
     name_tombstones_note_login(durable, &key, entry.name.number);
     /* Members of release 0.5.0 and files convey their clocks only in the numbers of their logins. */
-    login_clock_advance(&durable->emitter->login_clock, durable->env.context, entry.name.number);
+    shared_clock_advance(durable->env.context, entry.name.number);
     if (entry.instance == durable->env.context->instance)
         return;
     if (!durable->has_seen_names)
@@ -426,7 +433,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
     if (peer == NULL || peer->is_member)
         return;
     peer->is_member = true;
-    login_clock_share(&durable->emitter->login_clock, durable->env.context);
+    shared_clock_note_member(durable->env.context);
     census_members_changed(durable);
     peer->is_gone = false; /* another process may have held its name for a while */
     member_status_load(durable, peer);
@@ -438,7 +445,7 @@ void durable_node_joined(struct durable *durable, uint64_t instance)
         peer_stream_activate(durable, peer);
     }
     durable->is_tick_due = durable->has_work = true;
-    if (peer->lost_ns != 0 || durable->orphans.count > 0)
+    if (peer->lost_ns != 0 || durable->sync.has_sent_clock || durable->orphans.count > 0)
         peer_sync_probe(durable, peer);
     if (peer->lost_ns != 0) {
         adoption_scan_replicas(durable, peer);
@@ -587,10 +594,7 @@ static void update_node(struct durable *durable)
         handover_repeat_barriers(durable);
     }
     if (durable->is_tick_due) {
-        if ((durable->named.count > 0 || durable->has_seen_names) &&
-            durable->status.own.state != STATUS_STARTING &&
-            login_clock_take_step(&durable->emitter->login_clock, durable->env.context))
-            peer_sync_probe_members(durable);
+        peer_sync_exchange_clocks(durable);
         limit_lost_peers(durable);
         named_continue_waking(durable);
         replicator_continue_scan(durable);

@@ -368,7 +368,8 @@ struct durable {
         uint64_t stale_ns;    /* logins that began earlier may have waited out a long stall */
         uint64_t rejoined_ns; /* when it last reached writes.min_members again */
         uint64_t stalled_ns, resumed_ns; /* the inputs around the last stall; see will.c */
-        bool may_be_dead;
+        uint64_t login_held_ns; /* when a login last had to wait for this, or for isolation.h */
+        bool may_be_dead, has_sent_clock;
         bool has_joined_established; /* the cluster was serving before this node started */
         bool lacks_members;          /* of writes.min_members */
         bool lacks_answers;          /* from that many, since a replica fell silent */

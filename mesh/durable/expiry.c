@@ -3,8 +3,10 @@
 
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
+#include "mesh/emit/groups.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/inbox_limits.h"
+#include "mesh/emit/recipient.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/sessions/session_capacity.h"
 
@@ -43,15 +45,16 @@ static bool is_listed_elsewhere(const struct durable *durable, const struct name
 static void report_unconfirmed(struct durable *durable, const struct named *named)
 {
     const struct inbox *inbox = &named_recipient(durable, named)->inbox;
-    hints_note_loss(durable->emitter, named->id, HINTS_UNCONFIRMED, inbox->count - inbox->stubs);
-}
-
-/* Returns whether the last login preceded the end of an absent node's hint window. */
-static bool is_older_than_given_up_node(const struct durable *durable, const struct named *named)
-{
-    uint64_t given_up_ms = lost_nodes_given_up_ms(&durable->env);
-    uint64_t ago_ms = durable->env.context->wall_ms - given_up_ms;
-    return given_up_ms != 0 && named->host.name.number + ago_ms < emit_login_ms(durable->emitter);
+    const struct member_query others = {
+        .sender = named->id, .omits_sender = true, .rank_min = MEMBER_ORPHANED};
+    uint32_t lost = inbox->count - inbox->stubs;
+    for (uint64_t at = inbox->first; at < inbox->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        /* It is not lost if the end of the session passes it to another member of its group. */
+        lost -= entry != NULL && recipient_may_reassign(entry) &&
+                groups_has_member(durable->emitter, entry->group, &others);
+    }
+    hints_note_loss(durable->emitter, named->id, HINTS_UNCONFIRMED, lost);
 }
 
 static void await_census(struct durable *durable, struct named *named)
@@ -81,7 +84,7 @@ bool expiry_review(struct durable *durable, struct named *named)
     bool has_passed = host->overdue.census != 0 && census_has_passed(durable, host->overdue.census);
     if (has_passed && !is_listed_elsewhere(durable, named)) {
         /* The census has not covered a node that has been absent for longer than the window. */
-        if (is_older_than_given_up_node(durable, named))
+        if (host->name.number < lost_nodes_given_up_ms(&durable->env))
             report_unconfirmed(durable, named);
         return true;
     }

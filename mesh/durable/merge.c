@@ -71,7 +71,7 @@ static uint64_t lowest_stamp(const struct durable *durable, const struct named *
         return UINT64_MAX;
     if (session_id_equal(into->id, replica->id) || record->first_number > into->host.first_number)
         return 0;
-    if (recipient->subscriptions.count == 0 && cancellations_count(recipient) == 0)
+    if (!cancellations_has_requests(recipient))
         return stamp_of_login(into->host.name.fresh_number);
     return stamp_of_login(into->host.first_number);
 }

@@ -8,6 +8,8 @@
 #include "mesh/durable/will.h"
 #include "mesh/emit/session_names.h"
 #include "mesh/emit/window.h"
+#include "mesh/service_base/lost_nodes.h"
+#include "mesh/service_base/tombstones.h"
 
 enum {
     /* In the whole cluster, because every node stores all of them. Each member may write its share.
@@ -181,6 +183,8 @@ void name_tombstones_inherit(struct durable *durable, uint64_t instance)
     }
     if (shard == NULL)
         return;
+    if (durable->env.lost_nodes->is_shared && lost_nodes_first_expected(&durable->env) != 0)
+        tombstones_inherit(&durable->env, shard);
     for (struct sorted_position at = handler_index_after(shard, &cursor);
          (handler = sorted_set_get(&shard->registered, at)) != NULL &&
          name_tombstones_parse(handler_index_path(handler), &key);

@@ -110,7 +110,7 @@ void named_login_begin(struct durable *durable, struct session *session)
 
 /* ---- completing ---- */
 
-/* Returns the number by which a login ranks. Numbers follow the login clock, so that the later login
+/* Returns the number by which a login ranks. Numbers follow the shared clock, so that the later login
  * wins even if a partition hid the earlier one from it. A login counts from its arrival: while it
  * waits, its client may give up and log in elsewhere, and that later connection must not be
  * replaced. */
@@ -118,7 +118,7 @@ static uint64_t next_number(const struct durable *durable, const struct named_lo
                             uint64_t highest)
 {
     uint64_t waited_ms = (durable_now_ns(durable) - login->began_ns) / MS_NS;
-    uint64_t now_ms = emit_login_ms(durable->emitter);
+    uint64_t now_ms = shared_clock_ms(durable->env.context);
     return highest + waited_ms >= now_ms ? highest + 1 : now_ms - waited_ms;
 }
 
@@ -170,7 +170,7 @@ static void open_new(struct durable *durable, struct named_login *login,
     struct named *named =
         recipient == NULL ? NULL : named_new_hosted(durable, session, &login->key);
     /* It only carries on an earlier fresh login, so a session that was opened since then stays. */
-    bool is_heir = !session->terms->is_fresh && discards(login, highest);
+    bool carries_on = !session->terms->is_fresh && discards(login, highest);
     bool is_listed = named != NULL && directory_session_opened(directory, session->id) == ERROR_OK;
     if (is_listed)
         named->host.name = (struct durable_name){
@@ -179,7 +179,8 @@ static void open_new(struct durable *durable, struct named_login *login,
             .is_served = true,
             .is_durable = session->is_durable,
             .is_fresh = discards(login, highest),
-            .fresh_number = is_heir ? login->gone_number + 1 : 0};
+            .is_heir = has_unreachable && session->is_durable && !discards(login, highest),
+            .fresh_number = carries_on ? login->gone_number + 1 : 0};
     if (is_listed && name_index_register(durable, named, &named->host.name)) {
         named->host.login_census = census_next(durable);
         /* The inbox of an unreachable session with this name may be merged into this one much
@@ -484,7 +485,7 @@ static bool may_be_abandoned(const struct durable *durable, const struct named_l
     uint64_t since_ms = (durable_now_ns(durable) - durable->sync.stalled_ns) / MS_NS;
     const struct name_entry live = name_index_find(durable, &login->key, login->id).live;
     return live.instance != 0 && live.name.is_served &&
-           live.name.number + since_ms > emit_login_ms(durable->emitter) + DURABLE_TICK_MS;
+           live.name.number + since_ms > shared_clock_ms(durable->env.context) + DURABLE_TICK_MS;
 }
 
 void named_login_advance(struct durable *durable, struct named_login *login)
@@ -521,6 +522,8 @@ void named_login_advance(struct durable *durable, struct named_login *login)
         refuse(durable, login, ERROR_CLUSTER_ROUTING,
                "the node that hosts the session can't be reached from here; try another node");
     } else {
+        if (durable->sync.phase != SYNC_DONE || isolation_holds_login(durable, login))
+            durable->sync.login_held_ns = durable_now_ns(durable);
         durable_arm(durable, &login->timer, durable_poll_ns(durable, login->began_ns));
     }
 }

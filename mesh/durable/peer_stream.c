@@ -3,6 +3,7 @@
 #include "mesh/durable/peer_stream.h"
 
 #include "mesh/durable/name_index.h"
+#include "mesh/service_base/lost_nodes.h"
 
 enum {
     PING_MS = 100,
@@ -183,6 +184,12 @@ bool peer_stream_is_silent(const struct durable *durable, const struct durable_p
 
 /* ---- sending ---- */
 
+/* Returns the clock for a probe or its answer, or 0 in a cluster without named sessions. */
+static uint64_t clock_to_send(const struct durable *durable)
+{
+    return durable->env.lost_nodes->is_shared ? shared_clock_ms(durable->env.context) : 0;
+}
+
 static bool send_chunk(const struct durable *durable, struct link *link,
                        const struct durable_peer *peer, struct span body)
 {
@@ -190,7 +197,7 @@ static bool send_chunk(const struct durable *durable, struct link *link,
     if (peer->sync.answered < peer->sync.probe || peer->sync.is_awaited)
         fields.probe = peer->sync.probe;
     if (fields.probe != 0 && durable->status.own.state != STATUS_STARTING)
-        fields.clock_ms = emit_login_ms(durable->emitter);
+        fields.clock_ms = clock_to_send(durable);
     const struct outgoing message = {
         .kind = KIND_REPLICATE, .schema = &durable_chunk_schema, .fields = &fields, .body = body};
     return link->forward.bytes < LINK_BYTES_MAX &&
@@ -264,7 +271,7 @@ static void send_acknowledgment(struct durable *durable, struct durable_peer *pe
         .probe = answers ? peer->in.probe : 0,
         .head = answers ? directory_log_version(durable->env.directory) : 0,
         .view = answers ? census_view(durable) : 0,
-        .clock_ms = answers ? emit_login_ms(durable->emitter) : 0,
+        .clock_ms = answers ? clock_to_send(durable) : 0,
         .has_gap = peer->in.has_gap,
         .is_broken = peer->in.is_broken,
         .is_full = peer->in.is_full,

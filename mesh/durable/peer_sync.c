@@ -3,6 +3,7 @@
 
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_stream.h"
+#include "mesh/service_base/lost_nodes.h"
 
 enum { POLL_MS = 20 };
 
@@ -41,16 +42,17 @@ void peer_sync_rejoin(struct durable *durable)
     }
 }
 
-/* A running cluster keeps its login clock if a node joins with a wrong wall clock. Nodes that start
+/* A running cluster keeps its shared clock if a node joins with a wrong wall clock. Nodes that start
  * together cannot tell which of theirs is right, and agree on the latest. */
 static void merge_clock(struct durable *durable, const struct durable_ack *ack)
 {
-    struct login_clock *clock = &durable->emitter->login_clock;
-    bool is_starting = durable->status.own.state == STATUS_STARTING;
-    if (ack->is_established && is_starting && !durable->sync.has_joined_established)
-        login_clock_join(clock, durable->env.context, ack->clock_ms);
-    else if (ack->is_established || (is_starting && !durable->sync.has_joined_established))
-        login_clock_advance(clock, durable->env.context, ack->clock_ms);
+    struct context *context = durable->env.context;
+    bool is_joining =
+        durable->status.own.state == STATUS_STARTING && context->clock.state != SHARED_CLOCK_JOINED;
+    if (ack->is_established && is_joining && shared_clock_join(context, ack->clock_ms))
+        lost_nodes_forget_learned(&durable->env);
+    else if (ack->is_established || is_joining)
+        shared_clock_advance(context, ack->clock_ms);
 }
 
 void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
@@ -84,6 +86,17 @@ void peer_sync_probe_members(struct durable *durable)
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
         if (peer->is_member && peer->has_streams)
             peer_sync_probe(durable, peer);
+    }
+}
+
+void peer_sync_exchange_clocks(struct durable *durable)
+{
+    bool is_starting = durable->status.own.state == STATUS_STARTING;
+    if (durable->env.lost_nodes->is_shared &&
+        (!durable->sync.has_sent_clock ||
+         (!is_starting && shared_clock_take_step(durable->env.context)))) {
+        durable->sync.has_sent_clock = true;
+        peer_sync_probe_members(durable);
     }
 }
 

@@ -31,6 +31,9 @@ void peer_sync_update(struct durable *durable);
  * not returned yet, since they may have adopted its sessions. */
 void peer_sync_rejoin(struct durable *durable);
 
+/* Probes the members for their clocks once the cluster has named sessions, and after each step. */
+void peer_sync_exchange_clocks(struct durable *durable);
+
 /* Clears `lacks_answers` if writes.min_members have answered peer_sync_probe_members. */
 void peer_sync_probe_members(struct durable *durable);
 void peer_sync_count_answers(struct durable *durable);

@@ -187,7 +187,7 @@ enum error replica_store_receive(struct durable *durable, struct durable_peer *p
         peer->in.is_broken = peer->in.is_full = true; /* so that the host chooses another holder */
     peer->in.probe = chunk.probe;
     if (chunk.clock_ms != 0)
-        login_clock_advance(&durable->emitter->login_clock, durable->env.context, chunk.clock_ms);
+        shared_clock_advance(durable->env.context, chunk.clock_ms);
     peer->in.must_acknowledge = true;
     peer->in.has_gap = peer->in.has_gap || chunk.index > peer->in.index;
     peer_stream_activate(durable, peer);

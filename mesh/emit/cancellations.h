@@ -29,6 +29,12 @@ static inline uint32_t cancellations_count(const struct recipient *recipient)
     return recipient->cancellations == NULL ? 0 : recipient->cancellations->count;
 }
 
+/* Returns whether the session's client has ever subscribed or unsubscribed. */
+static inline bool cancellations_has_requests(const struct recipient *recipient)
+{
+    return recipient->subscriptions.count > 0 || cancellations_count(recipient) > 0;
+}
+
 /* Returns the stamp with which that subscription was cancelled; 0: it was not. */
 uint64_t cancellations_find(const struct recipient *recipient, uint64_t id);
 

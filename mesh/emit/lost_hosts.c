@@ -1,6 +1,6 @@
 /* lost_hosts.c - a node offers a shard that it keeps with a directory entry of the kind of names.
  * Its path is a letter and the lost instance, and its value the head of that node's log and the
- * Unix time at which the window ends. */
+ * time (shared_clock.h) at which the window ends. */
 #include "mesh/emit/lost_hosts.h"
 
 #include "mesh/emit/hints.h"
@@ -160,14 +160,20 @@ enum session_fate lost_hosts_fate(const struct emitter *emitter, struct session_
 }
 
 /* Returns what a live node's name means for a lost node's session with the same one. */
-static enum session_fate compare_names(const struct listed_name *live,
+static enum session_fate compare_names(const struct emitter *emitter,
+                                       const struct listed_name *live,
                                        const struct listed_name *lost)
 {
     if (live->instance == 0 || live->name.number < lost->name.number)
         return FATE_UNREACHABLE; /* it is an older copy, such as the sender of a handover */
     if (session_id_equal(live->session, lost->session))
         return FATE_CONTINUED;
-    return durable_name_discards(&live->name, lost->name.number) ? FATE_DISCARDED : FATE_REPLACED;
+    if (durable_name_discards(&live->name, lost->name.number))
+        return FATE_DISCARDED;
+    /* The client may yet go back to the old session, or get its subscriptions in a merge. */
+    return live->name.is_heir && lost_nodes_may_return(&emitter->env, lost->instance)
+               ? FATE_UNREACHABLE
+               : FATE_REPLACED;
 }
 
 bool lost_hosts_is_awaited(const struct emitter *emitter, const struct interest *interest)
@@ -208,15 +214,15 @@ static bool may_lack_replicas(const struct emitter *emitter, const struct lost_h
 }
 
 /* Makes lost_hosts_next_kept return the shard. */
-static void store_shard(const struct context *context, struct lost_host *host)
+static void store_shard(struct context *context, struct lost_host *host)
 {
     if (host->until_ms == 0)
-        host->until_ms = context->wall_ms + (host->until_ns - context->now_ns) / MS_NS;
+        host->until_ms = shared_clock_ms(context) + (host->until_ns - context->now_ns) / MS_NS;
 }
 
 static void offer_shard(struct emitter *emitter, struct lost_host *host, uint64_t head)
 {
-    const struct context *context = emitter->env.context;
+    struct context *context = emitter->env.context;
     uint8_t path[SESSION_NAMES_NODE_BYTES], value[2 * sizeof(uint64_t)];
     struct writer writer;
     if (host->is_offered || context->now_ns >= host->until_ns ||
@@ -270,16 +276,17 @@ static void note_offer(struct emitter *emitter, const struct handler *offer)
         host->is_pulling = true; /* this node's file had less of the log */
 }
 
-static void limit_window(const struct context *context, struct lost_host *host, uint64_t until_ms)
+static void limit_window(struct context *context, struct lost_host *host, uint64_t until_ms)
 {
-    uint64_t left_ms = until_ms > context->wall_ms ? until_ms - context->wall_ms : 0;
+    uint64_t left_ms =
+        until_ms > shared_clock_ms(context) ? until_ms - shared_clock_ms(context) : 0;
     if (left_ms < context->config->hint_window_ms)
         host->until_ns = context->now_ns + left_ms * MS_NS;
 }
 
 static void pull_shard(struct emitter *emitter, struct lost_host *host)
 {
-    const struct context *context = emitter->env.context;
+    struct context *context = emitter->env.context;
     struct directory *directory = emitter->env.directory;
     uint8_t path[SESSION_NAMES_NODE_BYTES];
     const struct handler *offer = NULL;
@@ -340,8 +347,8 @@ bool lost_hosts_next_kept(const struct emitter *emitter, struct kept_shard *kept
 
 bool lost_hosts_restore(struct emitter *emitter, const struct kept_shard *kept, struct span entries)
 {
-    const struct context *context = emitter->env.context;
-    if (kept->until_ms <= context->wall_ms ||
+    struct context *context = emitter->env.context;
+    if (kept->until_ms <= shared_clock_ms(context) ||
         !directory_restore_lost(emitter->env.directory, kept->instance, kept->head, entries))
         return false;
     struct lost_host *host = lost_hosts_find(emitter, kept->instance);
@@ -415,13 +422,13 @@ struct session_id lost_hosts_note_name(struct emitter *emitter, const struct han
          other != NULL; other = handler_index_next_name(other)) {
         const struct listed_name lost = session_names_decode(other);
         struct lost_host *host = lost_hosts_find(emitter, lost.instance);
-        enum session_fate fate = compare_names(&live, &lost);
+        enum session_fate fate = compare_names(emitter, &live, &lost);
         /* A session that was continued and has ended there leaves nothing to inherit. */
         if (host == NULL || !lost.name.is_durable ||
             (fate == FATE_REPLACED && get_fate(host, lost.session) != FATE_UNREACHABLE))
             continue;
         advance_fate(host, lost.session, fate);
-        replaced = fate == FATE_REPLACED ? lost.session : replaced;
+        replaced = fate == FATE_REPLACED || live.name.is_heir ? lost.session : replaced;
     }
     return replaced;
 }
@@ -443,7 +450,7 @@ static bool scan_session(struct emitter *emitter, struct lost_host *host, struct
     if (at.is_host_down)
         fate = lost_hosts_fate(emitter, session, &at);
     if (fate == FATE_UNREACHABLE)
-        fate = compare_names(&live, &lost);
+        fate = compare_names(emitter, &live, &lost);
     /* The client's next session would otherwise inherit the hints of the one that it has ended. */
     if (fate != FATE_CONTINUED &&
         lost.name.number <= session_names_find_tombstone(directory, lost.key, 0))
@@ -562,7 +569,7 @@ void lost_hosts_remove(struct emitter *emitter, uint64_t instance)
     struct emit_peer *peer = emit_peer_of(emitter, instance);
     if (peer != NULL && emitter->lost.has_accepted &&
         !directory_has_log(emitter->env.directory, instance, 1))
-        peer->unknown_ms = emit_login_ms(emitter);
+        peer->unknown_ms = shared_clock_ms(emitter->env.context);
     if (host == NULL)
         return;
     release_shard(emitter, host);

@@ -13,7 +13,7 @@
 enum session_fate {
     FATE_UNREACHABLE,
     FATE_CONTINUED, /* a live node has hosted it since; if none does now, it has ended */
-    FATE_REPLACED,  /* its client has a new session, which inherits its messages */
+    FATE_REPLACED,  /* its client uses a new session, which inherits its messages */
     FATE_DISCARDED, /* its client has asked for a fresh session */
 };
 
@@ -21,7 +21,7 @@ enum session_fate {
 struct kept_shard {
     uint64_t instance;
     uint64_t head;     /* of its log */
-    uint64_t until_ms; /* the Unix time at which its hint window ends */
+    uint64_t until_ms; /* the shared time at which its hint window ends */
     bool may_return;   /* see lost_nodes_may_return */
 };
 

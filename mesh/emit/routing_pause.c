@@ -12,11 +12,12 @@ enum { LOG_ROW_BYTES = 17 }; /* see struct emit_barrier */
 /* Copies the entries of the host's unreachable sessions, before more of its log removes them. */
 static void list_unreachable(struct emitter *emitter, const struct lost_host *host)
 {
-    const struct context *context = emitter->env.context;
+    struct context *context = emitter->env.context;
     if (host->is_settled || !routing_pause_is_active(emitter) || context->now_ns >= host->until_ns)
         return;
-    struct session_listing *listing = session_listing_new(
-        emitter, host->instance, context->wall_ms + (host->until_ns - context->now_ns) / MS_NS);
+    struct session_listing *listing =
+        session_listing_new(emitter, host->instance,
+                            shared_clock_ms(context) + (host->until_ns - context->now_ns) / MS_NS);
     struct session_id session = {0};
     while (directory_next_session_of(emitter->env.directory, host->instance, &session)) {
         if (lost_hosts_is_unreachable(host, session))

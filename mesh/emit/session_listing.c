@@ -126,7 +126,7 @@ void session_listing_report(struct emitter *emitter, const struct session_listin
     struct span rest = span_of(listing->entries, listing->bytes);
     struct directory_entry entry;
     enum error error;
-    bool is_expired = listing->until_ms <= emitter->env.context->wall_ms;
+    bool is_expired = listing->until_ms <= shared_clock_ms(emitter->env.context);
     while (directory_entry_next(&rest, listing->writer, &entry, &error)) {
         if (entry.type != OWNERSHIP_HANDLER_REGISTERED)
             hints_note_loss(emitter, entry.session, is_expired ? HINTS_EXPIRED : HINTS_UNLISTED, 0);

@@ -1,5 +1,5 @@
 #include "mesh/emit/session_names.h"
-#include "mesh/emit/login_clock.h"
+#include "mesh/node/shared_clock.h"
 
 enum { LETTER_UNHOSTED = 'u' };
 
@@ -99,7 +99,7 @@ uint64_t session_names_find_tombstone(const struct directory *directory, struct 
         reader_init(&reader, handler_index_value(at));
         uint64_t number = reader_u64(&reader);
         if ((writer == 0 || at->shard->writer == writer) && number > highest &&
-            number < LOGIN_CLOCK_MAX)
+            number < SHARED_CLOCK_MAX)
             highest = number;
     }
     return highest;

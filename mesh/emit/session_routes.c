@@ -474,11 +474,14 @@ static void follow_fate(struct emitter *emitter, struct route *route,
     bool is_unlisted = at->instance == 0 && addressee.instance == 0;
     if (route->hints > 0)
         addressee = hints_decode_address(route->address);
-    else if (fate == FATE_REPLACED)
+    else if (fate == FATE_REPLACED ||
+             (at->is_host_down && fate == FATE_UNREACHABLE && addressee.instance == 0))
         addressee = session_names_find(directory, route->session, at->instance);
     const struct listed_name heir =
         session_names_find_later(directory, addressee.key, addressee.name.number);
-    bool has_heir = heir.instance != 0 && !session_id_equal(heir.session, route->session);
+    bool has_heir = heir.instance != 0 && !session_id_equal(heir.session, route->session) &&
+                    (route->hints > 0 || !at->is_host_down || fate != FATE_UNREACHABLE ||
+                     addressee.name.is_durable);
     if (has_heir && !durable_name_discards(&heir.name, addressee.name.number) &&
         fate != FATE_DISCARDED) {
         reassign_to_live(emitter, route);

@@ -10,7 +10,6 @@
 
 #include "mesh/emit/inbox.h"
 #include "mesh/emit/interest_index.h"
-#include "mesh/emit/login_clock.h"
 #include "mesh/queue/fanout.h"
 #include "mesh/service_base/service_env.h"
 #include "mesh/session_timeouts.h"
@@ -367,7 +366,6 @@ struct emitter {
      * Deliveries, acknowledgements and replies wait until emitter_committed has passed them. */
     uint64_t committed;
     uint64_t held_seq; /* entries up to it that have an intent are not routed yet */
-    struct login_clock login_clock;
     uint64_t heard_ns; /* when a client was last known to be reachable */
 
     /* Reports the outcome of publish_internal. It must not call into mesh/emit. */
@@ -506,11 +504,6 @@ static inline void emit_note_refusal(const struct emitter *emitter, const struct
         emitter->on_refused(emitter->observer,
                             session == NULL ? span_text("") : session_table_principal(session),
                             emit_message_value(message));
-}
-
-static inline uint64_t emit_login_ms(struct emitter *emitter)
-{
-    return login_clock_read(&emitter->login_clock, emitter->env.context);
 }
 
 static inline uint64_t emit_now_ns(const struct emitter *emitter)

@@ -13,6 +13,7 @@
 #include "mesh/node/disk_sync.h"
 #include "mesh/node/features.h"
 #include "mesh/node/links.h"
+#include "mesh/node/shared_clock.h"
 #include "mesh/queue/outbox.h"
 
 struct context {
@@ -30,6 +31,7 @@ struct context {
     struct links *links;
     struct features features;
     struct disk_sync disk;
+    struct shared_clock clock;
     uint64_t counters[COUNTERS];
     struct histogram requests; /* latency of local sessions' requests, from arrival to outcome */
 };

@@ -170,7 +170,7 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t 
         .state = is_permanent ? LOST_ENDED : LOST_EXPECTED,
         .source = is_permanent ? LOST_LEARNED : LOST_WITNESSED,
         .incarnation = incarnation,
-        .lost_ms = env->context->wall_ms,
+        .lost_ms = shared_clock_ms(env->context),
         .lost_ns = now_ns,
         .is_vacated =
             is_permanent || (node->refused_ns != 0 && now_ns - node->refused_ns < REFUSAL_NS),
@@ -234,16 +234,17 @@ bool lost_nodes_remove(const struct service_env *env, struct span name, bool is_
 static struct lost_node record_of(const struct service_env *env, const struct lost_report *report,
                                   enum lost_source source)
 {
-    const struct context *context = env->context;
+    struct context *context = env->context;
     struct lost_node record = {
         .node = {.instance = report->instance, .name_bytes = (uint8_t)report->name.bytes},
         .state = report->state,
         .source = source,
         .incarnation = report->incarnation,
-        .lost_ms = report->lost_ms < context->wall_ms ? report->lost_ms : context->wall_ms,
+        .lost_ms =
+            report->lost_ms < shared_clock_ms(context) ? report->lost_ms : shared_clock_ms(context),
         .is_vacated = true, /* this node has never routed commands to it */
     };
-    uint64_t ago_ms = context->wall_ms - record.lost_ms;
+    uint64_t ago_ms = shared_clock_ms(context) - record.lost_ms;
     uint64_t ago_ns = ago_ms < INT64_MAX / MS_NS ? ago_ms * MS_NS : INT64_MAX;
     memcpy(record.node.name, report->name.data, report->name.bytes);
     record.lost_ns = ago_ns < context->now_ns ? context->now_ns - ago_ns : 1;
@@ -300,6 +301,16 @@ void lost_nodes_merge(const struct service_env *env, const struct lost_report *r
     store_record(env, &record);
 }
 
+void lost_nodes_forget_learned(const struct service_env *env)
+{
+    for (uint32_t i = env->lost_nodes->count; i-- > 0;) {
+        struct lost_node *lost = &env->lost_nodes->all[i];
+        if (lost->source == LOST_LEARNED && lost->state == LOST_EXPECTED)
+            delete_record(env, lost);
+    }
+    note_change(env);
+}
+
 void lost_nodes_settle(const struct service_env *env, bool is_file_outdated)
 {
     for (uint32_t i = env->lost_nodes->count; i-- > 0;) {
@@ -319,7 +330,7 @@ static void add_unnamed(const struct service_env *env, uint64_t instance, uint64
     for (size_t i = 0; i < sizeof name - 1; i++)
         name[i] = "0123456789abcdef"[instance >> (60 - 4 * i) & 15];
     const struct lost_report report = {.instance = instance,
-                                       .lost_ms = env->context->wall_ms - ago_ms,
+                                       .lost_ms = shared_clock_ms(env->context) - ago_ms,
                                        .state = LOST_EXPECTED,
                                        .name = span_text(name)};
     if (instance != 0 && lost_nodes_find(env, instance) == NULL)
@@ -403,7 +414,9 @@ uint64_t lost_nodes_given_up_ms(const struct service_env *env)
         if (lost->state == LOST_EXPECTED && left_ns(env, lost) == 0 && age_ns(env, lost) < least_ns)
             least_ns = age_ns(env, lost);
     }
-    return least_ns == UINT64_MAX ? 0 : env->context->wall_ms - (least_ns - window_ns(env)) / MS_NS;
+    return least_ns == UINT64_MAX
+               ? 0
+               : shared_clock_ms(env->context) - (least_ns - window_ns(env)) / MS_NS;
 }
 
 bool lost_nodes_is_removed(const struct service_env *env, uint64_t instance)

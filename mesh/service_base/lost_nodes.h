@@ -41,7 +41,7 @@ enum lost_source {
 struct lost_report {
     uint64_t instance;
     uint64_t incarnation; /* at the loss; a node that returns has a higher one. 0: unknown */
-    uint64_t lost_ms;     /* Unix time. It is passed on unchanged, so relaying extends no window */
+    uint64_t lost_ms; /* shared_clock.h. It is passed on unchanged, so relaying extends no window */
     enum lost_state state;
     struct span name;
 };
@@ -83,6 +83,9 @@ void lost_nodes_refused(const struct service_env *env, uint64_t instance);
 /* Merges what a member or the file reports, unless this node knows better. */
 void lost_nodes_merge(const struct service_env *env, const struct lost_report *report,
                       enum lost_source source);
+
+/* Forgets the absences that were dated by a wrong clock. The next review learns them again. */
+void lost_nodes_forget_learned(const struct service_env *env);
 
 /* Ends the startup. The file's absences become this node's own knowledge, unless it is outdated.
  * That is so if this node has joined an established cluster, which knows better, or if the file is
@@ -131,7 +134,7 @@ uint64_t lost_nodes_first_expected(const struct service_env *env);
 /* Returns whether an operator has declared that node ended, and it has not returned since. */
 bool lost_nodes_is_removed(const struct service_env *env, uint64_t instance);
 
-/* Returns the latest Unix time at which sessions.hint_window has ended for a node that has neither
+/* Returns the latest shared time at which sessions.hint_window has ended for a node that has neither
  * returned nor ended since; 0: there is no such node. */
 uint64_t lost_nodes_given_up_ms(const struct service_env *env);
 

@@ -5,7 +5,7 @@
  * releases store without reading. All reports have one path, so that a review finds them, and
  * differ in their pseudo-session. Only the shards of members count.
  *
- * An ENDED record is listed only while a member lists that node as expected. For example, a node
+ * An ENDED record is listed while any node is absent, because that one has missed the end and will expect it. It is also listed while a member lists the node as expected. For example, a node
  * that is declared dead and then leaves is unknown to the membership of a joiner, which has taken
  * the report of its loss in between. The joiner lists it, and the others correct it. */
 #include "mesh/service_base/lost_reports.h"
@@ -91,12 +91,13 @@ static bool read_entry(const struct service_env *env, const struct handler *entr
            decode_row(&reader, report);
 }
 
-static bool must_list(const struct service_env *env, const struct lost_node *lost)
+static bool must_list(const struct service_env *env, const struct lost_node *lost, bool has_absent)
 {
     struct lost_report report;
     uint32_t listers = 0;
     bool is_needed = lost->state == LOST_REMOVED ||
-                     (env->lost_nodes->is_shared && lost_nodes_is_expected(env, lost));
+                     (env->lost_nodes->is_shared && (lost_nodes_is_expected(env, lost) ||
+                                                     (lost->state == LOST_ENDED && has_absent)));
     for (const struct handler *at = first_entry(env); at != NULL;
          at = handler_index_next_name(at)) {
         if (at->session.serial != lost->node.instance || !read_entry(env, at, &report))
@@ -164,10 +165,11 @@ void lost_reports_review(const struct service_env *env)
     }
     lost_nodes_expire(env);
     timer_wheel_cancel(env->context->deadlines, &table->review);
+    bool has_absent = lost_nodes_any_may_return(env, 0);
     for (uint32_t i = 0; i < table->count; i++) {
         struct lost_node *lost = &table->all[i];
         expected += lost_nodes_is_expected(env, lost);
-        if (must_list(env, lost))
+        if (must_list(env, lost, has_absent))
             list_record(env, lost);
         else
             lost->list_ns = 0;
@@ -244,7 +246,7 @@ void lost_reports_load(const struct service_env *env, struct span list)
          * A removal needs no confirmation, because it cannot affect a later absence. */
         enum lost_source source = report.lost_ms == 0 ? LOST_FILE_MEMBER : LOST_FILE_ABSENT;
         if (report.lost_ms == 0)
-            report.lost_ms = env->context->wall_ms;
+            report.lost_ms = shared_clock_ms(env->context);
         lost_nodes_merge(env, &report, report.state == LOST_REMOVED ? LOST_LEARNED : source);
     }
 }

@@ -181,6 +181,24 @@ static const uint8_t *find_tombstone(const struct service_env *env, struct sessi
     return span_is_text(*text) ? value.data : NULL;
 }
 
+void tombstones_inherit(const struct service_env *env, const struct directory_shard *shard)
+{
+    const uint8_t letter = LETTER_CLOSED;
+    const struct directory_entry cursor = {.handler_kind = OWNERSHIP_KIND_NAME,
+                                           .path = span_of(&letter, 1)};
+    const struct handler *handler;
+    struct session_id id;
+    struct span text;
+    for (struct sorted_position at = handler_index_after(shard, &cursor);
+         (handler = sorted_set_get(&shard->registered, at)) != NULL &&
+         tombstones_parse(handler_index_path(handler), &id);
+         at = sorted_set_next(&shard->registered, at)) {
+        const uint8_t *proof = find_tombstone(env, id, &text);
+        if (proof != NULL)
+            tombstones_add(env, id, proof, text);
+    }
+}
+
 bool tombstones_has(const struct service_env *env, struct session_id id)
 {
     struct span text;

@@ -27,6 +27,9 @@ void tombstones_clear(const struct service_env *env);
 void tombstones_add(const struct service_env *env, struct session_id id, const uint8_t *proof,
                     struct span text);
 
+/* Writes the tombstones of a member that is gone again, so that they outlast its directory. */
+void tombstones_inherit(const struct service_env *env, const struct directory_shard *shard);
+
 bool tombstones_has(const struct service_env *env, struct session_id id);
 
 /* Records that a client has closed its session, if a lost node that it came from still lists it.

@@ -132,8 +132,8 @@ static bool note_change(const struct sessions *sessions, const struct session *s
                         struct overrides *list, struct override change)
 {
     struct override *item = find_override(list, change.kind, change.key);
-    uint64_t wall_ms = sessions->context->wall_ms;
-    change.stamp = item != NULL && item->stamp >= wall_ms ? item->stamp + 1 : wall_ms;
+    uint64_t now_ms = shared_clock_ms(sessions->context);
+    change.stamp = item != NULL && item->stamp >= now_ms ? item->stamp + 1 : now_ms;
     change.is_granted =
         item != NULL ? item->is_granted : is_present(&session->properties, change.kind, change.key);
     item = item != NULL ? item : add_override(list);

@@ -180,7 +180,7 @@ void pushed_subscriptions_note(struct topics *topics, struct session *session, s
                                enum pushed_state state)
 {
     uint8_t bytes[HEAD_BYTES + PATH_BYTES_MAX];
-    struct row known, row = {selector, topics->context->wall_ms, (uint8_t)state};
+    struct row known, row = {selector, shared_clock_ms(topics->context), (uint8_t)state};
     struct writer writer;
     if (find_row(session, selector, &known) && known.stamp >= row.stamp)
         row.stamp = known.stamp + 1;

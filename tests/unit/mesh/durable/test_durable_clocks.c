@@ -127,3 +127,23 @@ Test(clock_errors, a_request_that_is_read_late_does_not_undo_a_later_one)
         devices_begin();
     }
 }
+
+Test(clock_errors, a_node_that_joins_with_a_wrong_clock_expects_the_absent_one_and_keeps_hints)
+{
+    static const int64_t errors_min[] = {90, -90, 180, -180};
+    for (uint32_t i = 0; i < 4; i++) {
+        cluster_nodes[FAR].config.copies_number = 0;
+        devices_start(3);
+        cluster_disconnect(devices_subscriber(FAR, 1));
+        cluster_cut_off(FAR);
+        cluster_wait_ms(FAILOVER_MS);
+        cluster_nodes[1].wall_offset_ms = errors_min[i] * 60000;
+        devices_restart(1, NEAR);
+        cluster_wait_ms(PAUSE_MS);
+        cr_assert_eq(cluster_count(1, COUNTER_nodes_absent), 1, "case %u", i);
+        devices_emit(emitters_open(1), 1, "1");
+        cr_assert_eq(cluster_count(1, COUNTER_hints), 1, "case %u", i);
+        cluster_end();
+        devices_begin();
+    }
+}

@@ -365,3 +365,19 @@ Test(expected_nodes, a_node_that_has_left_with_sessions_in_its_file_can_be_remov
     cluster_wait_ms(FAILOVER_MS);
     expect_commands_complete_after_removal();
 }
+
+/* The only witness of the departure is replaced before the node that has missed it returns. */
+Test(expected_nodes, a_node_that_has_left_during_a_partition_is_not_expected_afterwards)
+{
+    (void)start(3);
+    cut_off(LOST);
+    cluster_tell(cluster_connect(OTHER), MESH_STOP);
+    cluster_wait_ms(5000);
+    cluster_nodes[OTHER].config.name = "spare";
+    devices_restart(OTHER, NEAR);
+    cluster_wait_ms(SPREAD_MS);
+    devices_restart(NEAR, OTHER);
+    heal(LOST);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        EXPECT_ABSENT(node, 0);
+}

@@ -185,3 +185,33 @@ Test(lost_hosts, a_first_message_reaches_a_session_that_moves_between_restarted_
     EXPECT(publisher, "ok");
     EXPECT_VALUES(resume(), "1");
 }
+
+/* The client gets a new session. Until it subscribes there, the old subscription counts. */
+Test(lost_hosts, no_message_is_lost_between_a_new_session_and_its_first_subscription)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(FIRST, 1));
+    partition(FIRST);
+    uint32_t publisher = emitters_open(NEAR);
+    cluster_disconnect(devices_open(SECOND, DURABLE()));
+    devices_emit(publisher, 1, "1");
+    cluster_wait_ms(60000);
+    uint32_t device = devices_resume(NEAR, DURABLE());
+    devices_emit(publisher, 1, "2");
+    EXPECT_VALUES(device, "1 2");
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    devices_emit(publisher, 1, "3");
+    EXPECT_VALUES(device, "3");
+}
+
+Test(lost_hosts, a_client_that_goes_back_to_its_old_session_misses_nothing)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(FIRST, 1));
+    partition(FIRST);
+    cluster_disconnect(devices_open(NEAR, DURABLE()));
+    uint32_t device = devices_resume(FIRST, DURABLE());
+    devices_emit(emitters_open(NEAR), 1, "1");
+    heal(FIRST);
+    EXPECT_VALUES(device, "1");
+}

@@ -221,3 +221,32 @@ Test(census_expiry, keeps_a_level_0_subscription_for_the_merge)
     devices_emit(emitters_open(1), 1, "1");
     EXPECT_VALUES(device, "1");
 }
+
+/* A node that has heard from nobody holds logins back for longer than this session lasts. */
+Test(census_expiry, waits_for_a_login_that_a_returning_node_holds_back)
+{
+    devices_start(3);
+    uint32_t device = devices_open(2, (struct device){.expiry_s = 1, .has_will = true});
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_cut_off(2);
+    cluster_wait_ms(2 * FAILOVER_MS);
+    devices_emit(emitters_open(0), 1, "1");
+    cluster_heal(2);
+    devices_await(device, KIND_GOODBYE); /* because the other side has emitted its will */
+    EXPECT_VALUES(devices_resume(2, terms), "1");
+}
+
+Test(census_expiry, does_not_report_a_message_that_another_member_of_its_group_gets)
+{
+    become_overdue();
+    uint32_t device = devices_resume(0, terms);
+    SUBSCRIBE(device, "work", .group = span_text("workers"), .delivery = 1);
+    cluster_disconnect(device);
+    EMIT(emitters_open(1), "work", "w", .delivery = 1);
+    uint32_t other = devices_open(0, DURABLE(.name = "valve"));
+    SUBSCRIBE(other, "work", .group = span_text("workers"), .delivery = 1);
+    cluster_disconnect(other);
+    cluster_wait_ms(2 * WINDOW_MS);
+    cr_assert_eq(devices_total(COUNTER_hints_dropped), 1);
+    EXPECT_VALUES(devices_resume(0, DURABLE(.name = "valve")), "w");
+}

@@ -220,3 +220,21 @@ Test(named_control, damaged_overrides_never_change_the_identity)
     }
     cr_assert_eq(count_matching(emitters_open(0), "$Name is 'pump'"), 1);
 }
+
+Test(named_control, the_later_change_wins_although_the_other_side_has_a_fast_clock)
+{
+    devices_start(3);
+    cluster_disconnect(devices_open(2, DURABLE()));
+    cluster_nodes[2].wall_offset_ms = 600000;
+    cluster_cut_off(2);
+    cluster_wait_ms(15000);
+    uint32_t far = emitters_open(2), near = emitters_open(0);
+    send_tag(far, 1, NAMED(), SITE("north"));
+    cr_assert_eq(await_result(far, 1).applied, 1);
+    cluster_wait_ms(1000);
+    send_tag(near, 1, NAMED(), SITE("south"));
+    cr_assert_eq(await_result(near, 1).applied, 1);
+    cluster_heal(2);
+    cluster_wait_ms(20000);
+    cr_assert_eq(count_matching(near, "site is 'south'"), 1);
+}

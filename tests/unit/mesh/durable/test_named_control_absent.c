@@ -248,3 +248,26 @@ Test(absent_sessions, a_session_without_room_is_missed_and_the_result_names_the_
     snprintf(last.text, sizeof last.text, "%.*s", (int)rows[1].text.bytes, rows[1].text.data);
     cr_assert_not_null(strstr(last.text, "sessions.max"), "%s", last.text);
 }
+
+static void restart_gracefully(uint32_t node, uint32_t seed)
+{
+    cluster_tell(cluster_connect(node), MESH_STOP);
+    cluster_wait_ms(5000);
+    devices_restart(node, seed);
+    cluster_wait_ms(5000);
+}
+
+Test(absent_sessions, a_close_outlasts_a_rolling_restart_of_the_nodes_that_know_it)
+{
+    open_session(1);
+    cluster_cut_off(HOST);
+    cluster_wait_ms(FAILOVER_MS);
+    expect_closed(1);
+    restart_gracefully(NEAR, OTHER);
+    restart_gracefully(OTHER, NEAR);
+    restart_gracefully(NEAR, OTHER);
+    cluster_heal(HOST);
+    cluster_wait_ms(2 * FAILOVER_MS);
+    cr_assert_eq(devices_total(COUNTER_nodes_absent), 0);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+}

@@ -1,0 +1,71 @@
+/* shared_clock.c - the wall clock can only move this clock forward. */
+#include "mesh/node/shared_clock.h"
+
+#include "mesh/node/context.h"
+
+enum {
+    STEP_MS_MIN = 100, /* no client changes sides faster, so members need not learn of less */
+    /* The monotonic clock can stand still while a virtual machine is paused, and the wall clock is
+     * then the one that is right. Steps of up to this size are therefore followed at once. */
+    STEP_MS_MAX = 60000,
+    /* A larger step is followed once it has lasted so long, because a cluster that has started with
+     * wrong clocks must eventually agree with a node that starts alone with the right one. */
+    STEP_LASTING_MS = 3600000,
+};
+
+static void set_clock(struct context *context, uint64_t ms)
+{
+    context->clock.ms = ms;
+    context->clock.at_ns = context->now_ns;
+}
+
+uint64_t shared_clock_ms(struct context *context)
+{
+    struct shared_clock *clock = &context->clock;
+    uint64_t ms = clock->ms == 0 ? 0 : clock->ms + (context->now_ns - clock->at_ns) / MS_NS;
+    uint64_t step_ms =
+        clock->state == SHARED_CLOCK_ALONE || context->wall_ms < ms ? 0 : context->wall_ms - ms;
+    if (step_ms <= STEP_MS_MAX) {
+        clock->behind_ns = 0;
+    } else if (clock->behind_ns == 0) {
+        clock->behind_ns = context->now_ns;
+        clock->has_stepped = true;
+    }
+    if (context->wall_ms <= ms ||
+        (clock->behind_ns != 0 && context->now_ns - clock->behind_ns < STEP_LASTING_MS * MS_NS))
+        return ms;
+    clock->has_stepped |= step_ms >= STEP_MS_MIN;
+    clock->behind_ns = 0;
+    set_clock(context, context->wall_ms);
+    return clock->ms;
+}
+
+void shared_clock_note_member(struct context *context)
+{
+    if (shared_clock_ms(context) != 0 && context->clock.state == SHARED_CLOCK_ALONE)
+        context->clock.state = SHARED_CLOCK_SHARED;
+}
+
+void shared_clock_advance(struct context *context, uint64_t ms)
+{
+    if (ms > shared_clock_ms(context) && ms < SHARED_CLOCK_MAX)
+        set_clock(context, ms);
+}
+
+bool shared_clock_join(struct context *context, uint64_t ms)
+{
+    uint64_t own_ms = shared_clock_ms(context);
+    if (ms == 0 || ms >= SHARED_CLOCK_MAX)
+        return false;
+    context->clock.state = SHARED_CLOCK_JOINED;
+    set_clock(context, ms); /* if the wall clock is only slightly ahead, that is a step */
+    return (ms > own_ms ? ms - own_ms : own_ms - ms) > STEP_MS_MAX;
+}
+
+bool shared_clock_take_step(struct context *context)
+{
+    (void)shared_clock_ms(context);
+    bool has_stepped = context->clock.has_stepped;
+    context->clock.has_stepped = false;
+    return has_stepped;
+}

@@ -1,0 +1,48 @@
+/* shared_clock.h - the time by which nodes order logins and controllers' changes, and date losses.
+ *
+ * Two nodes that cannot reach each other can order requests only by time. With wall clocks, one
+ * wrong clock would let an earlier Clean Start discard a later session. This clock therefore starts
+ * from the wall clock and then runs monotonically. In a cluster with named sessions, members
+ * exchange it in their probes (mesh/durable/peer_sync.h), and follow the one that is ahead.
+ * Memory: it is part of struct context. Zeroed, it starts at its first reading. */
+#ifndef WEFT_MESH_NODE_SHARED_CLOCK_H
+#define WEFT_MESH_NODE_SHARED_CLOCK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SHARED_CLOCK_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
+
+struct context;
+
+enum shared_clock_state {
+    SHARED_CLOCK_ALONE,  /* the node has had no member, and follows any step ahead at once */
+    SHARED_CLOCK_SHARED, /* members may depend on it */
+    SHARED_CLOCK_JOINED, /* it was taken from a running cluster */
+};
+
+struct shared_clock {
+    uint64_t ms, at_ns; /* a reading, and the monotonic time at which it was valid */
+    uint64_t behind_ns; /* since when the wall clock has been far ahead of it; 0: it is not */
+    enum shared_clock_state state;
+    bool has_stepped;
+};
+
+/* Returns the time in milliseconds. It is the Unix time, unless a wall clock has been wrong. */
+uint64_t shared_clock_ms(struct context *context);
+
+/* Records that the node has a member. */
+void shared_clock_note_member(struct context *context);
+
+/* Advances the clock to another node's reading or to a login's number, if that is later. */
+void shared_clock_advance(struct context *context, uint64_t ms);
+
+/* Takes the reading of a running cluster, even if this node's wall clock is far ahead of it. Only a
+ * node that has not served any client may do so. Returns whether its own time was wrong. */
+bool shared_clock_join(struct context *context, uint64_t ms);
+
+/* Returns true once after the wall clock has stepped ahead. The caller then probes its members, so
+ * that their clocks agree again before a partition can separate them. */
+bool shared_clock_take_step(struct context *context);
+
+#endif
