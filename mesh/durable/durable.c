@@ -122,7 +122,8 @@ static void on_name_registered(void *self, const struct handler *handler)
     lost_reports_enable(&durable->env);
     orphan_review_name_seen(durable, &key, &entry);
     name_tombstones_note_login(durable, &key, entry.name.number);
-    /* Members of release 0.5.0 and files convey their clocks only in the numbers of their logins. */
+    /* Members of release 0.5.0 and files convey their clocks only in the numbers of their
+     * logins. */
     shared_clock_advance(durable->env.context, entry.name.number);
     if (entry.instance == durable->env.context->instance)
         return;

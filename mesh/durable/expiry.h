@@ -2,10 +2,10 @@
  *
  * Its client may be using another copy, on a node that this one cannot reach. The messages that
  * this copy has accepted must then last until the two merge. A session with a subscription
- * or a message is therefore *overdue* first: it still accepts messages and can be
- * resumed. It ends once a census that began after its expiry has passed, and has shown no other
- * copy. Without that proof, it ends after sessions.hint_window or when the node is full, and
- * `hints-dropped` reports it.
+ * or a message is therefore *overdue* first: it still accepts messages and can be resumed. It ends
+ * once a census that began after its expiry has passed, and has shown no other copy. Without that
+ * proof, it ends after sessions.hint_window or when the node is full, and `hints-dropped` reports
+ * it.
  * Memory: none beyond the session's record. */
 #ifndef WEFT_MESH_DURABLE_EXPIRY_H
 #define WEFT_MESH_DURABLE_EXPIRY_H

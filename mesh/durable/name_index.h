@@ -43,7 +43,8 @@ struct hashmap_key name_index_hash(const struct name_key *key);
 struct name_holders name_index_find(const struct durable *durable, const struct name_key *key,
                                     struct session_id session);
 
-/* Returns whether a member, or a lost node whose sessions are still awaited, lists the name from a login with that number or an earlier one. */
+/* Returns whether a member, or a lost node whose sessions are still awaited, lists the name from a
+ * login with that number or an earlier one. */
 bool name_index_has_login(const struct durable *durable, const struct name_key *key,
                           uint64_t number);
 

@@ -110,10 +110,10 @@ void named_login_begin(struct durable *durable, struct session *session)
 
 /* ---- completing ---- */
 
-/* Returns the number by which a login ranks. Numbers follow the shared clock, so that the later login
- * wins even if a partition hid the earlier one from it. A login counts from its arrival: while it
- * waits, its client may give up and log in elsewhere, and that later connection must not be
- * replaced. */
+/* Returns the number by which a login ranks. Numbers follow the shared clock, so that the later
+ * login wins even if a partition hid the earlier one from it. A login counts from its arrival:
+ * while it waits, its client may give up and log in elsewhere, and that later connection must not
+ * be replaced. */
 static uint64_t next_number(const struct durable *durable, const struct named_login *login,
                             uint64_t highest)
 {

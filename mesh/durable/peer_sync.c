@@ -42,8 +42,8 @@ void peer_sync_rejoin(struct durable *durable)
     }
 }
 
-/* A running cluster keeps its shared clock if a node joins with a wrong wall clock. Nodes that start
- * together cannot tell which of theirs is right, and agree on the latest. */
+/* A running cluster keeps its shared clock if a node joins with a wrong wall clock. Nodes that
+ * start together cannot tell which of theirs is right, and agree on the latest. */
 static void merge_clock(struct durable *durable, const struct durable_ack *ack)
 {
     struct context *context = durable->env.context;

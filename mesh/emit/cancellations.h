@@ -3,8 +3,9 @@
  * A merge unites the subscriptions of two copies of a session, so it would bring back one that the
  * client has ended on only one of them. Each SUBSCRIBE and UNSUBSCRIBE therefore gets a stamp, and
  * the later one wins. A stamp is the number of the connection's login times STAMPS_PER_MS, plus a
- * count of its requests. The time of the request would not do: a node that was frozen reads it after
- * the client has made later ones elsewhere. A subscription from a release without stamps has 0.
+ * count of its requests. The time of the request would not do: a node that was frozen reads it
+ * after the client has made later ones elsewhere. A subscription from a release without stamps has
+ * 0.
  * Memory: one block of MEMORY_INBOXES, of at most CANCELLATIONS_MAX rows. */
 #ifndef WEFT_MESH_EMIT_CANCELLATIONS_H
 #define WEFT_MESH_EMIT_CANCELLATIONS_H

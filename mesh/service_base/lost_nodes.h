@@ -134,8 +134,8 @@ uint64_t lost_nodes_first_expected(const struct service_env *env);
 /* Returns whether an operator has declared that node ended, and it has not returned since. */
 bool lost_nodes_is_removed(const struct service_env *env, uint64_t instance);
 
-/* Returns the latest shared time at which sessions.hint_window has ended for a node that has neither
- * returned nor ended since; 0: there is no such node. */
+/* Returns the latest shared time at which sessions.hint_window has ended for a node that has
+ * neither returned nor ended since; 0: there is no such node. */
 uint64_t lost_nodes_given_up_ms(const struct service_env *env);
 
 #endif

@@ -5,9 +5,10 @@
  * releases store without reading. All reports have one path, so that a review finds them, and
  * differ in their pseudo-session. Only the shards of members count.
  *
- * An ENDED record is listed while any node is absent, because that one has missed the end and will expect it. It is also listed while a member lists the node as expected. For example, a node
- * that is declared dead and then leaves is unknown to the membership of a joiner, which has taken
- * the report of its loss in between. The joiner lists it, and the others correct it. */
+ * An ENDED record is listed while any node is absent, because that one has missed the end and will
+ * expect it. It is also listed while a member lists the node as expected. For example, a node that
+ * is declared dead and then leaves is unknown to the membership of a joiner, which has taken the
+ * report of its loss in between. The joiner lists it, and the others correct it. */
 #include "mesh/service_base/lost_reports.h"
 
 #include "proto/envelope.h"

@@ -155,6 +155,7 @@ def ours_refused(root, path, target):
                    or room_of(target) in ("tests/sim", "mesh/base", "mesh/node")
                    or target in (STANDSTILL, "daemon/mqtt/mqtt_session.h", *SHARED, *PURE_COMMON)
                    or (path == "tests/sim/devices/inspect.c" and top == "mesh")  # narrows waivers
+                   or (path == "tests/sim/devices/name_trace.c" and top == "mesh")  # only prints
                    or (path == "tests/sim/core.c"  # nodes that are membership alone
                        and target in ("mesh/membership/membership.h",
                                       "mesh/membership/descriptors.h",

@@ -93,7 +93,8 @@ bool inspect_knows_session(const struct mesh *mesh, struct span key, struct sess
 bool inspect_routes_to(const struct mesh *mesh, struct span selector, struct session_id id,
                        bool is_latest);
 
-/* Visits the messages of all inboxes and hint queues, including replicas. A released session is no current copy, and is skipped. */
+/* Visits the messages of all inboxes and hint queues, including replicas. A released session is no
+ * current copy, and is skipped. */
 void inspect_messages(const struct mesh *mesh, inspect_message_fn *visit, void *state);
 
 /* Visits the messages that the node still routes for sessions that have left it. They have no key,

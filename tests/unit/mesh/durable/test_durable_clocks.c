@@ -1,5 +1,5 @@
-/* test_durable_clocks.c - a client's requests on two sides of a partition keep their order, whatever
- * has happened to the clocks of one side. */
+/* test_durable_clocks.c - a client's requests on two sides of a partition keep their order,
+ * whatever has happened to the clocks of one side. */
 #include "tests/unit/mesh/durable/devices.h"
 
 enum { NEAR = 0, FAR = 2, FAILOVER_MS = 15000, MERGE_MS = 20000, PAUSE_MS = 40000 };
