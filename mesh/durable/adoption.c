@@ -102,6 +102,17 @@ static struct session *reuse_session(struct durable *durable, struct named *froz
     return NULL;
 }
 
+/* Returns whether the receiver of a handover has got the session from another node instead. Its
+ * epoch is then higher although it lacks what this copy has accepted, so the two must merge. */
+static bool has_other_origin(const struct durable *durable, const struct named *hosted)
+{
+    const struct durable_name listed =
+        session_names_find(durable->env.directory, hosted->id, hosted->host.transfer.receiver).name;
+    return host_state_handover(durable, hosted) == HANDOVER_SENT &&
+           listed.number > hosted->host.name.number && listed.base_host != 0 &&
+           listed.base_host != durable->env.context->instance;
+}
+
 /* Returns whether the replica continues a session that this node has handed over. */
 static bool continues(const struct durable *durable, const struct named *named,
                       const struct named *hosted)
@@ -112,7 +123,7 @@ static bool continues(const struct durable *durable, const struct named *named,
            hosted->session->phase == SESSION_PHASE_OPEN &&
            (host_state_is_released(durable, hosted) ||
             (host_state_receiver(durable, hosted) == source->instance &&
-             host->transfer.kind == DURABLE_HANDOVER)) &&
+             host->transfer.kind == DURABLE_HANDOVER && !has_other_origin(durable, hosted))) &&
            state_codec_record(durable, named).epoch > hosted->session->epoch;
 }
 

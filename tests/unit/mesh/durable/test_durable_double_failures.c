@@ -265,3 +265,47 @@ Test(double_failures, a_file_that_is_ahead_does_not_cancel_the_will_of_the_adopt
     EXPECT_VALUES(witness, "offline");
     EXPECT_VALUES(devices_resume(0, DURABLE()), "1");
 }
+
+static void hold_requests(uint32_t from, uint32_t to, const struct message *message)
+{
+    struct span ops = message->body;
+    struct durable_op op;
+    enum error error;
+    while (to == holder && message->kind == KIND_REPLICATE &&
+           schema_group_next(&durable_op_schema, &ops, &op, &error)) {
+        if (op.type == DURABLE_TAKE)
+            cluster_hold(from, to, CHANNEL_FORWARD);
+    }
+}
+
+/* A login requests the session from its adopter, but then gets it from the newer replica on its own
+ * node, which fails too. The replica of that copy has a higher epoch than the one that the adopter
+ * has frozen for the handover, but lacks a message. Either node is the adopter in one run. */
+Test(double_failures, a_frozen_session_is_not_replaced_by_a_copy_of_another_origin)
+{
+    for (uint32_t first = 0; first < 2; first++, start_over()) {
+        cluster_nodes[HOST].config.copies_number = 2;
+        open_session();
+        holder = first;
+        third = 1 - first;
+        cluster_hold(HOST, holder, CHANNEL_FORWARD);
+        EMIT(emitters_open(HOST), "jobs/a", "2", .delivery = 1);
+        kill_node(HOST);
+        cluster_drop_held();
+        cluster_tap = hold_requests;
+        (void)devices_hello(third, DURABLE());
+        devices_await_adoption(1);
+        cluster_wait_ms(300);
+        cluster_tap = NULL;
+        cluster_hold(holder, third, CHANNEL_FORWARD);
+        uint32_t publisher = emitters_open(holder);
+        EMIT(publisher, "jobs/a", "3", .delivery = 1);
+        cluster_nodes[third].waits_to[holder] = 0;
+        cluster_release();
+        kill_node(third);
+        cluster_drop_held();
+        devices_await(publisher, KIND_EMITTED);
+        cluster_wait_ms(RECOVERY_MS);
+        cr_assert_not_null(strchr(devices_values(devices_resume(holder, DURABLE())), '3'));
+    }
+}
