@@ -16,6 +16,7 @@
 enum {
     SILENCE_MS = 5300, /* a client notices the end of its connection this late after a failure */
     TRANSIT_MS = 100,  /* and otherwise this late */
+    FOLLOWED_STEP_MS = 60000, /* see mesh/node/shared_clock.c */
     DESCRIPTION_BYTES = 48,
 };
 
@@ -36,6 +37,7 @@ struct deletions {
     struct fate subscriptions[DEVICES_MAX][SLOTS];
     struct message_fates *messages; /* [number - 1] */
     uint32_t messages_count;
+    uint64_t misled_ns; /* when a node last had a wrong wall clock that it must follow */
     uint64_t hints_dropped[INCIDENTS_NODES_MAX]; /* the counter at the node's last step */
     uint64_t counted_ns[INCIDENTS_NODES_MAX];    /* when it last rose */
 };
@@ -267,6 +269,18 @@ static enum defect defect_of(const struct fleet *fleet, struct inventory_item it
                : DEFECT_NONE;
 }
 
+/* Only their clocks order two logins whose nodes know nothing of each other. */
+static bool may_be_misordered(const struct fleet *fleet, const struct inventory_holding *holding)
+{
+    const struct incidents *incidents = &fleet->incidents;
+    const struct device *device = &fleet->devices[holding->item.device];
+    return fleet->deletions->misled_ns > incidents->period_ns && holding->role == INVENTORY_HOST &&
+           (device->fresh_ns >= incidents->period_ns ||
+            device->forfeited_ns >= incidents->period_ns) &&
+           is_in_last_session(fleet, holding) &&
+           (incidents->partition_ns == UINT64_MAX || incidents_overlap(incidents));
+}
+
 /* Returns whether the client has used a node whose name another process has too. */
 static bool has_used_namesake(const struct fleet *fleet, const struct device *device)
 {
@@ -332,6 +346,8 @@ static void on_deleted(struct fleet *fleet, const struct inventory_holding *hold
     fate->gone_ns = UINT64_MAX;
     fate->loss = (struct loss){ending_waiver(fleet, item, holding->node, fleet->world->now_ns),
                                defect_of(fleet, item)};
+    if (item.number == 0 && may_be_misordered(fleet, holding))
+        fate->loss.defect = DEFECT_CLOCK;
     if (holding->role == INVENTORY_HINTS && is_beyond_hint_window(fleet, holding->node))
         fate->loss.waiver = WAIVER_HINT_WINDOW;
     /* The client had ended this request, and its next one has been lost with a node. */
@@ -440,6 +456,9 @@ static void on_step(void *state, struct world *world, uint32_t node)
     if (dropped > deletions->hints_dropped[node])
         deletions->counted_ns[node] = world->now_ns;
     deletions->hints_dropped[node] = dropped;
+    int64_t error_ms = world->nodes[node].wall_offset_ms;
+    if (world->nodes[node].is_ready ? error_ms > 0 && error_ms <= FOLLOWED_STEP_MS : error_ms != 0)
+        deletions->misled_ns = world->now_ns;
     bool is_stopping = mesh_stage(core_mesh(core)) >= MESH_STOPPING;
     inventory_update(deletions->inventory, node, on_added, is_stopping ? on_lost : on_deleted);
 }
