@@ -194,6 +194,12 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
     } else if (emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner)) {
         /* The sender may have logged in elsewhere, and have written a newer value there. */
         retained_written(emitter, path->number, ERROR_CLUSTER_REPARTITION);
+    } else if (entry == emitter->window.routing && node == path->entries.first) {
+        /* Its message is still being routed in slices. A node that got only the value before a
+         * partition would take it for delivered, and its subscribers would keep the old one. */
+        path->written = NULL;
+        list_append(&emitter->retained.failed, &path->link);
+        emit_wake_in(emitter, EMIT_TIMER_RETAINED, allow_retries, 1);
     } else if (fields.clears) {
         retained_values_remove(emitter->env.topics, fields.path, path->number);
     } else {

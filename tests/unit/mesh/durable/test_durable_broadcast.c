@@ -203,3 +203,19 @@ Test(broadcast, a_burst_at_level_0_is_bounded_and_loses_nothing)
     cr_assert_eq(devices_total(COUNTER_emit_delivered), (uint64_t)MESSAGES * DEVICES);
     EMIT(publisher, "all", "pending at the end", .delivery = 0);
 }
+
+/* The publisher's node is cut off between two slices, for longer than values are remembered as
+ * skipped. The subscriber must get the value, as a message or when the nodes meet again. */
+Test(broadcast, a_retained_value_does_not_overtake_its_message)
+{
+    uint32_t ordinary = emitters_open(1);
+    SUBSCRIBE(ordinary, "all", .delivery = 1);
+    EMIT(publisher, "all", "1", .delivery = 1, .retain = true);
+    cluster_wait_ms(5);
+    EXPECT(ordinary, "");
+    cluster_cut_off(0);
+    cluster_wait_ms(30000);
+    cluster_heal(0);
+    cluster_wait_ms(20000);
+    cr_assert_not_null(strstr(emitters_received(ordinary), "all=1"));
+}
