@@ -21,6 +21,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/replay.h"
 #include "mesh/emit/routing_pause.h"
+#include "mesh/emit/session_routes.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
@@ -112,6 +113,8 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
         named_wake_login(durable, &named->key);
         return;
     }
+    if (is_replaced)
+        session_routes_note_merge(durable->emitter, named->id, durable->env.context->instance);
     handover_close(durable, named, is_replaced ? CLOSE_REASON_REPLACED : CLOSE_REASON_MOVED);
 }
 

@@ -472,7 +472,7 @@ static void follow_fate(struct emitter *emitter, struct route *route,
         at->is_host_down ? lost_hosts_fate(emitter, route->session, at) : FATE_UNREACHABLE;
     struct listed_name addressee = find_unhosted(emitter, route);
     bool is_unlisted = at->instance == 0 && addressee.instance == 0;
-    if (route->hints > 0)
+    if (route->hints > 0 || (route->is_merging && is_unlisted))
         addressee = hints_decode_address(route->address);
     else if (fate == FATE_REPLACED ||
              (at->is_host_down && fate == FATE_UNREACHABLE && addressee.instance == 0))
@@ -580,12 +580,27 @@ void session_routes_refuse(struct emitter *emitter, const struct transfer *trans
     }
 }
 
+void session_routes_note_merge(struct emitter *emitter, struct session_id session, uint64_t host)
+{
+    const struct directory *directory = emitter->env.directory;
+    struct route *route = emit_route_of(emitter, session);
+    const struct listed_name own = session_names_find(directory, session, host);
+    const struct listed_name rival = session_names_find_later(directory, own.key, own.name.number);
+    if (route == NULL || route->hints > 0 || !own.name.is_durable || rival.instance == 0 ||
+        session_id_equal(rival.session, session))
+        return;
+    route->is_merging = true;
+    route->expires_ns = end_of_window(emitter, emit_now_ns(emitter));
+    renew_address(emitter, route, host);
+}
+
 void session_routes_acknowledged(struct emitter *emitter, struct transfer *transfer)
 {
     struct target *target;
     while ((target = EMIT_ITEM(transfer->targets.first, target, of_transfer)) != NULL) {
         struct route *route = target->route;
         if (target->refusal == ERROR_MOVED) {
+            session_routes_note_merge(emitter, route->session, route->instance);
             park_route(emitter, route, true);
             continue;
         }

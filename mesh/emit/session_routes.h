@@ -43,4 +43,8 @@ void session_routes_wake(struct emitter *emitter, struct session_id session);
 /* Returns whether no node lists the session, or only a lost one that another has succeeded. */
 bool session_routes_has_ended(const struct emitter *emitter, struct session_id session);
 
+/* Remembers the session's name if it is merging into another session. It will then be unlisted, and
+ * the messages that still wait for it must go to that one instead of ending. */
+void session_routes_note_merge(struct emitter *emitter, struct session_id session, uint64_t host);
+
 #endif

@@ -281,6 +281,7 @@ struct route {
     struct emit_message *address; /* for its next hint; NULL: it has had none */
     uint64_t expires_ns;          /* the end of its hint window */
     bool has_group_hints;
+    bool is_merging;  /* see session_routes_note_merge */
     bool was_resumed; /* a live node has listed its session since its host was last lost */
     bool is_swept;    /* it was touched by a sweep */
 };

@@ -1,5 +1,6 @@
 /* test_durable_lost_hosts.c - messages for a session that moves while its publisher's node cannot
  * see all of its hosts. That node must neither take the session for ended nor address it twice. */
+#include "proto/durable.h"
 #include "tests/unit/mesh/cluster_disks.h"
 #include "tests/unit/mesh/durable/devices.h"
 
@@ -213,5 +214,41 @@ Test(lost_hosts, a_client_that_goes_back_to_its_old_session_misses_nothing)
     uint32_t device = devices_resume(FIRST, DURABLE());
     devices_emit(emitters_open(NEAR), 1, "1");
     heal(FIRST);
+    EXPECT_VALUES(device, "1");
+}
+
+static void hold_merge(uint32_t from, uint32_t to, const struct message *message)
+{
+    struct span ops = message->body;
+    struct durable_op op;
+    enum error error;
+    while (message->kind == KIND_REPLICATE &&
+           schema_group_next(&durable_op_schema, &ops, &op, &error)) {
+        if (op.transfer == DURABLE_MERGE)
+            cluster_hold(from, to, CHANNEL_FORWARD);
+    }
+}
+
+/* Only the new session has the subscription. It loses its name to the old one, and refuses the
+ * message while it is frozen for the merge. */
+Test(lost_hosts, a_message_that_a_merging_session_refuses_goes_to_the_winner)
+{
+    devices_start(3);
+    cluster_disconnect(devices_open(FIRST, DURABLE()));
+    partition(FIRST);
+    cluster_disconnect(devices_subscriber(NEAR, 1));
+    uint32_t device = devices_resume(FIRST, DURABLE()), publisher = emitters_open(SECOND);
+    cluster_tap = hold_merge;
+    cluster_heal(FIRST);
+    for (uint32_t ms = 0; cluster_nodes[NEAR].waits_to[FIRST] == 0; ms++) {
+        cr_assert_lt(ms, 15000);
+        cluster_wait_ms(1);
+    }
+    cluster_tap = NULL;
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(1500); /* the pause of routing has ended */
+    cluster_release_all();
+    devices_await(publisher, KIND_EMITTED);
+    cluster_wait_ms(1000);
     EXPECT_VALUES(device, "1");
 }
