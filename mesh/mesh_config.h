@@ -99,6 +99,7 @@ struct mesh_config {
     uint32_t hint_window_ms;     /* how long messages wait for an unreachable durable session */
     uint64_t hint_memory_max;    /* for those messages */
     uint32_t copies_number;      /* replicas of each session: 0 to 3 */
+    bool sessions_need_majority; /* sessions.safety: min_members nodes store each named session */
     uint32_t request_timeout_ms; /* when the caller names none */
     uint32_t emit_window;        /* emitted messages that await acknowledgement */
     uint32_t emit_slice;         /* sessions that a broadcast addresses per tick */
@@ -172,6 +173,14 @@ struct mesh_config {
 /* Sets the defaults of all numbers above. Strings and seed stay empty, and every client may do
  * everything. */
 void mesh_config_defaults(struct mesh_config *config);
+
+/* Returns how many replicas a named session gets if the cluster has enough nodes. */
+static inline uint32_t mesh_config_session_replicas(const struct mesh_config *config)
+{
+    bool needs_more =
+        config->sessions_need_majority && config->min_members > config->copies_number + 1;
+    return needs_more ? config->min_members - 1 : config->copies_number;
+}
 
 enum { MESH_CONFIG_ERRMSG_BYTES = 513 };
 
