@@ -7,8 +7,10 @@
 #include "mesh/sessions/session_table.h"
 
 enum {
-    PATIENCE_MS = 10000, /* a restart or a short cut is over by then */
-    SWEEP_MS = 1000,     /* sessions can still arrive by failover, or change their roles */
+    /* The majority's grace period for wills has been running for the seconds that this node took
+     * to notice, and clients need the rest of it to log in there. */
+    PATIENCE_MS = 2000,
+    SWEEP_MS = 1000, /* sessions can still arrive by failover, or change their roles */
     SWEPT_AT_ONCE = 512,
 };
 

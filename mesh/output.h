@@ -311,7 +311,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "resend what the client needs; if the reason names a limit, raise it")                       \
     /* values: clients, min_members */                                                             \
     X(MINORITY, warn, "minority", "clients min_members",                                           \
-      "The node has seen fewer members than writes.min_members for 10 s. It disconnects and "      \
+      "The node has seen fewer members than writes.min_members for 2 s. It disconnects and "      \
       "refuses named sessions, and users of grants without view_mesh.",                            \
       "clients continue on other nodes; restore the network or the missing members")               \
     /* texts: path, principal */                                                                   \

@@ -68,7 +68,7 @@ enum {
 
     /* A host waits for a member that holds its replicas: */
     REPLICA_LAZY_MS = 50,          /* before it sends acknowledgments, which a crash then repeats */
-    REPLICA_TIMEOUT_MS = 2000,     /* for progress; then it commits without that member */
+    REPLICA_TIMEOUT_MS = 2000,     /* for progress; then it gives that member up */
     REPLICA_BROKEN_MS = 100,       /* after their stream broke; then it begins another */
     REPLICA_REFUSED_MS = 3000,     /* after the member refused one replica; then it offers more */
     REPLICA_FULL_MS = 10000,       /* likewise, after it had no memory for the stream */
@@ -125,6 +125,9 @@ enum {
     /* Routing pauses at the end of a partition (routing_pause.c): */
     PAUSE_PARTITION_MS = 15000, /* nodes that were declared dead within it were behind one cut */
     PAUSE_REJOIN_MS = 5000,     /* it waits for all of them to return; then it surveys the rest */
+
+    /* With a majority, a node routes messages (routing_lease.c): */
+    ROUTING_LEASE_MS = 1500, /* for so long after a request that enough members have confirmed */
 
     /* A retained write stays in doubt (retained.c, replay.c): */
     RETAINED_RECENT_MS = 10000, /* other nodes may still lack it */
@@ -187,6 +190,8 @@ _Static_assert(LOST_PULL_MS == (int)SET_COLLECT_JOIN_MS, "a joiner awaits topics
 _Static_assert(RETAINED_LATE_MS > (int)SET_REPLY_MS, "a write has its outcome by then");
 
 /* Relations to failure detection. */
+_Static_assert(ROUTING_LEASE_MS <= DETECTION_MIN_MS,
+               "a node stops routing before others confirm subscriptions without it");
 _Static_assert(STALL_SUSPECTED_MS <= DETECTION_MIN_MS,
                "a node notices each stall during which its sessions may have been adopted");
 _Static_assert(LOGIN_DOUBT_MS >= DETECTION_TYPICAL_MS && LOGIN_TIMEOUT_MS > DETECTION_TYPICAL_MS,

@@ -55,6 +55,8 @@ FIELDS(durable_op) = {
     FIELD(durable_op, 23, total, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_op, 27, kept_bytes, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_op, 30, gaps, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(durable_op, 31, served_version, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_op, 32, epoch, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA_COMPILED(durable_op);
 
@@ -88,6 +90,8 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 35, cancellations, BYTES, OPTIONAL, UINT16_MAX),
     FIELD(durable_record, 36, first_number, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 37, must_release, BOOL, OPTIONAL, 0),
+    FIELD(durable_record, 38, served_number, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_record, 39, served_version, UINT, OPTIONAL, UINT64_MAX),
     FIELD(durable_record, 40, held_subscriptions, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 41, held_registrations, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 42, restored_ms, UINT, OPTIONAL, UINT64_MAX),

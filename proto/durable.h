@@ -85,6 +85,14 @@ enum durable_op_type {
     DURABLE_POSTPONE = 30,
     /* Begins a block of a file that was written before the previous block had been synced. */
     DURABLE_TENTATIVE = 31,
+    /* Asks whether the receiver has a copy of the name `bytes` that is later than the sender's, by
+     * `number`, `served_version`, `epoch` and `version`. */
+    DURABLE_POLL = 40,
+    DURABLE_VOTE = 41, /* answers the POLL `handle` for the name `bytes`: the sender has none */
+    /* Asks whether the receiver's members have the hash `number`, and with `is_fresh`, whether all
+     * its copies of lost nodes' sessions have reached a host. */
+    DURABLE_LEASE = 42,
+    DURABLE_LEASED = 43, /* confirms the LEASE `handle` */
 };
 
 /* Why a STATE transfers the session to its receiver. */
@@ -129,6 +137,9 @@ struct durable_op {
     uint64_t until_ms; /* the deadline for starting it, on the receiver's clock */
     /* PIECE. In a file, the pieces of one operation also have the same `number`. */
     uint32_t offset, total;
+    /* POLL, as in struct durable_record: */
+    uint64_t served_version;
+    uint32_t epoch;
 };
 
 /* A group: what a named session consists of, besides its inbox. */
@@ -163,6 +174,9 @@ struct durable_record {
     struct span pushed;
     uint32_t held_subscriptions, held_registrations; /* as in struct session_record */
     uint64_t restored_ms;
+    /* The last login, and the version of this copy when it left that login's node. 0: they are
+     * `number` and the operation's `version`. */
+    uint64_t served_number, served_version;
 };
 
 /* Follows the fields of a subscription in its group of a record. Clients never receive it. */

@@ -12,6 +12,7 @@
 #include "mesh/durable/orphan_review.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/replicator.h"
+#include "mesh/durable/revision.h"
 #include "mesh/durable/session_backup.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/unhosted.h"
@@ -238,12 +239,14 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     state_codec_restore_intents(durable, recipient, named->replica.intents, is_handover);
     bool is_member = has_group(record.subscriptions);
     const struct durable_name name = adopted_name(durable, named, &record, is_handover);
+    const struct revision revision = revision_of_replica(named, &record);
     if (!named_promote(durable, named, session)) { /* the record's spans are invalid after it */
         sessions_close(durable->env.sessions, session, CLOSE_REASON_MOVED, (struct span){0});
         return false;
     }
     struct hosted_part *host = &named->host;
     host->name = name;
+    host->revision = revision;
     host->name.is_durable = session->is_durable;
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     recipient->may_be_outdated = !is_handover && may_accept_unmatched(durable, recipient, source);
@@ -359,11 +362,14 @@ static bool dismiss_offer(struct durable *durable, struct named *named, struct n
         return false;
     const struct durable_record record = state_codec_record(durable, named);
     merge_overrides(durable, hosted->session, &record);
-    peer_stream_send(durable, named->replica.source->instance,
-                     &(struct durable_op){.type = DURABLE_RELEASE,
-                                          .handle = named->replica.source_handle,
-                                          .version = named->version,
-                                          .is_whole = true});
+    /* The orphan is part of a quorum until this copy has its own. Its node repeats the offer. */
+    if (durable->quorum.replicas == 0 ||
+        (!hosted->host.is_unreplicated && hosted->host.arriving == 0))
+        peer_stream_send(durable, named->replica.source->instance,
+                         &(struct durable_op){.type = DURABLE_RELEASE,
+                                              .handle = named->replica.source_handle,
+                                              .version = named->version,
+                                              .is_whole = true});
     named_destroy(durable, named);
     return true;
 }
@@ -385,7 +391,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
         return;
     }
     if (is_able && kind == DURABLE_MERGE && hosted != NULL &&
-        !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER) {
+        merge_is_possible(durable, hosted, named)) {
         if (dismiss_offer(durable, named, hosted))
             return;
         /* A source that has just returned may not know that a fresh login has discarded its copy. A
@@ -515,7 +521,7 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
         count(durable->env.context, COUNTER_sessions_adopted);
     } else if (hosted == NULL) {
         discard(durable, named);
-    } else if (host_state_is_frozen(durable, hosted) || hosted->host.life == HOST_OVER) {
+    } else if (!merge_is_possible(durable, hosted, named)) {
         return false;
     } else if (replaces(durable, named, hosted)) {
         end_replaced(durable, hosted);

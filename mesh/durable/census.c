@@ -31,11 +31,17 @@ bool census_has_passed(const struct durable *durable, uint64_t number)
     return number <= durable->census.passed;
 }
 
+uint64_t census_members(const struct durable *durable)
+{
+    uint64_t sum = 0;
+    for (const struct node *node = NULL; (node = peers_next(durable->env.peers, node)) != NULL;)
+        sum += node->instance;
+    return sum << 1 | 1;
+}
+
 uint64_t census_view(const struct durable *durable)
 {
-    const struct node *node = NULL;
     const struct durable_peer *peer;
-    uint64_t sum = 0;
     /* A node that has just returned must see the caller's tombstones before they are removed. */
     if (lost_nodes_first_expected(&durable->env) != 0 ||
         !directory_is_synced(durable->env.directory))
@@ -52,9 +58,7 @@ uint64_t census_view(const struct durable *durable)
             peer_stream_is_silent(durable, peer, CENSUS_SILENT_MS))
             return CENSUS_INCOMPLETE;
     }
-    while ((node = peers_next(durable->env.peers, node)) != NULL)
-        sum += node->instance;
-    return sum << 1 | 1;
+    return census_members(durable);
 }
 
 void census_members_changed(struct durable *durable)

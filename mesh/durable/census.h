@@ -38,6 +38,9 @@ bool census_has_passed(const struct durable *durable, uint64_t number);
 enum { CENSUS_INCOMPLETE = 2 };
 uint64_t census_view(const struct durable *durable);
 
+/* Returns a hash of the members, including this node. O(members). */
+uint64_t census_members(const struct durable *durable);
+
 /* Abandons the running census, because a node has joined or is gone. */
 void census_members_changed(struct durable *durable);
 

@@ -36,6 +36,20 @@ static uint32_t count_staying(const struct durable *durable)
     return staying;
 }
 
+/* Returns whether the staying members cannot commit sessions without this node, whose file must
+ * then keep them. */
+static bool keeps_file(const struct durable *durable)
+{
+    return durable->quorum.replicas > 0 && durable->env.context->config->persists_topics &&
+           (count_staying(durable) <= durable->quorum.replicas || durable->sync.lacks_members);
+}
+
+/* Counts the members that take over what this node has. */
+static uint32_t count_successors(const struct durable *durable)
+{
+    return keeps_file(durable) ? 0 : count_staying(durable);
+}
+
 bool departure_has_staying_member(const struct durable *durable)
 {
     return count_staying(durable) > 0;
@@ -63,8 +77,7 @@ static bool is_resumable(const struct durable *durable, const struct named *name
 /* Returns whether a hosted session or its will would be lost if this node stopped now. */
 static bool is_at_risk(const struct durable *durable, const struct named *named)
 {
-    bool has_will =
-        named->session->terms->has_will && durable->env.context->config->copies_number > 0;
+    bool has_will = named->session->terms->has_will && durable_replicas_wanted(durable) > 0;
     return named->host.is_stored && (is_resumable(durable, named) || has_will) &&
            !has_staying_copy(durable, named, is_resumable(durable, named));
 }
@@ -73,10 +86,12 @@ static bool has_handed_over(const struct durable *durable, uint32_t staying)
 {
     const struct durable_peer *peer;
     const struct named *named;
-    if (durable->unhosted > 0 || durable->replica_scan.is_running)
+    if (durable->unhosted > 0 || durable->replica_scan.is_running ||
+        (durable->quorum.replicas > 0 && durable->orphans.count > 0))
         return false;
     for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
-        bool has_other_holder = staying > (member_status_is_staying(peer) ? 1U : 0U);
+        bool has_other_holder = staying > (member_status_is_staying(peer) ? 1U : 0U) &&
+                                staying > durable->quorum.replicas;
         if (peer->in.replicas > 0 && has_other_holder && member_status_is_supported(durable, peer))
             return false;
     }
@@ -152,7 +167,7 @@ static void drop_saved(struct durable *durable, uint32_t count)
 bool departure_advance(struct durable *durable, bool has_clients)
 {
     struct departure *departure = &durable->departure;
-    uint32_t staying = count_staying(durable);
+    uint32_t staying = count_successors(durable);
     bool is_empty = !has_clients && durable->migration.count == 0 &&
                     (staying == 0 || has_handed_over(durable, staying));
     bool is_saved = false;
@@ -189,7 +204,7 @@ uint32_t departure_finish(struct durable *durable)
 {
     struct departure *departure = &durable->departure;
     struct named *named;
-    bool was_draining = departure->is_draining, has_staying = count_staying(durable) > 0;
+    bool was_draining = departure->is_draining, has_staying = count_successors(durable) > 0;
     uint32_t at_risk = durable->unhosted;
     departure->is_draining = false;
     if (was_draining && has_staying)
@@ -205,7 +220,7 @@ uint32_t departure_finish(struct durable *durable)
         named_drop_from_file(durable, named);
     /* A lost member may only be cut off, and then the cluster goes on without these sessions. */
     bool cluster_continues = has_staying || durable->env.lost_nodes->is_unreplaced;
-    return was_draining && cluster_continues ? at_risk : 0;
+    return was_draining && cluster_continues && !keeps_file(durable) ? at_risk : 0;
 }
 
 /* ---- staying members ---- */

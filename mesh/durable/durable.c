@@ -15,8 +15,10 @@
 #include "mesh/durable/orphan_review.h"
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/peer_sync.h"
+#include "mesh/durable/quorum.h"
 #include "mesh/durable/replica_store.h"
 #include "mesh/durable/replicator.h"
+#include "mesh/durable/routing_lease.h"
 #include "mesh/durable/session_backup.h"
 #include "mesh/durable/shard_file.h"
 #include "mesh/durable/survivors.h"
@@ -179,7 +181,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     slots_init(&durable->peers, memory);
     hashmap_init_trusted(&durable->by_handle, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->by_key, memory, MEMORY_TABLES, salt);
-    hashmap_init_trusted(&durable->orphans_by_key, memory, MEMORY_TABLES, salt);
+    hashmap_init_trusted(&durable->replicas_by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->offered, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->logins_by_key, memory, MEMORY_TABLES, salt);
     hashmap_init_trusted(&durable->peers_by_instance, memory, MEMORY_TABLES, salt);
@@ -197,6 +199,8 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     durable->by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));
     if (durable->by_slot == NULL)
         durable_destroy(&durable);
+    else
+        quorum_configure(durable);
     return durable;
 }
 
@@ -234,7 +238,7 @@ void durable_destroy(struct durable **durable)
     slots_clear(&self->peers);
     hashmap_clear(&self->by_handle);
     hashmap_clear(&self->by_key);
-    hashmap_clear(&self->orphans_by_key);
+    hashmap_clear(&self->replicas_by_key);
     hashmap_clear(&self->offered);
     hashmap_clear(&self->logins_by_key);
     hashmap_clear(&self->peers_by_instance);
@@ -315,7 +319,7 @@ uint32_t durable_sessions_due(const struct durable *durable)
     bool has_peer = false;
     for (uint32_t slot = 0; !has_peer && (peer = slots_next(&durable->peers, &slot)) != NULL;)
         has_peer = peer->is_member && peer->has_streams;
-    bool can_replicate = has_peer && durable->env.context->config->copies_number > 0;
+    bool can_replicate = has_peer && durable_replicas_wanted(durable) > 0;
     bool is_counting = durable->hosted_scan.is_running || durable->replica_scan.is_running;
     return durable->unhosted + (can_replicate ? durable->unreplicated : 0) + is_counting;
 }
@@ -556,7 +560,7 @@ bool durable_has_work(const struct durable *durable)
 {
     return durable->has_work ||
            (!chain_is_empty(&durable->passing) && has_passed_settlement(durable)) ||
-           durable->sync.lacks_members != lacks_members(durable);
+           durable->sync.lacks_members != lacks_members(durable) || routing_lease_is_due(durable);
 }
 
 static void commit(struct durable *durable)
@@ -583,6 +587,7 @@ static void commit(struct durable *durable)
 
 static void update_node(struct durable *durable)
 {
+    quorum_configure(durable);
     if (durable->sync.lacks_members != lacks_members(durable)) {
         durable->sync.lacks_members = !durable->sync.lacks_members;
         if (!durable->sync.lacks_members && durable->stage != DURABLE_STARTING)
@@ -612,6 +617,10 @@ static void update_node(struct durable *durable)
         isolation_update(durable);
     if (durable->has_new_peers)
         replicator_choose_targets(durable);
+    if (durable->quorum.is_repairing)
+        quorum_update(durable);
+    if (durable->quorum.is_majority)
+        routing_lease_update(durable);
     if (durable->orphans.count > 0 || durable->status.own.is_adopting)
         adoption_update(durable);
     if (durable->sync.phase != SYNC_DONE)
@@ -771,6 +780,8 @@ void durable_leave(struct durable *durable)
 bool durable_is_flushed(const struct durable *durable)
 {
     const struct named *named;
+    if (durable->quorum.replicas > 0 && durable->sync.lacks_members)
+        return true; /* nothing more can commit, and all that has is on enough nodes */
     if (durable_is_placing(durable) || !chain_is_empty(&durable->committing) ||
         durable->emitter->window.left_behind > 0 || !hint_queues_are_flushed(durable) ||
         (durable->by_key.count > 0 && peer_stream_committed(durable) < durable->stop_ticket))

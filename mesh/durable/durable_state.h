@@ -33,6 +33,9 @@ enum {
 /* For outbox_charge: looking at a session, and opening, sending or closing one. */
 enum { VISIT_WORK = 8, MOVE_WORK = 200 };
 
+/* Marks the handle of a transfer that must not replace the receiver's replica of the session. */
+#define TRANSFER_HANDLE_BIT (UINT64_C(1) << 63)
+
 #define PPM UINT64_C(1000000)
 
 /* A pass over all sessions and replicas, in slices. */
@@ -63,6 +66,28 @@ struct state_cursor {
 struct holder {
     struct durable_peer *peer;
     uint64_t ticket; /* of its first, whole state; 0: not written yet */
+};
+
+/* How much a copy knows of its client; see revision.h. */
+struct revision {
+    uint64_t number, version; /* of a login, and of the session on that login's node */
+};
+
+/* The votes for one copy of a name; see ballot.h. */
+struct ballot {
+    uint64_t id; /* 0: it has not begun */
+    struct revision revision;
+    uint64_t resend_ns;
+    uint32_t pause_ms, count;
+    uint64_t voters[TARGETS_OF_BUCKET_MAX];
+};
+
+/* See routing_lease.h. */
+struct routing_lease {
+    uint64_t requested_ns; /* of the last request that enough members have granted */
+    uint64_t renew_ns;
+    uint64_t seq;     /* of the last message before the last request */
+    uint64_t barrier; /* that followed the first grants; 0: there were none yet */
 };
 
 /* The life of a hosted session; host_state.h has the diagram. */
@@ -109,6 +134,7 @@ struct hosted_part {
         uint64_t number, census; /* of a tombstone that is yet to be applied; 0: none */
         uint64_t merged; /* the first login of the newest other session that has merged into it */
     } revived;           /* see name_tombstones_apply */
+    struct revision revision; /* unless `name.is_served` */
     struct overdue overdue;
     uint64_t will_ns, grace_ns;
     uint64_t outlast_ns;   /* until then, it keeps its name against a session that it replaced */
@@ -149,7 +175,8 @@ struct replica_part {
     bool is_overflow;  /* it is an orphan that was due, but did not fit */
     bool is_continued; /* a host has adopted or merged this very state, or a later one */
     struct list_node in_orphans;
-    struct named *next_orphan; /* with the same name */
+    struct named *next; /* replica with the same name */
+    struct ballot ballot;
     struct list_node in_returning;
     /* Of a hint queue, which is never among the orphans; see hint_queues.h: */
     struct list_node in_queues;
@@ -199,6 +226,7 @@ struct durable_peer {
     bool had_replicas; /* here, when it was lost */
     bool is_gone;      /* it never returns */
     uint64_t lost_ns;  /* when it ceased to be a member */
+    uint64_t lease_ns; /* of the last request for a routing lease that it has granted */
     struct list_node in_active;
     struct member_status status; /* zeroed until it has published one */
     struct migration_target push;
@@ -257,6 +285,7 @@ struct named_login {
     bool gone_is_fresh;                         /* .. even if they reappear */
     uint64_t barrier; /* after which the directory has every earlier login; 0: none */
     bool has_slot;    /* this node hosted the name, so a new session only replaces another */
+    struct ballot ballot;
     struct deadline timer;
     struct list_node in_awake;
 };
@@ -311,7 +340,8 @@ struct durable {
     struct slots named;
     struct hashmap by_handle; /* by source and handle; hosted ones have this node as the source */
     struct hashmap by_key;    /* hosted ones */
-    struct named **by_slot;   /* hosted ones, by their session's slot */
+    struct hashmap replicas_by_key; /* the first of each name */
+    struct named **by_slot;         /* hosted ones, by their session's slot */
     struct list awake;
     struct named_scan wake_scan;
     uint32_t unreplicated;
@@ -347,12 +377,11 @@ struct durable {
     struct op_chunk *spent; /* a link may refer to them until the pull ends */
     uint64_t stop_ticket;
 
-    struct list orphans;           /* replicas whose source is lost */
-    struct hashmap orphans_by_key; /* the first of each name */
-    struct hashmap offered;        /* those that were sent to a host, by handle */
-    uint32_t unhosted;             /* of these, those that no live node is known to host */
-    uint32_t overflow;             /* of these, those that did not fit */
-    uint64_t overflow_log_ns;      /* when they may be logged again */
+    struct list orphans;      /* replicas whose source is lost */
+    struct hashmap offered;   /* those that were sent to a host, by handle */
+    uint32_t unhosted;        /* of these, those that no live node is known to host */
+    uint32_t overflow;        /* of these, those that did not fit */
+    uint64_t overflow_log_ns; /* when they may be logged again */
     uint64_t orphans_iteration;
     uint64_t adoption_barrier;   /* covers earlier adoptions .. */
     uint32_t adoption_uncovered; /* .. but not so many */
@@ -391,6 +420,14 @@ struct durable {
         uint64_t ticket, placed;   /* of the last change, and of the last queue for a new holder */
         uint64_t review_ns;
     } hints;
+
+    struct {
+        uint32_t replicas; /* without which nothing commits; see quorum.h */
+        bool is_majority;  /* with their host, they are writes.min_members nodes */
+        bool is_repairing; /* a change that has not committed may lack some of them */
+        uint64_t ticket;   /* earlier ones commit only together with it */
+    } quorum;
+    struct routing_lease lease;
 
     struct census census;
     uint64_t
@@ -485,6 +522,17 @@ static inline bool durable_is_adopting(const struct durable *durable)
 static inline bool durable_is_placing(const struct durable *durable)
 {
     return durable->placing.count > 0 || durable->hosted_scan.is_running;
+}
+
+static inline uint32_t durable_replicas_wanted(const struct durable *durable)
+{
+    return mesh_config_session_replicas(durable->env.context->config);
+}
+
+/* Returns whether too few members can take replicas. All buckets have equally many targets. */
+static inline bool durable_lacks_replicas(const struct durable *durable)
+{
+    return durable->targets[0].count < durable->quorum.replicas;
 }
 
 /* Returns when to look again at something that has been awaited since then: soon at first. */

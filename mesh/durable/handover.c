@@ -402,7 +402,7 @@ static bool awaits_replica(const struct durable *durable, const struct settlemen
     const struct named *named = named_find_handle(durable, settlement->release.copy);
     const struct durable_peer *sender = durable_peer_of(durable, settlement->release.instance);
     return named != NULL && named->host.is_unreplicated && sender != NULL &&
-           sender->out.full_until_ns == 0 && durable->env.context->config->copies_number > 0 &&
+           sender->out.full_until_ns == 0 && durable_replicas_wanted(durable) > 0 &&
            durable_now_ns(durable) < settlement->release.replica_ns;
 }
 

@@ -33,6 +33,7 @@ struct hint_queue {
     uint64_t bytes;      /* of the messages that it was the first to hold */
     uint64_t ring_bytes; /* as charged */
     uint64_t placed;     /* the ticket with which its current holders have it */
+    uint64_t ticket;     /* of its last change */
     struct state_cursor replicated;
     bool has_shrunk; /* since it was last written to them */
     uint32_t holder_count;
@@ -126,7 +127,7 @@ static void mark_dirty(struct durable *durable, struct hint_queue *queue)
 {
     if (!list_has(&durable->hints.dirty, &queue->in_dirty))
         list_append(&durable->hints.dirty, &queue->in_dirty);
-    durable->awaited = durable->hints.ticket = durable->ticket;
+    durable->awaited = durable->hints.ticket = queue->ticket = durable->ticket;
     durable->has_output = true;
 }
 
@@ -185,7 +186,7 @@ struct holder_choice {
 static struct holder_choice choose_holders(const struct durable *durable)
 {
     struct holder_choice choice;
-    uint32_t copies = durable->env.context->config->copies_number;
+    uint32_t copies = durable_replicas_wanted(durable);
     if (copies == 0 && durable->stage >= DURABLE_LEAVING)
         copies = 1; /* which adopts the hints when this node has left */
     choice.count =
@@ -235,7 +236,8 @@ static void release_holders(struct durable *durable, struct hint_queue *queue,
                             const struct holder_choice *choice)
 {
     bool is_empty = queue->named->replica.inbox.count == 0;
-    bool is_safe = choice->count > 0 && is_placed(durable, queue, choice) &&
+    bool is_safe = choice->count > 0 && choice->count >= durable->quorum.replicas &&
+                   is_placed(durable, queue, choice) &&
                    queue->placed <= durable->emitter->committed;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < queue->holder_count; i++) {
@@ -289,6 +291,15 @@ void hint_queues_flush(struct durable *durable)
     }
     if (durable->hints.adopted.count == 0)
         hashmap_clear(&durable->hints.adopted);
+}
+
+void hint_queues_resend(struct durable *durable)
+{
+    for (struct hint_queue *queue = queue_at(durable->hints.queues.first); queue != NULL;
+         queue = queue_at(queue->link.next)) {
+        if (queue->ticket > durable->emitter->committed)
+            mark_dirty(durable, queue);
+    }
 }
 
 bool hint_queues_refused(struct durable *durable, struct durable_peer *peer, uint64_t handle)

@@ -18,6 +18,9 @@ void hint_queues_update(struct durable *durable);
 /* Writes the changed queues to their holders. Call it before replicator_flush. */
 void hint_queues_flush(struct durable *durable);
 
+/* Makes the next flush replace the lost holders of the queues whose changes have not committed. */
+void hint_queues_resend(struct durable *durable);
+
 /* Handles a member's refusal of a replica. Returns false if the handle is not that of a queue. */
 bool hint_queues_refused(struct durable *durable, struct durable_peer *peer, uint64_t handle);
 

@@ -5,8 +5,11 @@
 #include "mesh/durable/expiry.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
+#include "mesh/durable/name_index.h"
 #include "mesh/durable/named.h"
+#include "mesh/durable/revision.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/durable/will.h"
 #include "mesh/emit/cancellations.h"
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/inbox_limits.h"
@@ -253,6 +256,58 @@ static bool is_new_message(const struct durable *durable, struct marks *marks,
            (marks_find(marks, origin) != NULL || mark_expiry_is_kept(durable, origin));
 }
 
+/* Returns whether the client must continue from the replica's inbox instead of the hosted one. */
+static bool has_later_revision(const struct durable *durable, const struct named *hosted,
+                               const struct named *replica)
+{
+    if (!durable->quorum.is_majority || hosted->host.life != HOST_OFFLINE ||
+        !session_id_equal(hosted->id, replica->id))
+        return false;
+    const struct durable_record record = state_codec_record(durable, replica);
+    return record.expiry_s > 0 &&
+           revision_is_later(revision_of_replica(replica, &record), revision_of_hosted(hosted));
+}
+
+bool merge_is_possible(const struct durable *durable, const struct named *hosted,
+                       const struct named *replica)
+{
+    /* Messages on their way to other members of a group refer to positions in the hosted inbox. */
+    return !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER &&
+           (named_recipient(durable, hosted)->reassigning == 0 ||
+            !has_later_revision(durable, hosted, replica));
+}
+
+/* Exchanges the two inboxes, so that the merge appends the hosted one to the replica's. Otherwise
+ * the client would receive again what it has acknowledged, or under other packet identifiers. */
+static void take_revision(struct durable *durable, struct named *into, struct named *replica,
+                          const struct durable_record *record)
+{
+    struct emitter *emitter = durable->emitter;
+    struct recipient *recipient = named_recipient(durable, into);
+    struct hosted_part *host = &into->host;
+    const struct inbox earlier = recipient->inbox;
+    recipient->inbox = replica->replica.inbox;
+    replica->replica.inbox = earlier;
+    marks_open_gaps(&recipient->inbox.marks);
+    marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
+    recipient_restart(emitter, recipient);
+    recipient->has_stranded = true;
+    window_cancel_unrouted(emitter, recipient, 0);
+    while (recipient->keys.first != NULL)
+        window_remove_key(emitter, recipient,
+                          CONTAINER_OF(recipient->keys.first, struct window_key, of_recipient));
+    state_codec_restore_intents(durable, recipient, replica->replica.intents, false);
+    if (record->will.bytes == 0 || host->name.is_served)
+        will_drop(durable, into);
+    host->revision = revision_of_replica(replica, record);
+    host->name.is_served = false;
+    if (host->name.is_fresh && host->name.fresh_number == 0)
+        host->name.fresh_number = host->name.number;
+    host->name.number = record->number > host->name.number ? record->number : host->name.number;
+    (void)name_index_register(durable, into, &host->name); /* without memory, it ranks lower */
+    named_rewrite(durable, into);
+}
+
 bool merge_would_add(const struct durable *durable, const struct named *hosted,
                      const struct named *replica, enum durable_offer offer)
 {
@@ -260,12 +315,17 @@ bool merge_would_add(const struct durable *durable, const struct named *hosted,
     const struct inbox *from = &replica->replica.inbox;
     if (host_state_ends_here(durable, hosted))
         return false;
+    if (has_later_revision(durable, hosted, replica))
+        return true;
     for (uint64_t at = from->first; at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);
         if (entry != NULL && entry->message != NULL && !entry->is_replay &&
             is_new_message(durable, marks, from, entry, offer))
             return true;
     }
+    /* With a majority, the latest revision has all confirmed requests. */
+    if (durable->quorum.is_majority && offer == DURABLE_CAUTIOUS_OFFER)
+        return false;
     const struct durable_record record = state_codec_record(durable, replica);
     return has_later_request(durable, hosted, &record);
 }
@@ -292,6 +352,10 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     const struct inbox *from = &replica->replica.inbox;
     const struct durable_record record = state_codec_record(durable, replica);
     merge_mark_sent(&replica->replica.inbox, &record);
+    if (has_later_revision(durable, into, replica)) {
+        expiry_merge(durable, into, &record);
+        take_revision(durable, into, replica, &record);
+    }
     if (!session_id_equal(into->id, replica->id) || inherit_positions(emitter, recipient, from) ||
         record.must_release) {
         release_positions(recipient);
@@ -324,8 +388,9 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     uint32_t epoch = record.epoch;
     if (session_id_equal(into->id, replica->id))
         merge_overrides(durable, into->session, &record);
-    if (session_id_equal(into->id, replica->id) && epoch == into->host.name.base_epoch &&
-        into->host.name.base_version != 0 && replica->version > into->host.name.base_version)
+    if (!durable->quorum.is_majority && session_id_equal(into->id, replica->id) &&
+        epoch == into->host.name.base_epoch && into->host.name.base_version != 0 &&
+        replica->version > into->host.name.base_version)
         release_keys(durable, recipient, replica->replica.intents);
     /* Publishers' nodes send their pending messages again only when the epoch rises. They may have
      * last sent them for the other copy's epoch, so this one must exceed that. */

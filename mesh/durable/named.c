@@ -51,7 +51,8 @@ static struct named *allocate(struct durable *durable)
 struct named *named_new_replica(struct durable *durable, struct durable_peer *source,
                                 uint64_t source_handle)
 {
-    struct named *named = allocate(durable);
+    struct hashmap *by_key = &durable->replicas_by_key;
+    struct named *named = hashmap_reserve(by_key, by_key->count + 1) ? allocate(durable) : NULL;
     if (named == NULL)
         return NULL;
     named->replica = (struct replica_part){.source = source, .source_handle = source_handle};
@@ -101,12 +102,41 @@ void named_keep(struct durable *durable, struct span *kept, struct span bytes)
     *kept = span_of(memcpy(copy, bytes.data, bytes.bytes), bytes.bytes);
 }
 
+static void unlink_replica(struct durable *durable, struct named *named)
+{
+    struct named *at = named_first_replica(durable, &named->key), *next = named->replica.next;
+    named->replica.next = NULL;
+    if (at == named) {
+        hashmap_remove(&durable->replicas_by_key, name_index_hash(&named->key));
+        if (next != NULL &&
+            !hashmap_put(&durable->replicas_by_key, name_index_hash(&named->key), next->slot))
+            require_memory_failed();
+        return;
+    }
+    while (at != NULL && at->replica.next != named)
+        at = at->replica.next;
+    if (at != NULL)
+        at->replica.next = next;
+}
+
+void named_set_key(struct durable *durable, struct named *named, const struct name_key *key)
+{
+    if (memcmp(&named->key, key, sizeof *key) == 0)
+        return;
+    unlink_replica(durable, named);
+    named->key = *key;
+    named->replica.next = named_first_replica(durable, key);
+    if (!hashmap_put(&durable->replicas_by_key, name_index_hash(key), named->slot))
+        require_memory_failed();
+}
+
 /* Frees the replica's part, except its inbox. */
 static void clear_replica(struct durable *durable, struct named *named)
 {
     struct replica_part *replica = &named->replica;
     unhosted_withdraw(durable, named);
     named_set_orphan(durable, named, false, 0);
+    unlink_replica(durable, named);
     if (replica->offered_ns != 0)
         hashmap_remove(&durable->offered, own_key(durable, named->handle));
     list_remove(&durable->returning, &replica->in_returning);
@@ -229,7 +259,7 @@ struct named *named_find_replica(const struct durable *durable, const struct dur
 
 struct named *named_find_handle(const struct durable *durable, uint64_t handle)
 {
-    return find(durable, &durable->by_handle, own_key(durable, handle));
+    return find(durable, &durable->by_handle, own_key(durable, handle & ~TRANSFER_HANDLE_BIT));
 }
 
 struct named *named_find_key(const struct durable *durable, const struct name_key *key)
@@ -237,9 +267,17 @@ struct named *named_find_key(const struct durable *durable, const struct name_ke
     return find(durable, &durable->by_key, name_index_hash(key));
 }
 
+struct named *named_first_replica(const struct durable *durable, const struct name_key *key)
+{
+    return find(durable, &durable->replicas_by_key, name_index_hash(key));
+}
+
 struct named *named_find_orphan(const struct durable *durable, const struct name_key *key)
 {
-    return find(durable, &durable->orphans_by_key, name_index_hash(key));
+    struct named *named = named_first_replica(durable, key);
+    while (named != NULL && !list_has(&durable->orphans, &named->replica.in_orphans))
+        named = named->replica.next;
+    return named;
 }
 
 bool named_note_offer(struct durable *durable, struct named *named)
@@ -298,7 +336,7 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
         return;
     named_mark_unsaved(durable, named);
     if (host->holder_count == 0 && !host->must_place && !named_commit_is_blocked(durable) &&
-        !durable->env.context->config->syncs_always)
+        !durable->env.context->config->syncs_always && durable->quorum.replicas == 0)
         return;
     if ((change & RECIPIENT_CHANGED_LAZILY) == 0) {
         if (host->dirty != &durable->urgent)
@@ -312,6 +350,12 @@ void named_changed(struct durable *durable, struct named *named, unsigned change
         }
         set_dirty(named, &durable->lazy);
     }
+}
+
+void named_rewrite(struct durable *durable, struct named *named)
+{
+    named->saved = named->host.replicated = (struct state_cursor){0};
+    named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_KEYS);
 }
 
 static bool has_departed(const struct durable *durable, uint64_t instance)
@@ -356,31 +400,6 @@ static void publish_gauge(struct durable *durable)
         (uint64_t)durable->unreplicated + durable->unhosted;
 }
 
-/* Without memory, an orphan is in no chain, and only its reviews see other hosts. */
-static void link_orphan(struct durable *durable, struct named *named)
-{
-    struct named *first = named_find_orphan(durable, &named->key);
-    if (hashmap_put(&durable->orphans_by_key, name_index_hash(&named->key), named->slot))
-        named->replica.next_orphan = first;
-}
-
-static void unlink_orphan(struct durable *durable, struct named *named)
-{
-    struct named *at = named_find_orphan(durable, &named->key), *next = named->replica.next_orphan;
-    named->replica.next_orphan = NULL;
-    if (at == named) {
-        hashmap_remove(&durable->orphans_by_key, name_index_hash(&named->key));
-        if (next != NULL &&
-            !hashmap_put(&durable->orphans_by_key, name_index_hash(&named->key), next->slot))
-            require_memory_failed();
-        return;
-    }
-    while (at != NULL && at->replica.next_orphan != named)
-        at = at->replica.next_orphan;
-    if (at != NULL)
-        at->replica.next_orphan = next;
-}
-
 void named_set_overflow(struct durable *durable, struct named *named, bool is_overflow)
 {
     durable->overflow = durable->overflow - named->replica.is_overflow + is_overflow;
@@ -400,16 +419,16 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
         named_set_overflow(durable, named, false);
     if (is_orphan && !was_orphan) {
         list_append(&durable->orphans, &replica->in_orphans);
-        link_orphan(durable, named);
+        replica->ballot.id = 0;
     } else if (!is_orphan && was_orphan) {
         list_remove(&durable->orphans, &replica->in_orphans);
-        unlink_orphan(durable, named);
     }
     /* An orphan that another node has continued leaves the file. After a restart nothing would show
-     * that the session has since ended there, and the file would bring it back. */
-    if (seen_at != 0)
+     * that the session has since ended there, and the file would bring it back. As part of a quorum,
+     * it must stay until the session has committed there. */
+    if (seen_at != 0 && durable->quorum.replicas == 0)
         named_drop_from_file(durable, named);
-    else if (replica->seen_at != 0)
+    else if (seen_at == 0 && replica->seen_at != 0)
         named_mark_unsaved(durable, named);
     replica->seen_at = seen_at;
     durable->unhosted += is_orphan && seen_at == 0;
@@ -420,11 +439,10 @@ void named_update_gauge(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
     durable->unreplicated -= host->is_unreplicated;
-    host->is_unreplicated = host->is_stored;
-    for (uint32_t i = 0; i < host->holder_count; i++) {
-        if (named_has_copy(durable, &host->holders[i]))
-            host->is_unreplicated = false;
-    }
+    uint32_t copies = 0;
+    for (uint32_t i = 0; i < host->holder_count; i++)
+        copies += named_has_copy(durable, &host->holders[i]);
+    host->is_unreplicated = host->is_stored && (copies == 0 || copies < durable->quorum.replicas);
     durable->unreplicated += host->is_unreplicated;
     publish_gauge(durable);
 }

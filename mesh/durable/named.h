@@ -19,6 +19,9 @@ bool named_promote(struct durable *durable, struct named *named, struct session 
 /* Frees either kind, and drops it from the file. A hosted session has no holders any more. */
 void named_destroy(struct durable *durable, struct named *named);
 
+/* Records the name of a new replica, by which it is found from then on. */
+void named_set_key(struct durable *durable, struct named *named, const struct name_key *key);
+
 /* Replaces a span that a replica owns by a copy of these bytes. */
 void named_keep(struct durable *durable, struct span *kept, struct span bytes);
 
@@ -26,6 +29,7 @@ struct named *named_find_replica(const struct durable *durable, const struct dur
                                  uint64_t source_handle);
 struct named *named_find_handle(const struct durable *durable, uint64_t handle); /* hosted */
 struct named *named_find_key(const struct durable *durable, const struct name_key *key);
+struct named *named_first_replica(const struct durable *durable, const struct name_key *key);
 struct named *named_find_orphan(const struct durable *durable, const struct name_key *key);
 struct named_login *named_find_login(const struct durable *durable, const struct name_key *key);
 
@@ -50,12 +54,13 @@ static inline uint32_t named_bucket(const struct named *named)
     return (uint32_t)(named->id.serial % RECORD_BUCKETS);
 }
 
-/* Returns whether nothing may commit, because other nodes may have adopted this one's sessions. */
+/* Returns whether nothing may commit, because other nodes may have adopted this one's sessions,
+ * or because replicas are missing. */
 static inline bool named_commit_is_blocked(const struct durable *durable)
 {
     return durable->sync.phase == SYNC_PROBING || durable->sync.lacks_members ||
            durable->sync.lacks_answers || durable->wake_scan.is_running ||
-           durable->stage == DURABLE_LEFT;
+           durable->quorum.is_repairing || durable->stage == DURABLE_LEFT;
 }
 
 /* Returns whether a replica's source has restarted its stream, and may have changed it since. */
@@ -78,6 +83,9 @@ void named_continue_scan(struct durable *durable, struct named_scan *scan,
 
 /* Records a change of a hosted session. Unless it is lazy, the recipient's ticket covers it. */
 void named_changed(struct durable *durable, struct named *named, unsigned change);
+
+/* Makes the holders and the file get the whole session again, after its inbox was replaced. */
+void named_rewrite(struct durable *durable, struct named *named);
 
 /* Starts replicating and persisting a hosted session. */
 void named_store(struct durable *durable, struct named *named);

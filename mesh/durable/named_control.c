@@ -70,7 +70,7 @@ uint8_t named_control_lost_gaps(const struct durable *durable, const struct node
         const struct lost_node *lost = lost_nodes_find(&durable->env, host->instance);
         uint64_t lost_ns =
             lost != NULL && lost->state == LOST_EXPECTED ? lost->lost_ns : host->lost_ns;
-        bool is_recent = durable->env.context->config->copies_number > 0 &&
+        bool is_recent = durable_replicas_wanted(durable) > 0 &&
                          durable_now_ns(durable) - lost_ns < LOST_OFFER_MS * MS_NS;
         gaps |= is_recent ? RESULT_GAP_SETTLING : RESULT_GAP_UNREACHABLE;
         if (keeper != NULL && !is_recent)

@@ -2,6 +2,7 @@
  * on its OPENING session, which a lost connection frees at any time. */
 #include "mesh/durable/named_login.h"
 
+#include "mesh/durable/ballot.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
 #include "mesh/durable/hosting.h"
@@ -133,8 +134,7 @@ static bool may_be_adopted(const struct durable *durable, const struct named_log
     if (last != NULL && !last->is_member && (peer == NULL || last->lost_ns > peer->lost_ns))
         peer = last;
     uint32_t slot = 0;
-    if (lost->name.number <= login->gone_number ||
-        durable->env.context->config->copies_number == 0 ||
+    if (lost->name.number <= login->gone_number || durable_replicas_wanted(durable) == 0 ||
         session_routes_has_ended(durable->emitter, lost->session))
         return false;
     return (peer != NULL && durable_now_ns(durable) - peer->lost_ns < LOGIN_ADOPTION_MS * MS_NS) ||
@@ -368,13 +368,15 @@ static bool may_be_overflow(const struct durable *durable, const struct named_lo
     return false;
 }
 
-/* Returns whether the directory might still lack a session that the client wants to resume. */
+/* Returns whether the directory might still lack a session that the client wants to resume. With
+ * a majority, a ballot decides that instead, and waits for no silent member. */
 static bool is_in_doubt(struct durable *durable, struct named_login *login)
 {
     struct emitter *emitter = durable->emitter;
     if (login->barrier == 0)
         login->doubt_ns = durable_now_ns(durable);
-    if (login->session->terms->is_fresh || durable->env.peers->count == 1 ||
+    if (login->session->terms->is_fresh || durable->quorum.is_majority ||
+        durable->env.peers->count == 1 ||
         durable_now_ns(durable) - login->doubt_ns >= LOGIN_DOUBT_MS * MS_NS)
         return false;
     if (login->barrier != 0 && !barrier_has_passed(emitter, login->barrier))
@@ -412,6 +414,11 @@ static bool try_login(struct durable *durable, struct named_login *login)
     }
     login->has_slot = login->has_slot || named != NULL;
     if (named != NULL && may_resume(durable, login, named)) {
+        if (!ballot_admits_login(durable, login, named)) {
+            named->host.taker.until_ns = durable_now_ns(durable) + TAKEOVER_LEASE_MS * MS_NS;
+            will_postpone(durable, named->id, 0);
+            return false;
+        }
         resume(durable, login, named);
         return true;
     }
@@ -440,6 +447,8 @@ static bool try_login(struct durable *durable, struct named_login *login)
                "no node has room to host the session (sessions.max); it is kept, so try again");
         return true;
     }
+    if (!login->session->terms->is_fresh && !ballot_admits_login(durable, login, NULL))
+        return false;
     if (named != NULL)
         handover_close(durable, named, CLOSE_REASON_MOVED);
     else

@@ -10,6 +10,8 @@
  * to such a session, the two are therefore compared by their contents (compare_contents). */
 #include "mesh/durable/orphan_review.h"
 
+#include "mesh/durable/ballot.h"
+#include "mesh/durable/host_state.h"
 #include "mesh/durable/merge.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/peer_sync.h"
@@ -57,11 +59,13 @@ void orphan_review_name_seen(struct durable *durable, const struct name_key *key
                              const struct name_entry *entry)
 {
     for (struct named *named = named_find_orphan(durable, key); named != NULL;
-         named = named->replica.next_orphan) {
+         named = named->replica.next) {
         const struct durable_record record = state_codec_record(durable, named);
-        if (!supersedes(entry, named, &record))
+        if (!list_has(&durable->orphans, &named->replica.in_orphans) ||
+            !supersedes(entry, named, &record))
             continue;
-        note_successor(entry, named, &record);
+        if (durable->quorum.replicas == 0)
+            note_successor(entry, named, &record);
         named->replica.successor = entry->instance;
         named_set_orphan(durable, named, true, entry->instance);
     }
@@ -139,7 +143,7 @@ static enum orphan_verdict await_rank(struct durable *durable, const struct revi
     /* A node has continued the session and is lost too. Its replicas are newer, and go first. */
     if (successor != NULL && !successor->is_member) {
         since_ns = successor->lost_ns;
-        rank += durable->env.context->config->copies_number;
+        rank += durable_replicas_wanted(durable);
     }
     named_set_orphan(durable, review->orphan, true, 0);
     /* A member that is still adopting thousands of sessions may not have reached this one yet. */
@@ -334,6 +338,24 @@ static bool awaits_host(const struct durable *durable, const struct review *revi
            !peer_sync_is_current(durable, host);
 }
 
+/* Decides about an orphan that is part of a quorum, and whose session has a host. Epochs and timers
+ * play no part: it stays until that host has committed all that it has. */
+static enum orphan_verdict decide_by_proof(struct durable *durable, const struct review *review)
+{
+    struct named *named = review->orphan;
+    bool is_recent = choose_offer(durable, review) == DURABLE_OFFER ||
+                     (named->replica.source == NULL && !durable->sync.has_joined_established &&
+                      named->replica.successor == 0);
+    enum durable_offer offer = is_recent ? DURABLE_OFFER : DURABLE_CAUTIOUS_OFFER;
+    if (session_id_equal(review->here.session, named->id)) {
+        const struct named *hosted = named_find_key(durable, &named->key);
+        return merge_would_add(durable, hosted, named, offer) ? ORPHAN_IS_DUE : ORPHAN_IS_USELESS;
+    }
+    if (is_superseded_by(review, &review->holders.live))
+        (void)linger(durable, review);
+    return is_recent ? ORPHAN_IS_OFFERED : ORPHAN_IS_OFFERED_CAUTIOUSLY;
+}
+
 enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *named)
 {
     const struct durable_peer *source = named->replica.source;
@@ -344,9 +366,15 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
                             .record = state_codec_record(durable, named),
                             .holders = name_index_find(durable, &named->key, named->id),
                             .since_ns = source == NULL ? durable->restored_ns : source->lost_ns};
-    if (hosted != NULL)
+    bool is_in_quorum = durable->quorum.replicas > 0 && review.record.expiry_s > 0;
+    if (hosted != NULL && !(is_in_quorum && host_state_is_released(durable, hosted)))
         review.here =
             (struct name_entry){durable->env.context->instance, hosted->id, hosted->host.name};
+    if (is_in_quorum && named->replica.is_continued && named->replica.offered_ns != 0)
+        return ORPHAN_IS_USELESS;
+    if (is_in_quorum && (session_id_equal(review.here.session, named->id) ||
+                         session_id_equal(review.holders.live.session, named->id)))
+        return decide_by_proof(durable, &review);
     note_successor(&review.here, named, &review.record);
     note_successor(&review.holders.live, named, &review.record);
     enum orphan_verdict verdict =
@@ -355,6 +383,9 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
                      (verdict == ORPHAN_WAITS && is_superseded_by(&review, &review.holders.live));
     if (gives_way)
         verdict = compare_contents(durable, &review, verdict);
+    if (verdict == ORPHAN_IS_DUE && is_in_quorum && hosted == NULL &&
+        review.holders.live.instance == 0 && !ballot_admits_adoption(durable, named))
+        return ORPHAN_WAITS;
     if (verdict != ORPHAN_IS_USELESS || !awaits_host(durable, &review))
         return verdict;
     (void)linger(durable, &review);

@@ -111,6 +111,18 @@ void peer_stream_rewind(struct durable *durable, struct durable_peer *peer)
     peer_stream_activate(durable, peer);
 }
 
+/* Returns whether a quorum can do without the peer, because enough others make progress. */
+static bool is_replaceable(const struct durable *durable, const struct durable_peer *peer)
+{
+    const struct durable_peer *other;
+    uint32_t others = 0;
+    if (durable->quorum.replicas == 0 || peer->out.has_failed)
+        return false;
+    for (uint32_t slot = 0; (other = slots_next(&durable->peers, &slot)) != NULL;)
+        others += other != peer && !peer_stream_is_silent(durable, other, REPLICA_TIMEOUT_MS / 2);
+    return others >= durable->quorum.replicas;
+}
+
 bool peer_stream_acknowledged(struct durable *durable, struct durable_peer *peer,
                               const struct durable_ack *ack)
 {
@@ -131,8 +143,11 @@ bool peer_stream_acknowledged(struct durable *durable, struct durable_peer *peer
         peer->out.sent = peer->out.acknowledged;
     if (ack->is_broken)
         return false;
-    /* A receiver that lacks no chunk is waiting for its disk, which is no failure of the peer. */
-    if (durable->env.context->config->syncs_always && !ack->has_gap && peer->out.sent > ack->index)
+    /* A receiver that lacks no chunk is waiting for its disk. Giving it up helps only if another
+     * member can take its place. */
+    if (durable->env.context->config->syncs_always && !ack->has_gap &&
+        peer->out.sent > ack->index && peer->out.progress_ns != now_ns &&
+        !is_replaceable(durable, peer))
         peer->out.progress_ns = now_ns;
     if (ack->has_gap && now_ns >= peer->out.rewind_ns) {
         peer->out.rewind_ns = now_ns + PING_MS * MS_NS;
@@ -143,7 +158,11 @@ bool peer_stream_acknowledged(struct durable *durable, struct durable_peer *peer
         chain_clear(&durable->emitter->chains, &peer->out.ousts);
         peer->in.must_acknowledge = peer->in.stream != 0; /* its probe is answered now */
     }
-    if (peer->out.has_failed && now_ns >= peer->out.pause_ns) {
+    /* An answer to a ping does not show that its disk works again, so it gets something to save. */
+    if (peer->out.has_failed && durable->quorum.replicas > 0 && peer->out.acknowledged == 0) {
+        if (peer->out.ops.first == NULL)
+            peer_stream_send(durable, peer->instance, &(struct durable_op){.type = DURABLE_FENCE});
+    } else if (peer->out.has_failed && now_ns >= peer->out.pause_ns) {
         peer->out.has_failed = false;
         durable->has_new_peers = true;
     }
@@ -344,5 +363,6 @@ uint64_t peer_stream_committed(const struct durable *durable)
         if (chunk != NULL && chunk->ticket < open)
             open = chunk->ticket;
     }
-    return open - 1;
+    bool awaits_repair = open <= durable->quorum.ticket;
+    return awaits_repair ? durable->emitter->committed : open - 1;
 }

@@ -3,6 +3,7 @@
 #include "mesh/durable/replica_store.h"
 
 #include "mesh/durable/adoption.h"
+#include "mesh/durable/ballot.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/hint_queues.h"
 #include "mesh/durable/host_state.h"
@@ -14,6 +15,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/durable/record_delta.h"
 #include "mesh/durable/replicator.h"
+#include "mesh/durable/routing_lease.h"
 #include "mesh/durable/state_codec.h"
 #include "mesh/durable/survivors.h"
 #include "mesh/durable/will.h"
@@ -38,6 +40,9 @@ static void refuse_state(struct durable *durable, struct durable_peer *peer, str
 static void apply_refusal(struct durable *durable, struct durable_peer *peer,
                           const struct durable_op *op)
 {
+    if (op->number == peer->out.stream && op->transfer == DURABLE_STAYS &&
+        durable->quorum.replicas > 0)
+        replicator_drop_peer(durable, peer, REPLICA_REFUSED_MS); /* which begins another stream */
     if (op->number != peer->out.stream || hint_queues_refused(durable, peer, op->handle))
         return;
     if (op->transfer == DURABLE_STAYS)
@@ -147,6 +152,14 @@ static void apply_op(struct durable *durable, struct durable_peer *peer,
     case DURABLE_CONFIRM:
     case DURABLE_CONFIRMED:
         departure_receive(durable, peer, op);
+        break;
+    case DURABLE_POLL:
+    case DURABLE_VOTE:
+        ballot_receive(durable, peer, op);
+        break;
+    case DURABLE_LEASE:
+    case DURABLE_LEASED:
+        routing_lease_receive(durable, peer, op);
         break;
     case DURABLE_OUSTED:
         apply_oust(durable, op);

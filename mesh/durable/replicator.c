@@ -35,7 +35,7 @@ static uint32_t find_holder(const struct named *named, const struct durable_peer
 struct eligibility {
     const struct durable *durable;
     const struct named *named; /* a full member must hold it already; NULL: none counts as full */
-    bool is_for_hints, may_be_leaving;
+    bool is_for_hints, is_leaving;
     uint32_t message_bytes; /* that its release must accept */
 };
 
@@ -63,12 +63,12 @@ static bool is_eligible(const void *self, uint64_t instance)
     return peer != NULL && is_usable(peer) &&
            (!rule->is_for_hints || takes_hints(rule->durable, peer)) &&
            context_peer_takes(rule->durable->env.context, instance, rule->message_bytes) &&
-           (rule->may_be_leaving || member_status_is_staying(peer)) &&
+           rule->is_leaving != member_status_is_staying(peer) &&
            (rule->named == NULL || !is_full_for(rule->durable, peer, rule->named) ||
             find_holder(rule->named, peer) < rule->named->host.holder_count);
 }
 
-/* Ranks the staying members. A leaving one is still better than none. */
+/* Ranks the staying members. A leaving one is still better than none, or than no quorum. */
 static uint32_t rank_eligible(struct eligibility rule, uint8_t bucket, uint64_t *instances,
                               uint32_t limit)
 {
@@ -81,11 +81,11 @@ static uint32_t rank_eligible(struct eligibility rule, uint8_t bucket, uint64_t 
             limit)
         return limit;
     rule.message_bytes = 0;
-    for (int pass = 0; pass < 2 && count == 0; pass++) {
-        rule.may_be_leaving = pass > 0;
-        count =
-            placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit);
-    }
+    count = placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule, instances, limit);
+    rule.is_leaving = true;
+    if (count == 0 || count < rule.durable->quorum.replicas)
+        count += placement_spread(rule.durable->env.peers, bucket, is_eligible, &rule,
+                                  instances + count, limit - count);
     return count;
 }
 
@@ -102,8 +102,7 @@ static struct replica_targets rank_members(const struct durable *durable, uint32
     const struct eligibility rule = {.durable = durable, .named = named};
     uint64_t instances[TARGETS_OF_BUCKET_MAX];
     struct replica_targets targets = {
-        .count = rank_eligible(rule, (uint8_t)bucket, instances,
-                               durable->env.context->config->copies_number)};
+        .count = rank_eligible(rule, (uint8_t)bucket, instances, durable_replicas_wanted(durable))};
     for (uint32_t i = 0; i < targets.count; i++)
         targets.peers[i] = durable_peer_of(durable, instances[i]);
     return targets;
@@ -169,6 +168,7 @@ static bool rank_buckets(struct durable *durable)
     for (uint32_t bucket = 0; bucket < RECORD_BUCKETS; bucket++)
         has_changed = rank_bucket(durable, bucket) || has_changed;
     durable->placement += has_changed;
+    durable->quorum.is_repairing |= durable_lacks_replicas(durable);
     durable->survived.is_due = durable->survived.count > 0;
     return has_changed;
 }
@@ -220,11 +220,21 @@ static void prune_holders(struct durable *durable, struct named *named)
     }
 }
 
+/* Returns whether a change waits for its commit, and needs another holder for that (quorum.h). */
+static bool lacks_quorum(const struct durable *durable, const struct named *named)
+{
+    return durable->quorum.replicas > 0 && named->host.is_stored &&
+           named->host.holder_count < durable->targets[named_bucket(named)].count &&
+           named_recipient(durable, named)->ticket > durable->emitter->committed;
+}
+
 static void review_holders(struct durable *durable, struct named *named)
 {
     if (named->session == NULL)
         return;
     prune_holders(durable, named);
+    if (lacks_quorum(durable, named))
+        named_changed(durable, named, RECIPIENT_CHANGED_INBOX);
     named_review_absent_copy(durable, named);
     replicator_place_later(durable, named);
 }
@@ -273,6 +283,7 @@ void replicator_forget(struct durable *durable, struct named *named)
 void replicator_drop_peer(struct durable *durable, struct durable_peer *peer, uint64_t pause_ms)
 {
     peer_stream_abandon(durable, peer, pause_ms);
+    durable->quorum.is_repairing = durable->quorum.replicas > 0;
     (void)rank_buckets(durable);
     begin_scan(durable);
 }
@@ -282,14 +293,15 @@ void replicator_confirm(struct durable *durable, struct named *named)
     struct hosted_part *host = &named->host;
     prune_holders(durable, named);
     named_update_gauge(durable, named);
+    durable->has_output |= durable->needs_sweep && durable->quorum.replicas > 0;
     if (host->is_only_copy && !host->is_unreplicated) {
         host->is_only_copy = false;
         named_changed(durable, named, RECIPIENT_CHANGED_RECORD | RECIPIENT_CHANGED_LAZILY);
     }
     const struct replica_targets targets = targets_of(durable, named);
     uint32_t count = targets.count;
-    if (host->holder_count <= count || host_state_is_frozen(durable, named) ||
-        !is_placed(named, &targets))
+    if (host->holder_count <= count || count < durable->quorum.replicas ||
+        host_state_is_frozen(durable, named) || !is_placed(named, &targets))
         return;
     for (uint32_t i = 0; i < count; i++) {
         if (!named_has_copy(durable, &host->holders[i]))
@@ -305,7 +317,7 @@ static bool is_in_transfer(const struct durable *durable, const struct named *na
 {
     const struct durable_peer *receiver =
         durable_peer_of(durable, host_state_receiver(durable, named));
-    return receiver != NULL && receiver->is_member;
+    return receiver != NULL && receiver->is_member && durable->quorum.replicas == 0;
 }
 
 /* Moves the targets to the front of the holders. The record lists them, so it changes. */
@@ -346,13 +358,13 @@ static void write_changes(struct durable *durable, struct named *named)
     struct hosted_part *host = &named->host;
     if (durable->hosted_scan.is_running)
         prune_holders(durable, named);
-    if (host->must_place)
+    if (host->must_place || lacks_quorum(durable, named))
         place(durable, named);
     if (host->dirty != NULL)
         list_remove(host->dirty, &host->in_dirty);
     host->dirty = NULL;
     bool has_record = host->replicated.record != named->record_count;
-    if (has_record && named->session->is_durable &&
+    if (has_record && host->replicated.record != 0 && named->session->is_durable &&
         features_of_all(&durable->env.context->features, FEATURE_RECORD_DELTAS))
         host->replicated.kept_bytes = named_recipient(durable, named)->kept_bytes;
     for (uint32_t rank = 0; rank < host->holder_count; rank++) {
@@ -374,8 +386,9 @@ void replicator_transfer(struct durable *durable, struct named *named, struct du
     prune_holders(durable, named);
     uint32_t at = find_holder(named, peer);
     struct state_cursor since = nothing;
-    /* Its last changes reach a holder only in the transfer, so they commit with that. */
-    bool was_holder = at < host->holder_count;
+    /* Its last changes reach a holder only in the transfer, so they commit with that. As part of
+     * a quorum, the receiver keeps its replica instead, because it may refuse the transfer. */
+    bool was_holder = at < host->holder_count && durable->quorum.replicas == 0;
     if (was_holder) {
         since = host->replicated;
         remove_holder(named, at);
@@ -482,8 +495,10 @@ void replicator_flush(struct durable *durable)
     if (!durable->reports_buckets && durable->named.count > 0 &&
         durable->env.context->config->persists_topics)
         durable->reports_buckets = durable->needs_sweep = true;
-    /* A frozen session gets no new replica, so a stale one may be the only other copy. */
-    bool may_need_stale = durable->unreplicated > 0 && durable->contested > 0;
+    /* A frozen session gets no new replica, so a stale one may be the only other copy. A quorum
+     * includes the stale ones until their successors are on disk. */
+    bool may_need_stale =
+        durable->unreplicated > 0 && (durable->contested > 0 || durable->quorum.replicas > 0);
     if (durable->needs_sweep && !durable_is_placing(durable) && !may_need_stale)
         sweep_peers(durable);
     if (durable->survived.is_due && !durable_is_placing(durable) && durable->unhosted == 0 &&

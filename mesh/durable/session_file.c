@@ -19,9 +19,10 @@ _Static_assert(DURABLE_BLOCK_HEAD_BYTES + MESH_PERSIST_PART_BYTES + DURABLE_OP_B
                    MESH_PERSIST_BYTES_MAX,
                "a block has space for one more chunk");
 
-static bool is_stored(const struct named *named)
+static bool is_stored(const struct durable *durable, const struct named *named)
 {
-    return named->session == NULL ? named->replica.seen_at == 0 : named->host.is_stored;
+    return named->session == NULL ? named->replica.seen_at == 0 || durable->quorum.replicas > 0
+                                  : named->host.is_stored;
 }
 
 /* The host of a session goes first after a restart, and then its replicas in their order. */
@@ -164,7 +165,7 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
         finish_dump(durable);
     while (durable->file.dumping == 0 && ops->bytes < MESH_PERSIST_PART_BYTES &&
            (named = slots_next(&durable->named, cursor)) != NULL) {
-        if (!is_stored(named) || durable->file.is_emptied)
+        if (!is_stored(durable, named) || durable->file.is_emptied)
             continue;
         write_session(durable, named, DURABLE_DUMP, &(struct state_cursor){0});
         last = named;

@@ -58,6 +58,7 @@ static struct durable_record describe(const struct durable *durable, const struc
     const struct hosted_part *host = &named->host;
     const struct session_terms *terms = named->session->terms;
     const struct session_holdings holdings = restoration_holdings(named->session);
+    bool has_revision = !host->name.is_served && durable->env.context->config->min_members > 1;
     return (struct durable_record){
         .session = named->id,
         .epoch = named->session->epoch,
@@ -88,6 +89,8 @@ static struct durable_record describe(const struct durable *durable, const struc
         .held_subscriptions = holdings.subscriptions,
         .held_registrations = holdings.registrations,
         .restored_ms = holdings.tat_ms,
+        .served_number = has_revision ? host->revision.number : 0,
+        .served_version = has_revision ? host->revision.version : 0,
     };
 }
 
@@ -104,7 +107,7 @@ static size_t measure_record(const struct durable *durable, const struct named *
         (size_t)cancellations_count(named_recipient(durable, named)) * DURABLE_CANCELLATION_BYTES +
         DURABLE_NODES_MAX * sizeof(uint64_t);
     return 2 * nested + session->overrides.bytes + session->pushed.bytes +
-           session->terms->will.bytes + session->terms->will_value.bytes + 352;
+           session->terms->will.bytes + session->terms->will_value.bytes + 384;
 }
 
 static struct span write_record(const struct durable *durable, const struct named *named,
@@ -294,6 +297,8 @@ void state_codec_write(struct durable *durable, struct named *named, struct op_w
                             .last = inbox->next - 1,
                             .sent = inbox->sent,
                             .has_intents = since->keys != named->keys_count};
+    if (transfer != DURABLE_STAYS && named->session != NULL && durable->quorum.replicas > 0)
+        op.handle |= TRANSFER_HANDLE_BIT;
     uint64_t from = since->position > inbox->first ? since->position : inbox->first;
     size_t marks = inbox->marks.count + inbox->marks.retry_count -
                    marks_retries_since(&inbox->marks, since->marks);
@@ -428,8 +433,7 @@ bool state_codec_is_small(const struct durable *durable, uint64_t bytes)
  * A session whose client waits here may double it, because that client will empty the inbox.
  * Small inboxes get more still, so that another tenant's large ones lose their replicas first.
  * Hint queues have their own budget, so that full inboxes leave none without a replica. */
-static bool has_space(const struct durable *durable, const struct inbox *inbox, uint64_t position,
-                      size_t bytes)
+static bool has_space(const struct durable *durable, const struct inbox *inbox, size_t bytes)
 {
     const struct named *named =
         (const void *)((const char *)inbox - offsetof(struct named, replica.inbox));
@@ -448,8 +452,7 @@ static bool has_space(const struct durable *durable, const struct inbox *inbox, 
         excess = limit + IN_TRANSIT_BYTES;
     else if (used > limit && named_find_login(durable, &named->key) != NULL)
         excess = limit;
-    return used < limit + excess + durable->emitter->window.bytes + hints &&
-           (inbox->count == 0 || position - inbox->first < SPAN_MAX);
+    return used < limit + excess + durable->emitter->window.bytes + hints;
 }
 
 static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
@@ -457,6 +460,9 @@ static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
 {
     struct reader reader;
     uint32_t omitted = 0;
+    /* A host that needs this replica could commit nothing after a refusal, not even the logins of
+     * the clients that would empty its inboxes. Its own limits bound what it sends. */
+    bool is_required = op->transfer == DURABLE_STAYS && durable->quorum.replicas > 0;
     reader_init(&reader, op->entries);
     while (reader.left > 0) {
         uint64_t position = reader_u64(&reader);
@@ -472,7 +478,9 @@ static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
             continue;
         if (position > op->last || entry.level == 0 || entry.level >= EMIT_LEVELS ||
             (entry.message == NULL && !session_id_is_none(id)) ||
-            !has_space(durable, inbox, position, entry.message == NULL ? 0 : entry.message->bytes))
+            (inbox->count > 0 && position - inbox->first >= SPAN_MAX) ||
+            (!is_required &&
+             !has_space(durable, inbox, entry.message == NULL ? 0 : entry.message->bytes)))
             omitted++;
         else
             (void)inbox_put(&durable->emitter->store, inbox, position, &entry);
@@ -524,7 +532,9 @@ uint32_t state_codec_apply(struct durable *durable, struct named *named,
         named->saved = (struct state_cursor){0};
     }
     if (op->record.bytes > 0) {
-        require(decode_record(op->record, &record, &named->key));
+        struct name_key key;
+        require(decode_record(op->record, &record, &key));
+        named_set_key(durable, named, &key);
         named->id = record.session;
         named->record_count++;
         if (op->kept_bytes > 0)

@@ -223,7 +223,9 @@ void will_update(struct durable *durable, struct named *named)
      * node to return to. Its grace period starts again when the members are back. */
     uint64_t rejoin_grace_ns =
         durable->sync.rejoined_ns + durable->env.context->config->will_grace_ms * MS_NS;
-    if (host->grace_ns != 0 && durable->sync.rejoined_ns != 0 && host->grace_ns < rejoin_grace_ns)
+    bool has_met_outage = host->grace_ns != 0 || (host->connected_ns < durable->sync.rejoined_ns &&
+                                                  now_ns < rejoin_grace_ns);
+    if (has_met_outage && durable->sync.rejoined_ns != 0 && host->grace_ns < rejoin_grace_ns)
         host->grace_ns = rejoin_grace_ns;
     uint64_t due_ns = host->life == HOST_ENDING && host->expires_ns < host->will_ns
                           ? host->expires_ns

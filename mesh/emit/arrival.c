@@ -403,7 +403,10 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     struct mark *mark = target->group == 0 ? find_mark(arrival, recipient) : NULL;
     if (mark != NULL)
         mark->was_addressed = true;
-    /* Also of a duplicate, whose first copy may not have committed yet. */
+    /* Also of a duplicate, whose first copy may not have committed yet. If that came with an
+     * adopted replica, no ticket of this node covers it so far. */
+    if (recipient->ticket == 0 && emitter->env.context->config->min_members > 1)
+        emit_note_change(emitter, recipient, RECIPIENT_CHANGED_INBOX);
     if (recipient->ticket > arrival->ticket)
         arrival->ticket = recipient->ticket;
     return code;

@@ -209,7 +209,7 @@ static bool may_lack_replicas(const struct emitter *emitter, const struct lost_h
            (other == host ||
             (other->is_settled && other->lost_ns + LOST_VERDICT_MS * MS_NS < host->lost_ns)))
         other = lost_hosts_at(other->link.next);
-    return other != NULL || emitter->env.context->config->copies_number == 0 ||
+    return other != NULL || mesh_config_session_replicas(emitter->env.context->config) == 0 ||
            emit_now_ns(emitter) - host->lost_ns >= LOST_OFFER_MS * MS_NS;
 }
 

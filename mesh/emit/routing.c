@@ -177,7 +177,7 @@ void routing_send_to_returned(struct emitter *emitter, const struct emit_message
 bool routing_deliver_directly(struct emitter *emitter, struct arrival *arrival, uint32_t *dropped)
 {
     bool is_wanted = false;
-    if (emitter->window.entries.first != NULL || routing_pause_is_active(emitter))
+    if (emitter->window.entries.first != NULL || routing_pause_holds_messages(emitter))
         return false;
     arrival->matches = interest_index_match(&emitter->index, arrival->fields->path);
     for (const struct selector_node *node = arrival->matches; node != NULL;

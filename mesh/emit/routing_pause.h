@@ -19,6 +19,13 @@ static inline bool routing_pause_is_active(const struct emitter *emitter)
     return emitter->pause.survey_ns != 0;
 }
 
+/* Returns whether messages must wait, for that pause or for mesh/durable/routing_lease.h. */
+static inline bool routing_pause_holds_messages(const struct emitter *emitter)
+{
+    return routing_pause_is_active(emitter) ||
+           (emitter->lease_ns != 0 && emit_now_ns(emitter) >= emitter->lease_ns);
+}
+
 /* Begins or extends the pause after a partition or a stall. Nodes that were lost at about `lost_ns`
  * or later are expected to return too; UINT64_MAX: none is. */
 void routing_pause_begin(struct emitter *emitter, uint64_t lost_ns);

@@ -367,6 +367,7 @@ struct emitter {
      * Deliveries, acknowledgements and replies wait until emitter_committed has passed them. */
     uint64_t committed;
     uint64_t held_seq; /* entries up to it that have an intent are not routed yet */
+    uint64_t lease_ns; /* no entry is routed from then on; 0: this node needs no lease */
     uint64_t heard_ns; /* when a client was last known to be reachable */
 
     /* Reports the outcome of publish_internal. It must not call into mesh/emit. */

@@ -92,7 +92,7 @@ void window_withdraw_abandoned(struct emitter *emitter);
 static inline struct window_entry *window_next_routable(const struct emitter *emitter)
 {
     struct window_entry *entry = EMIT_ITEM(emitter->window.unrouted.first, window_entry, queued);
-    if (entry == NULL || routing_pause_is_active(emitter))
+    if (entry == NULL || routing_pause_holds_messages(emitter))
         return NULL;
     if (entry->ticket == 0)
         return entry;

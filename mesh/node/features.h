@@ -29,6 +29,7 @@ enum feature {
     FEATURE_UNCOUNTED_EDITS = 1 << 29,  /* retains amendments in addition to a rule's `last` */
     FEATURE_DIRECT_MOVES = 1 << 7, /* waits for moving direct handlers, and reports their return */
     FEATURE_TOMBSTONES = 1 << 30,  /* enforces and inherits the tombstones of names */
+    FEATURE_BALLOTS = 1 << 8, /* votes on sessions and leases, and keeps its copies for a quorum */
 };
 
 /* Sets of enum feature. */
