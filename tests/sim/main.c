@@ -41,6 +41,7 @@ enum option_key {
     KEY_TOPIC_MEMORY,
     KEY_OLDER,
     KEY_MAJORITY,
+    KEY_SAFETY,
     KEY_FLAP,
     KEY_FSYNC,
     KEY_STRICT,
@@ -95,6 +96,9 @@ static const struct argp_option options[] = {
     {"grants", KEY_SUBJECT + SUBJECT_GRANTS, NULL, 0,
      "a backend grants and revokes channels, and publishes to users at changing nodes", 0},
     {"majority", KEY_MAJORITY, NULL, 0, "sets writes.min_members to a majority of the nodes", 0},
+    {"safety", KEY_SAFETY, NULL, 0,
+     "with devices: --majority, --fsync and sessions.safety majority; no failure excuses a loss",
+     0},
     {"flap", KEY_FLAP, NULL, 0, "with --grants: an isolated node reaches one peer for a moment", 0},
     {"fsync", KEY_FSYNC, NULL, 0, "topics.fsync is always, and power cuts strike during writes", 0},
     {"expiry", KEY_SUBJECT + SUBJECT_EXPIRY, NULL, 0,
@@ -262,6 +266,9 @@ static error_t parse_switch(int key, struct arguments *arguments)
     case KEY_FSYNC:
         arguments->run.syncs_always = true;
         return 0;
+    case KEY_SAFETY:
+        arguments->run.is_safe = arguments->run.has_majority = arguments->run.syncs_always = true;
+        return 0;
     case KEY_MAJORITY:
         arguments->run.has_majority = true;
         return 0;
@@ -371,9 +378,9 @@ static void print_switches(char *line, size_t bytes, const struct run_options *r
         bool is_on;
         const char *name;
     } switches[] = {
-        {run->has_majority, "majority"},  {run->flaps, "flap"},   {run->syncs_always, "fsync"},
-        {run->is_strict, "strict"},       {run->forges, "forge"}, {run->rejects, "reject"},
-        {run->outlasts_hints, "outlast"},
+        {run->has_majority, "majority"}, {run->is_safe, "safety"},         {run->flaps, "flap"},
+        {run->syncs_always, "fsync"},    {run->is_strict, "strict"},       {run->forges, "forge"},
+        {run->rejects, "reject"},        {run->outlasts_hints, "outlast"},
     };
     size_t at = 0;
     line[0] = '\0';

@@ -196,11 +196,17 @@ static struct world *churning_world(const struct run_options *options)
     return world;
 }
 
+/* A namesake would be an additional node, of which writes.min_members is no majority any more. */
+static uint32_t faults_of(const struct run_options *options)
+{
+    return options->faults & ~((uint32_t)options->is_safe << FAULT_NAMESAKE);
+}
+
 static struct world *world_of(const struct run_options *options)
 {
     if (options->subject == SUBJECT_ELASTIC)
         return world_new(options->seed, SCENARIOS_NODES);
-    bool has_spare = (options->faults >> FAULT_NAMESAKE & 1) != 0;
+    bool has_spare = (faults_of(options) >> FAULT_NAMESAKE & 1) != 0;
     struct world *world = world_new(options->seed, options->nodes + has_spare);
     if (has_spare)
         world->spare = options->nodes;
@@ -221,6 +227,7 @@ static struct world *world_of(const struct run_options *options)
     world->older = options->older;
     world->is_strict = options->is_strict;
     world->flaps = options->flaps;
+    world->is_safe = options->is_safe;
     world->syncs_always = options->syncs_always;
     world->topic_memory = (uint64_t)options->topic_kib * 1024;
     return world;
@@ -231,7 +238,7 @@ static void run_storms(struct world *world, const struct run_options *options,
 {
     struct run run = {.world = world, .result = result, .has_majority = options->has_majority};
     run.end_ns = run.world->now_ns + options->ms * MS;
-    run.faults = faults_new(run.world, options->faults, options->is_swarm);
+    run.faults = faults_new(run.world, faults_of(options), options->is_swarm);
     world->durability = durability_new(world);
     check_members_init(&run.members, run.world, run.faults);
     check_incarnations_init(&run.incarnations, run.world, run.faults);

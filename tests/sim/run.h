@@ -29,6 +29,7 @@ struct run_options {
     bool outlasts_hints; /* as in struct world */
     bool forges;         /* corrupted frames arrive although the workload has devices */
     bool is_swarm;       /* the seed draws which are */
+    bool is_safe;        /* sessions.safety is majority */
     bool has_majority;   /* as writes.min_members */
     bool ignores_wall; /* wall clocks never jump: for the comparison with a run in which they do */
     const char *trace; /* a file to write, or NULL */

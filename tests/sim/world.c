@@ -275,6 +275,7 @@ static void configure(struct world *world, struct world_node *n)
         n->config.permissions = world->permissions;
         n->config.permissions_count = world->permissions_count;
     }
+    n->config.sessions_need_majority = world->is_safe;
     if (world->min_members > 0)
         n->config.min_members = world->min_members;
     n->config.client_address = n->client_address;

@@ -212,6 +212,7 @@ struct world {
     uint64_t topic_memory;   /* of each node, in bytes; 0: the default, which is never full */
     enum world_subject subject;
     bool has_controllers;                      /* SUBJECT_MQTT: see devices/check_control.h */
+    bool is_safe;                              /* sessions.safety is majority */
     uint32_t min_members;                      /* of each node; 0: the default */
     const struct mesh_permission *permissions; /* of each node; NULL: nearly everything */
     uint32_t permissions_count;

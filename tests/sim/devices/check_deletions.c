@@ -151,7 +151,7 @@ static enum waiver ending_waiver(const struct fleet *fleet, struct inventory_ite
     if (item.number == 0)
         return WAIVER_NONE;
     const struct entry *entry = fleet_entry(fleet, item.number);
-    if (is_unlearned(entry, receipt_of(fleet, item)))
+    if (!fleet->world->is_safe && is_unlearned(entry, receipt_of(fleet, item)))
         return WAIVER_UNLEARNED;
     if (is_for_group(item) && check_groups_may_have_left(fleet, item.slot, entry))
         return WAIVER_MEMBER_LEFT;
@@ -411,8 +411,9 @@ static struct loss loss_of_route(const struct fleet *fleet, const struct invento
     if (is_beyond_hint_window(fleet, route->node))
         return (struct loss){.waiver = WAIVER_HINT_WINDOW};
     /* A login that reaches no copy gets a new session, which has yet to subscribe. */
-    if (device->forfeited_ns >= entry->sent_ns ||
-        inventory_has_other_session(fleet->deletions->inventory, item.device))
+    if (!fleet->world->is_safe &&
+        (device->forfeited_ns >= entry->sent_ns ||
+         inventory_has_other_session(fleet->deletions->inventory, item.device)))
         return (struct loss){.waiver = WAIVER_FORFEITED};
     return (struct loss){.defect = defect_of(fleet, item)};
 }

@@ -225,7 +225,8 @@ static void verify_repeat(struct fleet *fleet, const struct device *device,
     enum waiver waiver = (is_held ? scope_division_waiver : scope_split_waiver)(fleet, scope);
     bool is_resumed = delivery->level == 1 && receipt->visit != device->visit &&
                       delivery->is_redelivery && delivery->position == receipt->position;
-    if (entry->level == 0 && !entry->retain)
+    bool is_safe = fleet->world->is_safe && delivery->level == 2 && device->is_durable;
+    if (is_safe || (entry->level == 0 && !entry->retain))
         waiver = WAIVER_NONE;
     /* The level 0 copy can also be the first, if a later subscription takes the addressed one. That
      * one is refused and repeated until the former host has closed the session, after WELCOME. */
@@ -391,13 +392,16 @@ static enum waiver loss_waiver(const struct fleet *fleet, const struct device *d
             session_copies_was_unready(fleet, fleet->devices[entry->device].node, entry->sent_ns))
             return WAIVER_NODE_LOST;
     }
-    enum waiver waiver = partition_waiver(fleet, device, entry);
+    bool is_safe = fleet->world->is_safe && device->is_durable && receipt->level > 0;
+    enum waiver waiver = is_safe ? WAIVER_NONE : partition_waiver(fleet, device, entry);
     if (waiver != WAIVER_NONE)
         return waiver;
-    if ((receipt->skipped & fleet_origins(fleet, entry)) != 0)
+    if (is_safe && device->lapsed_ns >= entry->sent_ns)
+        return WAIVER_EXPIRED;
+    if (!is_safe && (receipt->skipped & fleet_origins(fleet, entry)) != 0)
         return WAIVER_BARRIER;
     /* A new session inherits what was acknowledged before its login, but no subscription. */
-    if (device->forfeited_ns >= entry->sent_ns &&
+    if (!is_safe && device->forfeited_ns >= entry->sent_ns &&
         (entry->will != 0 || entry->acked_ns + LOGIN_MS * MS_NS >= device->forfeited_ns ||
          device->stale_ns >= entry->sent_ns))
         return WAIVER_FORFEITED;

@@ -86,6 +86,8 @@ static void verify(struct probe *probe, uint32_t device, uint32_t slot, bool is_
     struct loss loss = check_deletions_loss(fleet, &fleet->devices[device], slot);
     if (fleet_entry(fleet, number)->receipts[device].has_collided)
         loss.defect = DEFECT_IDENTIFIER;
+    if (fleet->world->is_safe && loss.waiver == WAIVER_BEYOND)
+        loss.waiver = WAIVER_NONE;
     fleet->is_trial = false;
     if (is_kept)
         fleet_verify(fleet, PROMISE_PROBE, true, WAIVER_NONE, "it was delivered");

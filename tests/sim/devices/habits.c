@@ -110,6 +110,8 @@ static void draw_settings(struct fleet *fleet)
         world->copies = fleet_draw(fleet, 3);
     if (world->has_splits && fleet_chance(fleet, 50))
         world->min_members = (world->nodes_count - (world->spare != UINT32_MAX)) / 2 + 1;
+    if (world->is_safe && world->copies == 0) /* the checkers take 0 to mean no replicas */
+        world->copies = 1;
     world->queue_messages = 0;
     if (world->subject == SUBJECT_EMIT && fleet_chance(fleet, 30))
         world->queue_messages = 200;

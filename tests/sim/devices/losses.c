@@ -14,7 +14,7 @@ void losses_report(struct fleet *fleet, enum promise promise, struct loss loss, 
     const char *defect = promises_defect_name(loss.defect);
     if (loss.waiver != WAIVER_NONE || loss.defect == DEFECT_NONE) {
         fleet_verify(fleet, promise, false, loss.waiver, "%s", line);
-    } else if (fleet->world->is_strict) {
+    } else if (fleet->world->is_strict || fleet->world->is_safe) {
         fleet_verify(fleet, promise, false, WAIVER_NONE, "%s (known defect: %s)", line, defect);
     } else if (!fleet->is_trial && !faults_can_forge(fleet->incidents.faults)) {
         fleet->promises.defects[loss.defect]++;

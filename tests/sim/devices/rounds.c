@@ -8,6 +8,7 @@
 
 enum {
     ROUNDS = 2,
+    SAFETY_FAILURES = 2,
     SILENT_MS_MOST = 1200, /* below the time in which others declare a node dead */
     SAVED_MS = 2500,       /* a power cut loses the last 2 s */
     KEEPALIVE_MS = 1500,
@@ -334,6 +335,49 @@ static void black_out(struct fleet *fleet, uint32_t node)
     run(fleet, 1000);
 }
 
+/* ---- majorities ------------------------------------------------------------------------------*/
+
+/* A minority is lost with its disks, just after its links to another node have failed. */
+static void lose_minority(struct fleet *fleet, uint32_t node)
+{
+    struct world *world = fleet->world;
+    uint32_t other = NODE_BIT(movers_draw_node(world, node));
+    incidents_impair(&fleet->incidents, world, UINT32_MAX);
+    fleet->incidents.beyond_ns = UINT64_MAX;
+    cut_from(fleet, node, other, true, world_cut);
+    run(fleet, fleet_draw(fleet, 3000));
+    for (uint32_t lost = node; count_running(world) > world->min_members;) {
+        world_vanish(world, lost);
+        disk_topics_wipe(world, lost);
+        lost = movers_draw_node(world, UINT32_MAX);
+    }
+    cut_from(fleet, node, other, true, world_mend);
+    run(fleet, 8000 + fleet_draw(fleet, 8000));
+}
+
+/* All nodes drain or lose their power in turn, and any majority returns before the others. */
+static void stop_in_turn(struct fleet *fleet, uint32_t node)
+{
+    struct world *world = fleet->world;
+    incidents_impair(&fleet->incidents, world, UINT32_MAX);
+    fleet->incidents.beyond_ns = fleet->incidents.damaged_ns = UINT64_MAX;
+    for (; node != UINT32_MAX; node = movers_draw_node(world, UINT32_MAX)) {
+        (fleet_chance(fleet, 60) ? world_drain : disk_topics_cut)(world, node);
+        await_exit(fleet, node);
+        run(fleet, fleet_chance(fleet, 50) ? 0 : fleet_draw(fleet, 3000));
+        if (world_has_failed(world))
+            return;
+    }
+    while (count_running(world) < world->min_members) {
+        node = fleet_draw(fleet, world->nodes_count);
+        if (world->nodes[node].core == NULL)
+            world_start(world, node);
+    }
+    run(fleet, 5000 + fleet_draw(fleet, 15000));
+    start_all(fleet);
+    fleet->incidents.loss_ns = world->now_ns; /* timers paused meanwhile */
+}
+
 static void stay_calm(struct fleet *fleet, uint32_t node)
 {
     (void)node;
@@ -349,20 +393,24 @@ static const struct {
     const char *name;
     void (*inject)(struct fleet *fleet, uint32_t node);
 } failures[] = {
-    {"calm", stay_calm},  {"crash", crash},        {"crash", crash},       {"restart", restart},
-    {"vanish", vanish},   {"fade", fade},          {"twice", crash_twice}, {"stop", stop},
-    {"roll", roll},       {"freeze", freeze},      {"reset", reset_links}, {"link", cut_link},
-    {"isolate", isolate}, {"blackout", black_out}, {"split", split}, /* only with --splits */
+    {"calm", stay_calm},         {"crash", crash},        {"crash", crash},
+    {"restart", restart},        {"vanish", vanish},      {"fade", fade},
+    {"twice", crash_twice},      {"stop", stop},          {"roll", roll},
+    {"freeze", freeze},          {"reset", reset_links},  {"link", cut_link},
+    {"isolate", isolate},        {"blackout", black_out}, {"split", split}, /* only with --splits */
+    {"minority", lose_minority}, {"turns", stop_in_turn},                   /* only with --safety */
 };
 
 static void play_round(struct fleet *fleet)
 {
     struct world *world = fleet->world;
-    const uint32_t last = sizeof failures / sizeof failures[0] - 1;
+    const uint32_t last = sizeof failures / sizeof failures[0] - 1 - SAFETY_FAILURES;
     uint32_t choice = world->has_splits ? last : fleet_draw(fleet, last);
     if (count_running(world) < 2)
         choice = 0;
-    if (world->syncs_always && world->disk_topics != NULL && fleet_chance(fleet, 60))
+    if (world->is_safe)
+        choice = fleet_chance(fleet, 50) ? choice : last + 1 + fleet_draw(fleet, SAFETY_FAILURES);
+    else if (world->syncs_always && world->disk_topics != NULL && fleet_chance(fleet, 60))
         for (choice = 0; failures[choice].inject != black_out;)
             choice++;
     for (uint32_t i = 0; i < fleet->count; i++)

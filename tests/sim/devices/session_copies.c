@@ -229,6 +229,8 @@ void session_copies_clear(struct fleet *fleet)
 enum waiver session_copies_waiver(const struct fleet *fleet, const struct device *device)
 {
     enum waiver earlier = fleet->session_copies->sessions[device->index].forfeited;
+    if (fleet->world->is_safe)
+        return WAIVER_NONE;
     return earlier != WAIVER_NONE ? earlier : absence_waiver(fleet, device);
 }
 
