@@ -189,6 +189,13 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
     if ((host->is_will_out || named_recipient(durable, named)->emitting > 0) &&
         winner->name.number > host->name.number)
         window_withdraw(durable->emitter, named->id);
+    /* The winner may lack the keys that have not committed here, and has then routed the client's
+     * retries as new messages. Its own notice of that (DURABLE_OUSTED) does not outlast a crash. */
+    struct recipient *recipient = named_recipient(durable, named);
+    if (durable->quorum.replicas > 0 && winner->name.number > host->name.number &&
+        recipient->emitting > 0 &&
+        (!host_state_is_frozen(durable, named) || recipient->ticket > durable->emitter->committed))
+        window_cancel_unrouted(durable->emitter, recipient, 0);
     if (winner->name.number > host->name.number)
         will_oust_former_host(durable, named);
     if (host->life == HOST_CONNECTED) {

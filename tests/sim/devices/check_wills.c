@@ -97,6 +97,11 @@ static void note_freeze(const struct fleet *fleet, struct will *will)
 {
     const struct world *world = fleet->world;
     uint64_t pending_ns = (FLEET_HALF_OPEN_MS + will->delay_ms + MARGIN_MS) * MS_NS;
+    const struct core *core = world->nodes[will->node].core;
+    /* The return of a majority restarts the grace period, as the start of a freeze does. */
+    if (core != NULL && mesh_lacks_members(core_mesh(core)) && will->seen_ns == 0 &&
+        !will->is_protected)
+        will->frozen_ns = world->now_ns;
     if (!world_is_paused(world, will->node) || will->is_protected ||
         (will->ended_ns != 0 && world->now_ns > will->ended_ns + pending_ns))
         return;
