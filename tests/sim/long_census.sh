@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# long_census.sh - the model of the census holds in Spin, and fails without each of its rules.
+# long_census.sh - the models of durable sessions hold in Spin, and fail without each rule.
 set -eu
 [ "${WEFT_PROFILE:-release}" = release ] || exit 0 # it contains no product code to sanitize
 model=$(cd "$(dirname "$0")/../model" && pwd)/census.pml
@@ -29,4 +29,12 @@ do
 done
 expect 1 -DN=3 -DREACH
 expect 0 -DN=4 -DMOVES=1
+
+model=$(dirname "$model")/majority.pml
+expect 0 -DN=3
+for rule in QUORUM BALLOT DROP_RULE REVISION LATER_INBOX; do
+    expect 1 -DN=3 "-DNO_$rule"
+done
+expect 1 -DN=3 -DREACH
+expect 0 -DN=5 -DMESSAGES=1 -DLOGINS=2
 [ "$status" = 0 ]
