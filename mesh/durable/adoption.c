@@ -391,7 +391,7 @@ void adoption_accept(struct durable *durable, struct named *named, enum durable_
         return;
     }
     if (is_able && kind == DURABLE_MERGE && hosted != NULL &&
-        merge_is_possible(durable, hosted, named)) {
+        !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER) {
         if (dismiss_offer(durable, named, hosted))
             return;
         /* A source that has just returned may not know that a fresh login has discarded its copy. A
@@ -521,7 +521,7 @@ static bool adopt_orphan(struct durable *durable, struct named *named)
         count(durable->env.context, COUNTER_sessions_adopted);
     } else if (hosted == NULL) {
         discard(durable, named);
-    } else if (!merge_is_possible(durable, hosted, named)) {
+    } else if (host_state_is_frozen(durable, hosted) || hosted->host.life == HOST_OVER) {
         return false;
     } else if (replaces(durable, named, hosted)) {
         end_replaced(durable, hosted);

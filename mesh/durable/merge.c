@@ -268,15 +268,6 @@ static bool has_later_revision(const struct durable *durable, const struct named
            revision_is_later(revision_of_replica(replica, &record), revision_of_hosted(hosted));
 }
 
-bool merge_is_possible(const struct durable *durable, const struct named *hosted,
-                       const struct named *replica)
-{
-    /* Messages on their way to other members of a group refer to positions in the hosted inbox. */
-    return !host_state_is_frozen(durable, hosted) && hosted->host.life != HOST_OVER &&
-           (named_recipient(durable, hosted)->reassigning == 0 ||
-            !has_later_revision(durable, hosted, replica));
-}
-
 /* Exchanges the two inboxes, so that the merge appends the hosted one to the replica's. Otherwise
  * the client would receive again what it has acknowledged, or under other packet identifiers. */
 static void take_revision(struct durable *durable, struct named *into, struct named *replica,
@@ -285,6 +276,7 @@ static void take_revision(struct durable *durable, struct named *into, struct na
     struct emitter *emitter = durable->emitter;
     struct recipient *recipient = named_recipient(durable, into);
     struct hosted_part *host = &into->host;
+    window_detach_reassignments(emitter, recipient);
     const struct inbox earlier = recipient->inbox;
     recipient->inbox = replica->replica.inbox;
     replica->replica.inbox = earlier;

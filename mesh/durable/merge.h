@@ -37,8 +37,4 @@ void merge_note_resumption(struct durable *durable, struct named *named);
  * session lags, but an entry is sent only after the replica has it within the window. */
 void merge_mark_sent(struct inbox *inbox, const struct durable_record *record);
 
-/* Returns whether the hosted session can take the replica now. */
-bool merge_is_possible(const struct durable *durable, const struct named *hosted,
-                       const struct named *replica);
-
 #endif

@@ -268,17 +268,23 @@ void window_cancel_unrouted(struct emitter *emitter, struct recipient *recipient
     }
 }
 
-/* Takes a message out of the inbox before another member has it. If none takes it, it follows its
- * previous member like any message for the group. */
-static void detach_reassignment(struct emitter *emitter, struct recipient *recipient,
-                                struct window_entry *entry)
+/* If no other member takes the message, it follows its previous one like any for the group. */
+static void detach_reassignment(struct recipient *recipient, struct window_entry *entry)
 {
-    if (inbox_at(&recipient->inbox, entry->position) != NULL)
-        inbox_settle(&emitter->store, &recipient->inbox, entry->position);
     recipient->reassigning--;
     entry->owner = (struct recipient_ref){0};
     entry->sender = (struct session_id){0};
     entry->position = 0;
+}
+
+void window_detach_reassignments(struct emitter *emitter, struct recipient *recipient)
+{
+    for (struct list_node *at = emitter->window.entries.first;
+         at != NULL && recipient->reassigning > 0; at = at->next) {
+        struct window_entry *entry = CONTAINER_OF(at, struct window_entry, of_window);
+        if (entry->owner.number == recipient->number && entry->position != 0)
+            detach_reassignment(recipient, entry);
+    }
 }
 
 void window_report_left_behind(struct emitter *emitter, struct session_id session,
@@ -301,8 +307,10 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient)
         if (entry->owner.number != recipient->number || entry->level != EMIT_EXACTLY_ONCE)
             continue;
         struct window_key *key = window_find_key(emitter, recipient, entry->key);
+        if (entry->position != 0 && inbox_at(&recipient->inbox, entry->position) != NULL)
+            inbox_settle(&emitter->store, &recipient->inbox, entry->position);
         if (entry->position != 0)
-            detach_reassignment(emitter, recipient, entry);
+            detach_reassignment(recipient, entry);
         else if (key != NULL && key->origin == emitter->env.context->instance &&
                  key->seq == entry->message->seq)
             key->has_served_groups = true;

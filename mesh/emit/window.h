@@ -80,6 +80,10 @@ void window_leave_behind(struct emitter *emitter, struct recipient *recipient);
 void window_report_left_behind(struct emitter *emitter, struct session_id session,
                                uint32_t messages);
 
+/* Lets the messages that an inbox passes to other members of its groups go on without it, because
+ * its positions are about to change. They also stay in that inbox, and may thus repeat. */
+void window_detach_reassignments(struct emitter *emitter, struct recipient *recipient);
+
 /* Stops the pending retained writes of a session that continues elsewhere, where they could replace
  * later ones. O(pending writes). */
 void window_withdraw(struct emitter *emitter, struct session_id sender);

@@ -186,6 +186,8 @@ void check_names_replaced(struct fleet *fleet, const struct device *device)
                          twin->ended_ns >= device->attempt_ns &&
                          twin->opened_ns >= twin->attempt_ns && device->state == DEVICE_OPEN;
     if (fleet_has_node_failed(fleet, device->node, device->life) ||
+        mesh_lacks_members(
+            core_mesh(fleet->world->nodes[device->node].core)) || /* it sends all away */
         check_control_may_have_closed(fleet, device))
         return;
     struct scope scope = scope_of_session(fleet, device, device->attempt_ns);

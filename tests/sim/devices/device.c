@@ -309,7 +309,9 @@ static bool admit(struct fleet *fleet, struct device *device, const struct deliv
     /* A node releases a position before its first use, but a redelivery must not be released. */
     struct scope scope = scope_of_session(fleet, device, device->session_ns);
     fleet_verify(fleet, PROMISE_ONCE, known->number == number,
-                 delivery->is_redelivery ? scope_split_waiver(fleet, scope) : WAIVER_NONE,
+                 delivery->is_redelivery && !fleet->world->is_safe
+                     ? scope_split_waiver(fleet, scope)
+                     : WAIVER_NONE,
                  "d%u receives m%u at position %" PRIu64 ", where m%u awaits its release",
                  device->index, number, delivery->position, known->number);
     if (known->number != number && number != 0)

@@ -247,6 +247,23 @@ static void remove_deleted_entries(const struct reading *reading, struct mirror 
     mirror->count = kept;
 }
 
+/* Returns whether positions below `next` hold other messages than before. With a majority, a merge
+ * can continue from the other copy's inbox. */
+static bool is_renumbered(const struct reading *reading, const struct mirror *mirror, uint64_t next)
+{
+    struct inspect_entry entry;
+    uint32_t i = 0;
+    for (uint64_t at = mirror->copy.first; at < next && at < mirror->copy.next; at++) {
+        while (i < mirror->count && mirror->entries[i].position < at)
+            i++;
+        if (inspect_position(reading->mesh, &mirror->copy, at, &entry) &&
+            (i == mirror->count || mirror->entries[i].position != at ||
+             mirror->entries[i].item.number != item_of(reading->inventory, &entry).number))
+            return true;
+    }
+    return false;
+}
+
 /* Returns false if the copy has entries at positions that it had passed before, as a replica can
  * that was written anew. */
 static bool read_changes(const struct reading *reading, struct mirror *mirror,
@@ -264,6 +281,12 @@ static bool read_changes(const struct reading *reading, struct mirror *mirror,
     mirror->copy = *copy;
     if (is_revised)
         read_subscriptions(reading, mirror);
+    if (is_revised && reading->inventory->fleet->world->min_members > 1 &&
+        is_renumbered(reading, mirror, next)) {
+        for (uint32_t i = 0; i < mirror->count; i++)
+            mirror->entries[i].position = 0; /* it has moved, or it is gone */
+        next = 0;
+    }
     read_new_entries(reading, mirror, next);
     if (mirror->count != copy->entries)
         remove_deleted_entries(reading, mirror);

@@ -45,6 +45,23 @@ bool cluster_disks_save(uint32_t node)
     return file->count > before;
 }
 
+void cluster_disks_sync(uint32_t node)
+{
+    struct mesh *mesh = cluster_nodes[node].mesh;
+    for (enum mesh_file file = 0; file < MESH_FILES; file++) {
+        if (mesh == NULL || cluster_nodes[node].is_stopped || !mesh_persist_is_awaited(mesh, file))
+            continue;
+        (void)cluster_disks_save(node);
+        mesh_receive(mesh,
+                     &(struct mesh_input){.type = MESH_FILE_SYNCED,
+                                          .now_ns = cluster_now_ns + cluster_nodes[node].ahead_ns,
+                                          .wall_ms = cluster_wall_ms + cluster_now_ns / MS_NS,
+                                          .amount = file,
+                                          .number = mesh_persist_seal(mesh, file)});
+        cluster_settle();
+    }
+}
+
 void cluster_disks_restore(uint32_t node, uint32_t seed)
 {
     struct cluster_node *self = &cluster_nodes[node];

@@ -13,6 +13,9 @@ void cluster_disks_clear(void);
 /* Appends the node's unsaved changes to its file. Returns whether there were any. */
 bool cluster_disks_save(uint32_t node);
 
+/* Completes the fsyncs for which a running node waits. Only its sessions are kept. */
+void cluster_disks_sync(uint32_t node);
+
 /* Starts a new instance of a crashed node from its file, and lets no time pass.
  *   seed  the node that it joins; itself: none */
 void cluster_disks_restore(uint32_t node, uint32_t seed);

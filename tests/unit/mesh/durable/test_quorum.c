@@ -1,0 +1,257 @@
+/* test_quorum.c - three nodes with writes.min_members 2 keep all that they have acknowledged. */
+#include "proto/durable.h"
+#include "tests/unit/mesh/cluster_disks.h"
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { HOST = 2, RECOVERY_MS = 20000, DEFAULT_GRACE_MS = 15000, ALL_DISKS = 7 };
+static uint32_t holder, third; /* the node with the replica, and the remaining one */
+
+static void begin(void)
+{
+    devices_begin();
+    cluster_disks_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.min_members = 2;
+        cluster_nodes[node].config.drain_limit_ms = 10000;
+        cluster_nodes[node].config.will_grace_ms = DEFAULT_GRACE_MS;
+    }
+    devices_start(3);
+}
+
+static void end(void)
+{
+    cluster_disks_clear();
+    cluster_end();
+}
+
+TestSuite(quorum, .init = begin, .fini = end);
+
+static void find_holder(void)
+{
+    devices_await_replicas();
+    holder = devices_replicas_at(0) > 0 ? 0 : 1;
+    third = 1 - holder;
+}
+
+/* Returns a connected subscriber that has received the message "1", and not acknowledged it. */
+static uint32_t open_session(uint8_t level)
+{
+    uint32_t device = devices_subscriber(HOST, level);
+    devices_emit(emitters_open(HOST), level, "1");
+    find_holder();
+    EXPECT_VALUES(device, "1");
+    return device;
+}
+
+/* Lets time pass, while the disks of these nodes complete every fsync. */
+static void run_disks(uint32_t nodes, uint32_t ms)
+{
+    for (uint32_t waited_ms = 0; waited_ms < ms; waited_ms += 20) {
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+            if ((nodes >> node & 1) != 0)
+                cluster_disks_sync(node);
+        }
+        cluster_wait_ms(20);
+    }
+}
+
+static void sync_always(void)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.syncs_always = true;
+    run_disks(ALL_DISKS, 200);
+}
+
+static void cut_power(uint32_t node)
+{
+    (void)cluster_disks_save(node);
+    cluster_crash(node);
+    cluster_refuse(node);
+}
+
+static void restore_pair(uint32_t first, uint32_t second)
+{
+    cluster_disks_restore(first, first);
+    cluster_disks_restore(second, first);
+    cluster_wait_ms(2 * RECOVERY_MS);
+}
+
+/* ---- commits ---- */
+
+Test(quorum, a_message_waits_for_the_successor_of_a_silent_replica)
+{
+    cluster_disconnect(open_session(1));
+    uint32_t publisher = emitters_open(HOST);
+    sync_always();
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    run_disks(1 << HOST, 4000);
+    EXPECT(publisher, "");
+    run_disks(ALL_DISKS, 500);
+    EXPECT(publisher, "ok");
+}
+
+Test(quorum, a_replica_whose_disk_hangs_is_replaced_and_not_chosen_again)
+{
+    cluster_disconnect(open_session(1));
+    uint32_t publisher = emitters_open(HOST);
+    sync_always();
+    for (int i = 0; i < 12; i++) {
+        EMIT(publisher, "jobs/a", "2", .delivery = 1);
+        run_disks(ALL_DISKS & ~(1U << holder), i == 0 ? 2600 : 400);
+        EXPECT(publisher, "ok");
+    }
+    run_disks(ALL_DISKS, 2000);
+    cr_assert_eq(devices_replicas_at(third), 0);
+}
+
+Test(quorum, the_setting_adds_the_replicas_that_a_majority_needs)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.min_members = 3;
+        cluster_nodes[node].config.sessions_need_majority = true;
+    }
+    cluster_disconnect(open_session(1));
+    cr_assert_eq(devices_replicas_at(0) + devices_replicas_at(1), 2);
+}
+
+/* ---- copies that stay ---- */
+
+Test(quorum, a_drain_keeps_its_file_if_too_few_nodes_stay)
+{
+    cluster_disconnect(open_session(1));
+    for (uint32_t node = HOST; node > 0; node--) {
+        cluster_tell(cluster_connect(node), MESH_DRAIN);
+        run_disks(ALL_DISKS, 4000);
+        cr_assert(cluster_nodes[node].is_stopped);
+        cut_power(node);
+    }
+    cut_power(0);
+    restore_pair(1, HOST);
+    devices_emit(emitters_open(HOST), 1, "2");
+    EXPECT_VALUES(devices_resume(HOST, DURABLE()), "1 2");
+}
+
+Test(quorum, an_orphan_stays_until_its_adopter_has_a_replica)
+{
+    cluster_nodes[HOST].config.copies_number = 2;
+    cluster_nodes[HOST].config.min_members = 3; /* which places the second replica */
+    cluster_disconnect(open_session(1));
+    sync_always();
+    cut_power(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_eq(devices_total(COUNTER_sessions_adopted), 1);
+    cr_assert_eq(devices_replicas_at(0) + devices_replicas_at(1), 2);
+    run_disks(ALL_DISKS, 3000);
+    cr_assert_eq(devices_replicas_at(0) + devices_replicas_at(1), 1);
+}
+
+/* ---- ballots ---- */
+
+/* The holder misses the client's receipt, and its file has the better rank of the two that return. */
+Test(quorum, the_latest_file_continues_the_session)
+{
+    uint32_t device = open_session(2);
+    cut_power(holder);
+    cluster_wait_ms(RECOVERY_MS);
+    emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    cluster_wait_ms(1000);
+    cut_power(third);
+    cut_power(HOST);
+    restore_pair(holder, third);
+    cr_assert_eq(cluster_count(holder, COUNTER_sessions_adopted), 0);
+    EXPECT(devices_resume(holder, DURABLE()), "");
+}
+
+Test(quorum, a_cut_off_node_resumes_no_outdated_session)
+{
+    cluster_disconnect(open_session(2));
+    cluster_cut_off(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    uint32_t device = devices_resume(third, DURABLE());
+    emitters_ack(device, (struct emit_ack){.position = 1, .is_received = true});
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    cluster_wait_ms(1000);
+    cluster_crash(third);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_heal(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT(devices_resume(HOST, DURABLE()), "");
+}
+
+Test(quorum, a_new_name_does_not_wait_for_a_silent_node)
+{
+    cluster_disconnect(open_session(1));
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    uint64_t began_ns = cluster_now_ns;
+    (void)devices_open(0, DURABLE(.name = "valve"));
+    cr_assert_lt(cluster_now_ns - began_ns, 3000 * MS_NS);
+}
+
+/* ---- publishers ---- */
+
+Test(quorum, a_cut_off_node_acknowledges_nothing_before_it_has_noticed)
+{
+    uint32_t publisher = emitters_open(HOST);
+    devices_emit(publisher, 1, "1");
+    cluster_cut_off(HOST);
+    cluster_wait_ms(1500);
+    cr_assert(!mesh_lacks_members(cluster_nodes[HOST].mesh));
+    EMIT(publisher, "jobs/a", "2", .delivery = 1);
+    cluster_wait_ms(100);
+    EXPECT(publisher, "");
+    cluster_heal(HOST);
+    devices_await(publisher, KIND_EMITTED);
+}
+
+/* The adopter would have notified the former host, but restarts before the partition ends. */
+Test(quorum, a_returning_host_drops_the_message_that_its_client_has_retried)
+{
+    const struct device source = DURABLE(.name = "source");
+    uint32_t publisher = devices_open(HOST, source);
+    find_holder();
+    cluster_disconnect(devices_subscriber(third, 2));
+    cluster_wait_ms(1000);
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_cut_off(HOST);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+    publisher = devices_resume(third, source);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    cut_power(holder);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_heal(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(devices_resume(third, DURABLE()), "1");
+}
+
+/* ---- wills ---- */
+
+Test(quorum, a_minority_sends_its_clients_away_in_time)
+{
+    uint32_t device = devices_open(HOST, DURABLE(.has_will = true));
+    cluster_cut_off(HOST);
+    cluster_wait_ms(DEFAULT_GRACE_MS - 3000);
+    cr_assert_eq(devices_closed(device), CLOSE_REASON_NODE_STOPPING);
+    (void)devices_resume(0, DURABLE());
+    cluster_heal(HOST);
+    cluster_wait_ms(2 * RECOVERY_MS);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+}
+
+Test(quorum, the_grace_period_restarts_for_a_client_that_left_during_the_outage)
+{
+    uint32_t device = devices_open(0, DURABLE(.has_will = true));
+    cut_power(1);
+    cut_power(2);
+    cluster_disconnect(device);
+    cluster_wait_ms(2 * RECOVERY_MS);
+    devices_restart(1, 0);
+    cluster_wait_ms(DEFAULT_GRACE_MS - 3000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    cluster_wait_ms(5000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
+}
