@@ -461,8 +461,9 @@ static uint32_t apply_entries(struct durable *durable, struct inbox *inbox,
     struct reader reader;
     uint32_t omitted = 0;
     /* A host that needs this replica could commit nothing after a refusal, not even the logins of
-     * the clients that would empty its inboxes. Its own limits bound what it sends. */
-    bool is_required = op->transfer == DURABLE_STAYS && durable->quorum.replicas > 0;
+     * the clients that would empty its inboxes. Its own limits bound what it sends. An offer must
+     * fit too, because its orphan stays until it is accepted. */
+    bool is_required = op->transfer != DURABLE_HANDOVER && durable->quorum.replicas > 0;
     reader_init(&reader, op->entries);
     while (reader.left > 0) {
         uint64_t position = reader_u64(&reader);
