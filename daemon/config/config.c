@@ -172,6 +172,7 @@ void config_defaults(struct config *config)
         .mqtt_host = "127.0.0.1",
         .mqtt_payloads = "auto",
         .inbox_overflow = "drop_newest",
+        .sessions_safety = "available",
         .log_level = LOGGER_INFO,
         .sessions_per_address = 10000, /* a large office, or a proxy */
         .connects_per_address = 1000,  /* lets all of them return within ten seconds */
@@ -236,7 +237,7 @@ bool config_is_reloadable(enum config_key key)
            key == CONFIG_LOG_CONNECTIONS || key == CONFIG_ONLY_COUNTS ||
            key == CONFIG_CURVE_CLUSTER_KEYS || key == CONFIG_EXPECT || key == CONFIG_MIN_MEMBERS ||
            key == CONFIG_RELOAD_INTERVAL || key == CONFIG_QUOTAS || key == CONFIG_TOPICS_QUOTAS ||
-           key == CONFIG_INBOX_OVERFLOW ||
+           key == CONFIG_INBOX_OVERFLOW || key == CONFIG_SESSIONS_SAFETY ||
            (key >= CONFIG_MQTT_WEBSOCKET && key <= CONFIG_MQTT_PAYLOADS) ||
            (key >= CONFIG_REBALANCE_AUTO && key <= CONFIG_REBALANCE_EXCLUDE) ||
            strncmp(rows[key].name, "rooms.", 6) == 0;
@@ -639,6 +640,7 @@ void config_apply_reloadable(struct config *config)
     (void)role_limits_parse_prefixes(config->topics_quotas, config->prefix_quotas,
                                      &mesh->prefix_quotas_count);
     mesh->inbox_drops_oldest = strcmp(config->inbox_overflow, "drop_oldest") == 0;
+    mesh->sessions_need_majority = strcmp(config->sessions_safety, "majority") == 0;
 }
 
 /* -- printing -- */

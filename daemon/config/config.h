@@ -202,6 +202,10 @@ enum config_type {
     X(HINT_WINDOW, "sessions.hint_window", DURATION, mesh.hint_window_ms, 0, 86400000,             \
       "How long messages are kept for a durable session that cannot be reached; 0 disables "       \
       "hinted handoff.")                                                                           \
+    X(SESSIONS_SAFETY, "sessions.safety", TEXT, sessions_safety, 1, 16,                            \
+      "`available`: named sessions have `copies.number` replicas. `majority`: a message, "         \
+      "subscription or session is acknowledged only when `writes.min_members` nodes hold it, "     \
+      "which must be 2 to 4. Set it equally on all nodes; it takes effect once all run 0.6.0.")    \
     X(WILL_GRACE, "sessions.will_grace", DURATION, mesh.will_grace_ms, 0, 3600000,                 \
       "How long clients may take to reconnect after their node was lost or has stopped, before "   \
       "their wills are emitted.")                                                                  \
@@ -522,7 +526,7 @@ struct config {
     char inbox_overflow[CONFIG_TEXT_BYTES], topics_quotas[CONFIG_LIST_BYTES];
     struct mesh_prefix_quota prefix_quotas[MESH_PREFIX_QUOTAS_MAX]; /* topics_quotas, parsed */
     char shared_file[CONFIG_TEXT_BYTES], topics_file[CONFIG_TEXT_BYTES];
-    char topics_fsync[CONFIG_TEXT_BYTES];
+    char topics_fsync[CONFIG_TEXT_BYTES], sessions_safety[CONFIG_TEXT_BYTES];
     uint32_t topics_purge_ms;
     char rooms_everyone[CONFIG_TEXT_BYTES];
     char rebalance_exclude[4096];

@@ -7,6 +7,8 @@
 #include "daemon/config/config_gossip.h"
 #include "proto/envelope.h"
 
+enum { SESSION_HOLDERS_MAX = 4 }; /* a session has a host and at most three replicas */
+
 static bool check_names(const struct config *config, struct config_error *error)
 {
     const char *names[] = {config->name, config->cluster, config->zone};
@@ -619,6 +621,36 @@ static bool check_fsync(struct config *config, struct config_error *error)
     return true;
 }
 
+static bool check_session_safety(const struct config *config, struct config_error *error)
+{
+    uint32_t members = config->mesh.min_members;
+    if (!config->mesh.sessions_need_majority)
+        return strcmp(config->sessions_safety, "available") == 0 ||
+               config_fail_key(config, CONFIG_SESSIONS_SAFETY, error,
+                               "sessions.safety is '%.16s'; it must be available or majority",
+                               config->sessions_safety);
+    return (members >= 2 && members <= SESSION_HOLDERS_MAX) ||
+           config_fail_key(config, CONFIG_SESSIONS_SAFETY, error,
+                           "sessions.safety is majority, but writes.min_members is %u; set that to "
+                           "a majority of at most seven nodes: 2 of 3, 3 of 5, or 4 of 7",
+                           members);
+}
+
+/* Warns if failures that topic writes survive can lose durable sessions. */
+static void warn_few_copies(struct config *config)
+{
+    const struct mesh_config *mesh = &config->mesh;
+    if (mesh_config_session_replicas(mesh) + 1 >= mesh->min_members)
+        return;
+    config_warn(config,
+                "copies.number is %u, so fewer nodes hold a durable session than the %u of "
+                "writes.min_members, and the loss of a minority can lose it; %s",
+                mesh->copies_number, mesh->min_members,
+                mesh->min_members <= SESSION_HOLDERS_MAX
+                    ? "set sessions.safety to majority"
+                    : "sessions.safety majority prevents that with up to seven nodes");
+}
+
 /* Checks that a limit holds so many messages above 1 MiB. */
 static bool check_holds(struct config *config, enum config_key key, uint64_t bytes,
                         unsigned messages, struct config_error *error)
@@ -658,7 +690,7 @@ bool config_check_all(struct config *config, struct config_error *error)
         !check_advertise(config, error) || !check_curve(config, error) ||
         !check_shared(config, error) || !check_access(config, error) || !check_jwt(config, error) ||
         !check_web(config, error) || !check_mqtt(config, error) || !parse_seeds(config, error) ||
-        !check_fsync(config, error))
+        !check_fsync(config, error) || !check_session_safety(config, error))
         return false;
     if (!check_sizes(config, error))
         return false;
@@ -678,6 +710,7 @@ bool config_check_all(struct config *config, struct config_error *error)
     warn_unset_claims(config);
     warn_handler_lockout(config);
     warn_weak_guarantees(config);
+    warn_few_copies(config);
     warn_mqtt(config);
     config_gossip_warn(config);
     config->mesh.name = config->name;

@@ -63,6 +63,19 @@ Test(config_check_variables, min_members_above_one_should_be_a_majority)
 {
     const char *entry = "read:news";
     cr_assert(strstr(WARNING(entry, "expect", "5", "writes.min_members", "2", NULL), "it to 3"));
-    cr_assert_str_eq(WARNING(entry, "expect", "5", "writes.min_members", "3", NULL), "");
+    cr_assert_str_eq(
+        WARNING(entry, "expect", "5", "writes.min_members", "3", "copies.number", "2", NULL), "");
     cr_assert_str_eq(WARNING(entry, "expect", "5", NULL), "");
+}
+
+Test(config_check_variables, sessions_should_have_as_many_copies_as_writes)
+{
+    const char *entry = "read:news";
+    cr_assert(strstr(WARNING(entry, "writes.min_members", "3", NULL), "set sessions.safety"));
+    cr_assert_eq(mesh_config_session_replicas(&config.mesh), 1);
+    cr_assert(strstr(WARNING(entry, "writes.min_members", "5", NULL), "up to seven nodes"));
+    cr_assert_str_eq(WARNING(entry, "copies.number", "0", NULL), "");
+    cr_assert_str_eq(WARNING(entry, "writes.min_members", "4", "sessions.safety", "majority", NULL),
+                     "");
+    cr_assert_eq(mesh_config_session_replicas(&config.mesh), 3);
 }
