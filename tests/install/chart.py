@@ -165,6 +165,16 @@ def values_reach_the_objects(mesh):
           "a changed setting restarts the pods")
 
 
+def one_value_selects_majority_safety(mesh):
+    three, five = (render({"safety": "majority", "replicas": count}) for count in (3, 5))
+    config = config_of(five)
+    check((config["expect"], config["writes"], config["sessions"], config["topics"]["fsync"]) ==
+          (5, {"min_members": 3}, {"safety": "majority"}, "always"), config)
+    check(three["StatefulSet", "weft"]["spec"]["template"] ==
+          five["StatefulSet", "weft"]["spec"]["template"], "scaling restarts no pod")
+    check(render({"safety": None}) == render(), "--reuse-values keeps the default")
+
+
 def scaling_restarts_no_pod(mesh):
     templates = [render({"keys": ELASTIC["keys"], **values})["StatefulSet", "weft"]["spec"]
                  ["template"] for values in (
@@ -198,6 +208,10 @@ def invalid_values_are_explained(mesh):
             ({**ELASTIC, "config": {"writes": {"min_members": 3}}}, "must be below"),
             ({**ELASTIC, "autoscaling": {"enabled": True, "minReplicas": 9}}, "must not exceed"),
             ({"service": {"ports": ["mqtts"]}}, "service.ports has mqtts"),
+            ({"safety": "quorum"}, "safety"),
+            *(({"safety": "majority", **values}, "3 to 7 replicas")
+              for values in (ELASTIC, {"replicas": 2}, {"replicas": 8})),
+            ({"safety": "majority", "config": {"writes": {"min_members": 1}}}, "be a majority"),
             ({"replicas": 0}, "replicas"),
             ({"replicaCount": 3}, "replicaCount"),
             ({"antiAffinity": "hard"}, "antiAffinity"),
@@ -232,4 +246,5 @@ if failure := install(pathlib.Path(__file__).parent / "schemas", SCHEMAS):
 run_tests([the_chart_passes_helm_lint, all_objects_match_their_schemas,
            the_schemas_reject_planted_mistakes, the_defaults_are_restrictive,
            scaling_restarts_no_pod, optional_objects_fit_together,
+           one_value_selects_majority_safety,
            values_reach_the_objects, invalid_values_are_explained, the_rendered_files_are_current])

@@ -126,6 +126,11 @@ auth:
   users_file: /keys/secret/users
 topics:
   file: /var/lib/weft/topics
+{{- if eq (toString .Values.safety) "majority" }}
+  fsync: always
+sessions:
+  safety: majority
+{{- end }}
 shared:
   file: /var/lib/weft/shared
 stop:
