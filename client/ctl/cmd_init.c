@@ -24,6 +24,8 @@ enum {
     DATA_DIR_BYTES_MAX = 200,
     RELEASE_BYTES_MAX = 52, /* as in the chart */
     CHART_REPLICAS = 3,
+    MAJORITY_HOSTS_MIN = 3, /* fewer have no majority while one restarts */
+    MAJORITY_HOSTS_MAX = 7, /* at most four nodes hold a session */
     FILES_MAX = 20,
     TEXT_BYTES = 32 * 1024, /* these limits keep every file below it */
 };
@@ -39,7 +41,7 @@ struct setup {
     uint64_t min_members; /* 0: not given */
     char kube_namespace[LABEL_BYTES_MAX + 2];
     unsigned hosts_count;
-    bool has_ipv6;
+    bool has_ipv6, needs_majority;
     char seeds[TEXT_BYTES], web_names[TEXT_BYTES]; /* as the items of JSON lists */
     char servers[TEXT_BYTES], certified[TEXT_BYTES];
     struct keyfile cluster, server;
@@ -158,6 +160,22 @@ static int parse_release(struct setup *setup)
     return EXIT_COMPLETE;
 }
 
+static int parse_safety(struct setup *setup, const char *safety)
+{
+    if (safety == NULL || strcmp(safety, "available") == 0)
+        return EXIT_COMPLETE;
+    if (strcmp(safety, "majority") != 0)
+        return output_error_usage("--safety takes available or majority, not '%s'", safety);
+    if (setup->min_members > 0)
+        return output_error_usage("--safety majority sets writes.min_members; omit --min-members");
+    if (setup->hosts_count < MAJORITY_HOSTS_MIN || setup->hosts_count > MAJORITY_HOSTS_MAX)
+        return output_error_usage("--safety majority needs %d to %d hosts, but --hosts lists %u",
+                                  MAJORITY_HOSTS_MIN, MAJORITY_HOSTS_MAX, setup->hosts_count);
+    setup->needs_majority = true;
+    setup->min_members = setup->hosts_count / 2 + 1;
+    return EXIT_COMPLETE;
+}
+
 static int parse_options(const struct ctl *ctl, struct setup *setup)
 {
     const char *hosts = ctl_flag(ctl, FLAG_HOSTS), *data_dir = ctl_flag(ctl, FLAG_DATA_DIR);
@@ -180,7 +198,7 @@ static int parse_options(const struct ctl *ctl, struct setup *setup)
     if (code == EXIT_COMPLETE && !ctl_count(ctl, FLAG_MIN_MEMBERS, "--min-members", 1,
                                             setup->hosts_count, 0, &setup->min_members))
         return EXIT_USAGE;
-    return code;
+    return code == EXIT_COMPLETE ? parse_safety(setup, ctl_flag(ctl, FLAG_SAFETY)) : code;
 }
 
 /* ---- the files ---- */
@@ -245,12 +263,12 @@ static void add_host_files(struct setup *setup)
            "  \"host\": \"%s\",\n"
            "  \"seeds\": [%s],\n"
            "  \"expect\": %u,\n"
-           "  \"writes\": { \"min_members\": %u },\n"
+           "  \"writes\": { \"min_members\": %u },\n%s"
            "  \"curve\": { \"cluster_key_file\": \"cluster.key_secret\",\n"
            "             \"client_key_file\": \"server.key_secret\", \"clients\": \"any\" },\n"
            "  \"auth\": { \"chain\": [\"users\"], \"users_file\": \"users\" },\n"
            "  \"permissions\": { \"admin\": [\"*\"] },\n"
-           "  \"topics\": { \"file\": \"%s/topics\" },\n"
+           "  \"topics\": { \"file\": \"%s/topics\"%s },\n"
            "  \"shared\": { \"file\": \"%s/shared\" },\n"
            "  \"stop\": { \"delay\": \"3s\" },\n"
            "  \"drain\": { \"limit\": \"25s\" },\n"
@@ -262,8 +280,10 @@ static void add_host_files(struct setup *setup)
            "            \"silent_close\": true }\n"
            "}\n",
            host, setup->seeds, setup->hosts_count,
-           setup->min_members == 0 ? 1 : (unsigned)setup->min_members, setup->data_dir,
-           setup->data_dir, host, setup->web_names, host);
+           setup->min_members == 0 ? 1 : (unsigned)setup->min_members,
+           setup->needs_majority ? "  \"sessions\": { \"safety\": \"majority\" },\n" : "",
+           setup->data_dir, setup->needs_majority ? ", \"fsync\": \"always\"" : "", setup->data_dir,
+           host, setup->web_names, host);
 }
 
 /* Appends a Secret with the files that `add_files` adds, which are not written by themselves. */
@@ -304,7 +324,9 @@ static void add_helm_files(struct setup *setup)
            "  mqtt: { silent_close: true }\n"
            "  web: { token_file: /keys/secret/tokens }\n",
            setup->release, setup->release, setup->web_names, setup->release);
-    if (setup->min_members > 0)
+    if (setup->needs_majority) /* the chart derives writes.min_members from its replicas */
+        append(values, "safety: majority\n");
+    else if (setup->min_members > 0)
         append(values, "  writes: { min_members: %u }\n", (unsigned)setup->min_members);
 }
 

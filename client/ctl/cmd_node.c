@@ -7,6 +7,7 @@
 #include "client/ctl/cmd_remove.h"
 #include "client/ctl/coverage.h"
 #include "client/ctl/ctl.h"
+#include "client/ctl/safety_notes.h"
 #include "client/ctl/storage_check.h"
 #include "client/ctl/values.h"
 #include "client/weft_nodes.h"
@@ -495,34 +496,6 @@ static uint64_t clock_skew_s(const struct weft_result *result, uint32_t timeout_
     return apart_ms > CLOCK_SKEW_MS + timeout_ms ? apart_ms / 1000 : 0;
 }
 
-/* Warns if some nodes are set up to keep acknowledged writes through a partition or a power cut,
- * but the cluster is not. The verdict stays, because it is healthy, and scripts wait for that. */
-static void warn_of_unsafe_settings(const struct weft_result *result)
-{
-    struct weft_rows nodes = result->nodes;
-    struct weft_node_answer answer;
-    uint32_t members = 0, older = 0, syncing = 0, lowest = UINT32_MAX, highest = 0;
-    for (; weft_next_node(&nodes, &answer); members++) {
-        uint32_t value = answer.error == WEFT_OK ? row_of(answer.rows).min_members : 0;
-        lowest = value != 0 && value < lowest ? value : lowest;
-        highest = value > highest ? value : highest;
-        older += answer.error == WEFT_OK && value == 0;
-        syncing += answer.error == WEFT_OK && row_of(answer.rows).syncs_always;
-    }
-    if (syncing > 0 && syncing < members)
-        (void)fprintf(stderr, "weftctl: warning: topics.fsync is always on only %u of %u nodes\n",
-                      syncing, members);
-    if (highest > 1 && older > 0)
-        (void)fprintf(stderr,
-                      "weftctl: warning: majority writes are off, because %u of %u nodes are older "
-                      "than 0.5.0\n",
-                      older, members);
-    if (highest > 1 && lowest <= members / 2)
-        (void)fprintf(stderr,
-                      "weftctl: warning: writes.min_members %u is no majority of %u nodes\n",
-                      lowest, members);
-}
-
 /* Appends a note if named sessions would be lost with the next node failure, although the cluster
  * could replicate them, and one if messages wait for unreachable ones. Returns whether it did. */
 static bool append_named_note(const struct weft_result *result, char *text, size_t bytes)
@@ -804,7 +777,7 @@ static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text
         return VERDICT_WARNING;
     if (view.ready != expected || !view.is_agreed)
         return VERDICT_WARNING;
-    warn_of_unsafe_settings(result); /* only once, because this verdict ends the check */
+    safety_notes_print(ctl, result); /* only once, because this verdict ends the check */
     return VERDICT_OK;
 }
 

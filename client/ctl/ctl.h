@@ -81,6 +81,7 @@ enum ctl_flag {
     FLAG_REVISION,
     FLAG_ROLE,
     FLAG_ROLES,
+    FLAG_SAFETY,
     FLAG_SESSION,
     FLAG_SESSIONS,
     FLAG_SETTLE,

@@ -395,6 +395,9 @@ static const struct argp_option init_options[] = {
     {"helm", FLAG_HELM, "[NAMESPACE/]RELEASE", 0, "write files for the Helm chart instead", 0},
     {"dns-name", FLAG_DNS_NAME, "NAME", 0, "under which clients reach the cluster", 0},
     {"min-members", FLAG_MIN_MEMBERS, "N", 0, "set writes.min_members", 0},
+    {"safety", FLAG_SAFETY, "MODE", 0,
+     "available (default), or majority: acknowledge only what most of 3 to 7 nodes have on disk",
+     0},
     {"data-dir", FLAG_DATA_DIR, "PATH", 0, "for the nodes' data (default /var/lib/weft)", 0},
     {0},
 };

@@ -64,4 +64,14 @@ def check_warns_without_a_majority(mesh, release):
     check("min_members" not in out, "scripts get the same output as from earlier releases")
 
 
-run_with_releases([upgrade_and_rollback, check_warns_without_a_majority])
+@for_releases(since="0.5.0")
+def check_notes_that_session_safety_awaits_the_upgrade(mesh, release):
+    nodes = start_mesh(mesh, release, ["old", "old"], *SETTINGS)
+    mesh.wait_ready(start(mesh, release, "new", "c", *SETTINGS, "--set", "sessions.safety=majority",
+                          seeds=nodes[:1]))
+    _, notes = mesh.ctl(nodes[0], "-t", f"{LIMIT_S}s", "check", "cluster", "--nodes", "3")
+    check(("2 of 3 nodes are older than 0.6.0" in notes) != release.is_at_least("0.6.0"), notes)
+
+
+run_with_releases([upgrade_and_rollback, check_warns_without_a_majority,
+                   check_notes_that_session_safety_awaits_the_upgrade])

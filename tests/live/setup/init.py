@@ -46,6 +46,21 @@ def the_files_are_valid_and_private(mesh):
             "admin/ca.crt", "node/tls.crt", "new.crt", cwd=folder)
 
 
+def one_option_selects_majority_safety(mesh):
+    for count, members in ((3, 2), (4, 3), (7, 4)):
+        folder = pathlib.Path(mesh.folder, str(count))
+        run("weftctl", "init", folder, "--safety", "majority", *NAME, "--data-dir", ".",
+            "--hosts", ",".join(f"127.0.0.{1 + index}" for index in range(count)))
+        settings = json.loads(run("weftd", "-c", "weft.json", "--print-config",
+                                  cwd=folder / "node", env={}))
+        found = [settings[key]["value"]
+                 for key in ("expect", "writes.min_members", "sessions.safety", "topics.fsync")]
+        check(found == [count, members, "majority", "always"], f"{count} hosts: {found}")
+    run("weftctl", "init", "helm", "--safety", "majority", "--helm", "weft", *NAME, cwd=mesh.folder)
+    values = pathlib.Path(mesh.folder, "helm/values.yaml").read_text()
+    check("\nsafety: majority\n" in values and "min_members" not in values, values)
+
+
 def invalid_options_write_nothing(mesh):
     for expected, *words in (
             ("either --hosts", *NAME), ("either --hosts", "--hosts", "a", "--helm", "b", *NAME),
@@ -54,6 +69,10 @@ def invalid_options_write_nothing(mesh):
             ("--helm takes", "--helm", "", *NAME), ("--helm takes", "--helm", "/a", *NAME),
             ("at most 64", "--hosts", ",".join(f"h{i}" for i in range(65)), *NAME),
             ("--min-members", "--hosts", "a,b", "--min-members", "3", *NAME),
+            ("--safety takes", "--hosts", "a,b,c", "--safety", "quorum", *NAME),
+            ("omit", "--hosts", "a,b,c", "--safety", "majority", "--min-members", "2", *NAME),
+            *(("3 to 7 hosts", "--hosts", ",".join(hosts), "--safety", "majority", *NAME)
+              for hosts in ("ab", "abcdefgh")),
             ("--data-dir", "--hosts", "a", "--data-dir", 'a"b', *NAME),
             *(("--hosts takes", "--hosts", hosts, *NAME)
               for hosts in ("", "a,,b", "a:7311", 'a"', "10.0.0.256", "0.0.0.0", "a." * 200))):
@@ -81,4 +100,4 @@ def cluster_key_settings_are_checked(mesh):
 
 
 run_tests([the_files_are_valid_and_private, invalid_options_write_nothing,
-           cluster_key_settings_are_checked])
+           one_option_selects_majority_safety, cluster_key_settings_are_checked])

@@ -1,0 +1,51 @@
+"""The setting sessions.safety, and the notes of `weftctl check cluster` on it."""
+
+import json
+import pathlib
+import signal
+
+from _mesh import LIMIT_S, check, run_tests, wait_until
+
+MAJORITY = {"writes.min_members": 3, "sessions.safety": "majority"}
+
+
+def contradictions_are_refused(mesh):
+    for safety, members, expected in (("quorum", 2, "must be available or majority"),
+                                      ("majority", 1, "writes.min_members is 1"),
+                                      ("majority", 5, "at most seven nodes")):
+        node = mesh.spawn("a", "--set", f"sessions.safety={safety}",
+                          "--set", f"writes.min_members={members}")
+        check(node.wait_exit() == 2 and expected in node.log(), node.log())
+
+
+def the_notes_follow_reloaded_settings(mesh):
+    def reload(some, settings, event=" reloaded "):
+        path.write_text(json.dumps(settings))
+        for node in some:
+            before = node.log().count(event)
+            node.signal(signal.SIGHUP)
+            wait_until(lambda: node.log().count(event) > before, f"{node.name} logs{event}")
+
+    def expect_notes(*expected):
+        out, errors = mesh.ctl(nodes[0], "-t", f"{LIMIT_S}s", "check", "cluster", "--nodes", "5")
+        check(out == "OK: 5 nodes ready, hashes equal\n", f"the verdict is unchanged: {out}")
+        check(len(errors.splitlines()) == len(expected) and
+              all(text in errors for text in expected), f"{expected} in {errors}")
+
+    path, nodes = pathlib.Path(mesh.folder, "weft.json"), []
+    path.write_text(json.dumps({"writes.min_members": 3}))
+    for name in "abcde":
+        nodes.append(mesh.start(name, "-c", str(path), seeds=nodes[:1]))
+    nodes[0].wait_log("copies.number is 1, so fewer nodes")
+    expect_notes("1 of 5 nodes can be lost", "topics tolerate the loss of 2")
+    reload(nodes[:2], {**MAJORITY, "writes.min_members": 4})
+    expect_notes("1 of 5 nodes can be lost", "topics tolerate", "majority on only 2 of 5",
+                 "writes.min_members differs between nodes, from 3 to 4", "power cut")
+    reload(nodes, MAJORITY)
+    reload(nodes, {**MAJORITY, "writes.min_members": 1}, " reload-failed ")
+    expect_notes("2 of 5 nodes can be lost", "power cut")
+    reload(nodes, {})
+    expect_notes()
+
+
+run_tests([contradictions_are_refused, the_notes_follow_reloaded_settings])
