@@ -237,13 +237,16 @@ class Device:
             got = await connection.ask(data, _mqtt.SUBACK, id, self.patience_s)
         self.note(f"has the answer {got.code:#x}")
         if got.code >= 0x80:
-            connection.close()
+            await self.on_refusal()
             raise Lost("refused")
         if subscription is None:
             self.end([topic])
         else:
             subscription.confirmed, subscription.node = now(), connection.node
         self.unanswered = None
+
+    async def on_refusal(self):
+        self.connection.close()
 
     async def subscribe(self, topic):
         self.subscriptions.append(Subscription(topic, now()))
