@@ -140,6 +140,8 @@ enum {
     MARK_UNKNOWN_S = 3,   /* for gossip to report an origin that a mark names first */
     MARK_RETRIES_S = 600, /* if it has only retries, for which there is no origin to ask about */
     MARK_QUEUED_S = 300,  /* after the inbox has last held a message from that origin */
+    MARK_ABSENCE_S = 24 * 3600, /* with a majority, while a node is missing .. */
+    MARK_REUNION_S = 60,        /* .. and after its return, until its file has been merged */
 
     /* What these timeouts assume of failure detection. The settings gossip.* can break that, so
      * daemon/config/config_gossip.c compares them with these bounds. */

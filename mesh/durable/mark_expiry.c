@@ -5,6 +5,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/emit/session_names.h"
 #include "mesh/emit/window.h"
+#include "mesh/service_base/lost_nodes.h"
 
 enum {
     LETTER_ORIGIN = 'o',
@@ -48,9 +49,29 @@ static bool is_pinned(const struct durable *durable, uint64_t origin)
     return false;
 }
 
+/* Records whether every node is a member. One that has drained is not expected back, but may have
+ * kept its file, so the settings must say how many nodes there are. */
+static void review_members(struct durable *durable, bool has_lost_one)
+{
+    const struct mesh_config *config = durable->env.context->config;
+    struct mark_expiry *expiry = &durable->mark_expiry;
+    uint32_t nodes =
+        config->expect > config->min_members ? config->expect : 2 * config->min_members - 1;
+    bool is_whole = !has_lost_one && durable->env.peers->count >= nodes &&
+                    lost_nodes_first_expected(&durable->env) == 0;
+    if (is_whole != expiry->is_whole || expiry->held_until_s == 0)
+        expiry->held_until_s = now_s(durable) + (is_whole ? MARK_REUNION_S : MARK_ABSENCE_S);
+    expiry->is_whole = is_whole;
+}
+
+static bool holds_all_marks(const struct durable *durable)
+{
+    return durable->quorum.is_majority && now_s(durable) < durable->mark_expiry.held_until_s;
+}
+
 bool mark_expiry_is_kept(const struct durable *durable, uint64_t origin)
 {
-    return is_member(durable, origin) || is_pinned(durable, origin);
+    return holds_all_marks(durable) || is_member(durable, origin) || is_pinned(durable, origin);
 }
 
 static struct pin *pin_at(struct list_node *node)
@@ -170,7 +191,8 @@ static void sweep_marks(struct durable *durable, struct marks *marks)
         else if (mark->expires_s == 0)
             mark->expires_s = mark->seq == 0 ? now_s(durable) + MARK_RETRIES_S : soon_s;
     }
-    marks_expire(marks, &durable->env.context->memory, now_s(durable));
+    if (!holds_all_marks(durable))
+        marks_expire(marks, &durable->env.context->memory, now_s(durable));
 }
 
 static void sweep_recipient(struct durable *durable, struct recipient *recipient)
@@ -236,6 +258,7 @@ static void run_slice(struct deadline *due)
     struct mark_expiry *expiry = &durable->mark_expiry;
     if (expiry->work == 0)
         expiry->needs_sweep = false;
+    review_members(durable, false);
     for (uint64_t end = expiry->work + SLICE_WORK; sweep_next(durable);) {
         if (expiry->work >= end) {
             sweep_in(durable, 1);
@@ -263,6 +286,7 @@ void mark_expiry_node_gone(struct durable *durable, uint64_t instance, bool is_p
     if (emitter->index.count == 0 && emitter->marks.count == 0 && durable->named.count == 0 &&
         durable->mark_expiry.pins.count == 0)
         return; /* the cluster does not use emitted messages */
+    review_members(durable, true);
     struct pin *pin = pin_origin(durable, instance);
     if (pin != NULL)
         pin->returns_until_s = is_permanent ? 0 : now_s(durable) + MARK_RETURN_S;

@@ -9,6 +9,8 @@
  *
  * A sweep removes the marks of origins that are neither members nor pinned. Hosts and replicas each
  * sweep their own copy, so nothing is replicated, and marks from files expire like any others.
+ * With a majority (quorum.h), none expires while a node is missing. Its file may hold messages that
+ * the client has received since, and only the marks keep a merge from delivering them again.
  * Memory: a record for each of this node's pins, in MEMORY_TABLES. */
 #ifndef WEFT_MESH_DURABLE_MARK_EXPIRY_H
 #define WEFT_MESH_DURABLE_MARK_EXPIRY_H
@@ -23,6 +25,8 @@ struct mark_expiry {
     uint32_t session_slot, named_slot; /* where the running sweep continues */
     uint64_t work;                     /* that it has done */
     bool needs_sweep;                  /* another one must follow */
+    bool is_whole;                     /* no node is missing */
+    uint32_t held_until_s;             /* with a majority, no mark expires before then */
 };
 
 void mark_expiry_init(struct durable *durable);

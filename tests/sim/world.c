@@ -276,6 +276,8 @@ static void configure(struct world *world, struct world_node *n)
         n->config.permissions_count = world->permissions_count;
     }
     n->config.sessions_need_majority = world->is_safe;
+    if (world->is_safe) /* so that nodes also return after the others have stopped waiting */
+        n->config.topics_wait_ms = 4000;
     if (world->min_members > 0)
         n->config.min_members = world->min_members;
     n->config.client_address = n->client_address;

@@ -373,7 +373,7 @@ static void stop_in_turn(struct fleet *fleet, uint32_t node)
         if (world->nodes[node].core == NULL)
             world_start(world, node);
     }
-    run(fleet, 5000 + fleet_draw(fleet, 15000));
+    run(fleet, prolong(fleet, 5000 + fleet_draw(fleet, 15000)));
     start_all(fleet);
     fleet->incidents.loss_ns = world->now_ns; /* timers paused meanwhile */
 }

@@ -164,6 +164,29 @@ Test(quorum, the_latest_file_continues_the_session)
     EXPECT(devices_resume(holder, DURABLE()), "");
 }
 
+/* The message's origin has ended with the power cut, and no running node has ever known it. */
+Test(quorum, a_late_file_repeats_nothing)
+{
+    cluster_disconnect(open_session(2));
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cut_power(node);
+        cluster_nodes[node].config.topics_wait_ms = 1000;
+    }
+    cluster_disks_restore(HOST, HOST);
+    cluster_disks_restore(third, HOST);
+    while (mesh_lacks_members(cluster_nodes[HOST].mesh) ||
+           mesh_stage(cluster_nodes[HOST].mesh) != MESH_READY)
+        cluster_wait_ms(20);
+    uint32_t device = devices_resume(HOST, DURABLE());
+    EXPECT_VALUES(device, "1");
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    cluster_disconnect(devices_resume(third, DURABLE()));
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_disks_restore(holder, HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT(devices_resume(third, DURABLE()), "");
+}
+
 Test(quorum, a_cut_off_node_resumes_no_outdated_session)
 {
     cluster_disconnect(open_session(2));
