@@ -262,9 +262,9 @@ static void send_closed(struct failover *failover, struct bucket *bucket,
     }
 }
 
-/* Prepares the targets whose links are up. Returns their number, or 0 if one link is congested. A
- * former target that has missed records gets no more. */
-static uint32_t prepare_targets(struct failover *failover, uint8_t number)
+/* Prepares the targets whose links are up. Returns their number, or 0 if one link has more than
+ * link_bytes_max queued. A former target that has missed records gets no more. */
+static uint32_t prepare_targets(struct failover *failover, uint8_t number, size_t link_bytes_max)
 {
     struct bucket *bucket = &failover->replicator->buckets[number];
     uint32_t ready = 0;
@@ -273,7 +273,7 @@ static uint32_t prepare_targets(struct failover *failover, uint8_t number)
         const struct link *link = link_to(failover, target);
         if (link == NULL || (target->is_former && !target->has_begun))
             continue;
-        if (link->forward.bytes > LINK_BYTES_MAX)
+        if (link->forward.bytes > link_bytes_max)
             return 0;
         if (!target->has_begun) {
             if (!send_lease(failover, number, target->instance, true))
@@ -316,6 +316,16 @@ static size_t send_first_due(struct failover *failover, struct bucket *bucket)
     return bytes;
 }
 
+/* Sends the record of a session that ends because this node stops. No later slice will see it, so
+ * this cannot wait for one to prepare the targets, nor for a congested link. A target is unprepared
+ * if this is the bucket's first session, or if the member or its link is new. */
+static void send_last_record(struct failover *failover, const struct session *session)
+{
+    (void)prepare_targets(failover, session_replicas_bucket(session->id), SIZE_MAX);
+    if (is_due(bucket_of(failover, session), session))
+        (void)send_record(failover, session);
+}
+
 void session_replicator_ended(struct failover *failover, struct session *session)
 {
     struct bucket *bucket = bucket_of(failover, session);
@@ -328,8 +338,8 @@ void session_replicator_ended(struct failover *failover, struct session *session
         return;
     if (!session_import_continues_elsewhere(failover->env.sessions, session))
         send_closed(failover, bucket, session);
-    else if (session->reason == CLOSE_REASON_NODE_STOPPING && is_due(bucket, session))
-        (void)send_record(failover, session); /* the last chance */
+    else if (session->reason == CLOSE_REASON_NODE_STOPPING)
+        send_last_record(failover, session);
     bucket->due -= is_due(bucket, session);
     bucket->count--;
     list_remove(&bucket->members, &session->replica.link);
@@ -387,7 +397,8 @@ static void run_slice(struct failover *failover)
     for (uint32_t i = 0; i < RECORD_BUCKETS; i++) {
         uint8_t number = (uint8_t)((replicator->next_bucket + i) % RECORD_BUCKETS);
         struct bucket *bucket = &replicator->buckets[number];
-        bool is_ready = !is_settled(bucket) && prepare_targets(failover, number) > 0;
+        bool is_ready =
+            !is_settled(bucket) && prepare_targets(failover, number, LINK_BYTES_MAX) > 0;
         while (is_ready && bucket->due > 0 && records < SLICE_RECORDS && bytes < SLICE_BYTES) {
             size_t sent = send_first_due(failover, bucket);
             is_ready = sent > 0;

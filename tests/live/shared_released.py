@@ -121,6 +121,8 @@ def claims_give_nothing_at_an_old_node_and_return_with_a_renewal(mesh, release):
     check("withheld" not in ada.out(), ada.out())
     c = mesh.start("c", *with_claims, seeds=[old])
     mesh.wait_agreed(old, c)
+    # A released node that stops omits the records that a new member has not received yet.
+    wait_until(lambda: mesh.counters(old)["copies_due"] == 0, "ada has a replica at c")
     moves(old, c)
     receives(c, "teams/acme", "after")
 

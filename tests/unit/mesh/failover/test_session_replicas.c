@@ -395,6 +395,37 @@ Test(session_replicas, keep_it_after_its_node_was_stopped)
     cr_assert_str_eq(returners_property(controller, &client, "$Roles"), "\"late\",\"trader\"");
 }
 
+static void survives_a_stop(struct returner *returner)
+{
+    cluster_tell(returner->connection, MESH_STOP);
+    cluster_wait_ms(1000);
+    cr_assert(cluster_nodes[0].is_stopped);
+    returners_hello(returner, 1);
+    cr_assert_eq(returners_answer(returner), ERROR_OK);
+    cr_assert(returners_stay(returner));
+    cluster_wait_ms(100);
+    cr_assert_str_eq(returners_property(controller, returner, "desk"), "fx");
+}
+
+Test(session_replicas, keep_the_first_session_of_a_bucket_that_opened_just_before_a_stop)
+{
+    struct returner young = client;
+    while (session_replicas_bucket(young.session) == session_replicas_bucket(client.session))
+        young = returners_open(0, "fx");
+    survives_a_stop(&young);
+}
+
+Test(session_replicas, keep_a_session_if_the_links_returned_just_before_a_stop)
+{
+    for (uint32_t to = 1; to < CLUSTER_NODES; to++)
+        cluster_break_forward(0, to);
+    struct returner unreplicated = returners_open(0, "fx");
+    cluster_wait_ms(50);
+    for (uint32_t to = 1; to < CLUSTER_NODES; to++)
+        cluster_mend_forward(0, to);
+    survives_a_stop(&unreplicated);
+}
+
 /* It holds all others dead until it has called them. */
 Test(session_replicas, are_not_used_by_a_node_that_slept_for_a_day_before_it_has_reached_another)
 {
