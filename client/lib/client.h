@@ -79,6 +79,7 @@ struct weft_client {
     struct weft_context *context;
     struct list_node link;       /* in context->clients, later in context->destroyed */
     struct list_node ready_link; /* in context->ready, while is_ready */
+    bool wants_quorum_search;    /* set by write_retry.c for migration.h */
     bool owns_context, is_counted, is_ready, is_woken, is_destroyed, is_closing;
     enum client_state state;
     struct dial_ticket dial_ticket;

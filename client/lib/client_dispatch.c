@@ -470,6 +470,7 @@ void client_dispatch_poll(struct weft_client *client)
         poll_former(client);
     if (client->is_destroyed)
         return;
+    migration_update_quorum_search(client);
     if (client->dialer.parked_count > 0)
         session_poll_parked(client);
     if (client->state == CLIENT_RESOLVING)

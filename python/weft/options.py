@@ -77,6 +77,7 @@ class Options:
     # until the call's timeout. Each is executed at most once. Requires weft 0.4.0 on all nodes.
     # It also resends emit at level 1, which may then be delivered twice, and at level 2 while the
     # node has the message's key: on the same node, or in a durable session.
+    # The client leaves a node that lacks writes.min_members once another one accepts its session.
     retry: bool = False
     # Names the session. It replaces the principal's session of that name on any node, whose client
     # closes with the reason REPLACED. Requires weft 0.4.0. The next three require it.

@@ -213,6 +213,8 @@ class Retries:
         except wire.Malformed as why:
             self._fail(write, Error(Code.INVALID_MESSAGE, str(why)))
         else:
+            if write.kind != Kind.REMOVE:
+                self._session.end_quorum_search()
             self._settle(write)
             write.result.set_result(result)
 
@@ -224,6 +226,9 @@ class Retries:
         if not (error.code in _TRANSIENT or is_unrouted) or write.kind == Kind.REMOVE:
             self._fail(write, error)
             return
+        # Only the text distinguishes a lack of members from a change of sequencers.
+        if error.code == Code.CLUSTER_REPARTITION and "writes.min_members" in error.text:
+            self._session.begin_quorum_search()
         if error.code != Code.MOVED and not (write.error and write.error.may_have_run):
             write.error = error
         if self._session.closed.done():

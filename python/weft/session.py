@@ -46,6 +46,12 @@ GOODBYE_S = 1.0  # to wait for the node's, when the client closes
 # each server gets so long in the first round.
 HURRY_S = 1.0
 FORMER_SILENCE_S = 90.0  # a node that lives asks after 60 s of silence
+# The duration of a quorum search, and the minimum interval between two. It covers three nodes that
+# each wait 3 s for the session's record.
+QUORUM_SEARCH_S = 10.0
+# Its received_seq. Any address may lead to the session's own node, which would replace the working
+# connection. Nodes of all releases refuse to resume from this position.
+QUORUM_SEARCH_SEQ = 2 ** 64 - 1
 
 # Another node, or this one later, may accept the client.
 _TRANSIENT = {Code.NOT_READY, Code.LIMIT_REACHED, Code.OVERLOADED, Code.CLUSTER_ROUTING,
@@ -116,6 +122,8 @@ class Session:
                                 self.servers, self._fell_silent)
         self._sweeper: asyncio.TimerHandle | None = None
         self._move: asyncio.Task[None] | None = None
+        self._quorum_search: asyncio.TimerHandle | None = None  # ends _move, if that is one
+        self._next_quorum_search = 0.0
         self._renewal: asyncio.Task[None] | None = None
 
     def _new_channel(self) -> Channel:
@@ -355,8 +363,9 @@ class Session:
         if self._named:
             fields.update(previous=self.id)
         if self.id is not None and self._token:
+            received = QUORUM_SEARCH_SEQ if self._quorum_search else self.here.credit.received
             fields.update(session=self.id, token=self._token, epoch=self._epoch,
-                          received_seq=self.here.credit.received)
+                          received_seq=received)
         properties = ({"key": key, "value": value} for key, value in options.properties.items())
         return wire.message(Kind.HELLO, fields_of(fields, "client_hello"),
                             wire.groups_encode("property", properties), 1, wire.WANTS_ANSWER)
@@ -374,10 +383,7 @@ class Session:
             if not is_resumed or is_same_node:
                 channel.greeting.set_exception(Refused("the session did not move"))
                 return
-            self.former, self.here = self.here, channel
-            self.loop.call_later(FORMER_SILENCE_S, self._check_former, self.former)
-            for standing in self.standings.all:
-                self.former.streams.pop(standing.number, None)
+            self._switch_to(channel)
         self._adopt(fields, is_resumed)
         channel.node, channel.is_open = fields["node"], True
         if is_same_node:
@@ -497,11 +503,12 @@ class Session:
             return random.uniform(retry_after, 2 * retry_after)
         return self._credentials.denied()
 
-    # ---- going to another node because this one drains ----
+    # ---- going to another node because this one drains or lacks members ----
 
     def _asked_to_move(self, channel: Channel, message: Message) -> None:
         if channel is self.here:
             self._learn(message.body)
+            self.end_quorum_search()
             self._is_draining = True
             self._move_if_due()
 
@@ -510,9 +517,40 @@ class Session:
         if self._is_draining and self._token and not self.is_moving():
             self._move = self.loop.create_task(self._search())
 
+    def begin_quorum_search(self) -> None:
+        """Searches for another node, because this one refuses writes for lack of members."""
+        now = self.loop.time()
+        if (now >= self._next_quorum_search and self.here.is_open and self._token and
+                not self.is_moving()):
+            self._next_quorum_search = now + QUORUM_SEARCH_S
+            self._quorum_search = self.loop.call_later(QUORUM_SEARCH_S, self.end_quorum_search)
+            self._move = self.loop.create_task(self._search())
+
+    def end_quorum_search(self) -> None:
+        """Ends that search, but not a move from a draining node."""
+        if self._quorum_search is not None:
+            self._stop_search()
+
+    def _cancel_quorum_timer(self) -> None:
+        if self._quorum_search is not None:
+            self._quorum_search.cancel()
+        self._quorum_search = None
+
+    def _switch_to(self, channel: Channel) -> None:
+        """Continues on the channel that the search has opened."""
+        self.former, self.here = self.here, channel
+        for standing in self.standings.all:
+            self.former.streams.pop(standing.number, None)
+        if self._quorum_search is None:
+            self.loop.call_later(FORMER_SILENCE_S, self._check_former, self.former)
+        else:  # a node that is cut off never learns of the move, so this is a failover
+            self._cancel_quorum_timer()
+            self.former.is_drained = True  # otherwise the gap would be reported twice
+            self._end_former()
+
     async def _search(self) -> None:
         """Dials until another node takes the session, or _stop_search() is called."""
-        self.servers.lost(True, is_moving=True)
+        self.servers.lost(True, is_moving=self._is_draining)
         channel = self._new_channel()
         while channel is not self.here:
             try:
@@ -529,6 +567,7 @@ class Session:
         if self._move is not None:
             self._move.cancel()
         self._move, self._is_draining = None, False
+        self._cancel_quorum_timer()
         self._attempts.drop()
 
     def _check_former(self, former: Channel) -> None:

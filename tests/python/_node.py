@@ -97,6 +97,9 @@ class Node:
         session = hello.get("session") or SessionId(7, len(homes) + 1)
         home, epoch = homes.get(session, (self, 0))
         is_here = session in homes and home is self
+        if is_here and hello.get("received_seq") == 2 ** 64 - 1:
+            self.say(Kind.REFUSED, "client_refused", code=Code.INVALID_MESSAGE)
+            return
         if not is_here:
             epoch += session in homes
             self.received[session] = 0

@@ -9,6 +9,8 @@ import weft
 from weft import wire
 from weft.numbers import Code, Kind, Reason
 
+MINORITY = Code.CLUSTER_REPARTITION, "this node sees fewer members than writes.min_members"
+
 
 class Retries(ClientTest):
     """The nodes answer only when the test does."""
@@ -35,10 +37,10 @@ class Retries(ClientTest):
         return [(each["seq"], each.get("after", 0), each["settled"], "age_ms" in each)
                 for each in (wire.decode("topic_set", message.fields) for message in messages)]
 
-    def reply(self, node, messages, code=Code.OK):
+    def reply(self, node, messages, code=Code.OK, text=""):
         for message in messages:
             node.say(Kind.TOPIC, "topic_result", number=message.correlation, code=code, term=1,
-                     instance=1, n=1)
+                     instance=1, n=1, text=text)
 
     async def fails(self, call, code, may_have_run):
         with self.assertRaises(weft.Error) as caught:
@@ -235,6 +237,63 @@ class Retries(ClientTest):
         await self.fails(uncertain, Code.CANCELLED, True)
         for call in large:
             await self.fails(call, Code.CANCELLED, False)
+
+    async def refuse_for(self, seconds, refusal=MINORITY):
+        """Makes a write that all nodes refuse until it times out. Returns the number of HELLOs."""
+        call, = self.start(self.client.set("a", 1, timeout=seconds))
+        while not call.done():
+            await asyncio.sleep(0.1)
+            for node in self.nodes:
+                node.asker = next((link for link in node.links if link.node), None)
+                for message in [each for each in node.heard if each.kind == Kind.SET]:
+                    node.heard.remove(message)
+                    self.reply(node, [message], *refusal)
+        self.assertIsInstance(call.exception(), weft.Error)
+        return self.hellos()
+
+    def hellos(self):
+        return sum(node.count(Kind.HELLO) for node in self.nodes)
+
+    async def test_it_leaves_a_node_that_lacks_members(self):
+        a, b, c = self.nodes
+        a.is_slow, c.is_down = False, True
+        await self.watch("news")
+        a.is_slow = True
+        calls = self.start(self.client.publish("a", 1), self.client.publish("a", 2))
+        self.reply(a, (await self.sent(a, 2))[:1], *MINORITY)
+        await until(lambda: b.count(Kind.SUBSCRIBE))
+        sent = await self.sent(b, 2)
+        self.assertEqual(self.identities(sent), [(1, 0, 1, True), (2, 1, 1, True)])
+        self.reply(b, sent)
+        await asyncio.gather(*calls)
+        self.assertEqual(self.opened[1].session, self.opened[0].session)
+        self.assertIsNone(a.links[0].node, "the old connection is closed")
+
+    async def test_it_stays_while_no_other_node_accepts_it(self):
+        a, b, c = self.nodes
+        self.assertEqual(await self.refuse_for(1, (Code.CLUSTER_REPARTITION, "no sequencer")), 1)
+        b.is_down, c.refusal = True, {"code": Code.NO_SUCH_SESSION}
+        self.assertIn(await self.refuse_for(9), range(3, 16))
+        await asyncio.sleep(2)
+        hellos = self.hellos()
+        await asyncio.sleep(30)
+        self.assertEqual(self.hellos(), hellos, "the search has ended")
+        self.assertEqual((len(self.opened), self.lost), (1, []))
+        self.assertFalse(any(link.session for link in a.links[1:]), "its own node refuses")
+
+    async def test_it_moves_rarely_if_all_nodes_lack_members(self):
+        await self.refuse_for(15)
+        self.assertEqual([each.session for each in self.opened], [self.opened[0].session] * 3)
+
+    async def test_a_successful_write_ends_the_search(self):
+        a, b, c = self.nodes
+        b.handshake_s = c.handshake_s = 1
+        call, = self.start(self.client.set("a", 1))
+        self.reply(a, await self.sent(a), *MINORITY)
+        self.reply(a, await self.sent(a))
+        await call
+        await asyncio.sleep(5)
+        self.assertEqual(self.hellos(), 0)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { ERRORS } from '../../web/client/wire.js';
-import { FakeMesh, text, turn, until } from './_fake_node.mjs';
+import { FakeMesh, sleep, text, turn, until } from './_fake_node.mjs';
 
 const CODES = Object.fromEntries(Object.entries(ERRORS).map(([code, name]) => [name, +code]));
 const OTHER_SESSION = '3333333333333333-4444444444444444';
@@ -13,9 +13,9 @@ async function start(context, urls) {
     return { mesh, client };
 }
 
-function reply(mesh, { socket, correlation, fields }, name = 'OK') {
+function reply(mesh, { socket, correlation, fields }, name = 'OK', why = '') {
     mesh.sayTo(socket, { kind: 'TOPIC', correlation,
-        fields: { code: CODES[name], term: 1, instance: 1, n: fields.seq ?? 1 } });
+        fields: { code: CODES[name], term: 1, instance: 1, n: fields.seq ?? 1, text: why } });
 }
 
 async function sets(mesh, count) {
@@ -274,4 +274,55 @@ test('a final outcome ends only writes that are in doubt', async context => {
     assert.deepEqual(identity(again), [2, 0, 2, false]);
     reply(mesh, again);
     await refused;
+});
+
+const MINORITY = ['CLUSTER_REPARTITION', 'this node sees fewer members than writes.min_members'];
+const TWO_NODES = ['ws://127.0.0.1:1', 'ws://127.0.0.1:2'];
+
+/** Makes a write that all nodes refuse until it times out. */
+async function refuseFor(mesh, client, timeout, refusal = MINORITY) {
+    let hasFailed = false;
+    client.set('a', 1, { timeout }).catch(() => (hasFailed = true));
+    while (!hasFailed)
+        for (const set of await mesh.all('SET')) reply(mesh, set, ...refusal);
+}
+
+test('the client leaves a node that lacks members', async context => {
+    const { mesh, client } = await start(context, TWO_NODES);
+    await Promise.all([client.subscribe('news', () => {}), mesh.done('SUBSCRIBE')]);
+    const calls = [client.publish('a', 1), client.publish('a', 2)];
+    const [first] = await sets(mesh, 2);
+    mesh.welcome = { ...mesh.welcome, epoch: 1, node: 'b' };
+    reply(mesh, first, ...MINORITY);
+    await mesh.done('SUBSCRIBE');
+    const sent = await sets(mesh, 2);
+    assert.deepEqual(sent.map(identity), [[1, 0, 1, true], [2, 1, 1, true]]);
+    assert.deepEqual([client.node, first.socket.readyState], ['b', 3]);
+    for (const set of sent) reply(mesh, set);
+    await Promise.all(calls);
+});
+
+test('it stays while no other node accepts it, and searches for a limited time', async context => {
+    const { mesh, client } = await start(context, TWO_NODES), home = mesh.socket;
+    await refuseFor(mesh, client, 1000, ['CLUSTER_REPARTITION', 'no sequencer']);
+    assert.equal((await mesh.all('HELLO')).length, 1);
+    mesh.greet = () => ({ kind: 'REFUSED', fields: { code: CODES.NO_SUCH_SESSION } });
+    for (const timeout of [9000, 2000]) await refuseFor(mesh, client, timeout);
+    const call = client.set('a', 2);
+    reply(mesh, await mesh.heard('SET'));
+    await call;
+    const hellos = await mesh.all('HELLO');
+    assert.ok(hellos.length >= 14 && hellos.length <= 22, `${hellos.length} in two searches`);
+    assert.ok(hellos.every(({ fields }) => fields.received_seq === 2n ** 64n - 1n));
+    await sleep(4000);
+    assert.deepEqual(await mesh.all('HELLO'), [], 'a successful write ends the search');
+    assert.equal(home.readyState, 1);
+});
+
+test('it moves rarely if all nodes lack members', async context => {
+    const { mesh, client } = await start(context, TWO_NODES);
+    let epoch = 0;
+    mesh.greet = () => ({ kind: 'WELCOME', fields: { ...mesh.welcome, epoch: ++epoch } });
+    await refuseFor(mesh, client, 15000);
+    assert.equal(epoch, 2);
 });

@@ -185,6 +185,7 @@ export class Retries {
         const options = { timeout, signal, isResent: kind !== 'REMOVE' };
         this.#calls.call(kind, fields, write.body, options).then(answer => {
             this.#endAttempt(write);
+            if (kind !== 'REMOVE') this.#session.endQuorumSearch();
             this.#settle(write);
             write.resolve(answer);
         }, error => {
@@ -209,6 +210,9 @@ export class Retries {
         if (!(TRANSIENT.has(code) || isUnrouted) || write.kind === 'REMOVE'
             || this.#session.state === 'closed')
             return this.#fail(write, error);
+        // Only the text distinguishes a lack of members from a change of sequencers.
+        if (code === 'CLUSTER_REPARTITION' && error.message.includes('writes.min_members'))
+            this.#session.beginQuorumSearch();
         if (FINAL.has(error)) {
             if (!write.error || write.error.mayHaveRun) return this.#fail(write, error);
             // All earlier attempts were refused, so their records are not needed.

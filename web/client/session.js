@@ -30,6 +30,12 @@ const CREDENTIALS_MS = 10000; // a function that gets them may hang behind a dea
 const SERVICE_PATIENCE_MS = 5000, PATIENCE_MS = 30000;
 const isService = !!(/** @type {any} */ (globalThis).process?.versions?.node);
 const RECONNECT_MS = 60000, RECONNECT_MAX_MS = 2 ** 32 - 1;
+// The duration of a quorum search, and the minimum interval between two. It covers three nodes that
+// each wait 3 s for the session's record.
+const QUORUM_SEARCH_MS = 10000;
+// Its received_seq. Any address may lead to the session's own node, which would replace the working
+// connection. Nodes of all releases refuse to resume from this position.
+const QUORUM_SEARCH_SEQ = 0xffffffffffffffffn;
 // Another node, or this one later, may accept the client.
 const TRANSIENT = new Set(['NOT_READY', 'LIMIT_REACHED', 'OVERLOADED', 'CLUSTER_ROUTING',
     'CLUSTER_REPARTITION', 'INTERNAL', 'LEAVING', 'MOVED']);
@@ -88,6 +94,8 @@ export class Session {
      *  @type {Attempts | null} */ #search = null;
     /** @type {Uint8Array | null} */ #token = null;
     /** @type {ReturnType<typeof setTimeout> | undefined} */ #asking; // for credentials
+    /** While it is set, no other quorum search begins.
+     *  @type {ReturnType<typeof setTimeout> | undefined} */ #quorumTimer;
     #isDraining = false; // the current node has sent MOVE
     #addresses;
     #denials = 0; // since the session was last open
@@ -170,6 +178,7 @@ export class Session {
     #finish(error, isOwnWish = false) {
         if (this.state === 'closed') return;
         clearTimeout(this.#asking);
+        clearTimeout(this.#quorumTimer);
         this.#search?.end();
         this.here.link?.close();
         this.#former?.link?.close();
@@ -283,7 +292,7 @@ export class Session {
         const { properties = {}, deltas = true } = this.#options;
         const resumed = this.#token && {
             session: this.id, token: this.#token, epoch: this.#epoch,
-            received_seq: this.here.credit.received,
+            received_seq: this.#isQuorumSearch() ? QUORUM_SEARCH_SEQ : this.here.credit.received,
         };
         return {
             kind: 'HELLO', flags: 1, correlation: 1,
@@ -474,11 +483,34 @@ export class Session {
         }
     }
 
-    // ---- to another node, while this one drains ----
+    // ---- to another node, while this one drains or lacks members ----
+
+    /** Searches for another node, because this one refuses writes for lack of members. */
+    beginQuorumSearch() {
+        if (this.#quorumTimer || this.state !== 'open' || !this.#token || this.isMoving) return;
+        this.#quorumTimer = setTimeout(() => {
+            this.#quorumTimer = undefined;
+            this.endQuorumSearch();
+        }, QUORUM_SEARCH_MS);
+        this.#addresses.restart(true);
+        this.#dial();
+    }
+
+    /** Ends that search, but not a move from a draining node. */
+    endQuorumSearch() {
+        if (!this.#isQuorumSearch()) return;
+        this.#search?.end();
+        this.#search = null;
+    }
+
+    #isQuorumSearch() {
+        return this.#search !== null && this.state === 'open' && !this.#isDraining;
+    }
 
     /** Searches another node, once an earlier move has ended. */
     #move() {
         if (!this.#token) return;
+        this.endQuorumSearch();
         this.#isDraining = true;
         if (this.#search || this.#former) return;
         this.#addresses.restart(true, true);
@@ -488,6 +520,12 @@ export class Session {
     /** @param {Link} link @param {Fields} welcome */
     #arrive(link, welcome) {
         if (welcome.session !== this.id || (welcome.epoch ?? 0) <= this.#epoch) return;
+        if (this.#isQuorumSearch()) { // a node that is cut off never learns of a move: fail over
+            this.here.link?.close();
+            this.#attach(link, this.here);
+            this.#welcome(welcome);
+            return;
+        }
         const former = this.here, here = new Connection(this.#owner.isWaiting);
         this.#attach(link, here);
         this.here = here;

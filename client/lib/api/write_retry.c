@@ -35,6 +35,9 @@ enum {
     PAUSE_MS = 10,       /* after the first attempt; doubles */
     PAUSE_DOUBLINGS = 4, /* up to 160 ms, less than the takeover of a crashed sequencer */
     ERRMSG_BYTES = 256,
+    /* The duration of a quorum search, and the minimum interval between two. It covers three nodes
+     * that each wait 3 s for the session's record. */
+    QUORUM_SEARCH_MS = 10000,
 };
 
 struct write {
@@ -78,7 +81,8 @@ struct lane {
 };
 
 struct write_retry {
-    struct timer timer; /* must be first; sends the waiting writes */
+    struct timer timer;        /* must be first; sends the waiting writes */
+    struct timer search_timer; /* ends a quorum search; while it is set, no other one begins */
     struct weft_client *client;
     bool is_enabled;
     struct session_id producer;
@@ -292,10 +296,44 @@ static uint64_t pause_ns(const struct write *write)
     return client_ms_to_ns(PAUSE_MS) << (doublings < PAUSE_DOUBLINGS ? doublings : PAUSE_DOUBLINGS);
 }
 
+static void request_search(struct weft_client *client, bool is_wanted)
+{
+    if (client->wants_quorum_search != is_wanted)
+        reactor_make_ready(client->context, client);
+    client->wants_quorum_search = is_wanted;
+}
+
+static void on_search_timer(struct timer *timer, uint64_t now_ns)
+{
+    (void)now_ns;
+    request_search(CONTAINER_OF(timer, struct write_retry, search_timer)->client, false);
+}
+
+bool write_retry_names_min_members(struct span text)
+{
+    static const char setting[] = "writes.min_members";
+    return text.bytes > 0 && memmem(text.data, text.bytes, setting, sizeof setting - 1) != NULL;
+}
+
+/* Searches for another node while this one refuses writes for lack of members. Only the text
+ * distinguishes that refusal from a change of sequencers. */
+static void update_quorum_search(struct weft_client *client, const struct weft_topic_result *result)
+{
+    struct timer *timer = &client->write_retry->search_timer;
+    if (result->error == WEFT_OK)
+        request_search(client, false);
+    if (result->error != WEFT_CLUSTER_REPARTITION || timer->is_set ||
+        !write_retry_names_min_members(span_of(result->text.data, result->text.bytes)))
+        return;
+    reactor_set_timer(client->context, timer, reactor_now_ns() + client_ms_to_ns(QUORUM_SEARCH_MS));
+    request_search(client, true);
+}
+
 static void on_attempt_result(struct weft_client *client, const struct weft_topic_result *result,
                               void *user)
 {
     struct write *write = user;
+    update_quorum_search(client, result);
     /* If all earlier attempts were refused, their records are not needed: the write starts over. */
     bool starts_over = write->is_final && write->attempts > 1 && !is_uncertain(write);
     if (is_transient(write, result->error) && (starts_over || !write->is_final)) {
@@ -446,11 +484,12 @@ enum weft_error weft_set_retry(struct weft_client *client, bool retry)
         if (getrandom(&producer, sizeof producer, 0) != (ssize_t)sizeof producer)
             return WEFT_INTERNAL;
         struct write_retry *state = malloc(sizeof *state);
-        if (state == NULL || !timer_heap_reserve(&client->context->timers, 1)) {
+        if (state == NULL || !timer_heap_reserve(&client->context->timers, 2)) {
             free(state);
             return WEFT_OVERLOADED;
         }
         *state = (struct write_retry){.timer.fire = on_send_timer,
+                                      .search_timer.fire = on_search_timer,
                                       .client = client,
                                       .producer = producer,
                                       .last_key = producer.serial >> 8};
@@ -602,6 +641,7 @@ void write_retry_on_open(struct weft_client *client)
     struct write_retry *retry = client->write_retry;
     if (retry == NULL)
         return;
+    client->wants_quorum_search = false;
     send_buffer_filter(&client->connection.buffer, keep_message, client);
     for (struct list_node *link = retry->writes.first; link != NULL; link = link->next) {
         struct write *write = write_of(link);
@@ -660,7 +700,8 @@ void write_retry_clear(struct weft_client *client)
         free_write(write);
     }
     timer_heap_remove(&client->context->timers, &retry->timer);
-    timer_heap_release(&client->context->timers, 1);
+    timer_heap_remove(&client->context->timers, &retry->search_timer);
+    timer_heap_release(&client->context->timers, 2);
     path_map_clear(&retry->paths);
     free(retry->lanes);
     free(retry);

@@ -36,4 +36,7 @@ void write_retry_end_all(struct weft_client *client, enum weft_error outcome);
 /* Frees all, without callbacks. */
 void write_retry_clear(struct weft_client *client);
 
+/* Returns whether a node's error message names writes.min_members. */
+bool write_retry_names_min_members(struct span text);
+
 #endif

@@ -324,12 +324,8 @@ void migration_detach_scout(struct weft_client *scout)
         migration->scout = NULL;
 }
 
-void migration_begin(struct weft_client *client)
+static void begin_search(struct weft_client *client, bool is_quorum_search)
 {
-    if (client->migration != NULL) {
-        client->migration->must_move_again = client->migration->scout == NULL;
-        return;
-    }
     if (client->options.no_reconnect || !client->has_session || client->is_closing)
         return;
     struct migration *migration = calloc(1, sizeof *migration);
@@ -339,10 +335,38 @@ void migration_begin(struct weft_client *client)
         return;
     }
     migration->scout = scout;
+    migration->is_quorum_search = is_quorum_search;
     client->migration = migration;
     servers_restart(&scout->servers, true, reactor_random(client->context));
-    scout->servers.is_moving = true;
+    scout->servers.is_moving = !is_quorum_search;
+    /* Any address may lead to the session's own node, which would replace the working connection.
+     * Nodes of all releases refuse to resume from this position. */
+    if (is_quorum_search)
+        scout->connection.credit.received_seq = UINT64_MAX;
     session_begin(scout);
+}
+
+static void end_quorum_search(struct weft_client *client)
+{
+    if (client->migration != NULL && client->migration->is_quorum_search)
+        migration_clear(client);
+}
+
+void migration_begin(struct weft_client *client)
+{
+    end_quorum_search(client);
+    if (client->migration == NULL)
+        begin_search(client, false);
+    else
+        client->migration->must_move_again = client->migration->scout == NULL;
+}
+
+void migration_update_quorum_search(struct weft_client *client)
+{
+    if (!client->wants_quorum_search)
+        end_quorum_search(client);
+    else if (client->migration == NULL && client->state == CLIENT_OPEN)
+        begin_search(client, true);
 }
 
 void migration_stop_search(struct weft_client *client)
@@ -376,6 +400,21 @@ static bool is_unsubscribe(void *user, uint8_t kind, uint64_t correlation)
     return kind == KIND_UNSUBSCRIBE;
 }
 
+/* Makes the current connection the former one, and leaves a new one without a transport. */
+static void retain_former(struct weft_client *client)
+{
+    struct migration *migration = client->migration;
+    mark_former_slots(client);
+    subscriptions_mark_former(&client->subscriptions);
+    migration->former = client->connection;
+    migration->last_seen_ns = migration->scout->last_seen_ns;
+    send_buffer_init(&migration->held, client->options.queue_bytes_max);
+    client->connection = (struct connection){0};
+    send_buffer_init(&client->connection.buffer, client->options.queue_bytes_max);
+    /* The session's replicated state may still have the selector. */
+    send_buffer_copy(&client->connection.buffer, &migration->former.buffer, is_unsubscribe, NULL);
+}
+
 struct weft_client *migration_on_welcome(struct weft_client *scout,
                                          const struct client_welcome *welcome)
 {
@@ -385,22 +424,21 @@ struct weft_client *migration_on_welcome(struct weft_client *scout,
     if (!session_id_equal(welcome->session, client->session) || welcome->epoch == client->epoch ||
         client->is_closing)
         return NULL;
-    mark_former_slots(client);
-    subscriptions_mark_former(&client->subscriptions);
-    migration->former = client->connection;
-    migration->last_seen_ns = scout->last_seen_ns;
-    send_buffer_init(&migration->held, client->options.queue_bytes_max);
-    client->connection = (struct connection){.transport = scout->connection.transport};
-    send_buffer_init(&client->connection.buffer, client->options.queue_bytes_max);
-    /* The session's replicated state may still have the selector. */
-    send_buffer_copy(&client->connection.buffer, &migration->former.buffer, is_unsubscribe, NULL);
+    if (migration->is_quorum_search)
+        transport_close(&client->connection.transport, 0);
+    else
+        retain_former(client);
+    client->connection.transport = scout->connection.transport;
     transport_adopt(&client->connection.transport, client);
     client->servers = scout->servers;
     client->dialer = scout->dialer;
     client->last_seen_ns = scout->last_seen_ns;
     scout->servers = servers;
     scout->connection.transport = (struct transport){.state = TRANSPORT_NONE, .tcp = -1};
-    teardown_release(scout);
+    if (migration->is_quorum_search)
+        migration_clear(client);
+    else
+        teardown_release(scout);
     client->is_woken = true;
     reactor_make_ready(client->context, client);
     return client;

@@ -14,6 +14,10 @@
  *                 -> then delivered, except what the former node has delivered
  *
  * Both nodes send published messages in order, and the cursors drop the duplicates.
+ *
+ * A quorum search uses a scout to leave a node that refuses writes for lack of members. That node
+ * is cut off, and would never learn of the move. So WELCOME closes the old connection, and the
+ * session continues as after a failover.
  * Memory: struct migration lives from MOVE until the former connection ends. It holds up to
  * MERGE_BYTES_MAX of messages, and a version for each topic delivered meanwhile. */
 #ifndef WEFT_CLIENT_LIB_SESSION_MIGRATION_H
@@ -65,6 +69,7 @@ void migration_merge_clear(struct merge *merge);
 struct migration {
     struct weft_client *scout; /* NULL: the session has moved */
     struct connection former;
+    bool is_quorum_search;   /* the node has not sent MOVE */
     bool is_over;            /* the former connection is to be closed */
     bool is_drained;         /* as in the former node's GOODBYE */
     bool must_move_again;    /* the new node drains, too */
@@ -77,6 +82,9 @@ struct migration {
 /* Handles MOVE: begins the search for another node, once an earlier move has ended. Without memory
  * the session stays until its node ends it. */
 void migration_begin(struct weft_client *client);
+
+/* Begins or ends a quorum search, following wants_quorum_search. A drain takes precedence. */
+void migration_update_quorum_search(struct weft_client *client);
 
 /* Handles the scout's WELCOME. Returns the client that now has the scout's connection; NULL: that
  * node has not taken the session. */

@@ -452,6 +452,7 @@ void session_on_welcome(struct weft_client *client, const struct message *messag
             return;
         }
         client = moved;
+        has_moved = client->migration != NULL; /* a quorum search ends in a failover */
     }
     bool is_resumed = client->has_session && session_id_equal(client->session, welcome.session);
     bool is_same_node = is_resumed && welcome.epoch == client->epoch;

@@ -158,9 +158,11 @@ static void receive_hello(struct node *node, int session, const struct message *
         abort();
     note_hello(node, &hello, message->body);
     struct span body = span_of(buffer, addresses(node, buffer, sizeof buffer));
-    if (node->refuse_with != 0) {
+    bool is_ahead = hello.epoch == node->epoch && hello.received_seq == UINT64_MAX;
+    if (node->refuse_with != 0 || is_ahead) {
+        node->refusals++;
         const struct client_refused refused = {
-            .code = (uint16_t)node->refuse_with,
+            .code = (uint16_t)(is_ahead ? ERROR_INVALID_MESSAGE : node->refuse_with),
             .text = span_text("not today"),
         };
         node_say(node, session, &client_refused_schema, &refused, KIND_REFUSED, 0, body);

@@ -65,6 +65,7 @@ struct node {
     bool is_deaf;           /* numbered messages to it are lost */
     uint64_t numbered;      /* numbered messages received since the session began here */
     unsigned refuse_with;   /* answers HELLO with REFUSED and this code */
+    int refusals;           /* REFUSED messages sent */
     unsigned outcome;       /* of requests to paths without a handler; default NO_HANDLER */
     char principal[64];     /* of the last HELLO */
     char login[96];         /* principal:credentials of the last HELLO or REAUTHENTICATE */

@@ -340,6 +340,66 @@ Test(write_retry, keeps_the_order_through_a_migration)
     cr_assert_eq(results_count, 0);
 }
 
+static void refuse_as_minority(struct node *node, int index)
+{
+    const struct topic_result result = {
+        .code = ERROR_CLUSTER_REPARTITION,
+        .text = span_text("this node sees fewer members than writes.min_members")};
+    until(node->topics.writes_count > index);
+    const struct node_write *write = &node->topics.writes[index];
+    node_say(node, write->session, &topic_result_schema, &result, KIND_TOPIC, write->correlation,
+             (struct span){0});
+}
+
+Test(write_retry, leaves_a_node_that_lacks_members_but_not_the_next_one_at_once)
+{
+    start();
+    publish("silent", "a");
+    publish("silent", "b");
+    refuse_as_minority(&first, 0);
+    expect_set(&second, 0, "a 1 0 1 again");
+    expect_set(&second, 1, "b 2 1 1 again");
+    cr_assert_eq(client->epoch, 1, "the session has failed over");
+    refuse_as_minority(&second, 0);
+    round_trip(&second);
+    cr_assert_null(client->migration);
+    cr_assert_eq(results_count, 0);
+}
+
+static void search_in_vain(void)
+{
+    start();
+    second.refuse_with = ERROR_NO_SUCH_SESSION;
+    publish("silent", "a");
+    answer(&first, 0, ERROR_CLUSTER_REPARTITION);
+    round_trip(&first);
+    cr_assert_null(client->migration, "other refusals start no search");
+    refuse_as_minority(&first, 1);
+    until(first.refusals > 0 && second.refusals > 0);
+}
+
+Test(write_retry, stays_while_no_other_node_accepts_it)
+{
+    search_in_vain();
+    answer(&first, 2, ERROR_OK);
+    expect_result(0, "a", WEFT_OK);
+    round_trip(&first);
+    cr_assert_null(client->migration, "a successful write ends the search");
+    cr_assert_eq(opened, 1);
+}
+
+Test(write_retry, a_drain_replaces_the_search)
+{
+    search_in_vain();
+    first.refuse_with = ERROR_LEAVING;
+    node_say(&first, 0, NULL, NULL, KIND_MOVE, 0, (struct span){0});
+    round_trip(&first);
+    second.refuse_with = 0;
+    until(opened == 2);
+    answer(&first, 2, ERROR_OK);
+    expect_result(0, "a", WEFT_OK);
+}
+
 Test(write_retry, closing_sends_the_waiting_writes_and_cancels_their_calls)
 {
     static char name[] = "removal";
