@@ -164,7 +164,8 @@ WEFT_EXPORT enum weft_error weft_remove_topics(struct weft_client *client, const
  * - weft_remove_topics waits for earlier writes, and is not retried. Other calls may overtake them.
  * - A write with remove_with_session is not resent in a new session.
  * - If the node refuses writes for lack of members (writes.min_members), the client fails over to
- *   another node that accepts its session. Until then it stays connected.
+ *   another node that accepts its session. Until then it stays connected. If the majority has no
+ *   replica of the session, the client opens a new one there.
  * - While a member is older than 0.4.0, the call ends with the original error.
  * - Writes return WEFT_OVERLOADED while the copies fill queue_bytes_max.
  * Returns WEFT_OK, WEFT_OVERLOADED (no memory) or WEFT_INTERNAL (no random numbers). */

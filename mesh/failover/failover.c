@@ -21,6 +21,7 @@
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_import.h"
+#include "mesh/topics/topics.h"
 
 enum {
     ARRIVALS_MAX = 16384, /* clients of a lost node that come at once; 5 MiB */
@@ -57,7 +58,8 @@ struct arrival {
     enum arrival_state state;
     uint32_t session; /* slot */
     struct session_id id;
-    uint32_t epoch; /* of the client's last WELCOME */
+    uint32_t epoch;        /* of the client's last WELCOME */
+    bool is_quorum_search; /* the client is still connected to a node that lacks members */
     uint64_t key_owner;
     uint8_t token_hash[SESSION_TOKEN_HASH_BYTES];
     uint64_t began_ns;
@@ -150,9 +152,14 @@ static void refuse_arrival(struct failover *failover, struct arrival *arrival, e
 
 static void refuse_permanently(struct failover *failover, struct arrival *arrival)
 {
-    refuse_arrival(
-        failover, arrival, ERROR_NO_SUCH_SESSION,
-        "no node has such a session, or the token or key does not match it; open a new session");
+    /* Clients look for the setting's name: only a majority is worth giving up a session for. */
+    bool offers_majority =
+        arrival->is_quorum_search && topics_has_min_members(failover->env.topics);
+    refuse_arrival(failover, arrival, ERROR_NO_SUCH_SESSION,
+                   offers_majority
+                       ? "this node has writes.min_members, but not the session; open a new session"
+                       : "no node has such a session, or the token or key does not match it; open "
+                         "a new session");
 }
 
 /* Sends the client the reason if a controller has closed its session. Returns whether it did. */
@@ -367,6 +374,15 @@ static deadline_fn wake_arrival;
 void failover_hello(struct failover *failover, const struct opening *opening)
 {
     struct session *session = opening->session;
+    bool is_quorum_search = opening->hello.received_seq == UINT64_MAX;
+    /* A move within the minority would only cost the client its calls and messages in flight. */
+    if (is_quorum_search && !topics_has_min_members(failover->env.topics)) {
+        count(failover->env.context, COUNTER_takeovers_refused);
+        sessions_reject(
+            failover->env.sessions, session, ERROR_NOT_READY,
+            span_text("this node sees fewer members than writes.min_members; try another node"));
+        return;
+    }
     struct arrival *arrival = records_take(failover->arrivals->records);
     if (arrival == NULL) {
         count(failover->env.context, COUNTER_takeovers_refused);
@@ -382,6 +398,7 @@ void failover_hello(struct failover *failover, const struct opening *opening)
         .session = session->slot,
         .id = opening->hello.session,
         .epoch = opening->hello.epoch,
+        .is_quorum_search = is_quorum_search,
         .key_owner = session->owner,
         .began_ns = failover->env.context->now_ns,
     };

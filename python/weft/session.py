@@ -494,6 +494,10 @@ class Session:
                 closed.retry_after = retry_after or None
                 channel.greeting.set_exception(closed)
                 return
+        elif self._quorum_search and code == Code.NO_SUCH_SESSION and "writes.min_members" in text:
+            # A majority has no replica of the session, so the client can write only in a new one.
+            self._break(self.here, f"{self.here.node} is cut off from the majority", is_last=True)
+            return
         channel.greeting.set_exception(Refused(f"{code.name}: {text}"))
 
     def _denied(self, retry_after: float) -> float | None:

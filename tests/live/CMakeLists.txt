@@ -50,7 +50,8 @@ elseif(WEFT_PROFILE STREQUAL "dev")
       shop mqtt_clients mqtt_javascript oidc_login react web_balancer web_proxies web_slow
       chat_example chat_long_offline storage_round_trip moves_absence moves_matrix moves_long_matrix
       library_deltas library_examples library_retry libraries_of_others node_losses
-      partitions_sessions partitions_long_sessions partitions_long_majority ${released})
+      partitions_sessions partitions_long_sessions partitions_long_majority partitions_writers
+      ${released})
 else()
   # Those in which threads meet: the node's with the hasher's, the key handler's and libzmq's;
   # and those of a program that uses libweft.

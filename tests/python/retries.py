@@ -281,6 +281,16 @@ class Retries(ClientTest):
         self.assertEqual((len(self.opened), self.lost), (1, []))
         self.assertFalse(any(link.session for link in a.links[1:]), "its own node refuses")
 
+    async def test_it_reconnects_if_the_majority_lacks_its_session(self):
+        a, b, c = self.nodes
+        c.is_down, b.refusal = True, {"code": Code.NO_SUCH_SESSION, "text": "writes.min_members"}
+        call, = self.start(self.client.set("a", 1))
+        self.reply(a, await self.sent(a), *MINORITY)
+        await until(lambda: self.lost)
+        b.refusal = {}
+        self.reply(b, await self.sent(b))
+        await call
+
     async def test_it_moves_rarely_if_all_nodes_lack_members(self):
         await self.refuse_for(15)
         self.assertEqual([each.session for each in self.opened], [self.opened[0].session] * 3)

@@ -326,3 +326,13 @@ test('it moves rarely if all nodes lack members', async context => {
     await refuseFor(mesh, client, 15000);
     assert.equal(epoch, 2);
 });
+
+test('it opens a new session if the majority lacks its own', async context => {
+    const { mesh, client } = await start(context, TWO_NODES);
+    mesh.greet = ({ fields }) => (fields.session
+        ? { kind: 'REFUSED', fields: { code: CODES.NO_SUCH_SESSION, text: 'writes.min_members' } }
+        : { kind: 'WELCOME', fields: { ...mesh.welcome, session: OTHER_SESSION, node: 'b' } });
+    await refuseFor(mesh, client, 1000);
+    assert.equal(client.node, 'b');
+    assert.match(mesh.socket.url, /:2\//);
+});

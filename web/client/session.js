@@ -222,8 +222,13 @@ export class Session {
 
     /** Handles the answer to HELLO. @param {Link} link @param {Incoming} answer */
     #answered(link, { kind, fields }) {
-        if (this.state === 'open') { // after a refusal, the session stays where it is
+        if (this.state === 'open') {
+            // After a refusal, the session stays where it is, unless a majority has no replica of
+            // it. The client can then write only in a new session.
             if (kind === 'WELCOME') this.#arrive(link, fields);
+            else if (this.#isQuorumSearch() && errorName(fields.code) === 'NO_SUCH_SESSION'
+                && fields.text?.includes('writes.min_members'))
+                this.#lost(`${this.node} is cut off from the majority`, true);
         } else if (kind === 'WELCOME') {
             this.#attach(link, this.here);
             this.#welcome(fields);

@@ -507,6 +507,20 @@ static uint32_t denied_pause_ms(struct weft_client *client, uint32_t retry_after
     return pause_ms < UINT32_MAX ? (uint32_t)pause_ms : UINT32_MAX;
 }
 
+/* Continues the search, because the session is where it was. If a majority has no replica of it,
+ * the client can write only in a new session, so it leaves its node as if that had failed. */
+static void on_scout_refused(struct weft_client *scout, const struct client_refused *refusal)
+{
+    struct weft_client *client = scout->scouts_for;
+    if (client->wants_quorum_search && !client->is_closing &&
+        refusal->code == ERROR_NO_SUCH_SESSION && write_retry_names_min_members(refusal->text)) {
+        dialer_set_failure(client, "%s is cut off from the majority", client->node);
+        reconnect(client, true);
+    } else {
+        reconnect(scout, false);
+    }
+}
+
 void session_on_refused(struct weft_client *client, const struct message *message)
 {
     struct client_refused refusal;
@@ -528,8 +542,8 @@ void session_on_refused(struct weft_client *client, const struct message *messag
     client->refusal = (enum weft_error)refusal.code;
     /* Only add addresses within a round: one that was removed and added would be tried twice. */
     add_addresses(client, message->body);
-    if (client->scouts_for != NULL) { /* the session is where it was: any other node may take it */
-        reconnect(client, false);
+    if (client->scouts_for != NULL) {
+        on_scout_refused(client, &refusal);
         return;
     }
     if (refusal.reason != CLOSE_REASON_NONE) { /* it was closed while the client was away */
