@@ -219,6 +219,15 @@ static void restore_history(struct hosted_part *host, const struct durable_recor
     host->first_number = record->first_number;
 }
 
+/* Returns whether a will from the file would report a connected client as offline. A cluster that
+ * kept running has already emitted it, or has seen the client return. With a majority, the ballot
+ * has shown instead that no node has continued the session. */
+static bool is_will_outdated(const struct durable *durable, const struct session *session)
+{
+    return durable->sync.has_joined_established &&
+           !(durable->quorum.is_majority && session->is_durable);
+}
+
 /* Hosts a replica as an offline session, in place of one that it continues. Returns false, and
  * keeps the replica, at a limit. */
 static bool adopt(struct durable *durable, struct named *named, bool is_handover)
@@ -253,9 +262,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     host->login_census = session->is_durable ? census_next(durable) : 0;
     host->is_stored = true;
     restore_history(host, &record, is_handover);
-    /* A cluster that kept running while this file's node was down has already emitted the will, or
-     * has seen the client return. Emitting it now would report a connected client as offline. */
-    if (source == NULL && durable->sync.has_joined_established)
+    if (source == NULL && is_will_outdated(durable, session))
         session->terms->has_will = false;
     if (record.will_limit_ms != 0)
         session->terms->will_limit_ns = durable_now_ns(durable) + record.will_limit_ms * MS_NS;

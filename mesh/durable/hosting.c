@@ -88,6 +88,29 @@ static bool has_finished(const struct durable *durable, const struct named *name
             now_ns >= since_ns + ENDING_GROUPS_MS * MS_NS);
 }
 
+/* Replaces a WELCOME that no quorum has confirmed by a refusal, because other nodes may not have the
+ * session that it promises. A client that was replaced or closed must not retry, and so keeps it. */
+static bool withdraw_welcome(struct durable *durable, struct named *named)
+{
+    struct session *session = named->session;
+    const struct recipient *recipient = named_recipient(durable, named);
+    const struct client_refused refused = {
+        .code = ERROR_NOT_READY,
+        .text = span_text("too few nodes have stored the session; try another node")};
+    if (durable->quorum.replicas == 0 || !recipient->holds_welcome ||
+        recipient->ticket <= durable->emitter->committed ||
+        (session->reason != CLOSE_REASON_NODE_STOPPING &&
+         session->reason != CLOSE_REASON_CONNECTION_LOST))
+        return false;
+    send_queue_drop_all(&session->outbound);
+    (void)send_queue_send(&session->outbound,
+                          &(struct outgoing){.kind = KIND_REFUSED,
+                                             .correlation = session->hello_correlation,
+                                             .schema = &client_refused_schema,
+                                             .fields = &refused});
+    return true;
+}
+
 static void end_connection(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -98,12 +121,13 @@ static void end_connection(struct durable *durable, struct named *named)
     host->will_ns = now_ns + (uint64_t)session->terms->will_delay_s * 1000 * MS_NS;
     if (session->reason == CLOSE_REASON_NODE_STOPPING)
         host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
+    bool is_refused = withdraw_welcome(durable, named);
     if (named_recipient(durable, named)->holds_welcome) /* GOODBYE must not come first */
         send_queue_unblock(&session->outbound);
     /* A substitute session is reported as new until its client has certainly read a WELCOME. A
      * stopping node sends that before its GOODBYE. After any other reason, the client may have
      * stopped reading earlier, and would then rely on subscriptions that it does not have. */
-    if (session->reason == CLOSE_REASON_NODE_STOPPING)
+    if (session->reason == CLOSE_REASON_NODE_STOPPING && !is_refused)
         host->is_substitute = false;
     named_recipient(durable, named)->holds_welcome = false;
     name_index_update_will(durable, named);

@@ -330,7 +330,8 @@ static void place(struct durable *durable, struct named *named)
     if (!host->must_place && host->holder_count == 0)
         note_only_copy(durable, named);
     host->must_place = false;
-    if (is_in_transfer(durable, named) || is_settled(named, &targets))
+    if (host_state_is_released(durable, named) || is_in_transfer(durable, named) ||
+        is_settled(named, &targets))
         return;
     for (uint32_t rank = 0; rank < targets.count; rank++) {
         struct holder holder = {.peer = targets.peers[rank]};

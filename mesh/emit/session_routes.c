@@ -482,7 +482,10 @@ static void follow_fate(struct emitter *emitter, struct route *route,
     bool has_heir = heir.instance != 0 && !session_id_equal(heir.session, route->session) &&
                     (route->hints > 0 || !at->is_host_down || fate != FATE_UNREACHABLE ||
                      addressee.name.is_durable);
-    if (has_heir && !durable_name_discards(&heir.name, addressee.name.number) &&
+    /* With a majority, the old session had ended before the new one began. A file has only brought
+     * its listing back, and the new one gets the message for its own subscriptions. */
+    bool is_outdated = emitter->lease_ns != 0 && route->hints == 0 && !heir.name.is_heir;
+    if (has_heir && !is_outdated && !durable_name_discards(&heir.name, addressee.name.number) &&
         fate != FATE_DISCARDED) {
         reassign_to_live(emitter, route);
         pass_to_heir(emitter, route, &heir);

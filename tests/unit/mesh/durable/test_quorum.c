@@ -115,6 +115,14 @@ Test(quorum, the_setting_adds_the_replicas_that_a_majority_needs)
     cr_assert_eq(devices_replicas_at(0) + devices_replicas_at(1), 2);
 }
 
+Test(quorum, a_login_that_has_not_committed_is_refused_when_the_node_sends_it_away)
+{
+    cluster_cut_off(HOST);
+    uint32_t device = devices_hello(HOST, DURABLE(.is_fresh = true));
+    cr_assert_str_eq(devices_answer(device), "NOT_READY");
+    cr_assert_eq(cluster_letters(device, KIND_WELCOME), 0);
+}
+
 /* ---- copies that stay ---- */
 
 Test(quorum, a_drain_keeps_its_file_if_too_few_nodes_stay)
@@ -181,7 +189,7 @@ Test(quorum, a_late_file_repeats_nothing)
     EXPECT_VALUES(device, "1");
     emitters_ack(device, (struct emit_ack){.position = 1});
     cluster_disconnect(devices_resume(third, DURABLE()));
-    cluster_wait_ms(RECOVERY_MS);
+    cluster_wait_ms(3 * RECOVERY_MS);
     cluster_disks_restore(holder, HOST);
     cluster_wait_ms(RECOVERY_MS);
     EXPECT(devices_resume(third, DURABLE()), "");
@@ -276,5 +284,18 @@ Test(quorum, the_grace_period_restarts_for_a_client_that_left_during_the_outage)
     cluster_wait_ms(DEFAULT_GRACE_MS - 3000);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
     cluster_wait_ms(5000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
+}
+
+Test(quorum, the_will_of_a_session_in_a_file_outlasts_the_loss_of_the_majority)
+{
+    (void)devices_open(HOST, DURABLE(.has_will = true));
+    find_holder();
+    cluster_wait_ms(3000);
+    cut_power(HOST);
+    cut_power(holder);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_disks_restore(HOST, third);
+    cluster_wait_ms(2 * RECOVERY_MS);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
 }
