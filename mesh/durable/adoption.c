@@ -349,6 +349,7 @@ void adoption_fail_login(struct durable *durable, const struct named *named)
 static bool accept_handover(struct durable *durable, struct named *named)
 {
     bool takes_pushes = durable->status.own.state != STATUS_LEAVING &&
+                        !durable_is_disk_stalled(durable) &&
                         session_capacity_has_room(durable->env.sessions);
     if (!takes_pushes && named_find_login(durable, &named->key) == NULL &&
         member_status_is_supported(durable, named->replica.source))

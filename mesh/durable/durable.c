@@ -406,6 +406,8 @@ static enum error receive_acknowledgment(struct durable *durable, struct durable
                                          const struct message *message)
 {
     struct durable_ack ack;
+    /* In a quorum, only a failing disk makes a member full, and its next stream tests that. */
+    uint64_t full_ms = durable->quorum.replicas > 0 ? REPLICA_TIMEOUT_MS : REPLICA_FULL_MS;
     if (schema_decode(&durable_ack_schema, message->fields, &ack) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
     if (!peer_stream_acknowledged(durable, peer, &ack)) {
@@ -413,7 +415,7 @@ static enum error receive_acknowledgment(struct durable *durable, struct durable
          * the second case they must not be served here before the two copies have been compared. */
         if (!ack.is_full)
             peer_sync_begin(durable, true);
-        replicator_drop_peer(durable, peer, ack.is_full ? REPLICA_FULL_MS : REPLICA_BROKEN_MS);
+        replicator_drop_peer(durable, peer, ack.is_full ? full_ms : REPLICA_BROKEN_MS);
     } else {
         peer_sync_answered(durable, peer, &ack);
     }
@@ -588,6 +590,8 @@ static void commit(struct durable *durable)
 static void update_node(struct durable *durable)
 {
     quorum_configure(durable);
+    if (durable_is_disk_stalled(durable)) /* its clients can log in neither here nor elsewhere */
+        durable->sync.rejoined_ns = durable_now_ns(durable);
     if (durable->sync.lacks_members != lacks_members(durable)) {
         durable->sync.lacks_members = !durable->sync.lacks_members;
         if (!durable->sync.lacks_members && durable->stage != DURABLE_STARTING)

@@ -395,7 +395,7 @@ struct durable {
         uint64_t began_ns;
         uint64_t seen_ns;     /* of the last input */
         uint64_t stale_ns;    /* logins that began earlier may have waited out a long stall */
-        uint64_t rejoined_ns; /* when it last reached writes.min_members again */
+        uint64_t rejoined_ns; /* when it last regained writes.min_members, or its disk */
         uint64_t stalled_ns, resumed_ns; /* the inputs around the last stall; see will.c */
         uint64_t login_held_ns; /* when a login last had to wait for this, or for isolation.h */
         bool may_be_dead, has_sent_clock;
@@ -533,6 +533,14 @@ static inline uint32_t durable_replicas_wanted(const struct durable *durable)
 static inline bool durable_lacks_replicas(const struct durable *durable)
 {
     return durable->targets[0].count < durable->quorum.replicas;
+}
+
+/* Returns whether other members of a quorum would replace this node because of its disk. */
+static inline bool durable_is_disk_stalled(const struct durable *durable)
+{
+    return durable->quorum.replicas > 0 && durable->env.context->config->syncs_always &&
+           disk_sync_delay_ns(durable->env.context, MESH_FILE_SESSIONS) >=
+               REPLICA_TIMEOUT_MS * MS_NS;
 }
 
 /* Returns when to look again at something that has been awaited since then: soon at first. */

@@ -119,9 +119,9 @@ static void end_connection(struct durable *durable, struct named *named)
     host_state_set_life(durable, named, HOST_OFFLINE);
     host->expires_ns = now_ns + (uint64_t)session->terms->expiry_s * 1000 * MS_NS;
     host->will_ns = now_ns + (uint64_t)session->terms->will_delay_s * 1000 * MS_NS;
-    if (session->reason == CLOSE_REASON_NODE_STOPPING)
-        host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
     bool is_refused = withdraw_welcome(durable, named);
+    if (session->reason == CLOSE_REASON_NODE_STOPPING || is_refused)
+        host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
     if (named_recipient(durable, named)->holds_welcome) /* GOODBYE must not come first */
         send_queue_unblock(&session->outbound);
     /* A substitute session is reported as new until its client has certainly read a WELCOME. A

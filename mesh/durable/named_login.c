@@ -523,6 +523,9 @@ void named_login_advance(struct durable *durable, struct named_login *login)
     } else if (durable->sync.lacks_members) {
         refuse(durable, login, ERROR_CLUSTER_REPARTITION,
                "this node sees fewer members than writes.min_members; try another node");
+    } else if (durable_is_disk_stalled(durable)) {
+        /* The session would move here, and hold up everyone who publishes to it. */
+        refuse(durable, login, ERROR_NOT_READY, "this node's disk is stalled; try another node");
     } else if (durable->sync.phase == SYNC_DONE && !isolation_holds_login(durable, login) &&
                !may_be_abandoned(durable, login) && try_login(durable, login)) {
         return;

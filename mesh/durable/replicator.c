@@ -282,8 +282,8 @@ void replicator_forget(struct durable *durable, struct named *named)
 
 void replicator_drop_peer(struct durable *durable, struct durable_peer *peer, uint64_t pause_ms)
 {
+    durable->quorum.is_repairing |= durable->quorum.replicas > 0 && !peer->out.has_failed;
     peer_stream_abandon(durable, peer, pause_ms);
-    durable->quorum.is_repairing = durable->quorum.replicas > 0;
     (void)rank_buckets(durable);
     begin_scan(durable);
 }

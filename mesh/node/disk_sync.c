@@ -30,10 +30,23 @@ void disk_sync_clear(struct context *context)
         free_held(context, held);
 }
 
+static bool is_pending(const struct context *context, enum mesh_file file)
+{
+    return context->disk.files[file].is_awaited ||
+           context->disk.files[file].synced < context->disk.files[file].sealed;
+}
+
+uint64_t disk_sync_delay_ns(const struct context *context, enum mesh_file file)
+{
+    return is_pending(context, file) ? context->now_ns - context->disk.files[file].progress_ns : 0;
+}
+
 uint64_t disk_sync_force(struct context *context, enum mesh_file file)
 {
     if (!context->config->persists_topics)
         return 0;
+    if (!is_pending(context, file))
+        context->disk.files[file].progress_ns = context->now_ns;
     context->disk.files[file].is_awaited = true;
     return context->disk.files[file].sealed + 1;
 }
@@ -115,6 +128,7 @@ void disk_sync_complete(struct context *context, enum mesh_file file, uint64_t b
     struct held_message *held;
     require(batch >= context->disk.files[file].synced && batch <= context->disk.files[file].sealed);
     context->disk.files[file].synced = batch;
+    context->disk.files[file].progress_ns = context->now_ns;
     while ((held = oldest_held(context)) != NULL &&
            disk_sync_is_done(context, MESH_FILE_TOPICS, held->batch)) {
         (void)links_send(context->links, held->peer, &held->message);

@@ -18,6 +18,7 @@ struct outgoing;
 struct disk_sync {
     struct {
         uint64_t sealed, synced; /* numbers of batches, from 1 */
+        uint64_t progress_ns;    /* of the last fsync, or of the first request after it */
         bool is_awaited;         /* the open batch is */
     } files[MESH_FILES];
     struct list held; /* messages to peers, oldest first */
@@ -55,6 +56,9 @@ void disk_sync_send(struct context *context, uint64_t peer, const struct outgoin
 
 /* Returns whether acknowledgements would wait for a disk that fails, or lags by 10 s. */
 bool disk_sync_is_failing(const struct context *context);
+
+/* Returns for how long the file's next fsync has been awaited. */
+uint64_t disk_sync_delay_ns(const struct context *context, enum mesh_file file);
 
 /* Ends the open batch if it is awaited. Returns the number of the last sealed one. */
 uint64_t disk_sync_seal(struct context *context, enum mesh_file file);

@@ -19,6 +19,7 @@ for workload in movers shared rooms texts limits bursts traces retries expiry; d
 done
 simulate --seed 3001 --runs 10 --minutes 0.5 --emit
 simulate --seed 3001 --runs 10 --minutes 0.5 --mqtt --nodes 3
+simulate --seed 3101 --runs 4 --minutes 0.5 --mqtt --safety --nodes 3
 simulate --seed 1 --runs 5 --minutes 0.5 --splits --nodes 3
 simulate --seed 3001 --runs 5 --minutes 0.5 --control --nodes 3
 simulate --seed 3001 --runs 2 --logins --nodes 3

@@ -101,6 +101,7 @@ Test(quorum, a_replica_whose_disk_hangs_is_replaced_and_not_chosen_again)
         run_disks(ALL_DISKS & ~(1U << holder), i == 0 ? 2600 : 400);
         EXPECT(publisher, "ok");
     }
+    cr_assert_str_eq(devices_answer(devices_hello(holder, DURABLE())), "NOT_READY");
     run_disks(ALL_DISKS, 2000);
     cr_assert_eq(devices_replicas_at(third), 0);
 }
@@ -297,5 +298,17 @@ Test(quorum, the_will_of_a_session_in_a_file_outlasts_the_loss_of_the_majority)
     cluster_wait_ms(RECOVERY_MS);
     cluster_disks_restore(HOST, third);
     cluster_wait_ms(2 * RECOVERY_MS);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
+}
+
+Test(quorum, the_grace_period_starts_when_a_stalled_disk_recovers)
+{
+    uint32_t device = devices_open(HOST, DURABLE(.has_will = true));
+    sync_always();
+    cluster_disconnect(device);
+    run_disks(ALL_DISKS & ~(1U << HOST), RECOVERY_MS);
+    run_disks(ALL_DISKS, DEFAULT_GRACE_MS - 2000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    run_disks(ALL_DISKS, 3000);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
 }
