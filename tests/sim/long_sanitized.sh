@@ -1,3 +1,6 @@
 #!/usr/bin/env bash
-# long_sanitized.sh - the whole series of seeds.sh, of which CI runs only the start with sanitizers.
-WEFT_RUNS_MAX=2000 exec bash "$(dirname "${BASH_SOURCE[0]}")/seeds.sh"
+# long_sanitized.sh - all of smoke.sh and seeds.sh, of which CI runs only a part with sanitizers.
+here=$(dirname "${BASH_SOURCE[0]}") failed=0
+WEFT_STRIDE=1 bash "$here/smoke.sh" || failed=1
+WEFT_RUNS_MAX=2000 bash "$here/seeds.sh" || failed=1
+exit "$failed"

@@ -7,7 +7,7 @@ set -u
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 if [ "${WEFT_PROFILE:-release}" = dev ]; then
-    fixed=120 devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-15}
+    fixed=120 devices=3 sometimes='' runs_max=${WEFT_RUNS_MAX:-4}
 else
     fixed=2000 devices=50 sometimes=--sometimes
 fi
@@ -69,6 +69,9 @@ for older in 0.3.0 0.4.0; do
 done
 simulate --seed 1 --runs 3 --minutes 0.5 --older 0.4.0 --mqtt
 simulate --seed 1 --runs 30 --minutes 0.5 --splits
+for workload in '--mqtt --nodes 3' --mqtt '--splits --nodes 3'; do
+    simulate --seed 1 --runs $((devices / 5 + 1)) --minutes 0.5 --safety $workload
+done
 for workload in --mqtt --splits; do
     simulate --seed 1 --runs $((devices / 3)) --minutes 0.5 --nodes 3 --faults F25 --forge $workload
     simulate --seed 1 --runs $((devices / 5 + 1)) --minutes 0.5 --nodes 3 --reject $workload

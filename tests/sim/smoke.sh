@@ -5,8 +5,11 @@ set -u
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 
+# The sanitizer build is ten times slower, so it leaves most recorded seeds to long_sanitized.sh.
+stride=1 line=0
+[ "${WEFT_PROFILE:-release}" = release ] || stride=${WEFT_STRIDE:-8}
 while read -r seed nodes minutes faults rest; do
-    [[ $seed =~ ^[0-9]+$ ]] || continue
+    [[ $seed =~ ^[0-9]+$ ]] && ((line++ % stride == 0)) || continue
     [[ $rest =~ ^(--[a-z-]+ +([0-9]\.[0-9.]+ )?)* ]] # the options precede the description
     simulate --seed "$seed" --nodes "$nodes" --minutes "$minutes" --faults "$faults" \
         ${BASH_REMATCH[0]}
