@@ -390,7 +390,10 @@ static void warn_weak_guarantees(struct config *config)
     if (uses_grants && config->topics_file[0] == '\0')
         config_warn(config, "permissions uses grants, and topics.file is not set: after a restart "
                             "of all nodes, nobody has grants until the backend sends them again");
-    if (uses_grants && config->mesh.expect >= 3 &&
+    if (config->mesh.sessions_need_majority && config->mesh.expect >= 2 * SESSION_HOLDERS_MAX)
+        config_warn(config, "sessions.safety majority supports up to seven nodes, but expect is "
+                            "higher: a partition can lose acknowledged data");
+    else if (uses_grants && config->mesh.expect >= 3 &&
         config->mesh.min_members <= config->mesh.expect / 2)
         config_warn(config,
                     "permissions uses grants, and writes.min_members is not a majority of expect: "

@@ -11,7 +11,7 @@
  *
  * -DNO_<RULE> removes a rule, and -DREACH shows that a session can change nodes with a receipt.
  * A ballot is one step here. Ends of sessions are in census.pml. The routing lease depends on
- * clocks, and only the simulator checks it. */
+ * clocks, and has a scripted test instead. */
 #define Q (N / 2 + 1)
 #ifndef MESSAGES
 #define MESSAGES 2

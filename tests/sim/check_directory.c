@@ -351,7 +351,7 @@ static bool is_right(struct check_directory *check, const struct world *world)
  * users. Returns the time until then, from which the bound counts. */
 static uint64_t disconnect_delay_ms(const struct world *world)
 {
-    enum { MINORITY_MS = 10000 };
+    enum { MINORITY_MS = 2000 };
     uint32_t members = 0;
     for (uint32_t node = 0; node < world->nodes_count; node++)
         members += world_is_running(world, node) && !world->nodes[node].is_apart;

@@ -396,8 +396,6 @@ static enum waiver loss_waiver(const struct fleet *fleet, const struct device *d
     enum waiver waiver = is_safe ? WAIVER_NONE : partition_waiver(fleet, device, entry);
     if (waiver != WAIVER_NONE)
         return waiver;
-    if (is_safe && device->lapsed_ns >= entry->sent_ns)
-        return WAIVER_EXPIRED;
     if (!is_safe && (receipt->skipped & fleet_origins(fleet, entry)) != 0)
         return WAIVER_BARRIER;
     /* A new session inherits what was acknowledged before its login, but no subscription. */

@@ -169,7 +169,7 @@ static enum waiver split_waiver(const struct fleet *fleet, uint32_t slot, const 
     bool is_kept =
         device->is_durable && !own->has_collided &&
         fleet->members[slot - SLOT_GROUP][device->index].ghost_ns < fleet->incidents.onset_ns &&
-        !(scope_is_damaged(fleet, scope) && has_no_copy);
+        (fleet->world->is_safe || !(scope_is_damaged(fleet, scope) && has_no_copy));
     return is_kept ? WAIVER_NONE : scope_split_waiver(fleet, scope);
 }
 
