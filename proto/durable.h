@@ -203,6 +203,9 @@ struct durable_name {
     /* It stands in for an unreachable session, and its client has not subscribed or unsubscribed
      * since. The messages for that session's subscriptions therefore still go to it. */
     bool is_heir;
+    /* With a quorum: it has unanswered level 2 messages that began on other nodes, whose retries
+     * keep their identity. */
+    bool expects_retries;
     /* Of a durable session, for log events: its principal if that fits, a zero, and its name. */
     struct span client;
     uint64_t fresh_number; /* with is_fresh, the number of that login; 0: it is still `number` */

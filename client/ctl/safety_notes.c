@@ -63,6 +63,9 @@ static void print_tolerance(const struct survey *survey)
         survey->majority == survey->nodes ? topics : MIN(topics, survey->copies.lowest);
     PRINT_NOTE("%u of %u nodes can be lost at once without losing acknowledged data\n", sessions,
                survey->nodes);
+    if (survey->nodes <= survey->min_members.highest)
+        PRINT_NOTE("writes.min_members is %u, so the loss of one more node stops all writes\n",
+                   survey->min_members.highest);
     if (sessions < topics)
         PRINT_NOTE("topics tolerate the loss of %u, but durable sessions have copies.number %u; "
                    "sessions.safety majority protects both alike, with up to seven nodes\n",

@@ -256,6 +256,7 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     struct hosted_part *host = &named->host;
     host->name = name;
     host->revision = revision;
+    host->name.expects_retries = named_expects_retries(durable, named);
     host->name.is_durable = session->is_durable;
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
     recipient->may_be_outdated = !is_handover && may_accept_unmatched(durable, recipient, source);

@@ -55,6 +55,11 @@ static void on_changed(void *self, struct recipient *recipient, unsigned change)
         named->host.name.is_heir = false;
         (void)name_index_register(durable, named, &named->host.name); /* else messages repeat */
     }
+    if (named->host.name.expects_retries && (change & RECIPIENT_CHANGED_KEYS) != 0 &&
+        named->host.life == HOST_CONNECTED && !named_expects_retries(durable, named)) {
+        named->host.name.expects_retries = false;
+        (void)name_index_register(durable, named, &named->host.name); /* likewise */
+    }
     if (!recipient->session->is_durable) {
         if ((change & RECIPIENT_CHANGED_RECORD) != 0 && !named->host.is_member &&
             recipient->has_had_group) {

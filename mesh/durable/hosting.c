@@ -65,6 +65,11 @@ void hosting_end(struct durable *durable, struct named *named, enum close_reason
     struct recipient *recipient = named_recipient(durable, named);
     if (host->life >= HOST_ENDING)
         return;
+    /* Once the session has gone, nothing would show that its client has retried these on the other
+     * side of a partition, as it does in handover.c. They were not acknowledged. */
+    if (durable->quorum.replicas > 0 && host->is_discarded && recipient->emitting > 0 &&
+        (named_commit_is_blocked(durable) || reason == CLOSE_REASON_REPLACED))
+        window_cancel_unrouted(durable->emitter, recipient, 0);
     host_state_set_life(durable, named, HOST_ENDING);
     named_clear_overdue(durable, named);
     host->reason = reason;
@@ -120,7 +125,11 @@ static void end_connection(struct durable *durable, struct named *named)
     host->expires_ns = now_ns + (uint64_t)session->terms->expiry_s * 1000 * MS_NS;
     host->will_ns = now_ns + (uint64_t)session->terms->will_delay_s * 1000 * MS_NS;
     bool is_refused = withdraw_welcome(durable, named);
-    if (session->reason == CLOSE_REASON_NODE_STOPPING || is_refused)
+    /* MQTT can report a failed link to another node only by closing the connection. */
+    bool is_unroutable = durable->quorum.replicas > 0 &&
+                         transport_traits_of(session->transport)->closes_after_refusal &&
+                         named_recipient(durable, named)->fence == ERROR_CLUSTER_ROUTING;
+    if (session->reason == CLOSE_REASON_NODE_STOPPING || is_refused || is_unroutable)
         host->grace_ns = now_ns + durable->env.context->config->will_grace_ms * MS_NS;
     if (named_recipient(durable, named)->holds_welcome) /* GOODBYE must not come first */
         send_queue_unblock(&session->outbound);

@@ -268,6 +268,17 @@ static bool has_later_revision(const struct durable *durable, const struct named
            revision_is_later(revision_of_replica(replica, &record), revision_of_hosted(hosted));
 }
 
+static bool has_intent_of(struct span intents, uint64_t origin)
+{
+    struct reader rows, row;
+    for (reader_init(&rows, intents); rows.left > 0;) {
+        reader_init(&row, reader_span(&rows, DURABLE_INTENT_BYTES));
+        if (reader_u64(&row) != 0 && reader_u64(&row) == origin)
+            return true;
+    }
+    return false;
+}
+
 /* Exchanges the two inboxes, so that the merge appends the hosted one to the replica's. Otherwise
  * the client would receive again what it has acknowledged, or under other packet identifiers. */
 static void take_revision(struct durable *durable, struct named *into, struct named *replica,
@@ -284,7 +295,8 @@ static void take_revision(struct durable *durable, struct named *into, struct na
     marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
     recipient_restart(emitter, recipient);
     recipient->has_stranded = true;
-    window_cancel_unrouted(emitter, recipient, 0);
+    if (!has_intent_of(replica->replica.intents, durable->env.context->instance))
+        window_cancel_unrouted(emitter, recipient, 0);
     while (recipient->keys.first != NULL)
         window_remove_key(emitter, recipient,
                           CONTAINER_OF(recipient->keys.first, struct window_key, of_recipient));
@@ -293,6 +305,7 @@ static void take_revision(struct durable *durable, struct named *into, struct na
         will_drop(durable, into);
     host->revision = revision_of_replica(replica, record);
     host->name.is_served = false;
+    host->name.expects_retries = named_expects_retries(durable, into);
     if (host->name.is_fresh && host->name.fresh_number == 0)
         host->name.fresh_number = host->name.number;
     host->name.number = record->number > host->name.number ? record->number : host->name.number;

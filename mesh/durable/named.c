@@ -5,6 +5,7 @@
 #include "mesh/durable/name_index.h"
 #include "mesh/durable/unhosted.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
 
 static struct hashmap_key handle_key(uint64_t source, uint64_t handle)
@@ -179,6 +180,18 @@ bool named_must_release(const struct durable *durable, const struct named *named
     uint64_t until = recipient->releases_until;
     return named->host.must_release ||
            (until != 0 && recipient->inbox.first < until - EMIT_POSITIONS_SPAN + RELEASED_MIN);
+}
+
+bool named_expects_retries(const struct durable *durable, const struct named *named)
+{
+    /* Retries are answered in order, so the search ends soonest from the back. */
+    for (struct list_node *at = named_recipient(durable, named)->keys.last;
+         at != NULL && durable->env.context->config->min_members > 1; at = at->previous) {
+        uint64_t origin = CONTAINER_OF(at, struct window_key, of_recipient)->origin;
+        if (origin != 0 && origin != durable->env.context->instance)
+            return true;
+    }
+    return false;
 }
 
 void named_clear_overdue(struct durable *durable, struct named *named)

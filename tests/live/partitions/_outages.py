@@ -94,6 +94,14 @@ async def partition(cluster):
     _partitions.heal()
 
 
+async def link_failure(cluster):
+    one, other = cluster.shuffled(cluster.nodes)[:2]
+    cluster.note(f"cuts the link of {names([one, other])}")
+    _partitions.cut([one], [other])
+    await cluster.linger(LONGEST_S / 2)
+    _partitions.heal()
+
+
 async def total_partition(cluster):
     for index, node in enumerate(cluster.nodes[:-1]):
         _partitions.cut([node], cluster.nodes[index + 1:])
@@ -156,5 +164,5 @@ async def stop_all(cluster):
 
 
 FAULTS = {fault.__name__: fault for fault in (
-    partition, total_partition, freeze, hanging_disk, minority_loss, disk_loss, majority_loss,
-    power_cut, stop_some, stop_all)}
+    partition, link_failure, total_partition, freeze, hanging_disk, minority_loss, disk_loss,
+    majority_loss, power_cut, stop_some, stop_all)}

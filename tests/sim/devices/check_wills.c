@@ -165,6 +165,9 @@ void check_wills_ended(struct fleet *fleet, struct device *device, enum ending e
     if (!will->is_protected && node->paused_until_ns != 0 && now_ns >= node->paused_until_ns &&
         now_ns < node->paused_until_ns + BACKLOG_MS * MS_NS)
         will->frozen_ns = node->paused_until_ns;
+    /* With a quorum, a node that closes a connection because of a failure grants the period too. */
+    if (!will->is_protected && fleet->world->min_members > 1 && ending == ENDING_BY_NODE)
+        will->frozen_ns = now_ns;
     if (!will->was_open) { /* the session may have been opened, or a takeover left half done */
         device->raced_ns[PATH_STATUS] = now_ns;
         for (uint32_t i = fleet->wills_settled; i < fleet->wills_count; i++)

@@ -237,8 +237,8 @@ Test(quorum, a_cut_off_node_acknowledges_nothing_before_it_has_noticed)
     devices_await(publisher, KIND_EMITTED);
 }
 
-/* The adopter would have notified the former host, but restarts before the partition ends. */
-Test(quorum, a_returning_host_drops_the_message_that_its_client_has_retried)
+/* The adopter would have notified the former host, but fails before the partition ends. */
+static void retry_across_partition(bool ends_on_minority)
 {
     const struct device source = DURABLE(.name = "source");
     uint32_t publisher = devices_open(HOST, source);
@@ -249,6 +249,10 @@ Test(quorum, a_returning_host_drops_the_message_that_its_client_has_retried)
     EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
     cluster_cut_off(HOST);
     cluster_drop_held();
+    if (ends_on_minority) {
+        cluster_wait_ms(3000);
+        devices_goodbye(publisher, (struct client_goodbye){0});
+    }
     cluster_wait_ms(RECOVERY_MS);
     publisher = devices_resume(third, source);
     EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
@@ -258,6 +262,41 @@ Test(quorum, a_returning_host_drops_the_message_that_its_client_has_retried)
     cluster_heal(HOST);
     cluster_wait_ms(RECOVERY_MS);
     EXPECT_VALUES(devices_resume(third, DURABLE()), "1");
+}
+
+Test(quorum, a_returning_host_drops_the_message_that_its_client_has_retried)
+{
+    retry_across_partition(false);
+}
+
+Test(quorum, it_does_so_too_if_its_own_copy_has_ended)
+{
+    retry_across_partition(true);
+}
+
+/* Its key has reached the replica, so the retry will have the identity of the first attempt. */
+Test(quorum, a_returning_host_routes_the_message_whose_retry_is_still_expected)
+{
+    const struct device source = DURABLE(.name = "source");
+    uint32_t publisher = devices_open(HOST, source), other = emitters_open(HOST);
+    find_holder();
+    cluster_disconnect(devices_subscriber(third, 2));
+    devices_emit(other, 1, "1");
+    cluster_wait_ms(2000);
+    cluster_hold(holder, HOST, CHANNEL_FORWARD);
+    cluster_hold(third, HOST, CHANNEL_FORWARD);
+    EMIT(other, "jobs/a", "2", .delivery = 1);
+    EMIT(publisher, "jobs/a", "3", .delivery = 2, .key = 7);
+    cluster_cut_off(HOST);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+    publisher = devices_resume(third, source);
+    cluster_heal(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    devices_emit(emitters_open(HOST), 1, "4");
+    EMIT(publisher, "jobs/a", "3", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    EXPECT_VALUES(devices_resume(third, DURABLE()), "1 2 3 4");
 }
 
 /* ---- wills ---- */
@@ -310,5 +349,22 @@ Test(quorum, the_grace_period_starts_when_a_stalled_disk_recovers)
     run_disks(ALL_DISKS, DEFAULT_GRACE_MS - 2000);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
     run_disks(ALL_DISKS, 3000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
+}
+
+Test(quorum, a_publisher_that_a_failed_link_disconnects_gets_the_grace_period)
+{
+    SUBSCRIBE(emitters_open(1), "jobs/+", .delivery = 1);
+    cluster_transport = MESH_TRANSPORT_MQTT;
+    uint32_t device = devices_open(HOST, DURABLE(.has_will = true));
+    cluster_break_forward(HOST, 1);
+    cluster_wait_ms(RECOVERY_MS);
+    EMIT(device, "jobs/a", "1", .delivery = 1);
+    devices_await(device, KIND_ERROR);
+    EXPECT(device, "CLUSTER_ROUTING");
+    cluster_disconnect(device);
+    cluster_wait_ms(DEFAULT_GRACE_MS - 2000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    cluster_wait_ms(3000);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
 }
