@@ -93,8 +93,9 @@ static bool has_finished(const struct durable *durable, const struct named *name
             now_ns >= since_ns + ENDING_GROUPS_MS * MS_NS);
 }
 
-/* Replaces a WELCOME that no quorum has confirmed by a refusal, because other nodes may not have the
- * session that it promises. A client that was replaced or closed must not retry, and so keeps it. */
+/* Replaces a WELCOME that no quorum has confirmed by a refusal, because other nodes may not have
+ * the session that it promises. A client that was replaced or closed keeps it, so as not to
+ * retry. */
 static bool withdraw_welcome(struct durable *durable, struct named *named)
 {
     struct session *session = named->session;

@@ -437,8 +437,8 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
         list_remove(&durable->orphans, &replica->in_orphans);
     }
     /* An orphan that another node has continued leaves the file. After a restart nothing would show
-     * that the session has since ended there, and the file would bring it back. As part of a quorum,
-     * it must stay until the session has committed there. */
+     * that the session has since ended there, and the file would bring it back. As part of a
+     * quorum, it must stay until the session has committed there. */
     if (seen_at != 0 && durable->quorum.replicas == 0)
         named_drop_from_file(durable, named);
     else if (seen_at == 0 && replica->seen_at != 0)

@@ -1,4 +1,4 @@
-/* quorum.c - tickets commit in order, so one ticket can hold back all changes that lost a replica. */
+/* quorum.c - tickets commit in order, so one can hold back all changes that lost a replica. */
 #include "mesh/durable/quorum.h"
 
 #include "mesh/durable/hint_queues.h"

@@ -7,7 +7,7 @@
  * failure detection. writes.min_members nodes with the same members grant it.
  *
  * After a start or an outage, some subscriptions exist only in files and orphans. Members grant the
- * first lease once all theirs have a host, and a barrier then brings the hosts' directory entries. */
+ * first lease once all theirs have a host, and a barrier then brings the hosts' entries. */
 #ifndef WEFT_MESH_DURABLE_ROUTING_LEASE_H
 #define WEFT_MESH_DURABLE_ROUTING_LEASE_H
 

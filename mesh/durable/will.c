@@ -212,6 +212,17 @@ static void allow_for_stall(const struct durable *durable, struct named *named, 
         host->grace_ns = until_ns;
 }
 
+/* Returns when the cluster last regained writes.min_members, or 0. A node that was frozen has seen
+ * no outage, but there was one if the other members are too few without it. */
+static uint64_t majority_since_ns(const struct durable *durable)
+{
+    bool is_needed = durable->quorum.replicas > 0 &&
+                     durable->env.peers->count <= durable->env.context->config->min_members;
+    return is_needed && durable->sync.resumed_ns > durable->sync.rejoined_ns
+               ? durable->sync.resumed_ns
+               : durable->sync.rejoined_ns;
+}
+
 void will_update(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -221,11 +232,11 @@ void will_update(struct durable *durable, struct named *named)
     allow_for_connect_timeout(durable, named);
     /* While this node lacked writes.min_members it refused logins, so the client may have had no
      * node to return to. Its grace period starts again when the members are back. */
-    uint64_t rejoin_grace_ns =
-        durable->sync.rejoined_ns + durable->env.context->config->will_grace_ms * MS_NS;
-    bool has_met_outage = host->grace_ns != 0 || (host->connected_ns < durable->sync.rejoined_ns &&
-                                                  now_ns < rejoin_grace_ns);
-    if (has_met_outage && durable->sync.rejoined_ns != 0 && host->grace_ns < rejoin_grace_ns)
+    uint64_t rejoined_ns = majority_since_ns(durable);
+    uint64_t rejoin_grace_ns = rejoined_ns + durable->env.context->config->will_grace_ms * MS_NS;
+    bool has_met_outage =
+        host->grace_ns != 0 || (host->connected_ns < rejoined_ns && now_ns < rejoin_grace_ns);
+    if (has_met_outage && rejoined_ns != 0 && host->grace_ns < rejoin_grace_ns)
         host->grace_ns = rejoin_grace_ns;
     uint64_t due_ns = host->life == HOST_ENDING && host->expires_ns < host->will_ns
                           ? host->expires_ns

@@ -157,7 +157,7 @@ Test(quorum, an_orphan_stays_until_its_adopter_has_a_replica)
 
 /* ---- ballots ---- */
 
-/* The holder misses the client's receipt, and its file has the better rank of the two that return. */
+/* The holder misses the client's receipt, and its file has the better rank. */
 Test(quorum, the_latest_file_continues_the_session)
 {
     uint32_t device = open_session(2);
@@ -366,5 +366,20 @@ Test(quorum, a_publisher_that_a_failed_link_disconnects_gets_the_grace_period)
     cluster_wait_ms(DEFAULT_GRACE_MS - 2000);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
     cluster_wait_ms(3000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
+}
+
+Test(quorum, the_grace_period_starts_when_a_thaw_restores_the_majority)
+{
+    uint32_t device = devices_open(HOST, DURABLE(.has_will = true));
+    cut_power(1);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_stop(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_go_on(HOST, true);
+    cluster_disconnect(device);
+    cluster_wait_ms(DEFAULT_GRACE_MS - 2000);
+    cr_assert_eq(devices_total(COUNTER_wills_emitted), 0);
+    cluster_wait_ms(4000);
     cr_assert_eq(devices_total(COUNTER_wills_emitted), 1);
 }

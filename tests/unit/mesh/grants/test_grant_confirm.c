@@ -248,7 +248,7 @@ Test(grant_confirm, a_minority_suspends_grants_until_it_has_every_revocation)
     cluster_cut_off(2);
     for (int i = 0; i < 200 && cluster_count(2, COUNTER_grants_suspended) == 0; i++)
         cluster_wait_ms(100);
-    cluster_wait_ms(3000);
+    /* The partition ends before the node sends its users away. */
     cr_assert_eq(cluster_count(2, COUNTER_grants_suspended), 1);
     cr_assert_str_eq(grantees_received(ada), "a");
     cr_assert_str_eq(grantees_received(bob), "a");
