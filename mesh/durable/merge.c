@@ -370,9 +370,10 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
     for (uint64_t at = from->first; at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);
         const struct emit_message *message = entry == NULL ? NULL : entry->message;
+        if (message == NULL || entry->is_replay)
+            continue;
         /* Joined gaps can make the marks disown a message that is still waiting in this inbox. */
-        if (message == NULL || entry->is_replay ||
-            (durable->quorum.is_majority && has_entry_at(&recipient->inbox, at, entry)))
+        if (durable->quorum.is_majority && has_entry_at(&recipient->inbox, at, entry))
             continue;
         /* Marks remember only so many messages from other members of a group. At level 1, such a
          * message is therefore repeated in doubt. */
