@@ -394,7 +394,7 @@ static void warn_weak_guarantees(struct config *config)
         config_warn(config, "sessions.safety majority supports up to seven nodes, but expect is "
                             "higher: a partition can lose acknowledged data");
     else if (uses_grants && config->mesh.expect >= 3 &&
-        config->mesh.min_members <= config->mesh.expect / 2)
+             config->mesh.min_members <= config->mesh.expect / 2)
         config_warn(config,
                     "permissions uses grants, and writes.min_members is not a majority of expect: "
                     "a partitioned node honors revoked grants; set it to %u",
