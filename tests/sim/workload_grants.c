@@ -188,13 +188,26 @@ static void set_isolated(struct world *world, uint32_t node, bool is_cut)
             set_cut(world, node, other, is_cut);
 }
 
+/* A minority keeps its users through a short cut, which ends soon after it has noticed. It
+ * disconnects them in a long one. */
+static void run_isolated(struct world *world, uint32_t node)
+{
+    enum { LONG_CUT_MS = 20000, EARLIEST_MS = 500, POLL_MS = 100 };
+    bool is_short = world->seed % 2 == 0;
+    world_run_ms(world, EARLIEST_MS);
+    for (uint32_t ms = EARLIEST_MS; ms < LONG_CUT_MS; ms += POLL_MS) {
+        const struct core *core = world->nodes[node].core;
+        if (is_short && (core == NULL || mesh_lacks_members(core_mesh(core))))
+            return;
+        world_run_ms(world, POLL_MS);
+    }
+}
+
 /* With --flap, an isolated node misses revocations, and then reaches one peer for a moment. It may
  * receive later values without the revocations, so its grants must stay suspended afterwards. */
 static void flap_link(struct grants_work *work, struct world *world)
 {
-    enum { CONTACT_MS = 30, REDIAL_MS = 60000, SHORT_CUT_MS = 10000, LONG_CUT_MS = 20000 };
-    /* A minority keeps its users through the short cut, and disconnects them in the long one. */
-    uint32_t cut_ms = world->seed % 2 == 0 ? SHORT_CUT_MS : LONG_CUT_MS;
+    enum { CONTACT_MS = 30, REDIAL_MS = 60000, REVOCATION_MS = 4000 };
     struct sim_clients *clients = work->movers.clients;
     uint32_t node = clients->all[clients->observers].node;
     uint32_t writer = movers_draw_node(world, node), peer = movers_draw_node(world, node);
@@ -202,17 +215,18 @@ static void flap_link(struct grants_work *work, struct world *world)
         return;
     faults_disturb(world, true);
     set_isolated(world, node, true);
-    world_run_ms(world, cut_ms);
+    world_run_ms(world, REVOCATION_MS);
     for (uint32_t user = 0; user < CHECK_GRANTS_USERS; user++)
         check_grants_write(&work->check, world, writer, user, 0);
     world_run_ms(world, BUSY_STEPS * STEP_MS);
+    run_isolated(world, node);
     set_cut(world, node, peer, false);
     for (uint32_t ms = 0; ms < REDIAL_MS && views_at(world->views, node, peer)->state != VIEW_ALIVE;
          ms++)
         world_run_ms(world, 1);
     world_run_ms(world, movers_draw(world, CONTACT_MS));
     set_cut(world, node, peer, true);
-    world_run_ms(world, cut_ms);
+    run_isolated(world, node);
     check_grants_subscribe(&work->check, world, clients->observers);
     world_run_ms(world, STEP_MS);
     set_isolated(world, node, false);
