@@ -2,6 +2,7 @@
 #include "mesh/durable/durable.h"
 
 #include "mesh/durable/adoption.h"
+#include "mesh/durable/clock_jump.h"
 #include "mesh/durable/expiry.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/hint_queues.h"
@@ -129,9 +130,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     lost_reports_enable(&durable->env);
     orphan_review_name_seen(durable, &key, &entry);
     name_tombstones_note_login(durable, &key, entry.name.number);
-    /* Members of release 0.5.0 and files convey their clocks only in the numbers of their
-     * logins. */
-    shared_clock_advance(durable->env.context, entry.name.number);
+    clock_jump_note_login(durable, entry.instance, entry.name.number);
     if (entry.instance == durable->env.context->instance)
         return;
     if (!durable->has_seen_names)
@@ -753,6 +752,10 @@ bool durable_open(struct durable *durable, bool is_file_outdated)
                       durable->sync.has_joined_established ||
                           durable->file.age_ms > durable->env.context->config->hint_window_ms);
     durable->status.own.state = STATUS_SERVING;
+    shared_clock_begin_issuing(durable->env.context);
+    /* Members have not taken the clock of a starting node, and may be far behind it. */
+    durable->sync.has_sent_clock &= durable->sync.has_joined_established;
+    peer_sync_exchange_clocks(durable);
     member_status_publish(durable);
     rebalance_members_changed(durable);
     return true;

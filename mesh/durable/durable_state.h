@@ -129,6 +129,7 @@ struct hosted_part {
     uint64_t expires_ns;   /* if it is offline; if it is ending, when it may close */
     uint64_t absent_copy;  /* a node that was lost or fell silent while it had the session */
     uint64_t first_number; /* as in struct durable_record */
+    uint64_t jumped_ms;    /* of the shared clock, as far as its numbers include it */
     uint64_t login_census; /* after it, the directory has all earlier logins with its name */
     struct {
         uint64_t number, census; /* of a tombstone that is yet to be applied; 0: none */
@@ -171,6 +172,7 @@ struct replica_part {
     uint64_t successor;          /* the last such node, even if it is lost too */
     uint64_t listed_ns;          /* when unhosted.h last listed it; 0: it is not listed */
     uint64_t offered_ns;         /* when it was last sent to a host for a merge; 0: never */
+    uint64_t superseded_bytes;   /* its part of that sum in struct emitter */
     uint8_t rank;
     bool is_overflow;  /* it is an orphan that was due, but did not fit */
     bool is_continued; /* a host has adopted or merged this very state, or a later one */

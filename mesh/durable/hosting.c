@@ -2,6 +2,7 @@
  * needlessly is harmless. */
 #include "mesh/durable/hosting.h"
 
+#include "mesh/durable/clock_jump.h"
 #include "mesh/durable/expiry.h"
 #include "mesh/durable/handover.h"
 #include "mesh/durable/host_state.h"
@@ -408,6 +409,7 @@ void hosting_advance(struct durable *durable, struct named *named)
     uint64_t now_ns = durable_now_ns(durable);
     if (named->session->phase != SESSION_PHASE_OPEN || durable->stage == DURABLE_LEFT)
         return;
+    clock_jump_apply(durable, named);
     if (durable->sync.phase == SYNC_PROBING) {
         handover_defer_review(durable, named);
         return;

@@ -70,7 +70,8 @@ static void index_hosted(struct durable *durable, struct named *named, struct se
 {
     named->session = session;
     named->id = session->id;
-    named->host = (struct hosted_part){.life = HOST_OFFLINE};
+    named->host = (struct hosted_part){.life = HOST_OFFLINE,
+                                       .jumped_ms = durable->env.context->clock.jumped_ms};
     require(hashmap_put(&durable->by_handle, own_key(durable, named->handle), named->slot));
     require(hashmap_put(&durable->by_key, name_index_hash(&named->key), named->slot));
     durable->by_slot[session->slot] = named;
@@ -443,6 +444,10 @@ void named_set_orphan(struct durable *durable, struct named *named, bool is_orph
         named_drop_from_file(durable, named);
     else if (seen_at == 0 && replica->seen_at != 0)
         named_mark_unsaved(durable, named);
+    /* Its successor's replica may be here too, and holding both must not cost any messages. */
+    durable->emitter->superseded_bytes -= replica->superseded_bytes;
+    replica->superseded_bytes = is_orphan && seen_at != 0 ? inbox_cost(&replica->inbox) : 0;
+    durable->emitter->superseded_bytes += replica->superseded_bytes;
     replica->seen_at = seen_at;
     durable->unhosted += is_orphan && seen_at == 0;
     publish_gauge(durable);

@@ -44,14 +44,15 @@ void peer_sync_rejoin(struct durable *durable)
 
 /* A running cluster keeps its shared clock if a node joins with a wrong wall clock. Nodes that
  * start together cannot tell which of theirs is right, and agree on the latest. */
-static void merge_clock(struct durable *durable, const struct durable_ack *ack)
+static void merge_clock(struct durable *durable, const struct durable_peer *peer,
+                        const struct durable_ack *ack)
 {
     struct context *context = durable->env.context;
     bool is_joining =
         durable->status.own.state == STATUS_STARTING && context->clock.state != SHARED_CLOCK_JOINED;
     if (ack->is_established && is_joining && shared_clock_join(context, ack->clock_ms))
         lost_nodes_forget_learned(&durable->env);
-    else if (ack->is_established || is_joining)
+    else if (ack->is_established || is_joining || peer->status.state != STATUS_STARTING)
         shared_clock_advance(context, ack->clock_ms);
 }
 
@@ -67,7 +68,7 @@ void peer_sync_answered(struct durable *durable, struct durable_peer *peer,
     peer->sync.head = ack->head;
     peer->sync.view = ack->view;
     peer->sync.is_busy = ack->is_busy;
-    merge_clock(durable, ack);
+    merge_clock(durable, peer, ack);
     if (ack->is_established &&
         durable_now_ns(durable) - durable->restored_ns < SYNC_ANSWER_MS * MS_NS)
         durable->sync.has_joined_established = true;

@@ -361,7 +361,8 @@ struct emitter {
     uint64_t sync_barrier; /* that emitter_is_synced awaits .. */
     uint64_t synced_ns;    /* .. and when it last returned true; 0: not yet */
     uint64_t stamp;        /* counts walks over matches */
-    struct marks marks;    /* of the messages for ordinary subscriptions */
+    uint64_t superseded_bytes; /* of the orphans whose sessions another node has adopted */
+    struct marks marks;        /* of the messages for ordinary subscriptions */
 
     /* The commit gate. Whoever replicates a session gives its recipient ascending tickets.
      * Deliveries, acknowledgements and replies wait until emitter_committed has passed them. */

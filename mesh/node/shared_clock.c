@@ -5,9 +5,6 @@
 
 enum {
     STEP_MS_MIN = 100, /* no client changes sides faster, so members need not learn of less */
-    /* The monotonic clock can stand still while a virtual machine is paused, and the wall clock is
-     * then the one that is right. Steps of up to this size are therefore followed at once. */
-    STEP_MS_MAX = 60000,
     /* A larger step is followed once it has lasted so long, because a cluster that has started with
      * wrong clocks must eventually agree with a node that starts alone with the right one. */
     STEP_LASTING_MS = 3600000,
@@ -15,8 +12,14 @@ enum {
 
 static void set_clock(struct context *context, uint64_t ms)
 {
-    context->clock.ms = ms;
-    context->clock.at_ns = context->now_ns;
+    struct shared_clock *clock = &context->clock;
+    uint64_t before_ms = clock->ms + (context->now_ns - clock->at_ns) / MS_NS;
+    if (clock->issued_ms != 0 && ms > before_ms + SHARED_CLOCK_STEP_MS_MAX) {
+        clock->jumped_ms += ms - before_ms;
+        clock->issued_ms += ms - before_ms;
+    }
+    clock->ms = ms;
+    clock->at_ns = context->now_ns;
 }
 
 uint64_t shared_clock_ms(struct context *context)
@@ -25,7 +28,7 @@ uint64_t shared_clock_ms(struct context *context)
     uint64_t ms = clock->ms == 0 ? 0 : clock->ms + (context->now_ns - clock->at_ns) / MS_NS;
     uint64_t step_ms =
         clock->state == SHARED_CLOCK_ALONE || context->wall_ms < ms ? 0 : context->wall_ms - ms;
-    if (step_ms <= STEP_MS_MAX) {
+    if (step_ms <= SHARED_CLOCK_STEP_MS_MAX) {
         clock->behind_ns = 0;
     } else if (clock->behind_ns == 0) {
         clock->behind_ns = context->now_ns;
@@ -46,6 +49,11 @@ void shared_clock_note_member(struct context *context)
         context->clock.state = SHARED_CLOCK_SHARED;
 }
 
+void shared_clock_begin_issuing(struct context *context)
+{
+    context->clock.issued_ms = shared_clock_ms(context);
+}
+
 void shared_clock_advance(struct context *context, uint64_t ms)
 {
     if (ms > shared_clock_ms(context) && ms < SHARED_CLOCK_MAX)
@@ -59,7 +67,7 @@ bool shared_clock_join(struct context *context, uint64_t ms)
         return false;
     context->clock.state = SHARED_CLOCK_JOINED;
     set_clock(context, ms); /* if the wall clock is only slightly ahead, that is a step */
-    return (ms > own_ms ? ms - own_ms : own_ms - ms) > STEP_MS_MAX;
+    return (ms > own_ms ? ms - own_ms : own_ms - ms) > SHARED_CLOCK_STEP_MS_MAX;
 }
 
 bool shared_clock_take_step(struct context *context)

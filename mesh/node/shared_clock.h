@@ -13,6 +13,10 @@
 
 #define SHARED_CLOCK_MAX (UINT64_C(1) << 60) /* no clock is that far; records need room above it */
 
+/* The monotonic clock can stand still while a virtual machine is paused, and the wall clock is then
+ * the one that is right. Steps of up to this size are therefore followed at once. */
+enum { SHARED_CLOCK_STEP_MS_MAX = 60000 };
+
 struct context;
 
 enum shared_clock_state {
@@ -24,6 +28,10 @@ enum shared_clock_state {
 struct shared_clock {
     uint64_t ms, at_ns; /* a reading, and the monotonic time at which it was valid */
     uint64_t behind_ns; /* since when the wall clock has been far ahead of it; 0: it is not */
+    uint64_t issued_ms; /* the first reading that a client's request may have; 0: none yet */
+    /* The sum of its steps beyond SHARED_CLOCK_STEP_MS_MAX since then. No member follows such a step
+     * on its own, so it shows that all earlier readings were too low by that much. */
+    uint64_t jumped_ms;
     enum shared_clock_state state;
     bool has_stepped;
 };
@@ -33,6 +41,10 @@ uint64_t shared_clock_ms(struct context *context);
 
 /* Records that the node has a member. */
 void shared_clock_note_member(struct context *context);
+
+/* Records that the node begins to serve. Earlier numbers may come from a file, and thus from a
+ * clock that was right, so a jump does not apply to them. */
+void shared_clock_begin_issuing(struct context *context);
 
 /* Advances the clock to another node's reading or to a login's number, if that is later. */
 void shared_clock_advance(struct context *context, uint64_t ms);

@@ -102,6 +102,42 @@ Test(clock_errors, a_subscription_prevails_over_an_earlier_unsubscription)
     expect_subscribed_after(unsubscribe_and_subscribe);
 }
 
+/* The node has no network when it boots, and thus no time server. With is_corrected, its wall clock
+ * is set right just before it reaches the cluster. */
+static void boot_alone(int64_t error_ms, bool is_corrected, uint32_t first, bool is_fresh)
+{
+    devices_start(2);
+    cluster_disconnect(devices_open(NEAR, DURABLE(.name = "bystander")));
+    cluster_nodes[FAR].wall_offset_ms = error_ms;
+    cluster_nodes[FAR].is_cut_off = true;
+    devices_restart(FAR, NEAR);
+    start_fresh(first, "other");
+    uint32_t device = devices_open(NEAR + FAR - first, DURABLE(.is_fresh = is_fresh));
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_disconnect(device);
+    cluster_wait_ms(1000);
+    if (is_corrected)
+        cluster_nodes[FAR].wall_offset_ms = 0;
+    cluster_heal(FAR);
+    cluster_wait_ms(MERGE_MS);
+}
+
+Test(clock_errors, the_later_login_prevails_after_a_node_has_started_alone_with_a_wrong_clock)
+{
+    for (uint32_t i = 0; i < 16; i++) {
+        boot_alone((i & 1) != 0 ? 86400000 : -86400000, (i & 2) != 0, (i & 4) != 0 ? NEAR : FAR,
+                   (i & 8) != 0);
+        uint32_t publisher = emitters_open(1);
+        EMIT(publisher, "other", "0", .delivery = 1);
+        cluster_wait_ms(100);
+        cluster_forget(publisher);
+        devices_emit(publisher, 1, "1");
+        cr_assert_str_eq(devices_values(devices_resume(1, DURABLE())), "1", "case %u", i);
+        cluster_end();
+        devices_begin();
+    }
+}
+
 /* A node reads the client's last request only after the client has reversed it elsewhere. */
 Test(clock_errors, a_request_that_is_read_late_does_not_undo_a_later_one)
 {
