@@ -177,12 +177,13 @@ static bool drop_oldest(struct emitter *emitter, struct recipient *recipient,
 
 /* -- memory.inboxes -- */
 
-/* The window has its own limit, and spare blocks are reused. */
+/* The window has its own limit, spare blocks are reused, and superseded orphans are about to go. */
 static uint64_t used_bytes(const struct emitter *emitter)
 {
     uint64_t used = emitter->env.context->memory.used[MEMORY_INBOXES];
     uint64_t others = emitter->store.pool.spare_bytes + emitter->window.bytes +
                       emitter->hints.bytes + emitter->hints.replica_bytes +
+                      emitter->superseded_bytes +
                       emitter->window.entries.count * sizeof(struct window_entry);
     return used > others ? used - others : 0;
 }

@@ -50,6 +50,36 @@ Test(durable_limits, the_replica_drops_the_oldest_too)
     cr_assert_str_eq(devices_values(device), "once 7 8 9");
 }
 
+/* The node that does not adopt has the orphan and the adopter's replica for some seconds. */
+Test(durable_limits, an_inbox_that_a_failover_doubles_costs_no_other_session_a_message)
+{
+    enum { LIMIT_BYTES = 1024 * 1024, MESSAGE_BYTES = 32 * 1024 };
+    static const char *const names[] = {"a", "b", "c"};
+    static char value[MESSAGE_BYTES];
+    memset(value, 'x', sizeof value - 1);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.copies_number = 2;
+        cluster_nodes[node].config.inbox_memory_max = LIMIT_BYTES;
+    }
+    devices_start(3);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        uint32_t device = devices_open(node, DURABLE(.name = names[node]));
+        SUBSCRIBE(device, names[node], .delivery = 1);
+        cluster_disconnect(device);
+        uint32_t publisher = emitters_open(node);
+        for (int i = 0; i < 9; i++)
+            EMIT(publisher, names[node], value, .delivery = 1);
+        cluster_wait_ms(100);
+    }
+    cluster_crash(2);
+    devices_await_adoption(1);
+    cluster_wait_ms(500);
+    for (uint32_t node = 0; node < 2; node++)
+        EMIT(emitters_open(node), names[node], "small", .delivery = 1);
+    cluster_wait_ms(100);
+    cr_assert_eq(devices_total(COUNTER_emit_dropped_inbox), 0);
+}
+
 Test(durable_limits, a_small_inbox_keeps_its_replica_where_large_ones_are_refused)
 {
     devices_start(2);
