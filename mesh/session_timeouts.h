@@ -44,6 +44,7 @@ enum {
     /* After RELEASE it waits until all members know the new host, and then closes the session: */
     HANDOVER_LISTED_MS = 60000,    /* at most */
     HANDOVER_BROKEN_MS = 15000,    /* if the last RELEASE may have been lost with its stream */
+    HANDOVER_ORPHANED_MS = 9500,   /* after the loss of the receiver */
     HANDOVER_REFUTATION_MS = 5000, /* so long, a node that was declared dead counts as a member */
 
     /* An ending session waits, and then closes: */
@@ -118,7 +119,7 @@ enum {
     LOST_ORPHANED_MS = 30000,  /* for replicas to adopt it, even without a hint window */
     LOST_CONTINUED_MS = 10000, /* an adoption is remembered so long, until a scan records it */
     LOST_VERDICT_MS = 500,     /* an adopter learns of a node's death at most this much earlier */
-    LOST_OFFER_MS = 7000,      /* for its adoption; then it offers the lost shard to joiners */
+    LOST_OFFER_MS = 7000,      /* for its adoption; then it offers the lost shard to members */
     LOST_JOINING_MS = 30000,   /* a node that has served for longer has seen the loss itself */
     LOST_PULL_MS = 10000,      /* a joiner waits for that shard; then it serves without */
 
@@ -165,6 +166,9 @@ _Static_assert(TAKEOVER_WILL_MS > (int)SET_UNBEGUN_MS, "a will's write outwaits 
 _Static_assert(TAKEOVER_WILL_MS < LOGIN_ENDING_MS, "the will precedes the next connection");
 _Static_assert(HANDOVER_RELEASE_MS < ROUTE_PARKED_MS, "refused messages outlast a failed handover");
 _Static_assert(HANDOVER_LOST_RECEIVER_MS >= ORPHAN_RANK_MS, "the receiver's replica goes first");
+_Static_assert(HANDOVER_ORPHANED_MS > LOST_OFFER_MS + 2000 &&
+                   HANDOVER_ORPHANED_MS < ROUTE_PARKED_MS,
+               "members get a lost receiver's listing before the sender's goes, and hints name it");
 _Static_assert(HANDOVER_REPLICA_MS < HANDOVER_RELEASE_MS, "a missing replica fails no handover");
 _Static_assert(HANDOVER_BROKEN_MS < HANDOVER_LISTED_MS, "a broken stream shortens the wait");
 _Static_assert(HANDOVER_LISTED_MS < ROUTE_REFUSED_MS, "messages outlast a former host's listing");

@@ -106,7 +106,7 @@ void handover_released(struct durable *durable, uint64_t instance, const struct 
         sessions_note_departure(durable->env.sessions, named->session);
         named->host.transfer.stream = peer->in.stream;
         peer_sync_probe(durable, peer);
-        name_index_unregister(durable, named);
+        name_index_leave_stub(durable, named);
         replicator_forget(durable, named);
         named->host.is_stored = false;
         named_update_gauge(durable, named);
@@ -280,10 +280,11 @@ static void review_released(struct durable *durable, struct named *named)
     uint64_t now_ns = durable_now_ns(durable);
     bool has_ended =
         directory_locate(durable->env.directory, named->id).epoch == named->session->epoch;
-    /* If the receiver is lost, members that never got its entries know only this listing. It stays
-     * until the receiver's replica has adopted the session, or they would take it for ended. */
+    /* If the receiver is lost, members that never got its entries know only this listing, and would
+     * take the session for ended without it. It stays until a replica of any rank has adopted the
+     * session, or else until those members have pulled the receiver's entries (lost_hosts.h). */
     if (peer == NULL ||
-        (!peer->is_member && now_ns - peer->lost_ns >= HANDOVER_LOST_RECEIVER_MS * MS_NS) ||
+        (!peer->is_member && now_ns - peer->lost_ns >= HANDOVER_ORPHANED_MS * MS_NS) ||
         (has_ended && peer_sync_is_current(durable, peer)) ||
         now_ns - named->host.transfer.sent_ns >= (peer->in.stream == named->host.transfer.stream
                                                       ? HANDOVER_LISTED_MS
@@ -396,12 +397,15 @@ void handover_settle(struct durable *durable, struct named *named, struct settle
 }
 
 /* Returns whether every node that may be publishing has answered the barrier. One that was just
- * declared dead here may still follow the old host's log, and not know of that verdict yet. */
+ * declared dead here may still follow the old host's log, and not know of that verdict yet. At the
+ * end of a partition, so may any node of the other side that has not returned here yet. */
 static bool has_reached_all(const struct durable *durable, uint64_t barrier)
 {
     uint64_t now_ns = durable_now_ns(durable), recent_ns = HANDOVER_REFUTATION_MS * MS_NS;
+    uint64_t since_ns = now_ns > recent_ns ? now_ns - recent_ns : 0;
     return barrier > durable->emitter->barrier.incomplete &&
-           !lost_nodes_any_may_return(&durable->env, now_ns > recent_ns ? now_ns - recent_ns : 0);
+           !lost_nodes_any_may_return(
+               &durable->env, durable->env.lost_nodes->returned_ns > since_ns ? 0 : since_ns);
 }
 
 /* Returns whether the transfer has committed without a replica, as it does just after a partition,

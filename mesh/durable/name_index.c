@@ -1,4 +1,4 @@
-/* name_index.c - a path is one letter, for a name or a will, and a BLAKE2b-128 digest. */
+/* name_index.c - a path is one letter, for a name, a stub or a will, and a BLAKE2b-128 digest. */
 #include "mesh/durable/name_index.h"
 
 #include "mesh/base/blake2b.h"
@@ -7,7 +7,7 @@
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
-enum { LETTER_WILL = 'w', LETTER_GRACE = 'g' };
+enum { LETTER_WILL = 'w', LETTER_GRACE = 'g', LETTER_STUB = 'm' };
 
 /* A principal is text, so the zero byte ends it. A will begins with its length. */
 static struct name_key digest(uint8_t letter, const struct session *session, struct span first,
@@ -161,6 +161,34 @@ void name_index_unregister(struct durable *durable, const struct named *named)
     directory_delete(durable->env.directory, &entry);
 }
 
+static struct name_key stub_key(struct name_key key)
+{
+    key.bytes[0] = LETTER_STUB;
+    return key;
+}
+
+void name_index_leave_stub(struct durable *durable, const struct named *named)
+{
+    const struct name_key stub = stub_key(named->key);
+    const struct directory_entry entry = entry_of(named, &stub);
+    if (named->session->is_durable) /* without memory, a login may get a substitute session */
+        (void)directory_put(durable->env.directory, &entry);
+    name_index_unregister(durable, named);
+}
+
+static bool is_listed_live(const struct durable *durable, struct name_key key)
+{
+    const struct handler *at = find_first(durable, &key);
+    while (at != NULL && at->shard->visibility != SHARD_LIVE)
+        at = handler_index_next_name(at);
+    return at != NULL;
+}
+
+bool name_index_has_stub(const struct durable *durable, const struct name_key *key)
+{
+    return is_listed_live(durable, stub_key(*key));
+}
+
 void name_index_update_will(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;
@@ -191,11 +219,5 @@ void name_index_register_grace(struct durable *durable, struct named *named)
 
 bool name_index_has_will(const struct durable *durable, const struct named *named)
 {
-    const struct name_key key = will_key(named->session);
-    const struct handler *at = find_first(durable, &key);
-    for (; at != NULL; at = handler_index_next_name(at)) {
-        if (at->shard->visibility == SHARD_LIVE)
-            return true;
-    }
-    return false;
+    return is_listed_live(durable, will_key(named->session));
 }

@@ -370,7 +370,8 @@ static bool may_be_overflow(const struct durable *durable, const struct named_lo
 
 /* Returns whether the directory might still lack a session that the client wants to resume. With
  * a majority, a ballot decides that instead, and waits for no silent member. */
-static bool is_in_doubt(struct durable *durable, struct named_login *login)
+static bool is_in_doubt(struct durable *durable, struct named_login *login,
+                        const struct name_holders *holders)
 {
     struct emitter *emitter = durable->emitter;
     if (login->barrier == 0)
@@ -379,7 +380,9 @@ static bool is_in_doubt(struct durable *durable, struct named_login *login)
         durable->env.peers->count == 1 ||
         durable_now_ns(durable) - login->doubt_ns >= LOGIN_DOUBT_MS * MS_NS)
         return false;
-    if (login->barrier != 0 && !barrier_has_passed(emitter, login->barrier))
+    /* The session's next host may be no member here yet, so that no barrier brings its entries. */
+    bool has_moved = holders->live.instance == 0 && name_index_has_stub(durable, &login->key);
+    if (login->barrier != 0 && (has_moved || !barrier_has_passed(emitter, login->barrier)))
         return true;
     if (login->barrier > emitter->barrier.incomplete)
         return false;
@@ -440,7 +443,7 @@ static bool try_login(struct durable *durable, struct named_login *login)
      * the client has since opened a durable one there. So even a login that need not wait for the
      * holder waits while the directory is in doubt. */
     if ((is_held(login, &holders) && request_from(durable, login, &holders.live)) ||
-        is_in_doubt(durable, login))
+        is_in_doubt(durable, login, &holders))
         return false;
     if (!is_held(login, &holders) && may_be_overflow(durable, login, &holders.lost)) {
         refuse(durable, login, ERROR_LIMIT_REACHED,

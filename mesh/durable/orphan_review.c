@@ -30,11 +30,13 @@ struct review {
 
 /* ---- comparing copies ---- */
 
-/* Returns whether a host has continued the session from the orphan's state or from a later one. */
+/* Returns whether a host has continued the session from the orphan's state or from a later one. A
+ * host that lacks the orphan's last login has not, however often it has raised the epoch. */
 static bool supersedes(const struct name_entry *host, const struct named *named,
                        const struct durable_record *record)
 {
     return host->instance != 0 && session_id_equal(host->session, named->id) &&
+           host->name.number >= record->number &&
            (host->name.base_epoch != record->epoch ? host->name.base_epoch > record->epoch
                                                    : host->name.base_version >= named->version);
 }
@@ -375,6 +377,11 @@ enum orphan_verdict orphan_review_decide(struct durable *durable, struct named *
     if (is_in_quorum && (session_id_equal(review.here.session, named->id) ||
                          session_id_equal(review.holders.live.session, named->id)))
         return decide_by_proof(durable, &review);
+    /* The copy that had continued the orphan has ended, and an older one has returned since. */
+    const struct name_entry *running = hosted != NULL ? &review.here : &review.holders.live;
+    if (named->replica.offered_ns == 0 && session_id_equal(running->session, named->id) &&
+        !is_superseded_by(&review, running))
+        named->replica.is_continued = false;
     note_successor(&review.here, named, &review.record);
     note_successor(&review.holders.live, named, &review.record);
     enum orphan_verdict verdict =

@@ -263,17 +263,23 @@ static void note_offer(struct emitter *emitter, const struct handler *offer)
     reader_init(&reader, path);
     bool is_joining = emitter->synced_ns == 0 ||
                       emit_now_ns(emitter) - emitter->synced_ns < LOST_JOINING_MS * MS_NS;
-    if (!is_joining || path.bytes != SESSION_NAMES_NODE_BYTES || reader_u8(&reader) != LETTER_LOST)
+    if (path.bytes != SESSION_NAMES_NODE_BYTES || reader_u8(&reader) != LETTER_LOST)
         return;
     uint64_t instance = reader_u64(&reader);
     if (instance == 0 || emit_peer_of(emitter, instance) != NULL)
         return;
     struct lost_host *host = lost_hosts_find(emitter, instance);
-    if (host == NULL && (host = lost_hosts_track(emitter, instance)) != NULL)
+    if (host == NULL && is_joining && (host = lost_hosts_track(emitter, instance)) != NULL)
         host->is_pulling = true;
-    if (host != NULL && host->is_lasting && !host->is_settled &&
-        !directory_has_log(emitter->env.directory, instance, offered_head(offer)))
-        host->is_pulling = true; /* this node's file had less of the log */
+    /* This node has less of the log, because it comes from its file, or because its link to that
+     * host failed first. The rest may list sessions that had moved there. */
+    if (host != NULL && !host->is_pulling &&
+        !directory_has_log(emitter->env.directory, instance, offered_head(offer))) {
+        host->is_pulling = true;
+        host->due_ns = emit_now_ns(emitter);
+        lost_hosts_rescan(emitter, host);
+        lost_hosts_review_at(emitter, host->due_ns);
+    }
 }
 
 static void limit_window(struct context *context, struct lost_host *host, uint64_t until_ms)

@@ -1,8 +1,8 @@
 /* lost_hosts.h - tracks what has become of the durable sessions that a lost node had listed.
  *
  * While one of them is unreachable, the directory keeps that node's shard for sessions.hint_window,
- * so that messages are still addressed to its subscriptions. Nodes that start meanwhile pull the
- * shard from a member, or read it from their file (mesh/durable/shard_file.h).
+ * so that messages are still addressed to its subscriptions. A node that has less of that shard
+ * than a member pulls the rest. One that starts also reads its file (mesh/durable/shard_file.h).
  * Memory: MEMORY_TABLES; a hash map entry per session whose fate is known. */
 #ifndef WEFT_MESH_EMIT_LOST_HOSTS_H
 #define WEFT_MESH_EMIT_LOST_HOSTS_H

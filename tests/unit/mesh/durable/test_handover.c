@@ -89,9 +89,9 @@ Test(handover, a_released_host_stays_listed_until_a_lost_successor_can_have_been
         cr_assert_lt(ms, 10000);
         cluster_wait_ms(10);
     }
-    cluster_wait_ms(1000);
+    cluster_wait_ms(9000);
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 1);
-    cluster_wait_ms(1500);
+    cluster_wait_ms(1000);
     cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 0);
 }
 
