@@ -95,6 +95,7 @@ FIELDS(durable_record) = {
     FIELD(durable_record, 40, held_subscriptions, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 41, held_registrations, UINT, OPTIONAL, UINT32_MAX),
     FIELD(durable_record, 42, restored_ms, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(durable_record, 43, may_be_outdated, BOOL, OPTIONAL, 0),
 };
 SCHEMA(durable_record);
 

@@ -150,9 +150,10 @@ struct durable_record {
     uint64_t number, fresh_number; /* as in struct durable_name */
     bool is_fresh;
     bool is_connected;
-    bool has_password;  /* it ends when its user is deleted */
-    bool must_release;  /* its client may hold level 2 positions from another copy */
-    bool is_substitute; /* it replaces an unreachable session, and has not sent WELCOME yet */
+    bool has_password;    /* it ends when its user is deleted */
+    bool must_release;    /* its client may hold level 2 positions from another copy */
+    bool may_be_outdated; /* another copy may have further subscriptions */
+    bool is_substitute;   /* it replaces an unreachable session, and has not sent WELCOME yet */
     uint32_t expiry_s, will_delay_s; /* as in HELLO */
     uint16_t window;
     struct span will, will_value;

@@ -259,7 +259,8 @@ static bool adopt(struct durable *durable, struct named *named, bool is_handover
     host->name.expects_retries = named_expects_retries(durable, named);
     host->name.is_durable = session->is_durable;
     host->adopted_from = is_handover || source == NULL ? 0 : source->instance;
-    recipient->may_be_outdated = !is_handover && may_accept_unmatched(durable, recipient, source);
+    recipient->may_be_outdated = record.may_be_outdated ||
+                                 (!is_handover && may_accept_unmatched(durable, recipient, source));
     host->login_census = session->is_durable ? census_next(durable) : 0;
     host->is_stored = true;
     restore_history(host, &record, is_handover);

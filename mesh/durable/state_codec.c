@@ -84,6 +84,7 @@ static struct durable_record describe(const struct durable *durable, const struc
         .absent_ms = lost_nodes_left_ms(&durable->env, host->absent_copy),
         .is_substitute = host->is_substitute,
         .must_release = named_must_release(durable, named),
+        .may_be_outdated = named_recipient(durable, named)->may_be_outdated,
         .overrides = named->session->overrides,
         .pushed = named->session->pushed,
         .held_subscriptions = holdings.subscriptions,
@@ -125,8 +126,12 @@ static struct span write_record(const struct durable *durable, const struct name
     record.cancellations = written(writer, &before);
     before = *writer;
     writer_u64(writer, durable->env.context->instance);
-    for (uint32_t i = 0; i < named->host.holder_count && !named->host.is_only_copy; i++)
-        writer_u64(writer, named->host.holders[i].peer->instance);
+    /* A restarted node discards a session from its file if a listed holder is running. A holder that
+     * succeeds another one may never get the session, so it is listed only once it has confirmed. */
+    for (uint32_t i = 0; i < named->host.holder_count && !named->host.is_only_copy; i++) {
+        if (named->host.is_unreplicated || named_has_copy(durable, &named->host.holders[i]))
+            writer_u64(writer, named->host.holders[i].peer->instance);
+    }
     record.nodes = written(writer, &before);
     before = *writer;
     schema_group_encode(&durable_record_schema, &record, writer);

@@ -56,6 +56,16 @@ Test(outdated_copy, keeps_the_messages_of_a_subscription_that_only_a_frozen_repl
     EXPECT_VALUES(devices_resume(near, DURABLE()), "1 2");
 }
 
+Test(outdated_copy, keeps_them_too_after_its_client_has_moved_it)
+{
+    restart_from_an_older_file();
+    uint32_t device = devices_resume(near, DURABLE());
+    devices_emit(emitters_open(near), 1, "1");
+    cluster_go_on(holder, true);
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(device, "1");
+}
+
 Test(outdated_copy, keeps_none_after_its_client_has_unsubscribed)
 {
     restart_from_an_older_file();
