@@ -6,6 +6,7 @@
 #include "mesh/commands/command_coverage.h"
 #include "mesh/commands/command_dedup.h"
 #include "mesh/commands/command_jobs.h"
+#include "mesh/durable/departure.h"
 #include "mesh/events/event_sender.h"
 #include "mesh/events/event_subscriptions.h"
 #include "mesh/events/listeners.h"
@@ -170,7 +171,10 @@ void services_node_gone(struct services *services, uint64_t instance, uint64_t i
                         enum event_member event_type)
 {
     struct node *node = peers_find(&services->peers, instance);
-    lost_nodes_gone(&services->env, instance, incarnation, event_type != EVENT_MEMBER_FAILED);
+    bool keeps_file =
+        event_type == EVENT_MEMBER_LEFT && node != NULL && departure_keeps_files(services->durable);
+    lost_nodes_gone(&services->env, instance, incarnation,
+                    event_type != EVENT_MEMBER_FAILED && !keeps_file);
     event_subscriptions_node_gone(&services->events, instance);
     durable_node_gone(services->durable, instance, event_type != EVENT_MEMBER_FAILED);
     if (node == NULL || instance == services->env.context->instance)

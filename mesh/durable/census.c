@@ -46,6 +46,11 @@ uint64_t census_view(const struct durable *durable)
     if (lost_nodes_first_expected(&durable->env) != 0 ||
         !directory_is_synced(durable->env.directory))
         return CENSUS_INCOMPLETE;
+    /* An orphan that seems to have been continued still returns if that session ends before the two
+     * have been compared. A starting node has not compared its file, and a quorum compares all. */
+    if ((durable->stage == DURABLE_STARTING || durable->quorum.replicas > 0) &&
+        durable->orphans.count > durable->overflow)
+        return CENSUS_INCOMPLETE;
     /* A login that this node holds back has not requested its session yet. That must not expire
      * meanwhile, because its client has returned in time. */
     if (durable->sync.login_held_ns != 0 &&

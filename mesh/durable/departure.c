@@ -36,18 +36,17 @@ static uint32_t count_staying(const struct durable *durable)
     return staying;
 }
 
-/* Returns whether the staying members cannot commit sessions without this node, whose file must
- * then keep them. */
-static bool keeps_file(const struct durable *durable)
+bool departure_keeps_files(const struct durable *durable)
 {
+    uint32_t staying = count_staying(durable) + (durable->status.own.state != STATUS_LEAVING);
     return durable->quorum.replicas > 0 && durable->env.context->config->persists_topics &&
-           (count_staying(durable) <= durable->quorum.replicas || durable->sync.lacks_members);
+           (staying <= durable->quorum.replicas || durable->sync.lacks_members);
 }
 
 /* Counts the members that take over what this node has. */
 static uint32_t count_successors(const struct durable *durable)
 {
-    return keeps_file(durable) ? 0 : count_staying(durable);
+    return departure_keeps_files(durable) ? 0 : count_staying(durable);
 }
 
 bool departure_has_staying_member(const struct durable *durable)
@@ -220,7 +219,7 @@ uint32_t departure_finish(struct durable *durable)
         named_drop_from_file(durable, named);
     /* A lost member may only be cut off, and then the cluster goes on without these sessions. */
     bool cluster_continues = has_staying || durable->env.lost_nodes->is_unreplaced;
-    return was_draining && cluster_continues && !keeps_file(durable) ? at_risk : 0;
+    return was_draining && cluster_continues && !departure_keeps_files(durable) ? at_risk : 0;
 }
 
 /* ---- staying members ---- */

@@ -20,11 +20,14 @@ static struct named *first_overdue(const struct durable *durable)
     return EMIT_ITEM(durable->overdue.waiting.first, named, host.overdue.in_waiting);
 }
 
-/* Returns whether the expiry of this copy could lose anything that was confirmed to a client. */
+/* Returns whether the expiry of this copy could lose anything that was confirmed to a client. Its
+ * unanswered messages count too: the client may have retried them through another copy, and only a
+ * meeting with that one keeps them from being delivered twice. */
 static bool needs_proof(const struct durable *durable, const struct named *named)
 {
     const struct recipient *recipient = named_recipient(durable, named);
-    return (recipient->inbox.count > 0 || recipient->subscriptions.count > 0) &&
+    return (recipient->inbox.count > 0 || recipient->subscriptions.count > 0 ||
+            recipient->emitting > 0) &&
            durable->env.context->config->hint_window_ms != 0;
 }
 

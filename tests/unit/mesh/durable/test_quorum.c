@@ -141,6 +141,47 @@ Test(quorum, a_drain_keeps_its_file_if_too_few_nodes_stay)
     EXPECT_VALUES(devices_resume(HOST, DURABLE()), "1 2");
 }
 
+Test(quorum, the_file_that_a_drain_has_kept_brings_back_no_session_that_has_ended)
+{
+    cluster_disconnect(open_session(1));
+    for (uint32_t node = HOST; node > 0; node--) {
+        cluster_tell(cluster_connect(node), MESH_DRAIN);
+        run_disks(ALL_DISKS, 4000);
+        cut_power(node);
+    }
+    cut_power(0);
+    restore_pair(0, HOST);
+    cluster_disconnect(devices_open(0, (struct device){.is_fresh = true}));
+    for (uint32_t node = 0; node < CLUSTER_NODES;
+         node += 2) { /* their logs still show the session */
+        cluster_wait_ms(RECOVERY_MS);
+        cut_power(node);
+        cluster_disks_restore(node, HOST - node);
+    }
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_disks_restore(1, 0);
+    cluster_wait_ms(RECOVERY_MS);
+    (void)devices_open(0, DURABLE());
+}
+
+/* The former host answers a census while it is still starting, and adopts its file afterwards. */
+Test(quorum, a_session_does_not_expire_before_a_starting_node_has_offered_its_file)
+{
+    uint32_t device = devices_open(HOST, (struct device){.expiry_s = 5});
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    find_holder();
+    cluster_wait_ms(1000);
+    cut_power(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_nodes[HOST].config.expect = 4;
+    cluster_nodes[HOST].config.topics_wait_ms = RECOVERY_MS;
+    cluster_disks_restore(HOST, 0);
+    cluster_wait_ms(RECOVERY_MS / 2);
+    cr_assert_eq(devices_total(COUNTER_sessions_overdue), 1);
+    cluster_wait_ms(RECOVERY_MS);
+    cr_assert_eq(devices_total(COUNTER_sessions_offline), 0);
+}
+
 Test(quorum, an_orphan_stays_until_its_adopter_has_a_replica)
 {
     cluster_nodes[HOST].config.copies_number = 2;
@@ -272,6 +313,28 @@ Test(quorum, a_returning_host_drops_the_message_that_its_client_has_retried)
 Test(quorum, it_does_so_too_if_its_own_copy_has_ended)
 {
     retry_across_partition(true);
+}
+
+/* The publisher has neither subscriptions nor an inbox, so nothing else keeps its session. */
+Test(quorum, it_does_so_too_if_its_own_copy_is_overdue)
+{
+    const struct device source = {.name = "source", .expiry_s = 10};
+    uint32_t publisher = devices_open(HOST, source);
+    find_holder();
+    cluster_disconnect(devices_subscriber(third, 2));
+    cluster_wait_ms(1000);
+    cluster_hold(HOST, holder, CHANNEL_FORWARD);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    cluster_cut_off(HOST);
+    cluster_drop_held();
+    devices_await_adoption(1);
+    publisher = devices_resume(third, source);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 7);
+    devices_await(publisher, KIND_EMITTED);
+    cluster_wait_ms(2 * RECOVERY_MS);
+    cluster_heal(HOST);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(devices_resume(third, DURABLE()), "1");
 }
 
 /* Its key has reached the replica, so the retry will have the identity of the first attempt. */
