@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "mesh/base/require.h"
+#include "mesh/node/shared_clock.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/inspect.h"
 #include "tests/sim/devices/inventory.h"
@@ -16,7 +17,6 @@
 enum {
     SILENCE_MS = 5300, /* a client notices the end of its connection this late after a failure */
     TRANSIT_MS = 100,  /* and otherwise this late */
-    FOLLOWED_STEP_MS = 60000, /* see mesh/node/shared_clock.c */
     DESCRIPTION_BYTES = 48,
 };
 
@@ -337,7 +337,9 @@ static void on_deleted(struct fleet *fleet, const struct inventory_holding *hold
     trace(fleet, holding, "deletes");
     if (holding->is_clean && is_of_discarded_member(fleet, holding)) /* its replicas follow */
         *fate = (struct fate){.gone_ns = UINT64_MAX, .loss.waiver = WAIVER_MEMBER_LEFT};
+    /* The subscription of a clean session is not the one that a durable session has confirmed. */
     if (fate->gone_ns == UINT64_MAX || !is_owed(fleet, item) ||
+        (item.number == 0 && holding->is_clean && !is_in_last_session(fleet, holding)) ||
         is_of_discarded_member(fleet, holding))
         return;
     fleet_update(fleet);
@@ -458,7 +460,8 @@ static void on_step(void *state, struct world *world, uint32_t node)
         deletions->counted_ns[node] = world->now_ns;
     deletions->hints_dropped[node] = dropped;
     int64_t error_ms = world->nodes[node].wall_offset_ms;
-    if (world->nodes[node].is_ready ? error_ms > 0 && error_ms <= FOLLOWED_STEP_MS : error_ms != 0)
+    if (error_ms != 0 && llabs(error_ms) <= SHARED_CLOCK_STEP_MS_MAX &&
+        (error_ms > 0 || !world->nodes[node].is_ready))
         deletions->misled_ns = world->now_ns;
     bool is_stopping = mesh_stage(core_mesh(core)) >= MESH_STOPPING;
     inventory_update(deletions->inventory, node, on_added, is_stopping ? on_lost : on_deleted);

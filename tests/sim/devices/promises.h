@@ -65,7 +65,7 @@
  * X(NAME, text) */
 #define DEFECT_LIST(X)                                                                             \
     X(NONE, "")                                                                                    \
-    X(CLOCK, "a clock that is wrong at a start, or steps ahead by seconds, misorders two logins")  \
+    X(CLOCK, "a clock that is wrong by less than a minute misorders two logins")                   \
     X(NAMESAKE, "a copy expires after another process has taken the name of its host")             \
     X(IDENTIFIER, "a redelivery has a packet identifier that the client holds from another copy")
 
