@@ -176,6 +176,21 @@ bool handover_refuse(struct durable *durable, struct durable_peer *peer,
 
 /* ---- conflicts ---- */
 
+/* Returns whether DURABLE_OUSTED may still cancel messages that were held back during an isolation.
+ * It needs the session's keys, and its sender is not the winner if the session has moved on. */
+static bool awaits_oust(struct durable *durable, struct named *named)
+{
+    const struct durable_peer *peer;
+    if (durable->emitter->held_seq == 0 || named_recipient(durable, named)->emitting == 0)
+        return false;
+    durable_arm(durable, &named->timer, durable_now_ns(durable) + 100 * MS_NS);
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->has_streams && !peer->is_gone && !peer_sync_is_current(durable, peer))
+            return true;
+    }
+    return false;
+}
+
 /* Gives way to a session that ranks higher for the same name. This one's inbox is sent there to be
  * merged, unless it is ending anyway or a fresh login has discarded it. */
 static enum handover_verdict lose(struct durable *durable, struct named *named,
@@ -204,6 +219,8 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
         handover_replace(durable, named);
         return VERDICT_WAITS;
     }
+    if (winner->name.number > host->name.number && awaits_oust(durable, named))
+        return VERDICT_WAITS;
     if (host->life == HOST_ENDING ||
         (!is_same && durable_name_discards(&winner->name, host->name.number))) {
         /* A tombstone covers a login number, so after a tie it would end the winner too. */
