@@ -137,7 +137,11 @@ static bool may_be_adopted(const struct durable *durable, const struct named_log
     if (lost->name.number <= login->gone_number || durable_replicas_wanted(durable) == 0 ||
         session_routes_has_ended(durable->emitter, lost->session))
         return false;
-    return (peer != NULL && durable_now_ns(durable) - peer->lost_ns < LOGIN_ADOPTION_MS * MS_NS) ||
+    /* A login that began before the loss would time out, so it waits only for the last replica. */
+    uint64_t now_ns = durable_now_ns(durable);
+    uint64_t wait_ms =
+        now_ns - login->began_ns < LOGIN_ENDING_MS * MS_NS ? LOGIN_ADOPTION_MS : LOST_OFFER_MS;
+    return (peer != NULL && now_ns - peer->lost_ns < wait_ms * MS_NS) ||
            durable->status.own.is_adopting || member_status_next_adopter(durable, &slot) != NULL;
 }
 
