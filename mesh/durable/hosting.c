@@ -302,9 +302,11 @@ static void advance_connected(struct durable *durable, struct named *named)
     named_recipient(durable, named)->is_being_replaced =
         named->host.taker.instance != 0 &&
         durable_now_ns(durable) - named->host.taker.since_ns >= TAKEOVER_INPUT_MS / 2 * MS_NS;
+    /* Input that waits for the link to a failed node continues when that is declared dead. */
+    bool may_hold_goodbye = named->session->terms->has_will && durable->emitter->is_congested;
     if (named->host.taker.instance == 0 || named_recipient(durable, named)->holds_welcome ||
         (durable->hooks.has_input(durable->hooks.owner, named->session) &&
-         !has_waited(durable, named, TAKEOVER_INPUT_MS)))
+         !has_waited(durable, named, may_hold_goodbye ? DETECTION_TYPICAL_MS : TAKEOVER_INPUT_MS)))
         return;
     handover_replace(durable, named);
 }
