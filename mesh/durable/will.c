@@ -109,9 +109,10 @@ static bool may_be_isolated(const struct durable *durable, const struct named *n
 bool will_awaits_members(const struct durable *durable, const struct named *named)
 {
     const struct hosted_part *host = &named->host;
-    return durable->sync.lacks_answers && named->session->terms->has_will &&
-           host->adopted_from == 0 && host->will_ns <= durable_now_ns(durable) &&
-           host->grace_ns <= durable_now_ns(durable);
+    return (durable->sync.lacks_answers ||
+            recipient_is_paused(durable->emitter, named_recipient(durable, named))) &&
+           named->session->terms->has_will && host->adopted_from == 0 &&
+           host->will_ns <= durable_now_ns(durable) && host->grace_ns <= durable_now_ns(durable);
 }
 
 bool will_awaits_logins(const struct durable *durable)

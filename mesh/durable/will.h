@@ -13,7 +13,7 @@ const char *will_validate(const struct session *session, enum error *code);
 void will_update(struct durable *durable, struct named *named);
 
 /* Returns whether a takeover would discard a will that is due, and waits only for the members to
- * confirm that this node is not cut off. */
+ * confirm that this node is not cut off, or that its grants are current. */
 bool will_awaits_members(const struct durable *durable, const struct named *named);
 
 /* Returns whether auth.chain has a step that can be slow enough to need postponements. */
