@@ -337,9 +337,7 @@ static void on_deleted(struct fleet *fleet, const struct inventory_holding *hold
     trace(fleet, holding, "deletes");
     if (holding->is_clean && is_of_discarded_member(fleet, holding)) /* its replicas follow */
         *fate = (struct fate){.gone_ns = UINT64_MAX, .loss.waiver = WAIVER_MEMBER_LEFT};
-    /* The subscription of a clean session is not the one that a durable session has confirmed. */
     if (fate->gone_ns == UINT64_MAX || !is_owed(fleet, item) ||
-        (item.number == 0 && holding->is_clean && !is_in_last_session(fleet, holding)) ||
         is_of_discarded_member(fleet, holding))
         return;
     fleet_update(fleet);
