@@ -136,3 +136,27 @@ Test(unlisted, a_file_with_a_later_login_outlasts_a_copy_with_a_higher_epoch)
     cluster_wait_ms(RECOVERY_MS);
     EXPECT_VALUES(devices_resume(0, DURABLE()), "1");
 }
+
+/* The host chooses a node that has just started for the replica, and fails before that node has
+ * received it. So does the former holder. Only ranks decide, so the test tries several sessions. */
+Test(unlisted, a_file_outlasts_a_holder_that_has_never_received_the_session)
+{
+    static const char *const names[] = {"a", "b", "c", "d", "e", "f"};
+    devices_start(2);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        uint32_t device = devices_open(0, DURABLE(.name = names[i]));
+        SUBSCRIBE(device, "jobs/+", .delivery = 1);
+        cluster_disconnect(device);
+    }
+    cluster_hold(0, 2, CHANNEL_FORWARD);
+    cluster_start(2);
+    cluster_wait_ms(500);
+    cut_power(0);
+    cut_power(1);
+    cluster_drop_held();
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_disks_restore(0, 2);
+    cluster_wait_ms(RECOVERY_MS);
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        (void)devices_resume(0, DURABLE(.name = names[i]));
+}
