@@ -126,8 +126,8 @@ static struct span write_record(const struct durable *durable, const struct name
     record.cancellations = written(writer, &before);
     before = *writer;
     writer_u64(writer, durable->env.context->instance);
-    /* A restarted node discards a session from its file if a listed holder is running. A holder that
-     * succeeds another one may never get the session, so it is listed only once it has confirmed. */
+    /* A restarted node discards a session from its file if a listed holder is running. The
+     * successor of a holder may never get the session, so it is listed only once it has a copy. */
     for (uint32_t i = 0; i < named->host.holder_count && !named->host.is_only_copy; i++) {
         if (named->host.is_unreplicated || named_has_copy(durable, &named->host.holders[i]))
             writer_u64(writer, named->host.holders[i].peer->instance);

@@ -29,8 +29,8 @@ struct shared_clock {
     uint64_t ms, at_ns; /* a reading, and the monotonic time at which it was valid */
     uint64_t behind_ns; /* since when the wall clock has been far ahead of it; 0: it is not */
     uint64_t issued_ms; /* the first reading that a client's request may have; 0: none yet */
-    /* The sum of its steps beyond SHARED_CLOCK_STEP_MS_MAX since then. No member follows such a step
-     * on its own, so it shows that all earlier readings were too low by that much. */
+    /* The sum of its steps beyond SHARED_CLOCK_STEP_MS_MAX since then. No member follows such a
+     * step on its own, so it shows that all earlier readings were too low by that much. */
     uint64_t jumped_ms;
     enum shared_clock_state state;
     bool has_stepped;
