@@ -291,6 +291,7 @@ static void take_revision(struct durable *durable, struct named *into, struct na
     const struct inbox earlier = recipient->inbox;
     recipient->inbox = replica->replica.inbox;
     replica->replica.inbox = earlier;
+    recipient->inbox.marks.drops_gaps = true;
     marks_open_gaps(&recipient->inbox.marks);
     marks_list_gaps(&recipient->inbox.marks, &durable->env.context->memory);
     recipient_restart(emitter, recipient);
@@ -371,9 +372,6 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         const struct inbox_entry *entry = inbox_at(from, at);
         const struct emit_message *message = entry == NULL ? NULL : entry->message;
         if (message == NULL || entry->is_replay)
-            continue;
-        /* Joined gaps can make the marks disown a message that is still waiting in this inbox. */
-        if (durable->quorum.is_majority && has_entry_at(&recipient->inbox, at, entry))
             continue;
         /* Marks remember only so many messages from other members of a group. At level 1, such a
          * message is therefore repeated in doubt. */

@@ -35,10 +35,11 @@ static uint32_t add_origin(struct marks *marks, struct memory *memory, uint64_t 
 
 /* ---- listed gaps ---- */
 
-/* Each adoption adds one. */
-enum { GAPS_OF_ORIGIN_MAX = 4 };
+/* Each adoption adds one, and so does each return of that origin. */
+enum { GAPS_OF_ORIGIN_MAX = 4, GAPS_BEFORE_DROP = 16 };
 
 struct gap_list {
+    bool drops_gaps;
     uint32_t count;
     struct mark_gap all[MARKS_GAPS_MAX];
 };
@@ -81,19 +82,21 @@ static bool join_gap(struct gap_list *list, uint32_t at, struct mark_gap *added)
 }
 
 /* Appends a gap unless it is empty. At a limit, two gaps of one origin are joined. A merge may then
- * repeat the messages between them, whereas dropping a gap would lose those inside it. Only when
- * each gap has another origin does the oldest give way. */
+ * repeat the messages between them, whereas dropping a gap would lose those inside it. The oldest
+ * gives way only with drops_gaps, or when each gap has another origin. */
 static void add_gap(struct gap_list *list, struct mark_gap gap)
 {
     uint32_t oldest = 0, others = 0;
     if (gap.from >= gap.to || gap.from + 1 == gap.to)
         return;
     for (uint32_t at = 0; at < list->count; at++) {
-        if (list->all[at].origin == gap.origin && others++ == 0)
+        if (list->all[at].origin == gap.origin &&
+            (others++ == 0 || (list->drops_gaps && list->all[at].from < list->all[oldest].from)))
             oldest = at;
     }
-    if (others >= GAPS_OF_ORIGIN_MAX || list->count == MARKS_GAPS_MAX) {
-        while (oldest < list->count && !join_gap(list, oldest, &gap))
+    if (others >= (list->drops_gaps ? GAPS_BEFORE_DROP : GAPS_OF_ORIGIN_MAX) ||
+        list->count == MARKS_GAPS_MAX) {
+        while (!list->drops_gaps && oldest < list->count && !join_gap(list, oldest, &gap))
             oldest++;
         oldest = oldest < list->count ? oldest : 0;
         memmove(&list->all[oldest], &list->all[oldest + 1], (--list->count - oldest) * sizeof gap);
@@ -105,6 +108,7 @@ static void add_gap(struct gap_list *list, struct mark_gap gap)
 static void copy_gaps(const struct marks *marks, bool all, struct gap_list *list)
 {
     list->count = 0;
+    list->drops_gaps = marks->drops_gaps;
     for (uint32_t at = 0; at < count_gaps(marks); at++) {
         const struct mark_gap *gap = &marks->gaps->all[at];
         if ((all || gap->to != UINT64_MAX) && find_origin(marks, gap->origin) < marks->count)
@@ -179,6 +183,7 @@ static void intersect_gaps(struct marks *into, struct memory *memory, const stru
 {
     struct gap_list list MEMORY_UNINITIALIZED;
     list.count = 0;
+    list.drops_gaps = into->drops_gaps;
     for (uint32_t i = 0; i < count_gaps(from); i++) {
         const struct mark_gap other = from->gaps->all[i];
         if (other.to == UINT64_MAX)

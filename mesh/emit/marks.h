@@ -47,6 +47,9 @@ struct marks {
     uint32_t count, capacity;
     uint32_t retry_count, retry_capacity;
     uint64_t changes;
+    /* The session is stored on a majority. Each adoption then reaches a node of every other copy's
+     * quorum, which merges at once, so an old gap has no use and is dropped instead of joined. */
+    bool drops_gaps;
 };
 
 /* Returns whether `seq` is above the origin's mark, which it then becomes. With is_continued, `seq`
