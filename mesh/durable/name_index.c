@@ -1,4 +1,4 @@
-/* name_index.c - a path is one letter, for a name, a stub or a will, and a BLAKE2b-128 digest. */
+/* name_index.c - a path is one letter, for a name or a will, and a BLAKE2b-128 digest. */
 #include "mesh/durable/name_index.h"
 
 #include "mesh/base/blake2b.h"
@@ -7,7 +7,7 @@
 #include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
-enum { LETTER_WILL = 'w', LETTER_GRACE = 'g', LETTER_STUB = 'm' };
+enum { LETTER_WILL = 'w', LETTER_GRACE = 'g' };
 
 /* A principal is text, so the zero byte ends it. A will begins with its length. */
 static struct name_key digest(uint8_t letter, const struct session *session, struct span first,
@@ -139,8 +139,8 @@ static struct directory_entry entry_of(const struct named *named, const struct n
         .session = named->id, .handler_kind = OWNERSHIP_KIND_NAME, .path = name_key_span(key)};
 }
 
-bool name_index_register(struct durable *durable, const struct named *named,
-                         const struct durable_name *name)
+static bool put_name(struct durable *durable, const struct named *named,
+                     const struct durable_name *name, struct span path)
 {
     uint8_t value[OWNERSHIP_VALUE_BYTES_MAX];
     struct durable_name listed = *name;
@@ -151,42 +151,30 @@ bool name_index_register(struct durable *durable, const struct named *named,
         client_name = session_terms_name(named->session);
     }
     struct directory_entry entry = entry_of(named, &named->key);
+    entry.path = path;
     entry.value = session_names_encode(listed, principal, client_name, value);
     return directory_put(durable->env.directory, &entry) == ERROR_OK;
+}
+
+bool name_index_register(struct durable *durable, const struct named *named,
+                         const struct durable_name *name)
+{
+    return put_name(durable, named, name, name_key_span(&named->key));
+}
+
+void name_index_leave_stub(struct durable *durable, const struct named *named)
+{
+    uint8_t path[SESSION_NAMES_STUB_BYTES];
+    if (named->session->is_durable) /* without memory, a login may get a substitute session */
+        (void)put_name(durable, named, &named->host.name,
+                       session_names_stub_path(STUB_MOVED, name_key_span(&named->key), path));
+    name_index_unregister(durable, named);
 }
 
 void name_index_unregister(struct durable *durable, const struct named *named)
 {
     const struct directory_entry entry = entry_of(named, &named->key);
     directory_delete(durable->env.directory, &entry);
-}
-
-static struct name_key stub_key(struct name_key key)
-{
-    key.bytes[0] = LETTER_STUB;
-    return key;
-}
-
-void name_index_leave_stub(struct durable *durable, const struct named *named)
-{
-    const struct name_key stub = stub_key(named->key);
-    const struct directory_entry entry = entry_of(named, &stub);
-    if (named->session->is_durable) /* without memory, a login may get a substitute session */
-        (void)directory_put(durable->env.directory, &entry);
-    name_index_unregister(durable, named);
-}
-
-static bool is_listed_live(const struct durable *durable, struct name_key key)
-{
-    const struct handler *at = find_first(durable, &key);
-    while (at != NULL && at->shard->visibility != SHARD_LIVE)
-        at = handler_index_next_name(at);
-    return at != NULL;
-}
-
-bool name_index_has_stub(const struct durable *durable, const struct name_key *key)
-{
-    return is_listed_live(durable, stub_key(*key));
 }
 
 void name_index_update_will(struct durable *durable, struct named *named)
@@ -219,5 +207,11 @@ void name_index_register_grace(struct durable *durable, struct named *named)
 
 bool name_index_has_will(const struct durable *durable, const struct named *named)
 {
-    return is_listed_live(durable, will_key(named->session));
+    const struct name_key key = will_key(named->session);
+    const struct handler *at = find_first(durable, &key);
+    for (; at != NULL; at = handler_index_next_name(at)) {
+        if (at->shard->visibility == SHARD_LIVE)
+            return true;
+    }
+    return false;
 }

@@ -61,10 +61,8 @@ bool name_index_register(struct durable *durable, const struct named *named,
                          const struct durable_name *name);
 void name_index_unregister(struct durable *durable, const struct named *named);
 
-/* Replaces the name of a released session by a *stub*, which lasts until that session is closed. It
- * shows members that lack the next host's entries that the name is still in use. */
+/* Replaces the name of a released session by STUB_MOVED, which lasts until it is closed. */
 void name_index_leave_stub(struct durable *durable, const struct named *named);
-bool name_index_has_stub(const struct durable *durable, const struct name_key *key);
 
 /* Registers the will while the session is connected, and otherwise withdraws it. */
 void name_index_update_will(struct durable *durable, struct named *named);

@@ -360,7 +360,7 @@ static bool may_be_overflow(const struct durable *durable, const struct named_lo
     if (login->session->terms->is_fresh)
         return false;
     if ((orphan != NULL && orphan->replica.is_overflow) ||
-        session_names_has_unhosted(durable->env.directory, name_key_span(&login->key)))
+        session_names_has_stub(durable->env.directory, STUB_UNHOSTED, name_key_span(&login->key)))
         return true;
     if (!lost->name.is_durable || lost->name.number <= login->gone_number ||
         session_routes_has_ended(durable->emitter, lost->session))
@@ -385,7 +385,9 @@ static bool is_in_doubt(struct durable *durable, struct named_login *login,
         durable_now_ns(durable) - login->doubt_ns >= LOGIN_DOUBT_MS * MS_NS)
         return false;
     /* The session's next host may be no member here yet, so that no barrier brings its entries. */
-    bool has_moved = holders->live.instance == 0 && name_index_has_stub(durable, &login->key);
+    bool has_moved =
+        holders->live.instance == 0 &&
+        session_names_has_stub(durable->env.directory, STUB_MOVED, name_key_span(&login->key));
     if (login->barrier != 0 && (has_moved || !barrier_has_passed(emitter, login->barrier)))
         return true;
     if (login->barrier > emitter->barrier.incomplete)

@@ -16,11 +16,12 @@ static struct durable_record record_of(const struct named *named)
 }
 
 static struct directory_entry entry_of(const struct durable_record *record,
-                                       uint8_t path[SESSION_NAMES_UNHOSTED_BYTES])
+                                       uint8_t path[SESSION_NAMES_STUB_BYTES])
 {
     return (struct directory_entry){.session = record->session,
                                     .handler_kind = OWNERSHIP_KIND_NAME,
-                                    .path = session_names_unhosted_path(record->key, path)};
+                                    .path =
+                                        session_names_stub_path(STUB_UNHOSTED, record->key, path)};
 }
 
 static struct span find_property(struct span groups, enum key key)
@@ -38,7 +39,7 @@ bool unhosted_list(struct durable *durable, struct named *named)
 {
     const struct durable_record record = record_of(named);
     const struct durable_name name = {.number = record.number, .is_durable = true};
-    uint8_t path[SESSION_NAMES_UNHOSTED_BYTES], value[OWNERSHIP_VALUE_BYTES_MAX];
+    uint8_t path[SESSION_NAMES_STUB_BYTES], value[OWNERSHIP_VALUE_BYTES_MAX];
     struct directory_entry entry = entry_of(&record, path);
     entry.value = session_names_encode(name, find_property(record.properties, KEY_PRINCIPAL),
                                        find_property(record.properties, KEY_NAME), value);
@@ -52,7 +53,7 @@ void unhosted_withdraw(struct durable *durable, struct named *named)
 {
     if (named->replica.listed_ns == 0)
         return;
-    uint8_t path[SESSION_NAMES_UNHOSTED_BYTES];
+    uint8_t path[SESSION_NAMES_STUB_BYTES];
     const struct durable_record record = record_of(named);
     const struct directory_entry entry = entry_of(&record, path);
     (void)emit_subscriptions_list_unhosted(durable->emitter, named->id, record.subscriptions,

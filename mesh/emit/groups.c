@@ -36,7 +36,8 @@ static enum member_rank rank_member(const struct emitter *emitter,
     const struct emit_peer *peer = emit_peer_of(emitter, member->shard->writer);
     uint8_t state = directory_shard_session(member->shard, member->session).state;
     if (state == 0 &&
-        session_names_find_unhosted(emitter->env.directory, member->session).instance != 0)
+        session_names_find_stub(emitter->env.directory, STUB_UNHOSTED, member->session).instance !=
+            0)
         return MEMBER_ORPHANED;
     if (peer == NULL || state == 0)
         return MEMBER_UNUSABLE;

@@ -1,8 +1,6 @@
 #include "mesh/emit/session_names.h"
 #include "mesh/node/shared_clock.h"
 
-enum { LETTER_UNHOSTED = 'u' };
-
 struct directory_entry session_names_node_entry(uint64_t writer, uint8_t letter, uint64_t instance,
                                                 uint8_t path[SESSION_NAMES_NODE_BYTES])
 {
@@ -64,7 +62,7 @@ struct listed_name session_names_find(const struct directory *directory, struct 
 
 struct span session_names_find_client(const struct directory *directory, struct session_id session)
 {
-    struct span client = session_names_find_unhosted(directory, session).name.client;
+    struct span client = session_names_find_stub(directory, STUB_UNHOSTED, session).name.client;
     for (const struct handler *handler = directory_first_of_session(directory, session);
          handler != NULL && client.bytes == 0; handler = handler_index_next_of_session(handler))
         client = session_names_decode(handler).name.client;
@@ -113,35 +111,37 @@ bool session_names_is_replaced(const struct directory *directory, struct session
            session_names_find_later(directory, own.key, own.name.number).name.is_served;
 }
 
-struct span session_names_unhosted_path(struct span key, uint8_t path[SESSION_NAMES_UNHOSTED_BYTES])
+struct span session_names_stub_path(enum session_stub stub, struct span key,
+                                    uint8_t path[SESSION_NAMES_STUB_BYTES])
 {
     struct writer writer;
-    writer_init(&writer, path, SESSION_NAMES_UNHOSTED_BYTES);
-    writer_u8(&writer, LETTER_UNHOSTED);
+    writer_init(&writer, path, SESSION_NAMES_STUB_BYTES);
+    writer_u8(&writer, (uint8_t)stub);
     writer_span(&writer, key);
-    return span_of(path, SESSION_NAMES_UNHOSTED_BYTES);
+    return span_of(path, SESSION_NAMES_STUB_BYTES);
 }
 
-struct listed_name session_names_find_unhosted(const struct directory *directory,
-                                               struct session_id session)
+struct listed_name session_names_find_stub(const struct directory *directory,
+                                           enum session_stub stub, struct session_id session)
 {
     struct listed_name listed = {0};
     for (const struct handler *handler = directory_first_of_session(directory, session);
          handler != NULL && listed.instance == 0;
          handler = handler_index_next_of_session(handler)) {
         struct span path = handler_index_path(handler);
-        if (handler->shard->visibility == SHARD_LIVE &&
-            path.bytes == SESSION_NAMES_UNHOSTED_BYTES && path.data[0] == LETTER_UNHOSTED)
+        if ((handler->shard->visibility == SHARD_LIVE || stub == STUB_MOVED) &&
+            path.bytes == SESSION_NAMES_STUB_BYTES && path.data[0] == stub)
             listed = decode_name(handler, span_of(path.data + 1, DURABLE_KEY_BYTES));
     }
     return listed;
 }
 
-bool session_names_has_unhosted(const struct directory *directory, struct span key)
+bool session_names_has_stub(const struct directory *directory, enum session_stub stub,
+                            struct span key)
 {
-    uint8_t path[SESSION_NAMES_UNHOSTED_BYTES];
+    uint8_t path[SESSION_NAMES_STUB_BYTES];
     const struct handler *handler =
-        directory_first_name(directory, session_names_unhosted_path(key, path));
+        directory_first_name(directory, session_names_stub_path(stub, key, path));
     while (handler != NULL && handler->shard->visibility != SHARD_LIVE)
         handler = handler_index_next_name(handler);
     return handler != NULL;

@@ -47,14 +47,21 @@ uint64_t session_names_find_tombstone(const struct directory *directory, struct 
 bool session_names_is_replaced(const struct directory *directory, struct session_id session,
                                uint64_t instance);
 
-/* Encodes the path under which a node lists a session that it has no room for. */
-enum { SESSION_NAMES_UNHOSTED_BYTES = 1 + DURABLE_KEY_BYTES };
-struct span session_names_unhosted_path(struct span key,
-                                        uint8_t path[SESSION_NAMES_UNHOSTED_BYTES]);
+/* Why a node lists a session that it does not host. The value is the first letter of that path. */
+enum session_stub {
+    STUB_UNHOSTED = 'u', /* it has no room for the session */
+    STUB_MOVED = 'm',    /* it has passed the session on, and some members may not know where */
+};
 
-/* Find such an entry of a live node, by session or by name. */
-struct listed_name session_names_find_unhosted(const struct directory *directory,
-                                               struct session_id session);
-bool session_names_has_unhosted(const struct directory *directory, struct span key);
+enum { SESSION_NAMES_STUB_BYTES = 1 + DURABLE_KEY_BYTES };
+struct span session_names_stub_path(enum session_stub stub, struct span key,
+                                    uint8_t path[SESSION_NAMES_STUB_BYTES]);
+
+/* Find such an entry of a live node, by session or by name. By session, STUB_MOVED of a lost node
+ * counts too. */
+struct listed_name session_names_find_stub(const struct directory *directory,
+                                           enum session_stub stub, struct session_id session);
+bool session_names_has_stub(const struct directory *directory, enum session_stub stub,
+                            struct span key);
 
 #endif

@@ -291,7 +291,7 @@ static void set_address(struct emitter *emitter, struct route *route, struct emi
 
 static struct listed_name find_unhosted(const struct emitter *emitter, const struct route *route)
 {
-    return session_names_find_unhosted(emitter->env.directory, route->session);
+    return session_names_find_stub(emitter->env.directory, STUB_UNHOSTED, route->session);
 }
 
 /* The session may no longer be listed, or only by a former host that has given up its name. */
@@ -303,6 +303,8 @@ static void renew_address(struct emitter *emitter, struct route *route, uint64_t
         listed = find_unhosted(emitter, route);
     if (listed.instance == 0 && route->address != NULL)
         listed = hints_decode_address(route->address);
+    if (listed.key.bytes == 0)
+        listed = session_names_find_stub(emitter->env.directory, STUB_MOVED, route->session);
     listed.session = route->session;
     listed.instance = instance != 0 ? instance : listed.instance;
     set_address(emitter, route, hints_encode_address(emitter, &listed, route->expires_ns));

@@ -55,6 +55,27 @@ Test(unlisted, a_node_pulls_the_entries_of_a_lost_host_that_only_other_members_h
     publish_after_an_unseen_move(RECOVERY_MS);
 }
 
+/* Node 0 fails while it still lists a session that it has passed on. Its subscriptions stay in use
+ * for a while, although the client has ended that session on its next host. */
+Test(unlisted, the_hints_for_a_session_that_a_lost_node_had_passed_on_end_with_a_fresh_login)
+{
+    devices_start(3);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cluster_hold(2, 1, CHANNEL_FORWARD);
+    cluster_disconnect(devices_resume(1, DURABLE()));
+    cluster_wait_ms(2000);
+    cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 1);
+    cut_power(0);
+    cluster_release_all();
+    cluster_wait_ms(1000);
+    (void)devices_open(1, DURABLE(.is_fresh = true));
+    uint32_t publisher = emitters_open(2);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT(publisher, "ok");
+    cr_assert_eq(devices_total(COUNTER_hints), 0);
+}
+
 /* Node 0 returns and takes the session back from its adopter. Node 2 has yet to learn of that
  * return, and sees only that the adopter has given up the name. */
 Test(unlisted, a_login_waits_for_a_host_that_has_returned_to_other_members)
