@@ -432,6 +432,10 @@ static void send_targets(struct emitter *emitter, struct route *route, struct em
     for (uint32_t left = RESUMED_AT_ONCE; route->unsent != NULL; left--) {
         if (route->unsent->entry == NULL && (left == 0 || transfers_is_busy(emitter, peer)))
             break;
+        /* A host that has returned may lack a subscription that was made on a lost one. It must
+         * keep the message until the copies merge, because its mark will cover it from then on. */
+        if (route->unsent->seq != 0 && route->unsent->group == 0)
+            route->unsent->is_inherited = at->epoch < at->epoch_highest;
         send_next(emitter, route, peer);
     }
     bool is_stalled = route->idle_ms >= ROUTE_PARKED_MS;
