@@ -351,6 +351,16 @@ static bool has_entry_at(const struct inbox *inbox, uint64_t at, const struct in
            own->message->seq == entry->message->seq;
 }
 
+/* Returns whether the two are different sessions, and neither has received the other's inbox. A
+ * merge is recorded as a retry, under the losing session's serial as an origin that no node has. */
+static bool are_unrelated(const struct marks *marks, const struct named *into,
+                          const struct named *replica)
+{
+    return !session_id_equal(into->id, replica->id) &&
+           !marks_have_retry(marks, replica->id.serial, 1) &&
+           !marks_have_retry(&replica->replica.inbox.marks, into->id.serial, 1);
+}
+
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
 {
     struct emitter *emitter = durable->emitter;
@@ -368,16 +378,20 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         into->host.must_release = true;
         named_changed(durable, into, RECIPIENT_CHANGED_RECORD);
     }
+    struct marks *marks = &recipient->inbox.marks;
+    bool is_unrelated = are_unrelated(marks, into, replica);
     for (uint64_t at = from->first; at < from->next; at++) {
         const struct inbox_entry *entry = inbox_at(from, at);
         const struct emit_message *message = entry == NULL ? NULL : entry->message;
         if (message == NULL || entry->is_replay)
             continue;
-        /* Marks remember only so many messages from other members of a group. At level 1, such a
-         * message is therefore repeated in doubt. */
-        if (!marks_lack_of(&recipient->inbox.marks, &from->marks, message->origin, message->seq,
-                           entry->group) &&
-            (entry->group == 0 || entry->level == EMIT_EXACTLY_ONCE ||
+        /* A group's message goes to one session, so another one has had it only if it was passed
+         * on, wherever its mark stands. Marks remember only so many messages that were passed on.
+         * At level 1, such a message is therefore repeated in doubt. */
+        uint64_t group_origin = marks_group_origin(message->origin, entry->group);
+        bool was_elsewhere = is_unrelated && !marks_have_retry(marks, group_origin, message->seq);
+        if (!marks_lack_of(marks, &from->marks, message->origin, message->seq, entry->group) &&
+            (entry->group == 0 || (entry->level == EMIT_EXACTLY_ONCE && !was_elsewhere) ||
              has_entry_at(&recipient->inbox, at, entry)))
             continue;
         if (!inbox_limits_admit(emitter, recipient, message))
@@ -389,7 +403,9 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
                                                    .group = entry->group,
                                                    .level = entry->level});
     }
-    marks_merge(&recipient->inbox.marks, &durable->env.context->memory, &from->marks);
+    marks_merge(marks, &durable->env.context->memory, &from->marks);
+    if (is_unrelated)
+        marks_add_retry(marks, &durable->env.context->memory, replica->id.serial, 1);
     unite_subscriptions(durable, into, replica, &record);
     uint32_t epoch = record.epoch;
     if (session_id_equal(into->id, replica->id))

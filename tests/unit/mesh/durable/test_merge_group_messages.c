@@ -1,0 +1,35 @@
+/* test_merge_group_messages.c - a group's message that went to the losing one of two sessions. */
+#include "tests/unit/mesh/durable/devices.h"
+
+TestSuite(merged_groups, .init = devices_begin, .fini = cluster_end);
+
+/* A client has a session on each side of a partition. When that ends, the publisher's node learns
+ * of both before node 0 learns of the newer one. A group's message goes to the older session, and
+ * the publisher's next message raises the mark of the newer one above it. */
+Test(merged_groups, a_level_2_message_survives_although_the_winners_mark_has_passed_it)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.copies_number = 0;
+    devices_start(3);
+    uint32_t publisher = emitters_open(2);
+    cluster_cut_off(1);
+    cluster_wait_ms(15000);
+    uint32_t older = devices_open(0, DURABLE());
+    SUBSCRIBE(older, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    cluster_disconnect(older);
+    cluster_wait_ms(100);
+    uint32_t device = devices_open(1, DURABLE());
+    SUBSCRIBE(device, "news", .delivery = 1);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_heal(1);
+    cluster_wait_ms(30);
+    EMIT(publisher, "news", "1", .delivery = 1);
+    EMIT(publisher, "jobs/a", "job", .delivery = 2, .key = 7);
+    EMIT(publisher, "news", "2", .delivery = 1);
+    EXPECT(publisher, "ok ok ok");
+    EXPECT_VALUES(device, "1 2");
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 0);
+    cluster_release_all();
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(device, "job");
+}
