@@ -74,6 +74,7 @@ static void apply_state(struct durable *durable, struct durable_peer *peer,
     }
     named->replica.stream = peer->in.stream;
     named->replica.is_continued = false; /* its source had only been cut off */
+    named->replica.successor = 0;
     if (op->transfer != DURABLE_STAYS)
         adoption_accept(durable, named, (enum durable_transfer)op->transfer);
 }
