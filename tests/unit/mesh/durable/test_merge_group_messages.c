@@ -6,10 +6,10 @@ TestSuite(merged_groups, .init = devices_begin, .fini = cluster_end);
 /* A client has a session on each side of a partition. When that ends, the publisher's node learns
  * of both before node 0 learns of the newer one. A group's message goes to the older session, and
  * the publisher's next message raises the mark of the newer one above it. */
-Test(merged_groups, a_level_2_message_survives_although_the_winners_mark_has_passed_it)
+static uint32_t split_messages(uint32_t copies)
 {
     for (uint32_t node = 0; node < CLUSTER_NODES; node++)
-        cluster_nodes[node].config.copies_number = 0;
+        cluster_nodes[node].config.copies_number = copies;
     devices_start(3);
     uint32_t publisher = emitters_open(2);
     cluster_cut_off(1);
@@ -29,7 +29,27 @@ Test(merged_groups, a_level_2_message_survives_although_the_winners_mark_has_pas
     EXPECT(publisher, "ok ok ok");
     EXPECT_VALUES(device, "1 2");
     cr_assert_eq(devices_total(COUNTER_sessions_merged), 0);
+    return device;
+}
+
+Test(merged_groups, a_level_2_message_survives_although_the_winners_mark_has_passed_it)
+{
+    uint32_t device = split_messages(0);
     cluster_release_all();
     cluster_wait_ms(15000);
+    EXPECT_VALUES(device, "job");
+}
+
+Test(merged_groups, the_losers_replica_does_not_repeat_it)
+{
+    uint32_t device = split_messages(1);
+    cluster_hold(0, 2, CHANNEL_FORWARD); /* the replica never learns of the merge */
+    cluster_nodes[1].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(1000);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 1);
+    cluster_crash(0);
+    cluster_wait_ms(20000);
+    cr_assert_eq(devices_total(COUNTER_sessions_merged), 2);
     EXPECT_VALUES(device, "job");
 }
