@@ -303,8 +303,6 @@ static void renew_address(struct emitter *emitter, struct route *route, uint64_t
         listed = find_unhosted(emitter, route);
     if (listed.instance == 0 && route->address != NULL)
         listed = hints_decode_address(route->address);
-    if (listed.key.bytes == 0)
-        listed = session_names_find_stub(emitter->env.directory, STUB_MOVED, route->session);
     listed.session = route->session;
     listed.instance = instance != 0 ? instance : listed.instance;
     set_address(emitter, route, hints_encode_address(emitter, &listed, route->expires_ns));
@@ -469,6 +467,17 @@ static bool was_seen_to_end(const struct emitter *emitter, const struct route *r
            directory_lag(emitter->env.directory) == 0;
 }
 
+/* Returns whether a former host lists the session, and its client has since asked for a fresh one.
+ * No other session may inherit from such a listing, which can have outlived the session. */
+static bool is_discarded_stub(const struct directory *directory, struct session_id session)
+{
+    const struct listed_name stub = session_names_find_stub(directory, STUB_MOVED, session);
+    const struct listed_name later =
+        session_names_find_later(directory, stub.key, stub.name.number);
+    return !session_id_equal(later.session, session) &&
+           durable_name_discards(&later.name, stub.name.number);
+}
+
 /* Ends or moves the targets of a session without a live host, if its fate is known. */
 static void follow_fate(struct emitter *emitter, struct route *route,
                         const struct session_location *at)
@@ -496,6 +505,7 @@ static void follow_fate(struct emitter *emitter, struct route *route,
         reassign_to_live(emitter, route);
         pass_to_heir(emitter, route, &heir);
     } else if (has_heir || fate != FATE_UNREACHABLE ||
+               (addressee.key.bytes == 0 && is_discarded_stub(directory, route->session)) ||
                (is_unlisted &&
                 (route->hints == 0 || was_seen_to_end(emitter, route, &addressee)))) {
         end_targets(emitter, route);
