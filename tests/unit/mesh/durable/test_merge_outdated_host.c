@@ -1,4 +1,4 @@
-/* test_outdated_host_returns.c - a former host returns after the session's current host is lost.
+/* test_merge_outdated_host.c - a former host returns after the session's current host is lost.
  * Until a replica has merged with it, it is the only live host, and lacks later subscriptions. */
 #include "tests/unit/mesh/durable/devices.h"
 
