@@ -66,12 +66,13 @@ endfunction()
 # weft_scripts(kind TIMEOUT seconds [ONLY names] [WITHOUT names] [HEAVY names]): the scripts of a
 # folder as tests, labelled with its kind: all, only some, or all without some. Those in JavaScript
 # need Node.js. Those that load a core take two places of ctest's -j, and are begun first.
+# The scripts named after LONG are labelled long instead, like those whose names begin with long_.
 # With SUBDIRECTORIES, the script subject/name.py is the test subject_name, and it imports the
 # folder's helpers as the scripts beside them do. FIXTURES are subdirectories that hold no tests.
 find_program(WEFT_PYTHON NAMES python3 PATHS /usr/bin NO_DEFAULT_PATH)
 find_program(WEFT_NODE NAMES node nodejs)
 function(weft_scripts kind)
-  cmake_parse_arguments(arg "SUBDIRECTORIES" "TIMEOUT" "ONLY;WITHOUT;HEAVY;FIXTURES" ${ARGN})
+  cmake_parse_arguments(arg "SUBDIRECTORIES" "TIMEOUT" "ONLY;WITHOUT;HEAVY;LONG;FIXTURES" ${ARGN})
   set(patterns *.sh *.py *.mjs)
   if(arg_SUBDIRECTORIES)
     list(APPEND patterns */*.sh */*.py */*.mjs)
@@ -88,7 +89,7 @@ function(weft_scripts kind)
       continue()
     elseif(arg_ONLY AND NOT name IN_LIST arg_ONLY)
       continue()
-    elseif(stem MATCHES "^long_")
+    elseif(stem MATCHES "^long_" OR name IN_LIST arg_LONG)
       set(label long)
       set(timeout 36000)
     endif()

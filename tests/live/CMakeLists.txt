@@ -40,8 +40,10 @@ if(WEFT_PROFILE STREQUAL "release")
 elseif(WEFT_PROFILE STREQUAL "dev")
   # Under sanitizers not those that only measure, load or walk through what others walk through: an
   # allocator of the sanitizer's own is not to be counted, its speed not to be loaded, and nothing
-  # can be preloaded before it.
+  # can be preloaded before it. The most expensive of the others run with sanitizers only in --long.
   weft_scripts(live ${common} HEAVY ${heavy}
+    LONG authentication bench_fleet bench_logins bursts_weftbench churn_discovery fleet_costs
+      fleet_growth hooks_rooms library_websockets logins_passwords publishing renewal
     WITHOUT allocations append connection_numbers fanout memory keys_load membership metrics_cost
       instructions
       weftbench weftbench_emit peers quickstart filter_commands workers browser browser_tokens

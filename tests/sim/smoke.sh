@@ -5,7 +5,7 @@ set -u
 here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/_simulate.sh"
 
-# The sanitizer build is ten times slower, so it leaves most recorded seeds to long_sanitized.sh.
+# The sanitizer build is ten times slower, so it leaves most recorded seeds to long_series.sh.
 stride=1 line=0
 [ "${WEFT_PROFILE:-release}" = release ] || stride=${WEFT_STRIDE:-8}
 while read -r seed nodes minutes faults rest; do
