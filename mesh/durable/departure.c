@@ -73,12 +73,34 @@ static bool is_resumable(const struct durable *durable, const struct named *name
     return named->session->is_durable && !host_state_ends_here(durable, named);
 }
 
+/* Returns whether a staying member has taken the session over. It is then no longer a holder. */
+static bool has_staying_receiver(const struct durable *durable, const struct named *named)
+{
+    const struct durable_peer *peer = durable_peer_of(durable, host_state_receiver(durable, named));
+    return peer != NULL && member_status_is_staying(peer) &&
+           named->host.transfer.kind == DURABLE_HANDOVER &&
+           directory_locate(durable->env.directory, named->id).instance == peer->instance;
+}
+
 /* Returns whether a hosted session or its will would be lost if this node stopped now. */
 static bool is_at_risk(const struct durable *durable, const struct named *named)
 {
     bool has_will = named->session->terms->has_will && durable_replicas_wanted(durable) > 0;
     return named->host.is_stored && (is_resumable(durable, named) || has_will) &&
-           !has_staying_copy(durable, named, is_resumable(durable, named));
+           !has_staying_copy(durable, named, is_resumable(durable, named)) &&
+           !has_staying_receiver(durable, named);
+}
+
+/* Returns whether a session is at risk only until its transfer has arrived. */
+static bool awaits_transfer(const struct durable *durable)
+{
+    const struct named *named;
+    for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
+        if (named->session != NULL && host_state_is_frozen(durable, named) &&
+            is_at_risk(durable, named))
+            return true;
+    }
+    return false;
 }
 
 static bool has_handed_over(const struct durable *durable, uint32_t staying)
@@ -196,7 +218,8 @@ bool departure_confirm_log(struct durable *durable)
     if (!departure->is_retired)
         begin_request(departure, false);
     departure->is_retired = true;
-    return poll_members(durable, false, &is_saved) && durable->migration.count == 0;
+    return poll_members(durable, false, &is_saved) && durable->migration.count == 0 &&
+           !awaits_transfer(durable);
 }
 
 uint32_t departure_finish(struct durable *durable)

@@ -1,0 +1,55 @@
+/* test_departure.c - a drain reaches its limit while a client is moving its session to the node
+ * that had the replica. The draining node then has no replica, but has lost nothing. */
+#include "tests/unit/mesh/durable/devices.h"
+
+enum { DRAIN_LIMIT_MS = 1000 };
+
+TestSuite(departure, .init = devices_begin, .fini = cluster_end);
+
+/* Returns the node that has the session's replica, once node 0 has begun to stop. */
+static uint32_t drain_to_limit(void)
+{
+    cluster_nodes[0].config.drain_limit_ms = DRAIN_LIMIT_MS;
+    devices_start(3);
+    uint32_t device = devices_subscriber(0, 1);
+    devices_await_replicas();
+    cluster_disconnect(device);
+    devices_emit(emitters_open(1), 1, "1");
+    cluster_tell(cluster_connect(0), MESH_DRAIN);
+    cluster_wait_ms(DRAIN_LIMIT_MS + 100);
+    cr_assert(cluster_heard(0, NOTICE_DRAINED) && !cluster_nodes[0].is_stopped);
+    return devices_replicas_at(1) > 0 ? 1 : 2;
+}
+
+static void expect_complete_drain(uint32_t device)
+{
+    cluster_release_all();
+    cluster_wait_ms(2000);
+    cr_assert(cluster_nodes[0].is_stopped);
+    cr_assert_eq(cluster_nodes[0].stopped_with, NOTICE_LEFT);
+    cr_assert_str_eq(devices_answer(device), "resumed");
+    cluster_wait_ms(100);
+    EXPECT_VALUES(device, "1");
+}
+
+Test(departure, a_session_that_its_receiver_hosts_is_safe_before_the_release)
+{
+    uint32_t holder = drain_to_limit();
+    cluster_hold(3 - holder, holder, CHANNEL_FORWARD); /* the answer to the receiver's barrier */
+    uint32_t device = devices_hello(holder, DURABLE());
+    cluster_wait_ms(1500);
+    expect_complete_drain(device);
+}
+
+Test(departure, waits_for_a_transfer_that_begins_after_the_members_have_confirmed)
+{
+    uint32_t holder = drain_to_limit(), other = 3 - holder;
+    cluster_hold(other, 0, CHANNEL_FORWARD); /* its confirmation comes last */
+    cluster_wait_ms(200);
+    cluster_hold(0, holder, CHANNEL_FORWARD);
+    uint32_t device = devices_hello(holder, DURABLE());
+    cluster_nodes[other].waits_to[0] = 0;
+    cluster_release();
+    cluster_wait_ms(200);
+    expect_complete_drain(device);
+}
