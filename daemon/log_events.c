@@ -89,6 +89,7 @@ static const struct notice_form forms[] = {
 #define NOTICES_HISTORY_EVICTED .values = {"messages", "paths", "path_bytes_max", "bytes_max"}
 #define NOTICES_LIMIT_REACHED NOTICES_OVER_LIMIT
 #define NOTICES_RETAIN_FAILED .texts = {"principal", "path"}, .is_rate_limited = true
+#define NOTICES_WILL_UNREPORTED .texts = {"principal"}
 #define NOTICES_PREFIX_FULL                                                                        \
     .texts = {"prefix"}, .values = {"bytes", "bytes_max"}, .is_rate_limited = true
 #define NOTICES_INBOX_FULL                                                                         \
@@ -188,6 +189,7 @@ static bool has_session(enum mesh_notice_code code)
     case NOTICE_TRACE_STARTED:
     case NOTICE_SESSIONS_UNHOSTED:
     case NOTICE_BAD_VALUE:
+    case NOTICE_WILL_UNREPORTED:
         return true;
     default:
         return false;

@@ -83,6 +83,7 @@
     X(rebalance_evictions, "Clients that this node has asked to move in rebalancing rounds.")      \
     X(wills_emitted, "Wills that this node emitted.")                                              \
     X(wills_postponed, "Wills that were postponed because their client awaited authentication.")   \
+    X(wills_unreported, "Wills that an absent node will not learn of, because too many wait.")     \
     X(wills_denied, "Wills that were due but not permitted or not valid.")                         \
     X(addresses_announced, "Address lists sent to connected clients because a member joined.")     \
     X(drain_cut, "Requests aborted because drain.limit expired.")                                  \

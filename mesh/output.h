@@ -450,6 +450,10 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "A session left while this node was routing its messages. A crash now can lose those for "   \
       "groups.",                                                                                   \
       "")                                                                                          \
+    /* texts: principal; values: session */                                                        \
+    X(WILL_UNREPORTED, info, "will-unreported", "principal session name address",                  \
+      "Too many wills await an absent node. If this client is connected there, it will not be "    \
+      "made to reconnect. At most once per minute.", "")                                           \
     /* stopped: texts: by, why */                                                                  \
     X(MESH_REFUSED, error, "refused", "by why",                                                    \
       "A live node has this name, or all seeds refuse this node. It exits with code 4.",           \

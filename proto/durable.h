@@ -64,7 +64,8 @@ enum durable_op_type {
     DURABLE_GONE = 8, /* answers TAKE: the session with that name and number has ended */
     DURABLE_RELEASE = 9,    /* answers a transfer: the session `handle` is safe at the sender */
     DURABLE_OUSTED = 10,    /* the sender adopted that name, number and version while the receiver
-                            was considered dead, and has emitted the will or served the client */
+                            was considered dead, and has emitted the will or served the client;
+                            number 0: it has emitted a will with that name or will key */
     DURABLE_SURVIVED = 11,  /* these buckets of the lost host `handle`, as in its SWEEP, have been
                               continued and replicated again */
     DURABLE_REFUSED = 20,   /* the sender has not kept the STATE with this `handle`, `version` and

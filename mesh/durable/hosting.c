@@ -25,8 +25,6 @@
 #include "mesh/sessions/session_terms.h"
 #include "mesh/sessions/user_changes.h"
 
-enum { REPORTED_BYTES_MAX = 32 * 1024 * 1024 }; /* for all absent nodes, which may never return */
-
 void hosting_connected(struct durable *durable, struct named *named)
 {
     struct hosted_part *host = &named->host;

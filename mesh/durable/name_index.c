@@ -35,7 +35,7 @@ struct name_key name_index_key(const struct session *session)
     return digest(DURABLE_LETTER_NAME, session, session_terms_name(session), (struct span){0});
 }
 
-static struct name_key will_key(const struct session *session)
+struct name_key name_index_will_key(const struct session *session)
 {
     return digest(LETTER_WILL, session, session->terms->will, session->terms->will_value);
 }
@@ -186,7 +186,7 @@ void name_index_update_will(struct durable *durable, struct named *named)
     host->has_will_key = false;
     if (host->life != HOST_CONNECTED || !named->session->terms->has_will)
         return;
-    host->will_key = will_key(named->session);
+    host->will_key = name_index_will_key(named->session);
     host->has_will_key = directory_put(durable->env.directory, &entry) == ERROR_OK;
 }
 
@@ -207,7 +207,7 @@ void name_index_register_grace(struct durable *durable, struct named *named)
 
 bool name_index_has_will(const struct durable *durable, const struct named *named)
 {
-    const struct name_key key = will_key(named->session);
+    const struct name_key key = name_index_will_key(named->session);
     const struct handler *at = find_first(durable, &key);
     for (; at != NULL; at = handler_index_next_name(at)) {
         if (at->shard->visibility == SHARD_LIVE)

@@ -67,6 +67,9 @@ void name_index_leave_stub(struct durable *durable, const struct named *named);
 /* Registers the will while the session is connected, and otherwise withdraws it. */
 void name_index_update_will(struct durable *durable, struct named *named);
 
+/* Returns the key under which a connected session's will is listed. */
+struct name_key name_index_will_key(const struct session *session);
+
 /* Return and register the key of a will in its grace period. By that key, a client that returns
  * under another name finds the will. name_index_update_will withdraws it. */
 struct name_key name_index_grace_key(const struct session *session);

@@ -23,6 +23,8 @@ struct op_writer *peer_stream_writer(struct durable *durable, struct durable_pee
 /* Writes one operation that nothing waits for. Does nothing unless the instance is a member. */
 void peer_stream_send(struct durable *durable, uint64_t instance, const struct durable_op *op);
 
+enum { REPORTED_BYTES_MAX = 32 * 1024 * 1024 }; /* for all absent nodes, which may never return */
+
 /* Queues a copy of the oust, which is kept until the peer is a member and acknowledges it. */
 void peer_stream_oust(struct durable *durable, uint64_t instance, const struct oust *oust);
 

@@ -83,7 +83,9 @@ static void apply_oust(struct durable *durable, const struct durable_op *op)
 {
     struct name_key key;
     struct named *named = name_index_parse(op->bytes, &key) ? named_find_key(durable, &key) : NULL;
-    if (named != NULL && named->host.name.number == op->number)
+    if (op->number == 0)
+        will_reported(durable, op->bytes);
+    else if (named != NULL && named->host.name.number == op->number)
         hosting_ousted(durable, named, op->version);
 }
 

@@ -7,6 +7,7 @@
 #include "mesh/durable/peer_stream.h"
 #include "mesh/emit/publish.h"
 #include "mesh/emit/recipient.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/sessions/session_terms.h"
 
 enum { POSTPONED_MS = 250 };
@@ -43,10 +44,59 @@ void will_drop(struct durable *durable, struct named *named)
         clear_will(durable, named);
 }
 
+static void log_unreported(struct durable *durable, const struct session *session)
+{
+    struct sessions *sessions = durable->env.sessions;
+    count(durable->env.context, COUNTER_wills_unreported);
+    if (quotas_may_log(&sessions->quotas, NULL, span_text("will")))
+        client_events_log(sessions, session, NOTICE_WILL_UNREPORTED,
+                          (uint64_t[4]){session->id.instance, session->id.serial},
+                          (struct span[3]){session_table_principal(session)});
+}
+
+/* Reports an emitted will to the nodes that may be behind a partition. Its client may be connected
+ * there, perhaps in a later login, and the will can prevail over what it has published there. */
+static void report_to_absent(struct durable *durable, const struct named *named)
+{
+    const struct durable_peer *peer;
+    struct emit emit;
+    /* Clients that share a retained will share its path too, so they are probably one device. */
+    bool is_retained = decode(named->session, &emit) && emit.retain;
+    for (uint32_t slot = 0; (peer = slots_next(&durable->peers, &slot)) != NULL;) {
+        if (peer->is_member || peer->is_gone || !peer->has_streams)
+            continue;
+        /* The other half is left to the changes of controllers, which matter more. */
+        if (peer->out.ousts.bytes > REPORTED_BYTES_MAX / 2 / durable->peers.count) {
+            log_unreported(durable, named->session);
+            continue;
+        }
+        peer_stream_oust(durable, peer->instance, &(struct oust){.key = named->key});
+        if (is_retained)
+            peer_stream_oust(durable, peer->instance,
+                             &(struct oust){.key = name_index_will_key(named->session)});
+    }
+}
+
+void will_reported(struct durable *durable, struct span key)
+{
+    struct context *context = durable->env.context;
+    for (const struct handler *at = directory_first_name(durable->env.directory, key); at != NULL;
+         at = handler_index_next_name(at)) {
+        struct session *session = sessions_find(durable->env.sessions, at->session);
+        struct named *named = session == NULL ? NULL : durable->by_slot[session->slot];
+        if (named == NULL || named->host.life != HOST_CONNECTED)
+            continue;
+        named->host.grace_ns = context->now_ns + context->config->will_grace_ms * MS_NS;
+        sessions_close(durable->env.sessions, session, CLOSE_REASON_CONNECTION_LOST,
+                       span_text("other nodes have emitted this client's will; connect again"));
+    }
+}
+
 void will_finished(struct durable *durable, struct named *named)
 {
     if (!named->host.is_will_out)
         return;
+    report_to_absent(durable, named);
     named->host.is_will_out = false;
     clear_will(durable, named);
     named_wake(durable, named);

@@ -30,6 +30,10 @@ void will_postpone(struct durable *durable, struct session_id id, uint64_t age_m
 /* Discards a will that was not emitted yet. */
 void will_drop(struct durable *durable, struct named *named);
 
+/* Makes the clients with this name or will key reconnect, because a node that could not reach them
+ * has emitted their will. They then publish their state again. Their own wills get a grace period. */
+void will_reported(struct durable *durable, struct span key);
+
 /* Records that the will has been answered. */
 void will_finished(struct durable *durable, struct named *named);
 

@@ -1,0 +1,106 @@
+/* test_will_partition.c - whatever a device does during a partition, its status is right afterwards:
+ * as the retained value, and as the last message of every subscriber. */
+#include <stdio.h>
+#include <string.h>
+
+#include "tests/unit/mesh/durable/devices.h"
+
+TestSuite(partitioned_wills, .fini = cluster_end);
+
+enum { CUT_NODE = 2, SIDE_MS = 15000 };
+enum action { STAYS, RECONNECTS, CHANGES_SIDES, ACTIONS };
+enum identity { DURABLE_NAME, CLEAN_NAME, NEW_NAMES, IDENTITIES };
+
+struct story {
+    unsigned number;
+    uint32_t node;
+    enum action action;
+    enum identity identity;
+    bool dies; /* instead of reconnecting after the partition */
+};
+
+static unsigned logins;
+static uint32_t subscribers[4];
+static char last_values[4][16];
+
+/* Lets time pass, in which the subscribers acknowledge and remember what they receive. */
+static void watch(uint64_t ms)
+{
+    for (uint64_t passed = 0; passed < ms; passed += 100) {
+        cluster_wait_ms(100);
+        for (size_t i = 0; i < 4; i++) {
+            const char *values = devices_values(subscribers[i]), *space = strrchr(values, ' ');
+            if (values[0] != '\0')
+                (void)snprintf(last_values[i], sizeof last_values[i], "%s",
+                               space == NULL ? values : space + 1);
+            emitters_ack(subscribers[i], (struct emit_ack){0});
+        }
+    }
+}
+
+static uint32_t connect_device(uint32_t node, enum identity identity)
+{
+    static const char *const names[] = {"first", "second", "third"};
+    cr_assert_lt(logins, 3, "it is made to reconnect at most once");
+    const struct device terms = {.name = names[identity == NEW_NAMES ? logins : 0],
+                                 .expiry_s = identity == DURABLE_NAME ? DEVICES_HOUR_S : 0,
+                                 .is_fresh = identity != DURABLE_NAME,
+                                 .has_will = true};
+    uint32_t device = devices_hello(node, terms);
+    logins++;
+    devices_await(device, KIND_WELCOME);
+    EMIT(device, "status", "online", .delivery = 1, .retain = true);
+    devices_await(device, KIND_EMITTED);
+    return device;
+}
+
+static void run_story(const struct story *story)
+{
+    const char *expected = story->dies ? "offline" : "online";
+    uint32_t node = story->node;
+    char value[64];
+    devices_begin();
+    logins = 0;
+    devices_start(3);
+    for (uint32_t side = 0; side < 2; side++) {
+        subscribers[side] = devices_witness(side * CUT_NODE);
+        subscribers[2 + side] = devices_open(side * CUT_NODE, DURABLE(.name = side ? "a" : "b"));
+        SUBSCRIBE(subscribers[2 + side], "status", .delivery = 1);
+    }
+    uint32_t device = connect_device(node, story->identity);
+    watch(1000);
+    cluster_cut_off(CUT_NODE);
+    watch(SIDE_MS);
+    if (story->action != STAYS) {
+        cluster_disconnect(device);
+        node = story->action == CHANGES_SIDES ? CUT_NODE - node : node;
+        device = connect_device(node, story->identity);
+    }
+    watch(SIDE_MS);
+    cluster_heal(CUT_NODE);
+    for (int i = 0; i < 300 && devices_closed(device) == 0; i++)
+        watch(100);
+    bool must_reconnect = devices_closed(device) != 0 && !story->dies;
+    if (must_reconnect || story->dies)
+        cluster_disconnect(device);
+    watch(1000); /* the delay of common clients */
+    if (must_reconnect)
+        (void)connect_device(node, story->identity);
+    watch(10000);
+    cr_assert_eq(pubsub_fetch(emitters_open(1), "status", value), 1);
+    cr_expect_str_eq(value, expected, "story %u: %s", story->number, value);
+    for (size_t i = 0; i < 4; i++)
+        cr_expect_str_eq(last_values[i], expected, "story %u, subscriber %zu", story->number, i);
+    cluster_end();
+}
+
+Test(partitioned_wills, leave_the_true_status)
+{
+    enum { STORIES = 2 * ACTIONS * IDENTITIES * 2 };
+    for (unsigned i = 0; i < STORIES; i++)
+        run_story(&(struct story){.number = i,
+                                  .node = i % 2 * CUT_NODE,
+                                  .action = (enum action)(i / 2 % ACTIONS),
+                                  .identity = (enum identity)(i / 2 / ACTIONS % IDENTITIES),
+                                  .dies = i >= STORIES / 2});
+}
