@@ -393,6 +393,11 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     struct recipient *recipient = recipient_find(emitter, session);
     if (recipient == NULL)
         return ERROR_UNHANDLED;
+    /* After a stall, the sender may have sent this message to another copy of the session, which
+     * has passed it to another member. No merge could undo that, so it must confirm it first. */
+    if (target->group != 0 && session->is_durable && emitter->may_lack_logins != NULL &&
+        emitter->may_lack_logins(emitter->owner))
+        recipient->is_refusing = true;
     if (recipient_is_frozen(recipient) || recipient->is_refusing) {
         recipient->has_refused = true;
         return ERROR_MOVED;

@@ -5,7 +5,8 @@
 
 enum {
     REVIEW_MS = 200, /* above the round trip of most clients, so distance does not count as load */
-    /* Fewer may be messages whose handler has failed, and which are never acknowledged. */
+    /* Fewer may be messages whose handler has failed, and which are never acknowledged. They count
+     * only while the client has sent nothing since its last delivery, because it may be frozen. */
     OVERDUE_MIN = 8,
 };
 
@@ -16,7 +17,8 @@ static bool is_behind(const struct recipient *recipient)
     uint64_t reviewed = recipient->load.position;
     if (send_queue_lag_ms(&recipient->session->outbound) >= REVIEW_MS)
         return true;
-    if (inbox->count >= recipient_window(recipient))
+    bool is_silent = recipient->session->last_seen_ns < recipient->progress_ns;
+    if (inbox->count >= recipient_window(recipient) || (is_silent && inbox->count > 0))
         return inbox->first < reviewed;
     return inbox->count >= inbox->next - reviewed + OVERDUE_MIN;
 }

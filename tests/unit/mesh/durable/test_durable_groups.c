@@ -1,4 +1,6 @@
 /* test_durable_groups.c - durable members of groups, whose inboxes are replicated. */
+#include <string.h>
+
 #include "mesh/core.h"
 #include "mesh/emit/marks.h"
 #include "mesh/emit/state.h"
@@ -156,4 +158,71 @@ Test(durable_groups, with_a_majority_a_retry_does_not_rely_on_the_first_node)
     cluster_wait_ms(2500);
     cr_assert_eq(cluster_letters(move_and_crash(device, true), KIND_EMITTED), 1);
     EXPECT_VALUES(member, "1");
+}
+
+/* The messages wait in the frozen node's socket. Meanwhile their sender repeats them to the node
+ * that has adopted the member, which passes them to another member. */
+Test(durable_groups, a_node_that_thaws_delivers_nothing_that_another_member_has_received)
+{
+    devices_start(3);
+    uint32_t publisher = emitters_open(0), other = emitters_open(0);
+    uint32_t member = devices_open(2, DURABLE());
+    SUBSCRIBE(member, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    SUBSCRIBE(other, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    cluster_stop(2);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 1);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2, .key = 2);
+    cluster_wait_ms(15000);
+    EXPECT(publisher, "ok ok");
+    cr_assert_eq(cluster_letters(other, KIND_DELIVER), 2);
+    cluster_go_on(2, true);
+    cluster_wait_ms(10000);
+    cr_assert_eq(cluster_letters(other, KIND_DELIVER), 2);
+    EXPECT_VALUES(member, "");
+
+    emitters_ack(other, (struct emit_ack){.position = 1, .more = 1});
+    cluster_wait_ms(1000);
+    EMIT(publisher, "jobs/a", "3", .delivery = 2, .key = 3);
+    EMIT(publisher, "jobs/a", "4", .delivery = 2, .key = 4);
+    cluster_wait_ms(1000);
+    cr_assert_eq(strlen(devices_values(member)), 1, "it takes its turns again");
+}
+
+/* Nobody has declared the node dead, so the messages that it refuses must come again. */
+Test(durable_groups, a_short_stall_loses_none_of_their_messages)
+{
+    devices_start(3);
+    uint32_t publisher = emitters_open(0), member = devices_open(2, DURABLE());
+    SUBSCRIBE(member, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    cluster_stop(2);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 1);
+    cluster_wait_ms(1550);
+    cluster_go_on(2, true);
+    EMIT(publisher, "jobs/a", "2", .delivery = 2, .key = 2);
+    cluster_wait_ms(1000);
+    EXPECT(publisher, "ok ok");
+    EXPECT_VALUES(member, "1 2");
+}
+
+Test(durable_groups, a_silent_member_gets_no_further_messages_until_it_responds)
+{
+    devices_start(2);
+    uint32_t publisher = emitters_open(0), healthy = emitters_open(0);
+    uint32_t frozen = devices_open(1, DURABLE());
+    JOIN(frozen);
+    JOIN(healthy);
+    for (int round = 0; round < 2; round++) {
+        cluster_wait_ms(300);
+        for (int i = 0; i < 4; i++) {
+            devices_emit(publisher, 1, "1");
+            cluster_wait_ms(10);
+            emitters_ack(healthy, (struct emit_ack){0}); /* its handler fails, but it is alive */
+            cluster_wait_ms(1000);
+        }
+        cr_assert_eq(cluster_letters(frozen, KIND_DELIVER), 1);
+        cr_assert_eq(cluster_letters(healthy, KIND_DELIVER), 3);
+        cluster_forget(frozen);
+        cluster_forget(healthy);
+        emitters_ack(frozen, (struct emit_ack){.position = 1});
+    }
 }
