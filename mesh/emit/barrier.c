@@ -2,6 +2,7 @@
  * front of their lists, so the checks between inputs are amortized O(1). */
 #include "mesh/emit/barrier.h"
 
+#include "mesh/emit/recipient.h"
 #include "mesh/emit/retained.h"
 #include "mesh/emit/routing_pause.h"
 #include "mesh/topics/retained_values.h"
@@ -203,6 +204,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     if (fields.was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
     if (fields.was_dead || fields.was_absent) {
+        recipient_note_absence(emitter);
         topics_death_reported(emitter->env.topics, peer->instance);
         return ERROR_OK;
     }

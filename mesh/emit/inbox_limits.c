@@ -62,14 +62,18 @@ static void report_drop(struct emitter *emitter, const struct recipient *recipie
     client_events_log(emitter->env.sessions, session, NOTICE_INBOX_FULL, values, texts);
 }
 
-static void trace_drop(const struct emitter *emitter, const struct recipient *recipient,
-                       enum inbox_limit limit, const struct emit_message *message)
+/* Reports a dropped message to traces, and to the client if its connection can still continue. */
+static void report_message(struct emitter *emitter, struct recipient *recipient,
+                           enum inbox_limit limit, const struct emit_message *message)
 {
-    if (message != NULL)
-        client_events_dropped(emitter->env.sessions, recipient->session,
-                              (struct drop){.reason = DROP_INBOX_FULL,
-                                            .path = emit_message_path(message),
-                                            .limit = limit_names[limit]});
+    if (message == NULL)
+        return;
+    if (!recipient->session->is_durable || !recipient->session->is_connection_lost)
+        recipient_report_missed(emitter, recipient, emit_message_path(message), false);
+    client_events_dropped(emitter->env.sessions, recipient->session,
+                          (struct drop){.reason = DROP_INBOX_FULL,
+                                        .path = emit_message_path(message),
+                                        .limit = limit_names[limit]});
 }
 
 /* -- making space in one inbox -- */
@@ -165,7 +169,7 @@ static void drop_entry(struct emitter *emitter, struct recipient *recipient, enu
 {
     const struct inbox_entry *entry = inbox_at(&recipient->inbox, position);
     require(entry != NULL);
-    trace_drop(emitter, recipient, limit, entry->message);
+    report_message(emitter, recipient, limit, entry->message);
     if (is_removable(recipient, entry))
         recipient_settle(emitter, recipient, position);
     else
@@ -440,7 +444,7 @@ bool inbox_limits_admit(struct emitter *emitter, struct recipient *recipient,
         report_drop(emitter, recipient, limit, 1);
         if (!config_of(emitter)->inbox_drops_oldest || limit == LIMIT_SPAN ||
             (is_shared && freed + before < needed) || !drop_oldest(emitter, recipient, limit)) {
-            trace_drop(emitter, recipient, limit, message);
+            report_message(emitter, recipient, limit, message);
             return false;
         }
         count(emitter->env.context, COUNTER_emit_evicted);

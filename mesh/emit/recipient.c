@@ -32,13 +32,16 @@ enum {
     /* A session that fails over gets an empty inbox. Its positions begin above the old ones, which
      * late ACKs may still name. */
     EPOCH_POSITION_BITS = 36,
-    STALLED_MS = 1000,     /* a client that acknowledges nothing for this long may never do so */
-    SHARED_AT_ONCE = 2048, /* entries that recipient_share_backlog visits */
+    STALLED_MS = 1000,       /* a client that acknowledges nothing for this long may never do so */
+    SHARED_AT_ONCE = 2048,   /* entries that recipient_share_backlog visits */
+    ABSENCE_MS = 1000,       /* the members that return within this time cause one report */
+    REPORTED_AT_ONCE = 1024, /* subscriptions */
 };
 
 struct loss {
     struct list_node link;
-    uint64_t hash, count;
+    uint64_t hash;
+    uint64_t count; /* 0: unknown, and `path` is a selector */
     uint16_t bytes;
     uint8_t path[];
 };
@@ -153,9 +156,10 @@ void recipient_send(struct emitter *emitter, struct recipient *recipient, struct
         count(emitter->env.context, COUNTER_emit_delivered);
 }
 
-void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path)
+void recipient_report_missed(struct emitter *emitter, struct recipient *recipient, struct span path,
+                             bool is_selector)
 {
-    uint64_t hash = hash_fnv1a(HASH_FNV1A_SEED, path);
+    uint64_t hash = hash_fnv1a(HASH_FNV1A_SEED, path) + is_selector;
     struct loss *loss = EMIT_ITEM(recipient->losses.last, loss, link);
     while (loss != NULL &&
            (loss->hash != hash || !span_equal(span_of(loss->path, loss->bytes), path)))
@@ -169,12 +173,39 @@ void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, s
         memcpy(loss->path, path.data, path.bytes);
         list_append(&recipient->losses, &loss->link);
     }
-    loss->count++;
-    count(emitter->env.context, COUNTER_emit_dropped_queue);
-    recipient_note_drop(emitter, recipient, DROP_QUEUE_FULL, path);
+    loss->count += !is_selector;
     outbox_charge(emitter->env.context->outbox, 1 + recipient->losses.count / 32);
     if (recipient->wait == RECIPIENT_IDLE)
         set_wait(emitter, recipient, RECIPIENT_CONGESTED);
+}
+
+void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path)
+{
+    recipient_report_missed(emitter, recipient, path, false);
+    count(emitter->env.context, COUNTER_emit_dropped_queue);
+    recipient_note_drop(emitter, recipient, DROP_QUEUE_FULL, path);
+}
+
+/* Reports a possible loss to a slice of the subscriptions that publishers' nodes do not wait for. */
+static void report_absence(struct deadline *due)
+{
+    struct emitter *emitter = due->owner;
+    for (uint32_t i = 0; i < REPORTED_AT_ONCE; i++) {
+        const struct emit_subscription *subscription =
+            slots_next(&emitter->subscriptions.slots, &emitter->absence_cursor);
+        if (subscription == NULL)
+            return;
+        if (subscription->level > 0 && !subscription->recipient->session->is_durable)
+            recipient_report_missed(emitter, subscription->recipient,
+                                    emit_selector_text(subscription->selector), true);
+    }
+    emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, 1);
+}
+
+void recipient_note_absence(struct emitter *emitter)
+{
+    emitter->absence_cursor = 0;
+    emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, ABSENCE_MS);
 }
 
 /* Sends MISSED, and returns false if some remain. It may go a little beyond half of the queue,
@@ -190,7 +221,8 @@ static bool report_losses(struct emitter *emitter, struct recipient *recipient)
             queue->bytes >= queue->bytes_max / 8 * 7)
             return false;
         const struct topic_missed missed = {.path = span_of(loss->path, loss->bytes),
-                                            .count = loss->count};
+                                            .count = loss->count + (loss->count == 0),
+                                            .is_selector = loss->count == 0};
         const struct outgoing message = {
             .kind = KIND_MISSED, .schema = &topic_missed_schema, .fields = &missed};
         sessions_send(emitter->env.sessions, recipient->session, &message);

@@ -90,7 +90,16 @@ static inline void recipient_note_drop(const struct emitter *emitter,
                           (struct drop){.reason = reason, .path = path});
 }
 
-/* Counts a dropped level 0 message, which MISSED reports once the queue has space. */
+/* Sends MISSED once the queue has space: for one message of a path, or for an unknown number of a
+ * selector. */
+void recipient_report_missed(struct emitter *emitter, struct recipient *recipient, struct span path,
+                             bool is_selector);
+
+/* Records that a member has considered this node dead, and may have acknowledged messages without
+ * it. The subscriptions of level 1 and 2 of ordinary sessions then receive MISSED. */
+void recipient_note_absence(struct emitter *emitter);
+
+/* Counts and reports a dropped level 0 message. */
 void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path);
 
 /* Charges the inbox to the session's tenant. Call it after changing the inbox directly. */

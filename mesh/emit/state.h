@@ -37,7 +37,8 @@ enum emit_timer {
     EMIT_TIMER_SHRINK,    /* frees the rings of empty inboxes */
     EMIT_TIMER_REPLAY,
     EMIT_TIMER_BROADCASTS,
-    EMIT_TIMER_LOAD, /* reviews the members of groups */
+    EMIT_TIMER_ABSENCE, /* reports possible losses after this node was considered dead */
+    EMIT_TIMER_LOAD,    /* reviews the members of groups */
     EMIT_TIMERS
 };
 
@@ -499,6 +500,7 @@ struct emitter {
         uint32_t selector; /* the index of the one that the oldest has reached .. */
         uint32_t left;     /* .. and its subscriptions to visit; 0: it has not begun */
     } broadcasts;
+    uint32_t absence_cursor; /* the next subscription for EMIT_TIMER_ABSENCE */
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

@@ -242,7 +242,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (4, "instance", "uint", False, False, 18446744073709551615),
         (5, "n", "uint", False, False, 18446744073709551615),
         (6, "number", "uint", False, False, 18446744073709551615),
-        (7, "is_unknown", "bool", False, False, 0)],
+        (7, "is_unknown", "bool", False, False, 0),
+        (8, "is_selector", "bool", False, False, 0)],
     "topic_place": [
         (1, "path", "text", True, False, 1024),
         (2, "term", "uint", True, False, 18446744073709551615),

@@ -448,13 +448,14 @@ class Inbox:
             self._versions.forget(path)
 
     def missed(self, fields: dict[str, Any]) -> bool:
-        """Reports lost level 0 messages. Returns False for a MISSED about published messages."""
+        """Reports lost emitted messages. Returns False for a MISSED about published messages."""
         if ("term" in fields or "is_unknown" in fields or "count" not in fields or
                 not self._session.takes_emit):
             return False
         for consumer in [each for entry in self._matching(fields["path"])
                          for each in entry.consumers]:
-            consumer.feed.put(Update(fields["path"], missed=fields["count"], is_emitted=True), 0)
+            consumer.feed.put(Update(fields["path"], missed=fields["count"], is_emitted=True,
+                                     is_unknown=fields.get("is_selector", False)), 0)
         return True
 
     def _deliver(self, channel: Channel, message: Message) -> None:

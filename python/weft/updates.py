@@ -30,10 +30,10 @@ class Update:
     principal: str = ""
     session: SessionId | None = None
     # The number of messages lost before the next one; value is None. Only with `last`, or with
-    # `is_emitted` for level 0 messages and with `is_unknown`.
+    # `is_emitted` for messages that a slow client has lost and with `is_unknown`.
     missed: int = 0
     # `missed` is an estimate: the cluster lost the end of the path's history. With `is_emitted`,
-    # the session lost its inbox with its node, and `path` is the selector.
+    # the session's node was lost or cut off, and `path` is the selector.
     is_unknown: bool = False
     # From the other side of a partition, and older than one already delivered. Only with `late`.
     is_late: bool = False

@@ -304,12 +304,13 @@ export class Inbox {
         if (!this.#session.isMoving) this.#versions.forget(path);
     }
 
-    /** Reports lost level 0 messages. Returns false for a MISSED about published messages.
+    /** Reports lost emitted messages. Returns false for a MISSED about published messages.
      *  @param {Incoming} message */
-    missed({ fields: { path, count, term, is_unknown: isUnknown } }) {
+    missed({ fields: { path, count, term, is_unknown: isUnknown, is_selector: isSelector } }) {
         if (term || isUnknown || !count || !this.#session.takesEmit) return false;
+        const update = { path, missed: count, ...isSelector && { isUnknown: true } };
         for (const { then } of this.#matching(path, true).flatMap(entry => entry.consumers))
-            this.#wire.tell(then, undefined, { path, missed: count, isEmitted: true });
+            this.#wire.tell(then, undefined, { ...update, isEmitted: true });
         return true;
     }
 

@@ -315,6 +315,7 @@ export const TABLES = {
         '5 n uint',
         '6 number uint',
         '7 is_unknown bool',
+        '8 is_selector bool',
     ],
     topic_place: [
         '1 path! text 1024',

@@ -702,7 +702,7 @@ static void on_missed(struct weft_client *client, const struct message *message,
         return;
     if (decoded.term == 0 && decoded.number == 0 && client->emit_subscriptions.count > 0) {
         subscriptions_report_missed(client, decoded.path, decoded.count,
-                                    decoded.is_unknown); /* emitted ones */
+                                    decoded.is_selector); /* emitted ones */
         return;
     }
     struct search search = search_begin(all, decoded.path, seq, true);

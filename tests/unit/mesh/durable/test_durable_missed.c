@@ -1,0 +1,62 @@
+/* test_durable_missed.c - whatever keeps an acknowledged message from a connected subscriber of
+ * level 1 or 2, that subscriber receives either the message or MISSED. */
+#include "tests/unit/mesh/durable/devices.h"
+
+TestSuite(missed, .fini = cluster_end);
+
+enum obstacle { NONE, FREEZE, PARTITION, FULL_INBOX, EVICTION, OBSTACLES };
+enum subscriber { UNNAMED, NAMED, DURABLE_SESSION, SUBSCRIBERS };
+
+struct story {
+    enum obstacle obstacle;
+    enum subscriber subscriber;
+    uint8_t level;
+};
+
+static void run_story(const struct story *story)
+{
+    bool is_full = story->obstacle >= FULL_INBOX, is_durable = story->subscriber == DURABLE_SESSION;
+    devices_begin();
+    if (is_full)
+        cluster_nodes[2].config.inbox_messages = 2;
+    cluster_nodes[2].config.inbox_drops_oldest = story->obstacle == EVICTION;
+    devices_start(3);
+    const struct device terms = {.expiry_s = is_durable ? DEVICES_HOUR_S : 0,
+                                 .window = is_full ? 1 : 0};
+    uint32_t publisher = emitters_open(0);
+    uint32_t subscriber = story->subscriber == UNNAMED
+                              ? emitters_open_as(2, (struct client_hello){.window = terms.window})
+                              : devices_open(2, terms);
+    SUBSCRIBE(subscriber, "jobs/+", .delivery = story->level);
+    if (story->obstacle == FREEZE)
+        cluster_stop(2);
+    else if (story->obstacle == PARTITION)
+        cluster_cut_off(2);
+    cluster_wait_ms(15000);
+    for (uint64_t key = 1; key <= 3; key++)
+        EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = key);
+    cluster_wait_ms(1000);
+    cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), 3);
+    if (story->obstacle == FREEZE)
+        cluster_go_on(2, true);
+    else if (story->obstacle == PARTITION)
+        cluster_heal(2);
+    cluster_wait_ms(15000);
+    if (is_full) {
+        EXPECT(subscriber, story->level == 1 ? "jobs/a=1/1@1 jobs/a-1" : "jobs/a=1/2@1 jobs/a-1");
+    } else if (story->obstacle == NONE || is_durable) {
+        cr_assert_eq(cluster_letters(subscriber, KIND_MISSED), 0);
+        EXPECT_VALUES(subscriber, "1 1 1");
+    } else {
+        EXPECT(subscriber, "jobs/+-1");
+    }
+    cluster_end();
+}
+
+Test(missed, is_reported_for_each_loss)
+{
+    for (unsigned i = 0; i < OBSTACLES * SUBSCRIBERS * 2; i++)
+        run_story(&(struct story){.obstacle = (enum obstacle)(i / 2 % OBSTACLES),
+                                  .subscriber = (enum subscriber)(i / 2 / OBSTACLES),
+                                  .level = (uint8_t)(1 + i % 2)});
+}
