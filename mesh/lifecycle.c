@@ -110,7 +110,7 @@ static bool has_waited(const struct mesh *mesh)
 /* Returns whether this node has neither data nor evidence that its cluster has none. */
 static bool is_blank(const struct mesh *mesh)
 {
-    return !topics_has_met_serving_member(mesh->topics) && topics_count(mesh->topics) == 0 &&
+    return !topics_has_met_serving_member(mesh->topics) && topics_is_empty(mesh->topics) &&
            directory_session_count(mesh->directory) == 0 &&
            durable_is_empty(mesh->services->durable);
 }

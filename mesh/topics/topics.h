@@ -134,6 +134,7 @@ bool topics_are_synced(const struct topics *topics);
 /* Returns whether `writes.min_members` serve. Otherwise this node refuses writes. */
 bool topics_has_min_members(const struct topics *topics);
 
+bool topics_is_empty(const struct topics *topics); /* of values, messages and grants */
 uint32_t topics_count(const struct topics *topics);
 uint64_t topics_hash(const struct topics *topics);         /* equal topics, equal hashes */
 uint32_t topics_full_percent(const struct topics *topics); /* of the mesh's limit of topics */

@@ -159,6 +159,8 @@ static void message_merged(struct topics *topics, struct history *history, struc
         message->marks |= parts.is_uncounted ? HISTORY_UNCOUNTED : 0;
         history->has_amendments = true;
     }
+    if (!is_stub && message->log_writer->instance == topics->persist.writer)
+        history->awaits_rule = parts.last != 0 && !history->retains;
     message->number = parts.number;
     message->arrived_s = (uint32_t)(context->now_ns / SECOND_NS - age_s);
     history_store_link(topics, history, message);
@@ -243,12 +245,21 @@ static void refuse(struct topic_result *result, enum error code, const char *tex
     result->text = span_text(text);
 }
 
-static bool records_authors(const struct topics *topics, struct history *history, struct span path)
+/* Adds what the path's rule asks for. A rule of the shared configuration is not in the topics file,
+ * so the message itself records that it is retained; see `awaits_rule`. */
+static void apply_rule(const struct topics *topics, struct history *history,
+                       const struct topic_set *set, struct topic_parts *parts)
 {
-    const struct topic_rule *rule = history == NULL ? retention_rules_of_path(topics, path) : NULL;
+    const struct topic_rule *rule =
+        history == NULL ? retention_rules_of_path(topics, set->path) : NULL;
     if (history != NULL)
         history_store_refresh_rule(topics, history);
-    return history == NULL ? rule != NULL && rule->authors : history->authors;
+    parts->last =
+        topics->rules.configured > 0 && (history == NULL ? rule != NULL : history->retains);
+    if (history == NULL ? rule != NULL && rule->authors : history->authors) {
+        parts->principal = set->principal;
+        parts->session = set->asker;
+    }
 }
 
 /* Returns whether the SET may be published. If not, `result` is the answer. */
@@ -297,10 +308,7 @@ void history_merge_publish(struct topics *topics, const struct topic_set *set, s
     if (history != NULL)
         parts.number = history_number(history) + 1;
     topic_entry_identify(&parts, set);
-    if (records_authors(topics, history, set->path)) {
-        parts.principal = set->principal;
-        parts.session = set->asker;
-    }
+    apply_rule(topics, history, set, &parts);
     topic_merge_next_version(topics, continues_run(history) ? head : NULL, &entry);
     if (topic_merge_write_parts(topics, &entry, &parts) != ERROR_OK) {
         refuse(result, ERROR_LIMIT_REACHED, "the node has no memory for the message");

@@ -187,8 +187,9 @@ void history_store_refresh_rule(const struct topics *topics, struct history *his
     const struct topic_rule *rule = retention_rules_of_path(topics, history_path(history));
     bool retains = rule != NULL && (rule->last > 0 || rule->age_ms > 0);
     /* Until a node admits clients, rules and messages arrive in any order. */
-    if (retains && !history->retains && topics->histories.is_open)
+    if (retains && !history->retains && topics->histories.is_open && !history->awaits_rule)
         drop_unruled(topics, history);
+    history->awaits_rule = history->awaits_rule && rule == NULL;
     history->rule_number = topics->rules.number;
     history->retains = retains;
     history->last = !history->retains ? 1
@@ -198,11 +199,12 @@ void history_store_refresh_rule(const struct topics *topics, struct history *his
     history->authors = rule != NULL && rule->authors;
 }
 
-/* Logs arrive in any order, both at a joiner and at a node that has served apart from the
- * others. */
+/* Logs arrive in any order, both at a joiner and at a node that has served apart from the others.
+ * The shared configuration is complete only when the node admits clients. */
 static bool may_lack_rule(const struct topics *topics, const struct history *history)
 {
-    return !sequencer_map_is_synced(topics) || (!history->retains && topics->sequencers.gained_all);
+    return !sequencer_map_is_synced(topics) || history->awaits_rule ||
+           (!history->retains && (topics->sequencers.gained_all || !topics->histories.is_open));
 }
 
 /* Returns whether the oldest message must stay beyond the rule's count: it is undelivered, or this

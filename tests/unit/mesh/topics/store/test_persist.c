@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tests/unit/mesh/topics/pubsub.h"
+#include "mesh/core.h"
+#include "mesh/topics/topics.h"
+#include "tests/unit/mesh/topics/messages.h"
 
 static uint8_t room[MESH_PERSIST_BYTES_MAX];
 
@@ -263,4 +265,61 @@ Test(persist, a_serving_node_recognizes_its_cluster_by_the_age_alone)
     remove_and_forget("gone");
     serve_alone_and_join(span_of(room, bytes));
     cr_assert_eq(count_at_node_0("gone"), 0);
+}
+
+/* ---- rules of the shared configuration, which has a file of its own ---- */
+
+static void configure_rule(uint32_t node, uint32_t count)
+{
+    const struct topic_rule rule = {.selector = span_text("chat/**"), .last = 5};
+    topics_configure_retention(cluster_nodes[node].mesh->topics, &rule, count);
+    cluster_wait_ms(10000);
+}
+
+/* Returns the file of a stopped node, which has messages with and without a rule. */
+static struct span stop_with_messages(void)
+{
+    cluster_start(0);
+    clients[0] = cluster_open(0, NULL, NULL);
+    configure_rule(0, 1);
+    publish_at(0, "chat/7", "abc");
+    publish_at(0, "chat/8", "d");
+    publish_at(0, "other", "xyz");
+    size_t bytes = save_all(0);
+    cluster_end();
+    keep_topics();
+    return span_of(room, bytes);
+}
+
+Test(persist, histories_outlast_a_start_without_their_rule)
+{
+    start_with(0, stop_with_messages());
+    clients[0] = cluster_open(0, NULL, NULL);
+    cluster_wait_ms(60000);
+    expect_history("chat/7", "");
+    size_t bytes = save_all(0);
+    cluster_end();
+    keep_topics();
+    start_with(0, span_of(room, bytes));
+    clients[0] = cluster_open(0, NULL, NULL);
+    cluster_wait_ms(60000);
+    configure_rule(0, 1);
+    expect_history("chat/7", "abc");
+    expect_history("chat/8", "d");
+    cr_assert_eq(keep_last(clients[0], "other", 5), ERROR_OK);
+    expect_history("other", "");
+
+    configure_rule(0, 0);
+    configure_rule(0, 1);
+    expect_history("chat/7", "");
+}
+
+Test(persist, a_strict_node_that_has_only_messages_serves_alone)
+{
+    struct span file = stop_with_messages();
+    cluster_nodes[0].config.expect = 3;
+    cluster_nodes[0].config.expects_strictly = true;
+    cluster_nodes[0].config.topics_wait_ms = 1000;
+    start_with(0, file);
+    cr_assert(cluster_heard(0, NOTICE_READY));
 }
