@@ -365,9 +365,9 @@ static enum error entry_apply(struct directory_shard *shard, const struct direct
 enum error directory_shard_apply(struct directory_shard *shard, const struct directory_entry *entry)
 {
     enum error error = entry_apply(shard, entry);
-    bool affects_presence = entry->type == OWNERSHIP_SESSION_CLAIMED ||
-                            entry->type == OWNERSHIP_SESSION_CLOSED ||
-                            entry->handler_kind == OWNERSHIP_KIND_ROOM;
+    bool affects_presence =
+        entry->type == OWNERSHIP_SESSION_CLAIMED || entry->type == OWNERSHIP_SESSION_STATE ||
+        entry->type == OWNERSHIP_SESSION_CLOSED || entry->handler_kind == OWNERSHIP_KIND_ROOM;
     if (affects_presence && shard->visibility != SHARD_STAGED)
         presence_entries_evaluate(&shard->directory->entries, entry->session);
     return error;

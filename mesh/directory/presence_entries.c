@@ -7,6 +7,7 @@
 #include "mesh/directory/presence_entries.h"
 
 #include "mesh/directory/directory_takeovers.h"
+#include "proto/command.h"
 
 enum {
     EVALUATED_AT_ONCE = 512, /* entries in a millisecond: some 200 us */
@@ -121,6 +122,11 @@ static bool hold_entry(struct presence_entries *entries, struct presence_entry *
     return true;
 }
 
+static bool is_held(struct presence_entries *entries, struct presence_entry *presence)
+{
+    return hold_entry(entries, presence) && entries->context->now_ns < presence->until_ns;
+}
+
 static bool is_at_host(const struct presence_entry *presence, const struct directory_shard *host)
 {
     return presence->handler->shard == host && presence->state != ROOM_MOVED;
@@ -149,18 +155,35 @@ static bool evaluate_entry(struct presence_entries *entries, struct presence_ent
     if (is_at_host(presence, host)) {
         /* A named session may have been adopted only for its will, and then been replaced by its
          * client's next session, which is about to enter the room. */
-        if (presence->is_outdated && entries->context->now_ns < presence->until_ns)
-            return presence->counts;
+        presence->is_outdated = presence->is_outdated && shard->visibility == SHARD_LOST;
+        if (presence->is_outdated)
+            return presence->counts && is_held(entries, presence);
         presence->until_ns = 0;
-        return presence->state == ROOM_HERE && host->is_present && !presence->is_outdated;
+        return presence->state == ROOM_HERE && host->is_present;
     }
     /* If a later host ends the session, it is over, and not back at this node. */
     struct session_id session = presence->handler->session;
     presence->is_outdated = host != NULL && shard->visibility == SHARD_LOST &&
                             directory_shard_session(host, session).claim >
                                 directory_shard_session(shard, session).claim;
-    return presence->counts && !has_arrived(presence, first, host) &&
-           hold_entry(entries, presence) && entries->context->now_ns < presence->until_ns;
+    if (!presence->counts || has_arrived(presence, first, host))
+        return false;
+    /* An adoption says nothing about the client, which may take longer to notice a lost machine. */
+    if (presence->is_outdated && directory_shard_session(host, session).state != SESSION_ACTIVE) {
+        presence->until_ns = 0;
+        return shard->is_present;
+    }
+    return is_held(entries, presence);
+}
+
+void presence_entries_replaced(struct presence_entries *entries, struct session_id session)
+{
+    const struct handler *handler = handler_index_first(&entries->directory->handlers, session);
+    for (; handler != NULL; handler = handler_index_next_of_session(handler)) {
+        struct presence_entry *presence = presence_of(handler);
+        if (presence != NULL && presence->counts && handler->shard->visibility == SHARD_LOST)
+            presence->is_outdated = hold_entry(entries, presence);
+    }
 }
 
 void presence_entries_evaluate(struct presence_entries *entries, struct session_id session)

@@ -11,6 +11,7 @@
  *   the session's host reports HERE  counts while the host is alive or in its grace period
  *   another node has the session     counts for ENTRIES_MOVE_MS, or until that node has an entry
  *   now, or will soon                for the room too
+ *   it was adopted without a client  counts during the lost host's grace period
  *   anything else                    does not count
  *
  * Memory: MEMORY_DIRECTORY. If that runs out, a moving session may leave its rooms and come
@@ -68,6 +69,10 @@ bool presence_entries_ended(struct presence_entries *entries, struct handler *ha
 /* Reevaluates whether the session's entries count. Call it after each change of the session or its
  * entries. O(1) for sessions without registrations. */
 void presence_entries_evaluate(struct presence_entries *entries, struct session_id session);
+
+/* Lets the entries that a lost node has for a session expire, because its client has opened another
+ * session under the same name. */
+void presence_entries_replaced(struct presence_entries *entries, struct session_id session);
 
 /* Reevaluates all sessions of a shard, incrementally. */
 void presence_entries_shard_changed(struct presence_entries *entries,

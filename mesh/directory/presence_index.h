@@ -63,7 +63,7 @@ struct presence_entry {
     bool counts;
     /* Used by presence_entries.c: */
     uint8_t state;     /* enum room_state or later */
-    bool is_outdated;  /* its node was lost, and another one has had the session since */
+    bool is_outdated;  /* its node was lost, and another one has had or replaced the session */
     uint64_t until_ns; /* it counts until then, though its session has moved; 0: it has not */
 };
 

@@ -3,6 +3,7 @@
  * time (shared_clock.h) at which the window ends. */
 #include "mesh/emit/lost_hosts.h"
 
+#include "mesh/directory/presence_entries.h"
 #include "mesh/emit/hints.h"
 #include "mesh/emit/session_names.h"
 #include "mesh/service_base/lost_nodes.h"
@@ -422,13 +423,15 @@ struct session_id lost_hosts_note_name(struct emitter *emitter, const struct han
         return replaced;
     if (!live.name.is_served)
         note_continued(emitter, live.session, live.name.base_epoch);
-    if (emitter->lost.hosts.count == 0)
+    if (emitter->lost.hosts.count == 0 && directory_rooms(emitter->env.directory)->entries == 0)
         return replaced;
     for (const struct handler *other = directory_first_name(emitter->env.directory, live.key);
          other != NULL; other = handler_index_next_name(other)) {
         const struct listed_name lost = session_names_decode(other);
         struct lost_host *host = lost_hosts_find(emitter, lost.instance);
         enum session_fate fate = compare_names(emitter, &live, &lost);
+        if (live.name.number > lost.name.number && !session_id_equal(live.session, lost.session))
+            presence_entries_replaced(directory_entries(emitter->env.directory), lost.session);
         /* A session that was continued and has ended there leaves nothing to inherit. */
         if (host == NULL || !lost.name.is_durable ||
             (fate == FATE_REPLACED && get_fate(host, lost.session) != FATE_UNREACHABLE))

@@ -108,7 +108,7 @@ bool topics_next_owner(const struct topics *topics, uint32_t *cursor, struct ses
 
 enum topic_owner_state { TOPIC_OWNER_PRESENT, TOPIC_OWNER_NODE_LOST, TOPIC_OWNER_GONE };
 void topics_update_owner(struct topics *topics, struct session_id session,
-                         enum topic_owner_state state);
+                         enum topic_owner_state state, uint32_t epoch);
 
 /* Resumes work that the last input unblocked. Called between inputs. */
 void topics_advance(struct topics *topics);

@@ -102,12 +102,16 @@ void topic_owners_release(struct topics *topics, struct topic_owner *owner)
 }
 
 bool topic_owners_update(struct topics *topics, struct topic_owner *owner,
-                         enum topic_owner_state state)
+                         enum topic_owner_state state, uint32_t epoch)
 {
     uint64_t now_ns = topics->context->now_ns;
     uint64_t resume_ns = topics->context->config->session_reconnect_ms * MS_NS;
     bool was_gone = owner->is_gone;
     schedule_check(topics);
+    /* A lost node still lists a session that has failed over, and then ended on its next host. */
+    if (state == TOPIC_OWNER_NODE_LOST && epoch < owner->epoch)
+        state = TOPIC_OWNER_GONE;
+    owner->epoch = state == TOPIC_OWNER_PRESENT ? epoch : owner->epoch;
     if (state == TOPIC_OWNER_PRESENT)
         owner->missing_ns = 0;
     else if (owner->missing_ns == 0)
