@@ -373,7 +373,7 @@ static bool dismiss_offer(struct durable *durable, struct named *named, struct n
     if (offer == DURABLE_NO_OFFER || is_needed)
         return false;
     const struct durable_record record = state_codec_record(durable, named);
-    if (session_id_equal(hosted->id, named->id))
+    if (merge_continues(durable, hosted, named))
         merge_overrides(durable, hosted->session, &record);
     /* The orphan is part of a quorum until this copy has its own. Its node repeats the offer. */
     if (durable->quorum.replicas == 0 ||

@@ -409,8 +409,7 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         marks_add_retry(marks, &durable->env.context->memory, replica->id.serial, 1);
     unite_subscriptions(durable, into, replica, &record);
     uint32_t epoch = record.epoch;
-    if (session_id_equal(into->id, replica->id))
-        merge_overrides(durable, into->session, &record);
+    merge_overrides(durable, into->session, &record);
     if (!durable->quorum.is_majority && session_id_equal(into->id, replica->id) &&
         epoch == into->host.name.base_epoch && into->host.name.base_version != 0 &&
         replica->version > into->host.name.base_version)

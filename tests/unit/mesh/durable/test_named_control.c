@@ -264,3 +264,22 @@ Test(named_control, the_later_change_wins_although_the_other_side_has_a_fast_clo
     cluster_wait_ms(20000);
     cr_assert_eq(count_matching(near, "site is 'south'"), 1);
 }
+
+/* The client's side has no copy, so it gets a new session there, into which the old one merges. */
+Test(named_control, a_change_outlasts_a_merge_into_a_substitute)
+{
+    cluster_nodes[2].config.copies_number = 0;
+    devices_start(3);
+    uint32_t controller = emitters_open(1), device = devices_subscriber(2, 1);
+    send_tag(controller, 1, NAMED(), SITE("north"));
+    cr_assert_eq(await_result(controller, 1).applied, 1);
+    cluster_disconnect(device);
+    cluster_cut_off(2);
+    cluster_wait_ms(20000);
+    (void)devices_open(0, DURABLE());
+    cr_assert_eq(count_matching(controller, "has site"), 0);
+    cluster_heal(2);
+    cluster_wait_ms(10000);
+    cr_assert_eq(count_matching(controller, "has $Name"), 1);
+    cr_assert_eq(count_matching(controller, "has site"), 1);
+}
