@@ -24,6 +24,7 @@
 #include "mesh/emit/session_routes.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/sessions/session_terms.h"
 #include "mesh/topics/read/pushed_subscriptions.h"
 
 void handover_replace(struct durable *durable, struct named *named)
@@ -198,6 +199,13 @@ static enum handover_verdict lose(struct durable *durable, struct named *named,
 {
     struct hosted_part *host = &named->host;
     bool is_same = session_id_equal(winner->session, named->id);
+    /* A winner that has adopted the session from here takes this copy's end for proof that the will
+     * was dealt with. This copy therefore stays until the winner has done that (DURABLE_OUSTED). */
+    if (is_same && host->life == HOST_ENDING && winner->name.number == host->name.number &&
+        winner->name.base_host == durable->env.context->instance &&
+        named->session->terms->has_will && !host->is_will_out &&
+        !host_state_is_frozen(durable, named))
+        return VERDICT_WAITS;
     /* The client is connected to the winner, so this copy's will would overwrite what it has
      * published there. So would the retries of this copy's retained writes. */
     will_drop(durable, named);

@@ -104,3 +104,32 @@ Test(partitioned_wills, leave_the_true_status)
                                   .identity = (enum identity)(i / 2 / ACTIONS % IDENTITIES),
                                   .dies = i >= STORIES / 2});
 }
+
+/* The adopter of a dead client's session is cut off during the will's grace period, so that its
+ * replica adopts the session too. Wherever in that period they meet again, one must emit the will. */
+Test(partitioned_wills, are_emitted_if_two_adopters_meet)
+{
+    for (unsigned i = 0; i < 12; i++) {
+        const struct device terms = {.expiry_s = i % 2 * DEVICES_HOUR_S, .has_will = true};
+        char value[64];
+        devices_begin();
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+            cluster_nodes[node].config.will_grace_ms = 15000;
+            cluster_nodes[node].config.min_members = i / 2 % 2 * 2;
+        }
+        devices_start(3);
+        (void)devices_open(2, terms);
+        cluster_crash(2);
+        devices_await_adoption(1);
+        devices_restart(2, 0);
+        devices_await_replicas();
+        uint32_t adopter = cluster_count(0, COUNTER_sessions_adopted) == 1 ? 0 : 1;
+        cluster_cut_off(adopter);
+        cluster_wait_ms(6000 + i / 4 * 4000);
+        cluster_heal(adopter);
+        cluster_wait_ms(40000);
+        cr_expect_eq(pubsub_fetch(emitters_open(2), "status", value), 1, "story %u", i);
+        cr_expect_eq(devices_total(COUNTER_wills_emitted), 1, "story %u", i);
+        cluster_end();
+    }
+}
