@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "daemon/http/api_admin.h"
+#include "daemon/http/http_context.h"
 
 #define IDLE_NS (300 * CLOCK_S_NS)
 #define RETRY_NS (200 * CLOCK_MS_NS)
@@ -226,9 +227,15 @@ static void drop_cluster_key(struct api_request *call)
     call->message.of.set.key = (struct span){0};
 }
 
+static uint32_t count_members(const struct api_request *call)
+{
+    return call->session->sessions->io->http->stats->mesh.members[MEMBER_ALIVE];
+}
+
 void api_sessions_send(struct api_request *call)
 {
     if (call->cluster_key[0] != '\0') {
+        call->members = count_members(call);
         call->wait_end_ns = clock_now_ns() + WRITE_RETRIES_NS;
         call->message.of.set.key = span_text(call->cluster_key);
         if (message_bytes(&call->message) > call->session->sessions->io->message_bytes_max)
@@ -275,8 +282,12 @@ static struct api_request *find_call(struct api_session *session, uint64_t corre
     return NULL;
 }
 
+/* A node that has lost most of its members may be cut off from the caller too. A retry would then
+ * run for nobody, and later supersede what the other side has acknowledged meanwhile. */
 static bool should_retry(const struct api_request *call, enum error code)
 {
+    if (2 * count_members(call) < call->members)
+        return false;
     bool is_temporary = call->cluster_key[0] != '\0'
                             ? code == ERROR_CLUSTER_REPARTITION || code == ERROR_OUTCOME_UNKNOWN
                             : code == ERROR_NO_HANDLER || code == ERROR_UNHANDLED;

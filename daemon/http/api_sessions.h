@@ -50,6 +50,7 @@ struct api_request {
     uint64_t wait_end_ns; /* until then a request waits for a handler, or a write is retried */
     /* Of a write whose Idempotency-Key holds on all nodes; otherwise empty. */
     char cluster_key[2 * API_CLUSTER_KEY_BYTES + 1]; /* a second hash: a guest's address */
+    uint32_t members;                                /* that were alive at its first attempt */
     bool is_uncertain;       /* an earlier attempt of that write may have been executed */
     struct api_batch *batch; /* if the call is a batch; see api_batch.h */
     /* See idempotency.h: */

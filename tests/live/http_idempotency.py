@@ -89,6 +89,27 @@ def a_keyed_write_survives_the_loss_of_its_sequencer(mesh):
         check_history(a, path, path)
 
 
+def a_node_that_is_cut_off_does_not_retry_alone(mesh):
+    a, b = two(mesh, *ALLOW)
+    c = start(mesh, "c", *OPEN, *ALLOW, seeds=[a])
+    mesh.wait_agreed(a, b, c)
+    keep(a, b, c)
+    outlast_cold_start()
+    wait_until(lambda: 'weft_members{state="alive"} 3' in ask(a, "/metrics")[1], "a reports all")
+    paths = [f"chat/{i}" for i in range(32)]  # b and c order some of them
+    for node in (b, c):
+        node.signal(signal.SIGSTOP)
+    results = [meanwhile(lambda path=path: write(a, ADA, path, path=path)) for path in paths]
+    mesh.wait_members(a, {"a": "alive", "b": "dead", "c": "dead"})
+    failed = [path for path, result in zip(paths, results) if result()[0] != 200]
+    check(failed, "the writes that b and c order fail")
+    for path in failed:
+        check(write(a, ADA, path, path=path)[0] == 200, "a caller that still reaches a can retry")
+        check_history(a, path, path)
+    b.kill()
+    c.kill()
+
+
 def readiness_needs_min_members(mesh):
     words = [*OPEN, "--set", "writes.min_members=2"]
     a, b = two(mesh, *words)
@@ -105,4 +126,5 @@ if __name__ == "__main__":
                a_refused_write_can_be_repeated,
                guests_have_keys_per_address,
                a_keyed_write_survives_the_loss_of_its_sequencer,
+               a_node_that_is_cut_off_does_not_retry_alone,
                readiness_needs_min_members])
