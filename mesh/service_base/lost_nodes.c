@@ -387,6 +387,16 @@ uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance)
     return left_ms < UINT32_MAX ? left_ms : UINT32_MAX;
 }
 
+uint32_t lost_nodes_count_silent(const struct service_env *env)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
+        const struct lost_node *lost = &env->lost_nodes->all[i];
+        count += !lost->is_vacated && lost_nodes_is_expected(env, lost);
+    }
+    return count;
+}
+
 bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns)
 {
     for (uint32_t i = 0; i < env->lost_nodes->count; i++) {

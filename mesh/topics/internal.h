@@ -107,9 +107,10 @@ struct topic_owner {
     struct session_id session;
     uint32_t topics; /* reference count */
     uint32_t slot;
-    uint32_t epoch;      /* in which it was last seen on a live node */
-    bool is_gone;        /* it has ended, and its topics are to be removed */
-    bool is_inherited;   /* may belong to a node that was lost before this one synchronized */
+    uint32_t epoch; /* in which it was last seen on a live node */
+    bool is_gone;   /* it has ended, and its topics are to be removed */
+    bool
+        is_inherited; /* may belong to a node that this one has not reached, or lost as a minority */
     uint64_t missing_ns; /* when the directory lost it, or its node was lost; 0: neither */
 };
 

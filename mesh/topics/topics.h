@@ -107,8 +107,11 @@ bool topics_has_owned(const struct topics *topics, const struct session *session
 bool topics_next_owner(const struct topics *topics, uint32_t *cursor, struct session_id *session);
 
 enum topic_owner_state { TOPIC_OWNER_PRESENT, TOPIC_OWNER_NODE_LOST, TOPIC_OWNER_GONE };
+
+/* With is_minority, more nodes are silently absent than are members. This node is then probably the
+ * one that is cut off, and keeps the topics of their sessions. */
 void topics_update_owner(struct topics *topics, struct session_id session,
-                         enum topic_owner_state state, uint32_t epoch);
+                         enum topic_owner_state state, uint32_t epoch, bool is_minority);
 
 /* Resumes work that the last input unblocked. Called between inputs. */
 void topics_advance(struct topics *topics);

@@ -102,7 +102,7 @@ void topic_owners_release(struct topics *topics, struct topic_owner *owner)
 }
 
 bool topic_owners_update(struct topics *topics, struct topic_owner *owner,
-                         enum topic_owner_state state, uint32_t epoch)
+                         enum topic_owner_state state, uint32_t epoch, bool is_minority)
 {
     uint64_t now_ns = topics->context->now_ns;
     uint64_t resume_ns = topics->context->config->session_reconnect_ms * MS_NS;
@@ -116,7 +116,10 @@ bool topic_owners_update(struct topics *topics, struct topic_owner *owner,
         owner->missing_ns = 0;
     else if (owner->missing_ns == 0)
         owner->missing_ns = now_ns;
-    owner->is_inherited = owner->is_inherited && state == TOPIC_OWNER_GONE;
+    owner->is_inherited = state == TOPIC_OWNER_GONE ? owner->is_inherited
+                                                    : state == TOPIC_OWNER_NODE_LOST && is_minority;
+    if (owner->is_inherited && is_minority)
+        owner->missing_ns = 0;
     bool may_return = state == TOPIC_OWNER_NODE_LOST || owner->is_inherited;
     owner->is_gone = owner->missing_ns != 0 &&
                      now_ns - owner->missing_ns >= (may_return ? resume_ns : MISSING_NS);

@@ -26,7 +26,7 @@ struct topic_owner *topic_owners_find(const struct topics *topics, struct sessio
 
 /* Records the result of a directory lookup. Returns true if the session has just ended. */
 bool topic_owners_update(struct topics *topics, struct topic_owner *owner,
-                         enum topic_owner_state state, uint32_t epoch);
+                         enum topic_owner_state state, uint32_t epoch, bool is_minority);
 
 void topic_owners_check(const struct topics *topics);
 

@@ -89,3 +89,18 @@ Test(after_failover, the_topics_of_an_unnamed_session_end_with_it)
     returners_move(&client, 1);
     expect_removal_with(client.connection);
 }
+
+Test(after_failover, a_node_that_is_cut_off_keeps_the_topics_of_the_others_sessions)
+{
+    returners_cluster(3, 1);
+    uint32_t client = emitters_open(1);
+    own_topic(client);
+    cluster_cut_off(2);
+    for (int s = 0; s < 400; s++) {
+        emitters_ack(client, (struct emit_ack){0});
+        cluster_wait_ms(1000);
+    }
+    cluster_heal(2);
+    cluster_wait_ms(20000);
+    expect_removal_with(client);
+}

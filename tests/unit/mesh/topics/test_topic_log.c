@@ -319,11 +319,11 @@ Test(topic_log, whose_sessions_end_all_the_time_keep_no_topic)
         write_topic('a', i, 0);
     for (uint32_t i = 1; i <= SESSIONS; i++) {
         write_topic('z', i, i);
-        topics_update_owner(topics, (struct session_id){PEER, i}, TOPIC_OWNER_GONE, 0);
+        topics_update_owner(topics, (struct session_id){PEER, i}, TOPIC_OWNER_GONE, 0, false);
     }
     context.now_ns += 2000 * MS_NS;
     for (uint32_t i = 1; i <= SESSIONS; i++) {
-        topics_update_owner(topics, (struct session_id){PEER, i}, TOPIC_OWNER_GONE, 0);
+        topics_update_owner(topics, (struct session_id){PEER, i}, TOPIC_OWNER_GONE, 0, false);
         orphans_on_timer(&topics->sequencers.sweep);
     }
     cr_assert_lt(topics_count(topics), OTHERS + SESSIONS);
