@@ -125,7 +125,9 @@ static void on_name_registered(void *self, const struct handler *handler)
     if (!name_index_parse(handler_index_path(handler), &key) ||
         schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
         return;
-    if (handler->shard->visibility == SHARD_LOST) /* a joiner is pulling it for hints */
+    /* A joiner pulls the shards of lost nodes for hints. They are staged until they are complete. */
+    if (handler->shard->visibility == SHARD_LOST ||
+        peers_find(durable->env.peers, entry.instance) == NULL)
         return;
     lost_reports_enable(&durable->env);
     orphan_review_name_seen(durable, &key, &entry);

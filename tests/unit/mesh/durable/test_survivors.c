@@ -483,3 +483,38 @@ Test(file_survivors, an_adoption_in_the_same_epoch_of_another_host_proves_nothin
     cluster_wait_ms(RECOVERY_MS);
     EXPECT_VALUES(device, "1");
 }
+
+/* A node takes the session over and crashes with its file unchanged. The session continues from an
+ * older file. When the node restarts, it pulls the directory of its former process, whose entry does
+ * not prove that the running copy has all that its file has. */
+Test(file_survivors, an_adoption_by_a_lost_node_proves_nothing)
+{
+    cluster_nodes[1].config.copies_number = 0;
+    devices_start(2);
+    cluster_disconnect(devices_subscriber(0, 1));
+    cr_assert(cluster_disks_save(0));
+    devices_emit(emitters_open(0), 1, "1");
+    cr_assert(cluster_disks_save(1));
+    (void)devices_resume(1, DURABLE());
+    uint32_t other = devices_open(1, DURABLE(.name = "lost")); /* it needs hints */
+    for (int i = 0; i < 300; i++) { /* so many that the directory is pulled as a snapshot */
+        char selector[256];
+        (void)snprintf(selector, sizeof selector, "%0250d", i);
+        SUBSCRIBE(other, selector, .delivery = 1);
+        cluster_forget(other);
+    }
+    devices_restart(2, 0);
+    cluster_crash(0);
+    cluster_crash(1);
+    cluster_wait_ms(RECOVERY_MS);
+    cluster_disks_restore(0, 2);
+    cluster_wait_ms(RECOVERY_MS);
+    for (int i = 0; i < 10; i++)
+        cluster_disconnect(devices_resume(0, DURABLE()));
+    uint32_t device = devices_resume(2, DURABLE());
+    EXPECT_VALUES(device, "");
+
+    cluster_disks_restore(1, 2);
+    cluster_wait_ms(RECOVERY_MS);
+    EXPECT_VALUES(device, "1");
+}
