@@ -418,7 +418,8 @@ void publish_fence(struct emitter *emitter, struct session *session, const struc
     struct recipient *recipient = recipient_get(emitter, session);
     if (recipient == NULL)
         return;
-    recipient->fence = (uint16_t)code;
+    /* The messages behind the fence meet no limit, so they must not be logged as if they did. */
+    recipient->fence = (uint16_t)(code == ERROR_LIMIT_REACHED ? ERROR_NOT_READY : code);
     recipient->fenced_ns = emit_now_ns(emitter);
     recipient->fence_reply = session->outbound.queued_total;
 }
