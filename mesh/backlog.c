@@ -54,6 +54,7 @@ struct backlog_source {
     struct hashmap_key key;
     uint32_t number;
     enum backlog_stream stream;
+    bool has_progressed;                /* in its last turn */
     struct backlog_entry *first, *last; /* oldest first */
     size_t bytes;
     /* For a client without space for replies: its queue's send count, and when it last changed. */
@@ -138,22 +139,35 @@ bool backlog_may_wait(const struct mesh *mesh, const struct mesh_input *input, u
     return !must_flush_held(mesh) && mesh->context.now_ns - input->now_ns < max_ms * MS_NS;
 }
 
-/* Rate-limited input has its own memory share, so it never forces held messages to be flushed. */
+/* Returns until when a message may wait for its rate limit; 0: not at all. Such input has its own
+ * memory share, so it never forces held messages to be flushed. */
+static uint64_t rate_deadline_ns(const struct mesh *mesh, const struct mesh_input *input,
+                                 const struct session *session, const struct message *message)
+{
+    const struct backlog *backlog = &mesh->backlog;
+    const struct backlog_source *source = backlog->current;
+    if (backlog->work_max == UINT64_MAX ||
+        backlog->limited.bytes > mesh->context.memory.limit[MEMORY_QUEUES] / HELD_SHARE)
+        return 0;
+    /* The front end bounds a paced client's input. Once the connection is lost, waiting would only
+     * delay the will. */
+    if (rate_limits_is_paced(session, message) &&
+        (source == NULL || source->last->input.type != MESH_CONNECTION_LOST))
+        return UINT64_MAX;
+    return source == NULL || source->bytes <= BACKLOG_BYTES ? input->now_ns + RATE_WAIT_MS * MS_NS
+                                                            : 0;
+}
+
 static enum backlog_verdict check_rate_limits(struct mesh *mesh, const struct mesh_input *input,
                                               struct session *session,
                                               const struct message *message)
 {
-    struct backlog *backlog = &mesh->backlog;
-    const struct backlog_source *source = backlog->current;
-    bool can_wait =
-        backlog->work_max != UINT64_MAX &&
-        backlog->limited.bytes <= mesh->context.memory.limit[MEMORY_QUEUES] / HELD_SHARE &&
-        (source == NULL || source->bytes <= BACKLOG_BYTES);
-    switch (rate_limits_check(mesh->sessions, session, message, input->now_ns, can_wait)) {
+    uint64_t until_ns = rate_deadline_ns(mesh, input, session, message);
+    switch (rate_limits_check(mesh->sessions, session, message, until_ns)) {
     case RATE_ACCEPT:
         break;
     case RATE_WAIT:
-        backlog->is_limited = true;
+        mesh->backlog.is_limited = true;
         return BACKLOG_HOLD;
     case RATE_SPLIT:
         return BACKLOG_SPLIT;
@@ -454,10 +468,10 @@ static bool process_source(struct mesh *mesh, struct backlog_source *source)
         source_free(mesh, source);
         return true;
     }
-    bool is_held = outbox_work(outbox) < backlog->work_max, progressed = source->first != first;
-    queue_append(list_for(mesh, is_held), source);
+    source->has_progressed = source->first != first || first->read != read;
+    queue_append(list_for(mesh, outbox_work(outbox) < backlog->work_max), source);
     outbox_charge(outbox, POLL_WORK);
-    return progressed || first->read != read;
+    return source->has_progressed;
 }
 
 /* Serves a list round-robin up to work_max; with is_once, each source only once. Returns whether
@@ -487,8 +501,12 @@ void backlog_process(struct mesh *mesh)
     struct backlog *backlog = &mesh->backlog;
     uint64_t work = outbox_work(mesh->context.outbox);
     uint64_t work_max = backlog->timer_work + mesh->context.config->work_budget;
-    while (backlog->limited.first != NULL && mesh->context.now_ns >= backlog->limited_to_ns)
-        queue_append(&backlog->waiting, queue_pop(&backlog->limited));
+    /* Sessions that share a quota must take turns, because the first one may use all of it. */
+    while (backlog->limited.first != NULL && mesh->context.now_ns >= backlog->limited_to_ns) {
+        struct backlog_source *source = queue_pop(&backlog->limited);
+        queue_append(source->has_progressed ? &backlog->limited : &backlog->waiting, source);
+        source->has_progressed = false;
+    }
     bool shares = backlog->held.first != NULL && work < work_max;
     (void)process_list(mesh, &backlog->waiting, shares ? (work + work_max) / 2 : work_max, false);
     backlog->is_ready = process_list(mesh, &backlog->held, work_max, true);

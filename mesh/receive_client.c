@@ -445,8 +445,7 @@ static struct session *split_pack(struct mesh *mesh, const struct mesh_input *in
 {
     struct message rest = *pack, first;
     while (session != NULL && pack_next(&rest, KIND_REQUEST, &first)) {
-        bool is_accepted =
-            rate_limits_check(mesh->sessions, session, &first, input->now_ns, false) == RATE_ACCEPT;
+        bool is_accepted = rate_limits_check(mesh->sessions, session, &first, 0) == RATE_ACCEPT;
         session = is_accepted ? process_message(mesh, session, input->connection, &first)
                               : reject_over_limit(mesh, session, input->connection, &first);
     }

@@ -31,7 +31,7 @@ struct mqtt_client {
     struct core_link link; /* must be first; it opens with the first frame */
     struct mqtt_session *session;
     struct mqtt_thread *thread;
-    uint64_t input_ns; /* when the client last sent something, or reading resumed */
+    uint64_t input_ns; /* of the client's last input, the last reply, or the end of a pause */
     uint32_t unread_bytes;
     bool is_websocket, is_paused, is_counted, is_congested, is_watching, is_login_slow;
     struct list *slot; /* NULL: it has no keepalive */
@@ -234,10 +234,15 @@ static void on_core_output(struct core_link *link)
     struct mqtt_client *client = (struct mqtt_client *)link;
     while (link->waiting.first != NULL && !stream_is_blocked(link->stream)) {
         struct link_frame *frame = link_frame_dequeue(&link->waiting);
+        uint32_t acknowledged = client->session->replies.first;
         if (client->is_watching)
             refresh_stats(client->thread);
         mqtt_session_from_core(client->session, link_frame_bytes(frame),
                                frame->payload != NULL ? frame->payload->id : 0);
+        /* MQTT.js sends no PINGREQ while it receives acknowledgments, and a rate limit can spread
+         * those of one burst over more than its keepalive. */
+        if (client->session->replies.first != acknowledged)
+            client->input_ns = clock_now_ns();
         core_link_consumed(link, frame->bytes);
         link_frame_free(frame);
         if (!finish_call(client))

@@ -20,6 +20,7 @@
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/sessions/rate_limits.h"
 
 /* -- callbacks of lower layers -- */
 
@@ -271,7 +272,7 @@ bool emitter_reports_rejection(struct emitter *emitter, struct session *session,
     count(emitter->env.context, COUNTER_emit_refused);
     if (schema_decode(&emit_schema, message->fields, &emit) != ERROR_OK)
         return true;
-    publish_fence(emitter, session, &emit, ERROR_LIMIT_REACHED);
+    publish_fence(emitter, session, &emit, rate_limits_error(session, message));
     return (message->flags & MESSAGE_WANTS_ANSWER) != 0 || emit.delivery > 0 ||
            window_may_report(emitter, recipient_get(emitter, session));
 }

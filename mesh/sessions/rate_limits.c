@@ -10,6 +10,7 @@
 
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
+#include "mesh/sessions/transport_traits.h"
 #include "proto/kind.h"
 #include "proto/pack.h"
 
@@ -137,8 +138,14 @@ static void log_over_limit(const struct sessions *sessions, struct session *sess
                       (struct span[3]){principal, address, strbuf_span(&why)});
 }
 
+bool rate_limits_is_paced(const struct session *session, const struct message *message)
+{
+    return (message->flags & MESSAGE_WANTS_ANSWER) != 0 &&
+           transport_traits_of(session->transport)->closes_after_refusal;
+}
+
 enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *session,
-                                    const struct message *message, uint64_t since_ns, bool can_wait)
+                                    const struct message *message, uint64_t until_ns)
 {
     struct context *context = sessions->context;
     struct session_rate *rate = &session->rate;
@@ -160,9 +167,8 @@ enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *s
         log_over_limit(sessions, session, stricter, bytes_ns > calls_ns);
     /* A session with handlers is not delayed, because other clients wait for its responses. After
      * an import, however, even a client far below its limit would have its first calls rejected. */
-    if (is_over && is_limited && can_wait &&
-        (!session->has_served || context_now_s(context) < rate->refilling_to_s) &&
-        ready_ns <= since_ns + RATE_WAIT_MS * MS_NS)
+    if (is_over && is_limited && ready_ns <= until_ns &&
+        (!session->has_served || context_now_s(context) < rate->refilling_to_s))
         return RATE_WAIT;
     if (is_over && demand.calls > 1)
         return RATE_SPLIT;
@@ -177,6 +183,11 @@ enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *s
     count(context, COUNTER_calls_over_limit);
     context->counters[COUNTER_quota_refusals] += is_limited && stricter == shared;
     return is_limited ? RATE_REJECT : RATE_ACCEPT;
+}
+
+enum error rate_limits_error(const struct session *session, const struct message *message)
+{
+    return rate_limits_is_paced(session, message) ? ERROR_NOT_READY : ERROR_LIMIT_REACHED;
 }
 
 void rate_limits_reject(struct sessions *sessions, struct session *session,
@@ -201,7 +212,7 @@ void rate_limits_reject(struct sessions *sessions, struct session *session,
     strbuf_add_number(&text, left_ms);
     strbuf_add(&text, " ms");
     const struct client_error error = {
-        .code = ERROR_LIMIT_REACHED,
+        .code = rate_limits_error(session, message),
         .text = strbuf_span(&text),
         .retry_after_ms = left_ms < UINT32_MAX ? (uint32_t)left_ms : UINT32_MAX,
     };

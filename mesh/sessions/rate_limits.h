@@ -1,6 +1,7 @@
 /* rate_limits.h - per-session rate limiting (GCRA) with a one-second burst.
  *
  *     enforced       a message over the limit waits up to a second, then gets LIMIT_REACHED
+ *     MQTT           one that its client awaits waits as long as the connection lasts
  *     count only     every message is accepted
  *
  * A message is accepted as soon as any byte allowance is left, so one of any size eventually passes
@@ -53,13 +54,20 @@ static inline void rate_limits_advance(struct session_rate *rate, uint32_t secon
  * nodes. */
 void rate_limits_on_import(const struct sessions *sessions, struct session *session);
 
-/* Checks a message that arrived at since_ns, and charges it if it is accepted. Rejects a message
- * that exceeds the limit and cannot be delayed. */
-enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *session,
-                                    const struct message *message, uint64_t since_ns,
-                                    bool can_wait);
+/* Returns whether the message is delayed for any time instead of being rejected. MQTT clients never
+ * retry after a refusal, but a late acknowledgment slows them down. At QoS 0 it would not. */
+bool rate_limits_is_paced(const struct session *session, const struct message *message);
 
-/* Answers a rejected message with LIMIT_REACHED. */
+/* Checks a message, and charges it if it is accepted. Rejects a message that would have to be
+ * delayed beyond until_ns. */
+enum rate_verdict rate_limits_check(struct sessions *sessions, struct session *session,
+                                    const struct message *message, uint64_t until_ns);
+
+/* Returns the error for a rejected message: LIMIT_REACHED, or NOT_READY for a paced one. The front
+ * end then closes the connection, so that the client resends the message. */
+enum error rate_limits_error(const struct session *session, const struct message *message);
+
+/* Answers a rejected message with that error. */
 void rate_limits_reject(struct sessions *sessions, struct session *session,
                         const struct message *message);
 

@@ -239,7 +239,7 @@ def a_revoked_grant_withholds_queued_messages(mesh: Mesh) -> None:
     ada.ping()
 
 
-def a_rate_limit_slows_a_publisher_and_loses_nothing_acknowledged(mesh: Mesh) -> None:
+def a_rate_limit_slows_a_publisher_and_loses_nothing(mesh: Mesh) -> None:
     [a] = cluster(mesh, 1, *configure(mesh, ["anonymous", "allow"], {"*": ["*"]}, **{
         "sessions.calls_per_second": 20, "limits": {"operator": {"calls_per_second": 0}}}))
     reader, device, begun = connect(a), connect(a, user="device"), time.monotonic()
@@ -249,10 +249,15 @@ def a_rate_limit_slows_a_publisher_and_loses_nothing_acknowledged(mesh: Mesh) ->
         device.publish("t", payload)
     check(time.monotonic() - begun >= 1.4, "20 at once, then 20 per second")
     expect_messages(reader, reader, payloads)
-    device.send(b"".join(publish_packet(V5, "t", b"%d" % id, 1, id) for id in range(1, 51)))
-    codes = {id: device.expect(PUBACK, id).code for id in range(1, 51)}
-    check(set(codes.values()) <= {0, 0x97}, f"accepted, or over the quota: {codes}")
-    expect_messages(reader, reader, [b"%d" % id for id, code in codes.items() if code == 0])
+    for version, count in ((V3, 50), (V5, 100)):  # the second backlog outlasts the keepalive
+        client = connect(a, version=version, user="device", keepalive=2)
+        payloads = [b"%d" % id for id in range(1, count + 1)]
+        client.send(b"".join(publish_packet(version, "t", id, 1, int(id)) for id in payloads) +
+                    packet(PINGREQ))
+        replies = [(got.kind, got.code) for _ in range(count + 1) if (got := client.receive())]
+        check(replies.count((PUBACK, 0)) == count, f"all are accepted: {replies}")
+        check(replies[-1][0] == PUBACK, "PINGRESP does not wait for them")
+        expect_messages(reader, reader, payloads)
 
 
 def operators_list_and_close_clients_on_all_nodes(mesh: Mesh) -> None:
@@ -417,7 +422,7 @@ run_tests([passwords_and_tokens_authenticate, disconnect_gives_the_reason,
            tls_carries_mqtt_and_client_certificates, websockets_carry_packets_in_any_framing,
            permissions_apply_to_publishing_subscribing_and_wills,
            a_revoked_grant_withholds_queued_messages,
-           a_rate_limit_slows_a_publisher_and_loses_nothing_acknowledged,
+           a_rate_limit_slows_a_publisher_and_loses_nothing,
            operators_list_and_close_clients_on_all_nodes, topics_are_shared_with_native_clients,
            a_single_node_restarts_from_its_file, limits_affect_only_the_client_that_exceeds_them],
           loads=[a_new_subscriber_receives_100000_retained_messages,

@@ -1,15 +1,15 @@
-/* test_durable_refusals.c - the order of an MQTT publisher's messages after a refusal. */
+/* test_durable_refusals.c - limits and refusals cost an MQTT publisher no message and no order. */
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(refusals, .init = devices_begin, .fini = cluster_end);
 
 /* Opens the session that the front end would. */
-static uint32_t open_mqtt(uint32_t node, const char *environment)
+static uint32_t open_named(uint32_t node, const char *environment, const char *name)
 {
     const struct client_hello hello = {.version_min = 1,
                                        .version_max = 1,
                                        .closes_at_limit = strcmp(environment, "MQTT 5.0") != 0,
-                                       .name = span_text("source"),
+                                       .name = span_text(name),
                                        .expiry_s = DEVICES_HOUR_S};
     uint32_t client = cluster_connect(node);
     cluster_transport = MESH_TRANSPORT_MQTT;
@@ -20,41 +20,123 @@ static uint32_t open_mqtt(uint32_t node, const char *environment)
     return client;
 }
 
-/* "5" and "6" are refused. "7" is within the limit again. */
-static void exceed_the_rate_limit(uint32_t publisher)
+static uint32_t open_mqtt(uint32_t node, const char *environment)
 {
-    cluster_wait_ms(1000);
-    for (char value[] = "1"; value[0] <= '6'; value[0]++)
-        EMIT(publisher, "jobs/a", value, .delivery = 1);
-    cluster_wait_ms(1500);
-    EMIT(publisher, "jobs/a", "7", .delivery = 1);
-    cluster_wait_ms(1500);
+    return open_named(node, environment, "source");
 }
 
-Test(refusals, nothing_overtakes_a_message_over_the_rate_limit_that_mqtt_3_will_resend)
+static const char *const versions[] = {"MQTT 3.1.1", "MQTT 5.0"};
+
+/* Publishes one message for each character. Like the front end, it wants answers above level 0. */
+static void publish_each(uint32_t client, const char *values, uint8_t level)
 {
-    cluster_nodes[0].config.rate.calls = 2;
-    devices_start(2);
-    uint32_t device = devices_subscriber(1, 1), publisher = open_mqtt(0, "MQTT 3.1.1");
-    exceed_the_rate_limit(publisher);
-    cr_assert_eq(cluster_letters(publisher, KIND_ERROR), 3);
-    cluster_disconnect(publisher);
-    publisher = open_mqtt(0, "MQTT 3.1.1");
-    for (char value[] = "5"; value[0] <= '7'; value[0]++)
-        devices_emit(publisher, 1, value);
-    EXPECT_VALUES(device, "1 2 3 4 5 6 7");
+    for (; *values != '\0'; values++) {
+        const struct emit emit = {.path = span_text("jobs/a"),
+                                  .type = VALUE_STRING,
+                                  .delivery = level,
+                                  .key = level == 2 ? (uint8_t)*values : 0};
+        uint8_t frame[128];
+        struct writer writer;
+        writer_init(&writer, frame, sizeof frame);
+        envelope_encode(&(struct envelope){.version = 1, .channel = CHANNEL_CLIENT}, &writer);
+        message_encode(&emit_schema, &emit, KIND_EMIT, level > 0 ? MESSAGE_WANTS_ANSWER : 0,
+                       (uint8_t)*values, 1, &writer);
+        writer_u8(&writer, (uint8_t)*values);
+        cluster_say_bytes(client, frame, sizeof frame - writer.left);
+    }
 }
 
-Test(refusals, mqtt_5_continues_after_a_message_over_the_rate_limit)
+/* Each kind of limit admits about two of those messages per second. */
+static void limit_node_0(unsigned kind)
 {
-    cluster_nodes[0].config.rate.calls = 2;
+    static const struct mesh_quota quota = {"*", "", {.calls = 2}};
+    struct mesh_config *config = &cluster_nodes[0].config;
+    config->rate = (struct mesh_rate){.calls = kind == 0 ? 2 : 0, .bytes = kind == 1 ? 64 : 0};
+    config->quotas = &quota;
+    config->quotas_count = kind == 2;
+}
+
+Test(refusals, every_rate_limit_only_delays_what_an_mqtt_client_awaits)
+{
+    for (unsigned i = 0; i < 3 * 2 * 2; i++) {
+        limit_node_0(i / 4);
+        devices_start(2);
+        uint32_t device = devices_subscriber(1, 1), publisher = open_mqtt(0, versions[i % 2]);
+        publish_each(publisher, "123456789", (uint8_t)(1 + i / 2 % 2));
+        cluster_wait_ms(1500);
+        cr_assert_lt(cluster_letters(publisher, KIND_EMITTED), 7, "case %u is limited", i);
+        cluster_wait_ms(6000);
+        cr_assert_eq(cluster_letters(publisher, KIND_EMITTED), 9, "case %u", i);
+        EXPECT_VALUES(device, "1 2 3 4 5 6 7 8 9");
+        cr_assert(cluster_heard(0, NOTICE_OVER_LIMIT) && !cluster_heard(0, NOTICE_LIMIT_REACHED));
+        cluster_end();
+        devices_begin();
+    }
+}
+
+/* Its publisher awaits nothing, so the delay would grow without bound. */
+Test(refusals, qos_0_waits_for_the_rate_limit_only_for_a_second)
+{
+    limit_node_0(0);
     devices_start(2);
-    uint32_t device = devices_subscriber(1, 1);
-    cluster_disconnect(open_mqtt(0, "MQTT 3.1.1")); /* the current connection's version counts */
-    uint32_t publisher = open_mqtt(0, "MQTT 5.0");
-    exceed_the_rate_limit(publisher);
-    cr_assert_eq(cluster_letters(publisher, KIND_ERROR), 2);
+    uint32_t device = devices_subscriber(1, 1), publisher = open_mqtt(0, "MQTT 5.0");
+    publish_each(publisher, "123456", 0);
+    cluster_wait_ms(1500);
+    publish_each(publisher, "7", 1);
+    cluster_wait_ms(1500);
     EXPECT_VALUES(device, "1 2 3 4 7");
+}
+
+/* "7" would be within the limit again, but the client will resend "5" and "6". */
+Test(refusals, the_backlog_of_a_lost_connection_ends_at_once_and_nothing_overtakes_it)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        limit_node_0(0);
+        devices_start(2);
+        uint32_t device = devices_subscriber(1, 1), publisher = open_mqtt(0, versions[i]);
+        publish_each(publisher, "123456", 1);
+        cluster_wait_ms(1100);
+        publish_each(publisher, "7", 1);
+        cluster_disconnect(publisher);
+        cluster_wait_ms(600);
+        cr_assert_eq(cluster_count(0, COUNTER_sessions_offline), 1);
+        EXPECT_VALUES(device, "1 2 3 4");
+        cr_assert_not(cluster_heard(0, NOTICE_LIMIT_REACHED));
+        publish_each(open_mqtt(0, versions[i]), "567", 1);
+        cluster_wait_ms(2000);
+        EXPECT_VALUES(device, "5 6 7");
+        cluster_end();
+        devices_begin();
+    }
+}
+
+Test(refusals, without_memory_for_the_delay_an_mqtt_5_client_is_made_to_resend)
+{
+    static char large[64 * 1024];
+    struct client_error error;
+    memset(large, 'x', sizeof large - 1);
+    limit_node_0(0);
+    cluster_nodes[0].config.queue_memory_max = 16 * 1024 * 1024;
+    devices_start(1);
+    uint32_t other = emitters_open(0), publisher = open_mqtt(0, "MQTT 5.0");
+    for (int i = 0; i < 20; i++)
+        EMIT(other, "other", large, .delivery = 0);
+    publish_each(publisher, "123", 1);
+    const struct message *refusal = cluster_find(publisher, KIND_ERROR, '3');
+    cr_assert_not_null(refusal);
+    cr_assert_eq(schema_decode(&client_error_schema, refusal->fields, &error), ERROR_OK);
+    cr_assert(emit_refusal_closes(error.code, false));
+}
+
+Test(refusals, the_backlog_of_one_session_does_not_starve_the_others_of_its_tenant)
+{
+    limit_node_0(2);
+    devices_start(1);
+    uint32_t busy = open_mqtt(0, "MQTT 5.0"), other = open_named(0, "MQTT 5.0", "other");
+    publish_each(busy, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", 1);
+    publish_each(other, "12", 1);
+    cluster_wait_ms(4000);
+    cr_assert_eq(cluster_letters(other, KIND_EMITTED), 2);
 }
 
 Test(refusals, nothing_overtakes_a_message_beyond_the_window_that_mqtt_3_will_resend)
@@ -74,6 +156,7 @@ Test(refusals, nothing_overtakes_a_message_beyond_the_window_that_mqtt_3_will_re
     cluster_release();
     cluster_wait_ms(1000);
     EXPECT_VALUES(reader, "1 2");
+    cr_assert_eq(cluster_count(0, COUNTER_limit_refusals), 1, "only the first one met a limit");
 }
 
 Test(refusals, nothing_overtakes_a_retry_that_the_window_of_the_next_node_cannot_take)
