@@ -341,8 +341,7 @@ static inline const char *mesh_denial_text(uint64_t denial)
       "minute for each tenant and limit.", "")                                                     \
     /* texts: principal, path; values: id */                                                       \
     X(RETAIN_FAILED, warn, "retain-failed", "principal path session name address",                 \
-      "A retained message was delivered but not stored, so the path keeps its previous value. At " \
-      "most once per minute for each tenant.",                                                     \
+      "A retained message was delivered but not stored. At most once per minute for each tenant.", \
       "remove topics, or raise memory.topics, topics.max or topics.quotas")           \
     /* texts: prefix; values: bytes, bytes_max */                                                  \
     X(PREFIX_FULL, warn, "prefix-full", "prefix bytes bytes_max",                                  \

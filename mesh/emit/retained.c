@@ -117,8 +117,16 @@ void retained_written(struct emitter *emitter, uint64_t token, enum error code)
 {
     struct retained_path *path = slots_get(&emitter->retained.paths, (uint32_t)token);
     require(path != NULL && path->written != NULL);
-    path->code = code;
-    if (is_transient(code) && emit_now_ns(emitter) < path->written->deadline_ns) {
+    struct window_entry *entry = path->written;
+    path->code = entry->is_unstored && !is_transient(code) ? ERROR_LIMIT_REACHED : code;
+    if (code == ERROR_LIMIT_REACHED && entry->may_be_unstored && entry->may_modify &&
+        !entry->is_unstored) {
+        /* Nobody will retry, so the previous value would pass for current forever. It is removed
+         * instead, unless the publisher could not create the topic again. */
+        entry->is_unstored = true;
+        path->written = NULL;
+        list_append(&emitter->retained.due, &path->link);
+    } else if (is_transient(code) && emit_now_ns(emitter) < entry->deadline_ns) {
         path->written = NULL;
         list_append(&emitter->retained.failed, &path->link);
         emit_wake_in(emitter, EMIT_TIMER_RETAINED, allow_retries, RETRY_MS);
@@ -200,7 +208,7 @@ static void start_write(struct emitter *emitter, struct retained_path *path)
         path->written = NULL;
         list_append(&emitter->retained.failed, &path->link);
         emit_wake_in(emitter, EMIT_TIMER_RETAINED, allow_retries, 1);
-    } else if (fields.clears) {
+    } else if (fields.clears || entry->is_unstored) {
         retained_values_remove(emitter->env.topics, fields.path, path->number);
     } else {
         retained_values_write(emitter->env.topics, &value, entry->may_modify, path->number);

@@ -94,6 +94,8 @@ def full_topic_store(mesh):
     watcher.subscribe("t/beta/#")
     check(retain(sensor, "t/beta/smoke", b"ok") is None, "a stored value has no Reason String")
     check(watcher.message().payload == b"ok", "it is delivered")
+    retain(sensor, "t/beta/status", b"online")
+    check(watcher.message().payload == b"online", "so is the value that a will outdates")
     _tenants.fill_store(a)
     before = mesh.counters(a)["emit_retain_failed"]
     sensor.publish("t/beta/smoke", alarm, 0, retain=True)
@@ -106,6 +108,9 @@ def full_topic_store(mesh):
     check([watcher.message().payload for _ in range(7)] == [alarm] * 7, "all are delivered")
     wait_until(lambda: mesh.counters(a)["emit_retain_failed"] == before + 7, "all are counted")
     a.wait_log(r"retain-failed .*principal=bob path=t/beta/")
+    for path in ("t/beta/smoke", "t/beta/status"):
+        wait_until(lambda: path not in mesh.ctl(b, "topic", "ls", "t/**")[0],
+                   f"the outdated value of {path} is removed")
     check("not_retained" in mesh.ctl(a, "trace", "--past", "--topic", "t/beta/#")[0], "and traced")
 
     mesh.ctl(a, "topic", "emit", "--retain", "t/beta/native", alarm.decode(), code=1)
