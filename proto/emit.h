@@ -18,6 +18,9 @@ enum {
 
 #define EMIT_TTL_MS_MAX (UINT64_C(1000) * 3600 * 24 * 3653) /* 10 years */
 
+/* Where a mosquitto bridge retains its state. These are ordinary paths, also for MQTT clients. */
+#define EMIT_BRIDGE_STATES "$SYS/broker/connection/+/state"
+
 enum emit_level { EMIT_AT_MOST_ONCE, EMIT_AT_LEAST_ONCE, EMIT_EXACTLY_ONCE, EMIT_LEVELS };
 
 /* KIND_EMIT, answered by EMITTED or ERROR. Body: the value. */

@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "proto/emit.h"
 #include "proto/path.h"
 #include "proto/request.h"
 #include "proto/selector.h"
@@ -295,6 +296,7 @@ static bool add_entry(struct acl *acl, const char *user, const char *permission,
 static const char *grant_rule(struct acl *acl, const struct rule *rule, const char *user)
 {
     static const char full[] = "the permissions have reached a node's limits";
+    static const char bridges[] = "$SYS/broker/connection/";
     char filter[FILTER_BYTES], selector[FILTER_BYTES];
     bool reads = (rule->access & ACCESS_READ) != 0, writes = (rule->access & ACCESS_WRITE) != 0;
     const struct rule *deny = find_denial(acl, rule, user);
@@ -311,10 +313,13 @@ static const char *grant_rule(struct acl *acl, const struct rule *rule, const ch
         return why;
     if (has_control_character(selector) || (user != NULL && has_control_character(user)))
         return "the topic or user name contains a control character";
-    if (reads && (strcmp(filter, "$SYS/#") == 0 || strcmp(filter, "$SYS/broker/#") == 0))
-        return add_entry(acl, user, "view_stats", "") ? NULL : full;
-    if (strncmp(filter, "$SYS", 4) == 0)
+    if (strcmp(filter, "$SYS/#") == 0 || strcmp(filter, "$SYS/broker/#") == 0) {
+        if (reads && !add_entry(acl, user, "view_stats", ""))
+            return full;
+        (void)snprintf(selector, sizeof selector, EMIT_BRIDGE_STATES);
+    } else if (strncmp(filter, "$SYS", 4) == 0 && strncmp(filter, bridges, strlen(bridges)) != 0) {
         return "$SYS is read-only, and view_stats would permit all of $SYS/broker/#";
+    }
     if (strncmp(filter, "$share", 6) == 0)
         return "a shared subscription is checked against its topic, without $share/GROUP/";
     bool fits = (!reads || add_entry(acl, user, "read:", selector)) &&

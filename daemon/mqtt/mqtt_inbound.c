@@ -184,7 +184,7 @@ static void refuse_publish(struct mqtt_session *session, const struct mqtt_publi
     const char *why = "the properties exceed 32 KiB, or 3 KiB if retained, or the message "
                       "messages.max_bytes";
     if (reason == MQTT_NOT_AUTHORIZED)
-        why = "clients may not publish under $SYS";
+        why = "clients may not publish under $SYS, except to " EMIT_BRIDGE_STATES;
     else if (reason == MQTT_TOPIC_NAME_INVALID)
         why = "a topic name exceeds 1,024 bytes, or 255 per level";
     report_rejection(session, reason, span_text(why));
@@ -219,7 +219,7 @@ static void emit_publish(struct mqtt_session *session, const struct mqtt_publish
     emit.key = publish->qos == 2 ? publish->id : 0;
     if (result == MQTT_TOPIC_TOO_LONG)
         reason = MQTT_TOPIC_NAME_INVALID;
-    else if (mqtt_topic_is_system(emit.path))
+    else if (mqtt_topic_is_read_only(emit.path))
         reason = MQTT_NOT_AUTHORIZED;
     else if (reason == MQTT_SUCCESS && !mqtt_output_to_core(session, &message))
         reason = MQTT_QUOTA_EXCEEDED;

@@ -36,8 +36,8 @@ static bool encode_will(struct mqtt_session *session, const struct mqtt_publish 
     enum mqtt_reason reason = mqtt_message_to_emit(will, session->settings.detects_types,
                                                    &session->context->scratch, &emit);
     enum mqtt_topic_result result = mqtt_topic_to_path(will->topic, &buffer, &emit.path);
-    /* mosquitto's bridges have a will under $SYS. Like any that is not permitted, it is dropped. */
-    if (reason == MQTT_SUCCESS && result == MQTT_TOPIC_OK && !mqtt_topic_is_system(emit.path))
+    /* A will on a read-only topic is dropped, like any that is not permitted. */
+    if (reason == MQTT_SUCCESS && result == MQTT_TOPIC_OK && !mqtt_topic_is_read_only(emit.path))
         schema_group_encode(&emit_schema, &emit, writer);
     if (result == MQTT_TOPIC_INVALID || reason == MQTT_PROTOCOL_ERROR)
         mqtt_output_fail(session, MQTT_PROTOCOL_ERROR,

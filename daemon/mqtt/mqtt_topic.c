@@ -1,5 +1,6 @@
 #include "daemon/mqtt/mqtt_topic.h"
 
+#include "proto/emit.h"
 #include "proto/path.h"
 #include "proto/selector.h"
 
@@ -128,4 +129,9 @@ bool mqtt_topic_matches(struct span selector, struct span path)
 bool mqtt_topic_is_system(struct span path)
 {
     return path.bytes > 0 && path.data[0] == '$' && path_is_at_or_above(span_text("$SYS"), path);
+}
+
+bool mqtt_topic_is_read_only(struct span path)
+{
+    return mqtt_topic_is_system(path) && !selector_matches(span_text(EMIT_BRIDGE_STATES), path);
 }

@@ -35,4 +35,7 @@ bool mqtt_topic_matches(struct span selector, struct span path);
 /* Returns whether a path's or selector's first segment is `$SYS`. */
 bool mqtt_topic_is_system(struct span path);
 
+/* Returns whether no client may publish to a path: it is under `$SYS`, and no bridge's state. */
+bool mqtt_topic_is_read_only(struct span path);
+
 #endif

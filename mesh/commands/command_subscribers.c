@@ -50,8 +50,7 @@ static enum permission find_permission(const struct session *session, struct spa
 {
     if (emit_is_system(path))
         return PERMISSION_VIEW_SESSION;
-    if (session->transport != MESH_TRANSPORT_MQTT ||
-        !selector_matches(span_text("$SYS/broker/**"), path))
+    if (session->transport != MESH_TRANSPORT_MQTT || !emit_is_reserved(path))
         return PERMISSION_READ_TOPIC;
     return permissions_allow_somewhere(&session->permissions, PERMISSION_VIEW_MESH)
                ? PERMISSION_VIEW_MESH

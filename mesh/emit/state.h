@@ -18,6 +18,7 @@
 #include "mesh/topics/index/subscription_index.h"
 #include "proto/emit_node.h"
 #include "proto/path.h"
+#include "proto/selector.h"
 
 /* Indexes of `emitter.timers`. */
 enum emit_timer {
@@ -639,11 +640,12 @@ static inline bool emit_is_system(struct span path)
 }
 
 /* Returns whether MQTT clients expect only nodes to write the path: it is among those events, or
- * among the statistics under $SYS/broker. */
+ * under $SYS/broker with the statistics, and is not the state of a bridge. */
 static inline bool emit_is_reserved(struct span path)
 {
     return path.data[0] == '$' &&
-           (emit_is_system(path) || path_is_at_or_above(span_text("$SYS/broker"), path));
+           (emit_is_system(path) || path_is_at_or_above(span_text("$SYS/broker"), path)) &&
+           !selector_matches(span_text(EMIT_BRIDGE_STATES), path);
 }
 
 static inline uint8_t emit_lower_level(uint8_t a, uint8_t b)

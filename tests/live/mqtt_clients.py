@@ -50,17 +50,24 @@ def mosquitto_tools_speak_all_three_versions(mesh: Mesh) -> None:
 
 def a_mosquitto_bridge_connects(mesh: Mesh) -> None:
     """Sends what a bridge does by default: its protocol flag, and a will and a state under $SYS."""
-    [a] = cluster(mesh, 1)
+    a, b = cluster(mesh, 2)
     state, bridge, local = "$SYS/broker/connection/edge/state", Client(a, V3), connect(a)
     hello = bytearray(connect_packet(V3, "edge", clean=False, will=Will(state, b"0", retain=True)))
     hello[8] |= 0x80
     bridge.send(hello)
     check(bridge.expect(CONNACK).code == 0, "the bridge is accepted")
     bridge.publish(state, b"1", retain=True)
+    monitor = connect(b)
+    monitor.subscribe("$SYS/broker/connection/#")
+    check(((got := monitor.message()).topic, got.payload) == (state, b"1"), f"it is up: {got}")
+    for other in ("edge", "edge/state/x", "edge/other", "a/b/state"):
+        check(local.try_publish(f"$SYS/broker/connection/{other}") == 0x87, f"{other} is refused")
     bridge.subscribe("t")
     bridge.publish("t", b"own")
     local.publish("t", b"other", retain=True)
     check(expect_messages(bridge, local, [b"other"])[0].retain, "no loop, and RETAIN is kept")
+    bridge.close()
+    check(((got := monitor.message()).topic, got.payload) == (state, b"0"), f"it is down: {got}")
 
 
 def paho_for_python_over_tcp_and_websocket(mesh: Mesh) -> None:

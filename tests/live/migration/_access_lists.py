@@ -13,6 +13,9 @@ ODD_USERS = ["b", "a/b", "x*", "x#s", "a b", "a+", "$app", "%c"]
 ODD_IDS = ["ada", "b", "a/b", "x*", "**", "$app", "%u"]
 LEVELS = ["a", "a", "b", "b", "+", "+", "", "ada", "x*", "$app", "a b", "%u", "$Principal"]
 VARIABLES = ["%u", "%u", "%u", "%c", "%c", "%c", "d-%u", "d-%c"]
+BRIDGES = "$SYS/broker/connection"
+SYSTEM = ["$SYS/#", "$SYS/broker/#", "$SYS/+/connection/#", f"{BRIDGES}/#", f"{BRIDGES}/+/state",
+          f"{BRIDGES}/%c/state", f"{BRIDGES}/ada/state"]
 ACCESS = ["read", "write", "readwrite"] * 3 + ["deny"]
 Rule = collections.namedtuple("Rule", "line user is_pattern access filter")
 
@@ -25,10 +28,13 @@ def generate(rng, users):
             is_pattern, access = rng.random() < 0.35, rng.choice(ACCESS)
             levels = rng.choices(LEVELS + VARIABLES * is_pattern, k=rng.randrange(4))
             text = "/".join(levels + ["#"] * rng.randrange(2)) or "#"
+            if rng.random() < 0.15:
+                text = rng.choice(SYSTEM)
             word = "" if access == "readwrite" and " " not in text and rng.randrange(2) else access
             lines.append(f"{'pattern' if is_pattern else 'topic'} {word} {text}")
             rules.append(Rule(len(lines), user, is_pattern, access, text))
-    return "\n".join(lines) + "\nuser root\ntopic #\ntopic $app/#\ntopic $sync\n", rules
+    lines += ["user root", "topic #", "topic $app/#", "topic $SYS/#", "topic $sync", ""]
+    return "\n".join(lines), rules
 
 
 def filter_of(rule, user, name):
@@ -45,8 +51,8 @@ def choose_topics(rng, rules, clients):
         text = text.replace("+", rng.choice(["a", "b", "", "$app"]))
         text = text.replace("/#", rng.choice(["", "/", "/a", "/b/a"])).replace("#", "b")
         topics.add(rng.choice([text, text, text, f"{text}/a", f"/{text}", text.strip("/")]))
-    return sorted(topic for topic in topics
-                  if topic and (topic[0] != "$" or topic.split("/")[0] == "$app"))
+    return [f"{BRIDGES}/ada/state", f"{BRIDGES}/c1/state", *sorted(
+        topic for topic in topics if topic and (topic[0] != "$" or topic.split("/")[0] == "$app"))]
 
 
 def observe(broker, clients, topics):
@@ -62,7 +68,7 @@ def observe(broker, clients, topics):
                                  for id, (kind, topic) in batch))
             permitted |= {(user, name, *what) for id, what in batch
                           if client.expect(PUBACK, id).code < 0x80}
-        client.try_subscribe([("#", 0), ("$app/#", 0)])
+        client.try_subscribe([("#", 0), ("$app/#", 0), (f"{BRIDGES}/#", 0)])
         for kind in ("read retained", "read"):
             if kind == "read":
                 root.publish_many([(topic, b"x") for topic in topics])

@@ -48,7 +48,7 @@ Test(mqtt_login, connack_announces_the_assigned_identifier_and_keepalive)
 Test(mqtt_login, a_will_under_sys_is_dropped)
 {
     struct client_hello hello;
-    peers_send("10 \"MQTT\" 84 2c 003c \"id\" \"$SYS/broker/connection/id/state\" \"0\"");
+    peers_send("10 \"MQTT\" 84 2c 003c \"id\" \"$SYS/broker/uptime\" \"0\"");
     (void)peers_take(KIND_HELLO, &client_hello_schema, &hello);
     cr_assert(hello.will.bytes == 0 && hello.will_value.bytes == 0);
 }
