@@ -212,6 +212,12 @@ int cmd_config_push(struct ctl *ctl)
 
 /* ---- config set ---- */
 
+static bool sets_password(const struct shared_line *line)
+{
+    return line->kind == SHARED_LINE_USER && line->proof.bytes > 0 &&
+           !span_equal(line->proof, span_text("="));
+}
+
 /* Checks a line's beginning, and that no hash was on the command line, where other users of the
  * machine can read it. */
 static int check_lines(const char *text, bool is_input)
@@ -228,12 +234,16 @@ static int check_lines(const char *text, bool is_input)
         if (line.kind == SHARED_LINE_UNKNOWN || line.name.bytes == 0)
             return output_error_usage("a line must be `role NAME ..`, `user NAME ..` or `key KEY "
                                       "..`; see `weftctl config set --help`");
-        if (!is_input && line.kind == SHARED_LINE_USER && line.proof.bytes > 0 &&
-            !span_equal(line.proof, span_text("=")))
+        if (!is_input && sets_password(&line)) {
+            /* Unless they follow a hash, the other words may belong to a password. */
+            struct span roles =
+                line.proof.data[0] == '$' && line.rest.bytes > 0 ? line.rest : span_text("ROLE,..");
             return output_error_usage(
                 "the user's name must be followed by = to keep the password. Pass a new one on "
-                "standard input: (printf 'user '; weftctl passwd %.*s) | weftctl config set -",
-                (int)line.name.bytes, line.name.data);
+                "standard input, with all of the user's roles: "
+                "(printf 'user '; weftctl passwd %.*s --role %.*s) | weftctl config set -",
+                (int)line.name.bytes, line.name.data, (int)roles.bytes, roles.data);
+        }
         is_present = true;
     }
     return is_present ? EXIT_COMPLETE
@@ -257,6 +267,22 @@ static char *join_words(const struct ctl *ctl)
     return normalized;
 }
 
+/* Warns of each user whose new password came without the roles that the old text had. */
+static void warn_lost_roles(const char *old, const char *lines)
+{
+    struct shared_line line = {.number = 0}, was = {.number = 0};
+    for (struct span rest = span_text(lines); shared_text_next(&rest, &line);) {
+        struct span before = span_text(sets_password(&line) && line.rest.bytes == 0 ? old : "");
+        while (shared_text_next(&before, &was)) {
+            if (was.kind == line.kind && span_equal(was.name, line.name) && was.rest.bytes > 0)
+                output_error_note("NOTE",
+                                  "the new line has no roles; to restore the user's previous ones, "
+                                  "run: weftctl config set '%.*s'",
+                                  (int)was.whole.bytes, was.whole.data);
+        }
+    }
+}
+
 /* Pulls the highest version, merges the lines and pushes it, retrying after a concurrent push.
  * During a conflict the other versions remain, and only removals take effect at once. */
 static int set_lines(struct ctl *ctl, const char *lines)
@@ -273,6 +299,8 @@ static int set_lines(struct ctl *ctl, const char *lines)
         struct config_change change = {.text = text, .base = &base, .typed = lines};
         code = text == NULL ? output_error_report("INTERNAL", "out of memory")
                             : config_exchange_push_text(ctl, &change, i < CONFIG_TRIES);
+        if (code == EXIT_COMPLETE || code == EXIT_PARTIAL)
+            warn_lost_roles(old, lines);
         free(text);
         free(old);
         config_exchange_clear(&pulled);

@@ -87,6 +87,19 @@ def hashes_are_taken_from_standard_input_alone(mesh):
     check("user ada =" in ctl(a, "config", "pull")[0], "it came in")
 
 
+def a_new_password_does_not_silently_remove_roles(mesh):
+    a = start(mesh, "a")
+    mesh.wait_ready(a)
+    with_roles, without = ("user " + hashed("ada", *words) for words in (["--role", "a,b"], []))
+    for line, roles in ((with_roles, "a,b"), (without, "ROLE,.."), ("user ada my word", "ROLE,..")):
+        _, said = ctl(a, "config", "set", line.strip(), code=2)
+        check(f"weftctl passwd ada --role {roles})" in said, f"the advice has the roles: {said}")
+    for line, warns in ((without, False), (with_roles, False), (with_roles, False), (without, True),
+                        (with_roles, False), ("user ada =", False)):
+        _, said = ctl(a, "config", "set", "-", text=line)
+        check(("'user ada = a,b'" in said) == warns, f"{line}{said}")
+
+
 # The same text as people save it.
 SAVED = (
     ("utf-8-sig", "\n"), ("utf-16", "\r\n"), ("utf-8", "\r\n"), ("utf-8", "\r"),
@@ -293,6 +306,7 @@ def a_node_that_is_away_is_named(mesh):
 if __name__ == "__main__":
     run_tests([a_first_text_is_pulled_edited_and_pushed, a_push_that_came_second_changes_nothing,
                users_come_and_go_everywhere, hashes_are_taken_from_standard_input_alone,
+               a_new_password_does_not_silently_remove_roles,
                files_may_come_from_any_editor, a_fault_is_named_with_its_line,
                a_nodes_files_are_imported, versions_that_conflict_are_decided,
                operators_who_are_locked_out_get_in_again, a_push_is_taken_back,
