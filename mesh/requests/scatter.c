@@ -11,7 +11,8 @@
  * `window` limits the outstanding sessions to what the caller's queue can hold, and does not
  * advance while the queue is half full. It starts small, and doubles with responses and with time,
  * up to a quarter of the queue's messages, and of its bytes by the largest response so far.
- * Unresponsive sessions therefore delay the others only if they fill the window.
+ * Unresponsive sessions therefore delay the others only if they fill the window. The windows of one
+ * caller's requests together stay within three quarters of its queue.
  *
  * (P1) for each node: sent = answered + failed + those without an outcome
  * (P2) the caller gets one SPREAD, then at most one PART per session, then one RESPONSE
@@ -370,12 +371,30 @@ static void wake_at(struct requests *requests, struct scatter *scatter, uint64_t
                     at_ns < scatter->ends_ns ? at_ns : scatter->ends_ns);
 }
 
-/* Returns the largest window that the queue allows: half of the share for parts. */
-static uint32_t window_max(const struct scatter *scatter, const struct send_queue *queue)
+/* Returns how much of one of the queue's limits a request may claim: half of the share for parts,
+ * and no more than is left of the share for requests. */
+static uint64_t claimable(size_t limit, uint64_t claimed)
 {
-    uint64_t by_bytes =
-        send_queue_share(queue->bytes_max, QUEUE_FOR_DEFERRABLE) / 2 / scatter->largest_bytes;
-    uint64_t by_messages = send_queue_share(queue->messages_max, QUEUE_FOR_DEFERRABLE) / 2;
+    uint64_t own = send_queue_share(limit, QUEUE_FOR_DEFERRABLE) / 2;
+    uint64_t all = send_queue_share(limit, QUEUE_FOR_REQUESTS);
+    return claimed + own <= all ? own : claimed < all ? all - claimed : 0;
+}
+
+/* Returns the largest window that the queue allows beside the caller's other requests, which are
+ * owed their outstanding parts and a RESPONSE. */
+static uint32_t window_max(const struct requests *requests, const struct scatter *scatter,
+                           const struct send_queue *queue)
+{
+    const struct scatter *other = NULL;
+    uint64_t messages = queue->messages, bytes = queue->bytes;
+    while ((other = records_next(requests->scatters, other)) != NULL) {
+        if (other == scatter || other->requester != scatter->requester)
+            continue;
+        messages += other->outstanding + 1;
+        bytes += (uint64_t)other->outstanding * other->largest_bytes;
+    }
+    uint64_t by_bytes = claimable(queue->bytes_max, bytes) / scatter->largest_bytes;
+    uint64_t by_messages = claimable(queue->messages_max, messages);
     uint64_t limit = by_bytes < by_messages ? by_bytes : by_messages;
     return limit == 0 ? 1 : (uint32_t)limit;
 }
@@ -431,7 +450,7 @@ static void advance_window(struct requests *requests, struct scatter *scatter)
     const struct send_queue *queue =
         &sessions_at(requests->env.sessions, scatter->requester)->outbound;
     struct scatter_origin origin = origin_of(requests, scatter);
-    uint32_t here = 0, limit = window_max(scatter, queue);
+    uint32_t here = 0, limit = window_max(requests, scatter, queue);
     bool has_capacity = send_queue_share_left(queue, QUEUE_FOR_DEFERRABLE) > 0;
     if (scatter->allowed == scatter->sent) {
         wake_at(requests, scatter, scatter->ends_ns);

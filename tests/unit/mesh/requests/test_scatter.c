@@ -363,3 +363,67 @@ Test(scatter, beyond_the_share_of_one_session_are_overloaded)
     cr_assert_eq(end_of(caller, 17).outcome, ERROR_OVERLOADED);
     cr_assert_null(cluster_find(caller, KIND_RESPONSE, 16));
 }
+
+/* Answers all requests that the listener has received. */
+static void answer_all(uint32_t client, const char *value)
+{
+    for (size_t i = 0; i < cluster_clients[client].unacked_count; i++) {
+        const struct message *message = &cluster_clients[client].letters[i].message;
+        if (message->kind == KIND_REQUEST)
+            cluster_respond(client, message->correlation, value);
+    }
+    cluster_forget(client);
+}
+
+/* Counts and forgets the parts that have a value. Requires that no request has failed. */
+static size_t take_parts(uint32_t caller)
+{
+    size_t parts = 0;
+    for (size_t i = 0; i < cluster_clients[caller].unacked_count; i++) {
+        const struct message *message = &cluster_clients[caller].letters[i].message;
+        parts += message->kind == KIND_PART && message->body.bytes > 0;
+        if (message->kind == KIND_RESPONSE)
+            cr_assert_eq(end_of(caller, message->correlation).outcome, ERROR_OK);
+    }
+    cluster_forget(caller);
+    return parts;
+}
+
+/* The windows open fully, and then all responses arrive while the caller does not read. */
+static void ask_concurrently(uint32_t count, const char *value)
+{
+    enum { LISTENERS = 20 };
+    uint32_t listeners[LISTENERS];
+    size_t parts = 0;
+    cluster_nodes[1].config.requests_in_flight_max = 1024;
+    cluster_nodes[1].config.sessions_max = 64;
+    cluster_start(0);
+    cluster_start(1);
+    cluster_wait_ms(3000);
+    for (uint32_t i = 0; i < LISTENERS; i++)
+        listeners[i] = listener(1, "gold");
+    uint32_t caller = cluster_open(0, NULL, NULL);
+    for (uint32_t i = 1; i <= count; i++)
+        ask(caller, i, "tier is 'gold'", 30000);
+    for (int round = 0; round < 2 * LISTENERS; round++) {
+        cluster_wait_ms(100);
+        cluster_tell(caller, MESH_CONNECTION_FULL);
+        for (uint32_t i = 0; i < LISTENERS; i++)
+            answer_all(listeners[i], value);
+        parts += take_parts(caller);
+        cluster_tell(caller, MESH_CONNECTION_WRITABLE);
+        parts += take_parts(caller);
+    }
+    cr_assert_eq(parts, count * LISTENERS, "%u requests got %zu parts", count, parts);
+    cr_assert_eq(cluster_count(0, COUNTER_requests_ok), count);
+}
+
+Test(scatter, of_one_caller_share_its_queue)
+{
+    for (uint32_t count = 1; count <= 16; count += 5) {
+        cluster_nodes[0].config.session_queue_messages = 60;
+        ask_concurrently(count, "hi");
+        cluster_end();
+        cluster_begin();
+    }
+}
