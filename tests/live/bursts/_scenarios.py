@@ -237,8 +237,21 @@ async def messages_on_many_paths_reach_a_paused_subscriber(pair, scale):
     await catch_up_after_pause(pair, 20000 * scale, "publish", 1)
 
 
+async def concurrent_filter_requests_are_paced(pair, scale):
+    count, caller = 60 * scale, await pair.client(pair.a)
+    for node in (pair.a, pair.b) * (count // 2):
+        await (await pair.client(node)).handle("offer", lambda request: "hi", is_direct=True)
+    for requests in (1, 6, 16):
+        results = await asyncio.gather(*(
+            caller.request_matching("all", "offer", timeout=TIMEOUT_S) for _ in range(requests)))
+        got = [(each.code.name, sum(part.value == "hi" for part in each.parts)) for each in results]
+        check(got == [("OK", count)] * requests, f"every response arrives: {got}")
+
+
 def tests_at(scale):
-    return [on_pair(scenario, scale) for scenario in (
+    short_queues = "--set", "sessions.queue_messages=100"
+    paced = on_pair(concurrent_filter_requests_are_paced, scale, settings=short_queues)
+    return [paced] + [on_pair(scenario, scale) for scenario in (
         large_responses_fail_single_calls, large_pages_fail_single_calls,
         javascript_handler_responds_at_once, busy_handler_gets_its_own_replies,
         missing_topics_wait_for_their_handler, mass_removal_reaches_a_subscriber,
