@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "proto/emit.h"
 #include "proto/span.h"
 
 enum { SHOWN_BYTES = 110 }; /* of a selector, so that two fit into a hint */
@@ -74,11 +75,14 @@ bool permission_hint_format(const char *role, const char *entry, bool has_mqtt,
     } else if (strstr(colon, "%u") != NULL || strstr(colon, "%c") != NULL) {
         advice = "%u and %c are literal text; write $Principal or *{name}, as a whole segment";
     }
+    /* The states of bridges are ordinary topics, so their prefix is no mistake. */
+    size_t bytes = strcspn(EMIT_BRIDGE_STATES, "+");
+    const char *rest = colon + 1 + (strncmp(colon + 1, EMIT_BRIDGE_STATES, bytes) == 0 ? bytes : 0);
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-        if (strncmp(colon + 1, prefixes[i].prefix, strlen(prefixes[i].prefix)) == 0)
+        if (strncmp(rest, prefixes[i].prefix, strlen(prefixes[i].prefix)) == 0)
             advice = prefixes[i].advice;
     }
-    struct span literal = find_false_variable(span_text(colon + 1));
+    struct span literal = find_false_variable(span_text(rest));
     if (advice != NULL)
         (void)snprintf(hint, PERMISSION_HINT_BYTES, "permissions: role %.64s, entry %.110s: %.190s",
                        role, entry, advice);

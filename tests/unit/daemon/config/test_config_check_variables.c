@@ -32,6 +32,7 @@ Test(config_check_variables, literals_that_look_like_variables)
     cr_expect_not_null(strstr(WARNING("read:teams/$team/**", NULL), "literal segment $team;"));
     cr_expect_not_null(strstr(WARNING("read:${team}", NULL), "literal segment ${team};"));
     cr_expect_not_null(strstr(WARNING("read:a/{team}", NULL), "literal segment {team};"));
+    cr_expect_str_eq(WARNING("update:$SYS/broker/connection/*{name}/state", NULL), "");
     cr_expect_str_eq(WARNING("read:$/us$/{a/$Principal/**", NULL), "");
 }
 
