@@ -212,7 +212,7 @@ void rate_limits_reject(struct sessions *sessions, struct session *session,
     strbuf_add_number(&text, left_ms);
     strbuf_add(&text, " ms");
     const struct client_error error = {
-        .code = rate_limits_error(session, message),
+        .code = (uint16_t)rate_limits_error(session, message),
         .text = strbuf_span(&text),
         .retry_after_ms = left_ms < UINT32_MAX ? (uint32_t)left_ms : UINT32_MAX,
     };
