@@ -496,23 +496,24 @@ bool emit_subscriptions_list_unhosted(struct emitter *emitter, struct session_id
     return true;
 }
 
-/* A wildcard needs read_topic at some path that it matches, and a group at all of them. */
+static bool is_for_stats(const struct session *session, const struct subscription *fields)
+{
+    return session->transport == MESH_TRANSPORT_MQTT && (fields->tag & EMIT_TAG_MQTT_STATS) != 0;
+}
+
+/* A wildcard needs read_topic at some path that it matches, and a group at all of them. A filter
+ * that matches statistics gets the verdict that the MQTT front end reports for it. */
 static bool is_permitted(const struct emitter *emitter, const struct session *session,
                          const struct subscription *fields)
 {
+    if (fields->group.bytes == 0 && is_for_stats(session, fields))
+        return permissions_allow_somewhere(&session->permissions, PERMISSION_VIEW_MESH) ||
+               permissions_allow_somewhere(&session->permissions, PERMISSION_VIEW_STATS);
     if (fields->group.bytes > 0 ||
         (emit_is_system(fields->selector) && !recipient_takes_system(session, false)))
         return may_join(emitter, session, fields->selector);
     return permissions_allow_subscription(sessions_permissions(emitter->env.sessions),
                                           &session->permissions, fields->selector);
-}
-
-/* Returns whether the MQTT front end reports the filter as refused, so that it must not deliver. */
-static bool lacks_stats(const struct session *session, const struct subscription *fields)
-{
-    return session->transport == MESH_TRANSPORT_MQTT && (fields->tag & EMIT_TAG_MQTT_STATS) != 0 &&
-           !permissions_allow_somewhere(&session->permissions, PERMISSION_VIEW_MESH) &&
-           !permissions_allow_somewhere(&session->permissions, PERMISSION_VIEW_STATS);
 }
 
 /* Returns NULL, or the message for LIMIT_REACHED. Repeating a subscription needs no capacity. */
@@ -559,9 +560,9 @@ void emit_subscriptions_from_session(struct emitter *emitter, struct session *se
         if (!unsubscribe(emitter, session, &parsed, correlation))
             sessions_send_error(sessions, session, correlation, ERROR_NO_SUCH_TOPIC,
                                 span_text("the session is not subscribed to that selector"));
-    } else if (lacks_stats(session, &parsed) || !is_permitted(emitter, session, &parsed)) {
+    } else if (!is_permitted(emitter, session, &parsed)) {
         struct strbuf denied;
-        code = lacks_stats(session, &parsed)
+        code = is_for_stats(session, &parsed)
                    ? sessions_format_denied(sessions, session, PERMISSION_VIEW_STATS,
                                             (struct span){0}, &denied)
                    : sessions_format_denied(sessions, session, PERMISSION_READ_TOPIC,

@@ -100,6 +100,24 @@ def a_refused_filter_delivers_nothing(mesh):
     check(reader.unsubscribe("$SYS/#") == [0x11], "no subscription exists")
 
 
+def view_stats_suffices_for_any_filter_of_statistics(mesh):
+    path = os.path.join(mesh.folder, "weft.json")
+    with open(path, "w") as file:
+        json.dump({"auth": {"chain": ["anonymous", "allow"], "anonymous_roles": ["operator"]},
+                   "permissions": {"operator": ["*"], "*": ["view_stats"]}}, file)
+    [a] = cluster(mesh, 1, "--config", path)
+    mesh.ctl(a, "topic", "set", "$SYS/own", '"secret"')
+    for text in ("$SYS/broker/uptime", "$SYS/+/uptime", "$SYS/#"):
+        monitor = connect(a, "monitor", user="monitor", persistent=True, clean=True)
+        monitor.subscribe(text)
+        mesh.ctl(a, "topic", "emit", "$SYS/own", '"secret"', "--delivery", "1")
+        monitor.ping()
+        check(monitor.messages and all(got.topic.startswith("$SYS/broker/")
+                                       for got in monitor.messages), f"{monitor.messages}")
+        check(monitor.unsubscribe(text) == [0], "the session has the subscription")
+    check("subscribe-refused" not in a.log(), f"no refusal is logged: {a.log()}")
+
+
 def statistics_cannot_be_forged(mesh):
     a = start_with_roles(mesh, ["*"])
     path = "$SYS/broker/clients/connected"
@@ -147,4 +165,5 @@ def statistics_have_the_names_of_mosquitto(mesh):
 
 run_tests([each_connection_causes_two_events, events_need_view_session_and_cannot_be_forged,
            a_refused_filter_delivers_nothing, statistics_cannot_be_forged,
+           view_stats_suffices_for_any_filter_of_statistics,
            statistics_have_the_names_of_mosquitto])
