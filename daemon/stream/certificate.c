@@ -272,6 +272,21 @@ static void certificate_list_names(X509 *own, char names[CERTIFICATE_NAMES_BYTES
     GENERAL_NAMES_free(all);
 }
 
+static bool certificate_is_current(const X509 *own)
+{
+    return X509_cmp_current_time(X509_get0_notBefore(own)) < 0 &&
+           X509_cmp_current_time(X509_get0_notAfter(own)) > 0;
+}
+
+/* Refuses to replace a certificate that clients accept with one that they would not. */
+static bool certificate_check_dates(const struct certificate *old, const X509 *own,
+                                    const char *path, struct config_error *error)
+{
+    return old->pair == NULL || certificate_is_current(own) ||
+           !certificate_is_current(SSL_CTX_get0_certificate(old->pair)) ||
+           config_fail(error, "the certificate in %.300s has expired or is not valid yet", path);
+}
+
 static bool certificate_take(struct certificate *certificate, const struct config *config,
                              const struct certificate_file files[FILES], const char *ciphers,
                              struct config_error *error)
@@ -279,6 +294,7 @@ static bool certificate_take(struct certificate *certificate, const struct confi
     const struct certificate_file *chain = &files[FILE_CHAIN], *key = &files[FILE_KEY];
     struct certificate_parts parts = {.own = NULL};
     SSL_CTX *pair = certificate_read_chain(&chain->content, chain->path, &parts, error) &&
+                            certificate_check_dates(certificate, parts.own, chain->path, error) &&
                             certificate_read_key(&key->content, key->path, &parts, error)
                         ? certificate_join(&parts, certificate->use, files, ciphers, error)
                         : NULL;

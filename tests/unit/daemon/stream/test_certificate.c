@@ -91,6 +91,36 @@ Test(certificate, only_a_whole_pair_replaces_another)
     }
 }
 
+/* Installs a pair that is valid between these days from now. Returns whether it was taken. */
+static bool renew(struct certificate *certificate, long begins_days, long ends_days)
+{
+    EVP_PKEY *key;
+    X509 *own = pair_new("live.example.org", &key);
+    X509_gmtime_adj(X509_getm_notBefore(own), begins_days * DAY_S);
+    X509_gmtime_adj(X509_getm_notAfter(own), ends_days * DAY_S);
+    cr_assert(X509_sign(own, key, EVP_sha256()) > 0);
+    file_write(config.web_certificate, own, NULL);
+    file_write(config.web_certificate_key, NULL, key);
+    X509_free(own);
+    EVP_PKEY_free(key);
+    return certificate_read(certificate, &config, &error);
+}
+
+Test(certificate, one_that_is_not_valid_now_does_not_replace_one_that_is)
+{
+    struct certificate certificate = {.pair = NULL};
+    cr_assert(renew(&certificate, -9, -2), "a node starts with what it has");
+    cr_assert(renew(&certificate, -9, -1), "nothing is lost by replacing that");
+    cr_assert(renew(&certificate, 0, DAYS));
+    const SSL_CTX *valid = certificate.pair;
+    cr_assert_not(renew(&certificate, -9, -1));
+    cr_assert_not_null(strstr(error.text, "has expired or is not valid yet"), "%s", error.text);
+    cr_assert_not(renew(&certificate, 1, DAYS));
+    cr_assert(certificate.pair == valid);
+    cr_assert(renew(&certificate, -1, 1), "a shorter one may be intended");
+    certificate_clear(&certificate);
+}
+
 Test(certificate, names_that_browsers_would_miss_are_found)
 {
     struct certificate certificate = {.pair = NULL};
