@@ -18,6 +18,7 @@ enum {
 
 #define PROBE_NS (250 * CLOCK_MS_NS) /* most responses come sooner, and then in one piece */
 #define HEAD_NS (5 * CLOCK_S_NS)
+#define HANDSHAKE_NS (15 * CLOCK_S_NS) /* TLS takes up to two round trips of a slow radio link */
 #define BODY_NS (15 * CLOCK_S_NS)
 #define RESPONSE_NS                                                                                \
     (610 * CLOCK_S_NS) /* a request may wait 300 s for a handler, and as long again */
@@ -361,7 +362,7 @@ static void on_open(struct client_connection *connection, struct http_request *r
         exchange->parser = http_parser_new();
     if (exchange == NULL || exchange->parser == NULL)
         connection_evict(connection);
-    stream_set_timeout(&connection->stream, HEAD_NS);
+    stream_set_timeout(&connection->stream, connection->listener->has_tls ? HANDSHAKE_NS : HEAD_NS);
 }
 
 const struct frontend http_server_frontend = {

@@ -221,7 +221,7 @@ def silent_and_slow_handshakes_keep_nobody_waiting(mesh):
     except ssl.SSLWantReadError:
         pass
     hello = hello.read()
-    socks = []
+    socks, distant = [], pair.connect(a)
     for number in range(1500):
         sock = socket.create_connection(("127.0.0.1", a.web), timeout=10)
         sock.sendall(hello[:[0, 1, 7, len(hello) - 1, len(hello)][number % 5]])
@@ -232,6 +232,10 @@ def silent_and_slow_handshakes_keep_nobody_waiting(mesh):
     began_s = time.process_time()
     with pair.connect(a) as sock:
         check(sock.version() is not None, "a client, too")
+    wait_until(lambda: len(os.listdir(f"/proc/{a.pid}/fd")) < 1000, "the first are cut after 5 s")
+    with distant:
+        distant.sendall(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        check(distant.recv(99).startswith(b"HTTP/1.1 200 "), "a handshake may take longer")
     wait_until(lambda: len(os.listdir(f"/proc/{a.pid}/fd")) < 100, "all are cut in the end")
     print(f"  all were cut; {time.process_time() - began_s:.1f} s of CPU here")
     for sock in socks:
