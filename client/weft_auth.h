@@ -100,8 +100,9 @@ WEFT_EXPORT enum weft_error weft_allow_claims(struct weft_client *client, uint64
 
 /* Reauthenticates the open session, for example as another principal. The result's error is WEFT_OK
  * if the session now has that principal and its roles, or WEFT_ACCESS_DENIED if nothing has
- * changed. A later new session logs in with the options of weft_new. timeout_ms 0: the client's
- * request_timeout_ms. Returns the same errors as weft_request. */
+ * changed. A durable client uses these credentials from then on; others open a later new session
+ * with the options of weft_new. timeout_ms 0: the client's request_timeout_ms. Returns the same
+ * errors as weft_request. */
 WEFT_EXPORT enum weft_error weft_reauthenticate(struct weft_client *client, const char *principal,
                                                 const void *credentials, size_t credentials_bytes,
                                                 uint32_t timeout_ms, weft_result_fn *callback,

@@ -99,7 +99,8 @@ static void choose_login(const struct weft_client *client, struct span *principa
                          struct span *secret)
 {
     const struct credentials *credentials = &client->credentials;
-    bool has_other = client->has_session && credentials->current.memory != NULL;
+    bool continues = client->has_session || client->hello.expiry_s > 0; /* by token, or by name */
+    bool has_other = continues && credentials->current.memory != NULL;
     *principal = has_other ? credentials->current.principal : client->hello.principal;
     *secret = has_other ? credentials->current.credentials : client->hello.credentials;
     if (credentials->given.memory != NULL)
@@ -231,5 +232,6 @@ void credentials_on_done(struct weft_client *client, uint64_t number, struct spa
 
 void credentials_forget_login(struct weft_client *client)
 {
-    login_clear(&client->credentials.current);
+    if (client->hello.expiry_s == 0)
+        login_clear(&client->credentials.current);
 }

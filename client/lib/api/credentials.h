@@ -54,7 +54,8 @@ void credentials_renew(struct weft_client *client);
 /* Records the session's principal: the node's, or the claimed one if the node is too old. */
 void credentials_set_principal(struct weft_client *client, struct span reported);
 
-/* Track a reauthentication: its login applies from the node's DONE until a new session opens. */
+/* Track a reauthentication: its login applies from the node's DONE until a new session opens.
+ * A durable client keeps it, because it cannot know whether a login will continue its session. */
 void credentials_begin_login(struct weft_client *client, uint64_t number, struct span principal,
                              struct span credentials);
 void credentials_on_done(struct weft_client *client, uint64_t number, struct span principal);

@@ -163,6 +163,21 @@ Test(credentials, of_another_login_are_used_until_a_new_session_opens)
     cr_assert_str_eq(node.login, "ada:fixed");
 }
 
+Test(credentials, of_another_login_continue_a_durable_session)
+{
+    int said = -1;
+    node.emit.is_supported = node.emit.has_durable = true;
+    cr_assert_eq(weft_set_name(client, "n", 60, false), WEFT_OK);
+    node_until(&node, context, weft_is_open(client));
+    cr_assert_eq(weft_reauthenticate(client, "bob", "bob", 3, 0, on_result, &said), WEFT_OK);
+    node_until(&node, context, said == WEFT_OK);
+    for (int i = 1; i <= 2; i++) {
+        node_goodbye(&node, node.sessions_count - 1, CLOSE_REASON_CONNECTION_LOST, NULL);
+        node_until(&node, context, failures >= i && weft_is_open(client));
+        cr_assert_str_eq(node.login, "bob:bob");
+    }
+}
+
 /* Restarts the node, which then denies every login. */
 static void deny_all(void)
 {
