@@ -456,8 +456,8 @@ struct weft_incoming {
 typedef void weft_request_fn(struct weft_client *client, const struct weft_incoming *incoming,
                              void *user);
 /* Reports the node's reply to a registration: after weft_handle, and at each new node. An error,
- * such as WEFT_ACCESS_DENIED, is final for that session. It may also come after WEFT_OK, if the
- * session's roles or the node's permissions change. */
+ * such as WEFT_ACCESS_DENIED, is not retried at that node, but you can register the path again. It
+ * may also come after WEFT_OK, if the session's roles or the node's permissions change. */
 typedef void weft_registered_fn(struct weft_client *client, enum weft_error error,
                                 struct weft_text text, void *user);
 

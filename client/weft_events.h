@@ -44,7 +44,7 @@ struct weft_listening {
 };
 
 /* Reports the node's reply: after weft_listen_.., at each new node, and if the node later ends the
- * listener. */
+ * listener. After an error you can listen again. */
 typedef void weft_listening_fn(struct weft_client *client, const struct weft_listening *listening,
                                void *user);
 

@@ -84,7 +84,8 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
         restoration_on_reply(&listening->restoration, slot, reply, on_retry);
     if (outcome == RESTORATION_RETRYING)
         return;
-    if (outcome == RESTORATION_FINAL && reply->code != ERROR_OK)
+    listening->is_refused = outcome == RESTORATION_FINAL && reply->code != ERROR_OK;
+    if (listening->is_refused)
         slot_end(client, listening);
     if (listening->sessions != NULL) {
         known_sessions_restart(&client->known_sessions);
@@ -119,6 +120,7 @@ static void listen_again(struct weft_client *client, size_t which)
 {
     struct listening *listening = &client->listening[which];
     restoration_begin(&listening->restoration);
+    listening->is_refused = false;
     listening->number = send_listen(client, which, listening, KIND_LISTEN);
 }
 
@@ -206,6 +208,14 @@ void events_clear(struct weft_client *client)
     known_sessions_clear(&client->known_sessions);
 }
 
+static void forget_listening(struct weft_client *client, size_t which)
+{
+    slot_end(client, &client->listening[which]);
+    clear_listening(&client->listening[which]);
+    if (which == LISTENING_SESSIONS)
+        known_sessions_clear(&client->known_sessions);
+}
+
 /* Begins to listen. After an error the copies in `wanted` are freed. */
 static enum weft_error begin_listening(struct weft_client *client, size_t which,
                                        struct listening *wanted)
@@ -213,7 +223,7 @@ static enum weft_error begin_listening(struct weft_client *client, size_t which,
     enum weft_error error = WEFT_OK;
     if (client->state == CLIENT_CLOSED || client->is_closing)
         error = WEFT_SESSION_CLOSED;
-    else if (client->listening[which].is_wanted)
+    else if (client->listening[which].is_wanted && !client->listening[which].is_refused)
         error = WEFT_HANDLER_CONFLICT;
     if (error == WEFT_OK && client_is_in_session(client)) {
         wanted->number = send_listen(client, which, wanted, KIND_LISTEN);
@@ -223,6 +233,7 @@ static enum weft_error begin_listening(struct weft_client *client, size_t which,
         clear_listening(wanted);
         return error;
     }
+    forget_listening(client, which);
     client->listening[which] = *wanted;
     return WEFT_OK;
 }
@@ -230,15 +241,11 @@ static enum weft_error begin_listening(struct weft_client *client, size_t which,
 static enum weft_error end_listening(struct weft_client *client, size_t which)
 {
     static const struct listening nothing;
-    struct listening *listening = &client->listening[which];
-    if (!listening->is_wanted)
+    if (!client->listening[which].is_wanted)
         return last_error_set(client, WEFT_INVALID_ARGUMENT, "there is no such listener");
     if (client_is_in_session(client) && send_listen(client, which, &nothing, KIND_UNLISTEN) == 0)
         return WEFT_LIMIT_REACHED;
-    slot_end(client, listening);
-    clear_listening(listening);
-    if (which == LISTENING_SESSIONS)
-        known_sessions_clear(&client->known_sessions);
+    forget_listening(client, which);
     return WEFT_OK;
 }
 

@@ -11,6 +11,7 @@ enum { LISTENING_MEMBERS, LISTENING_SESSIONS, LISTENINGS };
 
 struct listening {
     bool is_wanted;
+    bool is_refused; /* or ended, by the current node; another listener can replace it */
     weft_member_event_fn *members; /* one of the two is set */
     weft_session_event_fn *sessions;
     weft_listening_fn *changed;

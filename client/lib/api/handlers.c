@@ -245,6 +245,14 @@ static bool insert_handler(struct handlers *handlers, uint32_t at, struct handle
     return true;
 }
 
+/* Returns whether the node has refused or withdrawn the handler. It stays in the list, because the
+ * next node may accept it. */
+static bool is_refused(const struct handler *handler)
+{
+    return handler->is_answered && handler->answer != WEFT_OK && !handler->is_stopping &&
+           handler->restoration.state != RESTORATION_PENDING;
+}
+
 enum weft_error handlers_add(struct weft_client *client, const char *path, const char *keys,
                              struct handler handler)
 {
@@ -256,8 +264,10 @@ enum weft_error handlers_add(struct weft_client *client, const char *path, const
     if (client->state == CLIENT_CLOSED || client->is_closing)
         return WEFT_SESSION_CLOSED;
     uint32_t at = find_index(handlers, handler.kind, normal, &is_found);
-    if (is_found)
+    if (is_found && !is_refused(&handlers->items[at]))
         return WEFT_HANDLER_CONFLICT;
+    if (is_found)
+        remove_handler(handlers, at);
     if (handlers->count >= HANDLERS_MAX)
         return WEFT_LIMIT_REACHED;
     handler.path = strndup((const char *)normal.data, normal.bytes);

@@ -133,6 +133,12 @@ Test(client, is_told_when_it_may_not_serve_a_path_any_more)
     node_until(&node, weft_context_of(client), told.registered == 2);
     cr_assert_eq(told.error, WEFT_ACCESS_DENIED);
     cr_assert_not_null(strstr(told.text, "permissions"));
+    cr_assert_eq(weft_handle(client, "orders", on_incoming, on_registered, &told), WEFT_OK);
+    cr_assert_eq(weft_handle(client, "orders", on_incoming, NULL, NULL), WEFT_HANDLER_CONFLICT);
+    node_until(&node, weft_context_of(client), told.registered == 3);
+    cr_assert_eq(told.error, WEFT_OK);
+    node_take_back(&node, 0, "orders");
+    node_until(&node, weft_context_of(client), told.registered == 4);
     cr_assert_eq(weft_unhandle(client, "orders"), WEFT_OK, "the library still knows of it");
     weft_destroy(&client);
     node_stop(&node);

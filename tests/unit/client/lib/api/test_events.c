@@ -154,6 +154,9 @@ Test(events, says_where_a_filter_is_wrong_and_that_listening_ended)
     for (int i = 0; i < 10; i++)
         (void)weft_run(client, 10);
     cr_assert_eq(heard.sessions, 2, "no event comes after it");
+    cr_assert_eq(weft_listen_sessions(client, "all", NULL, on_session, on_listening, &heard),
+                 WEFT_OK, "a listener that has ended can be replaced");
+    until(client, heard.sessions == 4);
     weft_destroy(&client);
 }
 
