@@ -525,7 +525,7 @@ struct weft_result {
     uint32_t matched, applied, failed, total, removed; /* removed: see weft_set_conflated */
     uint8_t id[16]; /* of a command by filter, for deduplication */
     uint32_t nodes_asked, nodes_answered;
-    bool is_complete;                    /* every live member answered */
+    bool is_complete;                    /* every live member answered; by id: it succeeded */
     uint64_t took_us;                    /* from the call until the result */
     enum weft_member_state member_state; /* of weft_verdicts */
     struct weft_rows rows;               /* from one node: a command by id, or a local query */

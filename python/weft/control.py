@@ -215,6 +215,8 @@ class Control:
         said, answer = await self._ask(verb, timeout, body, **fields)
         if "state" in said:
             said["state"] = named(MemberState, said["state"])
+        if "session" in fields:  # only its node is asked, and that has answered
+            said["is_complete"] = True
         if verb in _ASK_ONE_NODE or "session" in fields:
             return record_of(Result, {**said, "rows": rows_of(record, answer)})
         nodes = answers_of(record, answer)

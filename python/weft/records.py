@@ -212,7 +212,7 @@ class Result(Generic[Row]):
     removed: int = 0  # queued updates that were conflated
     nodes_asked: int = 0
     nodes_answered: int = 0
-    is_complete: bool = False  # every live member answered
+    is_complete: bool = False  # every live member answered; by id: the session's node did
     took_us: int = 0
     state: MemberState | int = 0  # of the member that verdicts() asks about
     rows: list[Row] = field(default_factory=list)

@@ -550,7 +550,10 @@ static void do_set_properties(struct client *client, const cJSON *step, cJSON *a
     const struct weft_property set = {property->string, property->valuestring};
     const struct weft_result *result =
         weft_set_properties_wait(client->weft, id_of(step, "session"), &set, 1, 0);
-    (void)failed(answer, result->error, result->text);
+    if (failed(answer, result->error, result->text))
+        return;
+    cJSON_AddBoolToObject(answer, "is_complete", result->is_complete);
+    cJSON_AddNumberToObject(answer, "applied", result->applied);
 }
 
 static void do_change_roles(struct client *client, const cJSON *step, cJSON *answer)

@@ -144,7 +144,8 @@ const steps = {
     },
     session_events: async ({ events }, { count }) => ({ events: await events.take(count) }),
     async set_properties({ weft }, { session, properties }) {
-        await weft.control.setProperties(session, properties);
+        const { isComplete, applied } = await weft.control.setProperties(session, properties);
+        return { is_complete: isComplete, applied };
     },
     async change_roles({ weft }, { session, add }) {
         await weft.control.changeRoles(session, { add });

@@ -159,7 +159,9 @@ class Runner:
                            for event in events]}
 
     async def set_properties(self, client, step):
-        await client.weft.set_properties(weft.SessionId.parse(step["session"]), step["properties"])
+        result = await client.weft.set_properties(weft.SessionId.parse(step["session"]),
+                                                  step["properties"])
+        return {"is_complete": result.is_complete, "applied": result.applied}
 
     async def change_roles(self, client, step):
         await client.weft.change_roles(weft.SessionId.parse(step["session"]), add=step["add"])

@@ -49,6 +49,7 @@ void query_on_result(struct weft_client *client, const struct message *message)
         calls_end(slot, WEFT_INVALID_MESSAGE);
         return;
     }
+    bool is_by_id = decoded.nodes_asked == 0 && !session_id_is_none(decoded.session);
     struct weft_result result = {
         .error = (enum weft_error)decoded.code,
         .text = client_text(decoded.text),
@@ -61,7 +62,7 @@ void query_on_result(struct weft_client *client, const struct message *message)
         .removed = decoded.removed,
         .nodes_asked = decoded.nodes_asked,
         .nodes_answered = decoded.nodes_answered,
-        .is_complete = decoded.is_complete,
+        .is_complete = decoded.is_complete || (is_by_id && decoded.code == ERROR_OK),
         .member_state = (enum weft_member_state)decoded.state,
     };
     query_store_versions(&client->config_versions, decoded.versions);
