@@ -26,6 +26,7 @@ from .errors import Error, error_of
 from .feed import FOR_LOOP, Feed, iterate
 from .inbox import Inbox, Subscription, Wanted
 from .numbers import Code, Ended, Kind, Policy, Type, named
+from .options import Withdrawn
 from .paths import has_wildcard, is_match, may_overlap, normal_path, normal_selector
 from .places import places_encode
 from .receiver import DirectFeed, Receiver
@@ -618,6 +619,8 @@ class Topics:
             del self._subscriptions[selector]
             self._patterns.discard(selector)
             self._routes.clear()
+        else:  # another session had subscribed this one
+            notify(self._session.options.ended, Withdrawn("subscription", selector, None))
 
     # ---- after a lost connection, and at another node ----
 

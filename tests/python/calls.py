@@ -478,6 +478,13 @@ class Moves(ClientTest):
         self.assertEqual([each.kind for each in self.nodes[1].heard[:2]],
                          [Kind.HELLO, Kind.REGISTER])
 
+    async def test_the_end_of_a_pushed_subscription_is_reported(self):
+        self.nodes[0].say(Kind.UNSUBSCRIBED, "unsubscribed", selector="city/+",
+                          reason=weft.Ended.REQUESTED)
+        await until(lambda: self.ended)
+        self.assertEqual([(each.what, each.path) for each in self.ended],
+                         [("subscription", "city/+")])
+
     async def test_pushed_updates_of_both_nodes_arrive_once_and_in_order(self):
         def publish(node, n):
             self.nodes[node].links[-1].hear(wire.ENVELOPE + wire.message(Kind.UPDATE, wire.encode(
