@@ -6,7 +6,7 @@ import { writeGroups } from '../../web/client/codec.js';
 import { FakeMesh, turn, until } from './_fake_node.mjs';
 
 const [A, B, C] = ['a', 'b', 'c'].map(digit => `${digit.repeat(16)}-${digit.repeat(16)}`);
-const OPENED = 1, UPDATED = 2, CLOSED = 5, UNREACHABLE = 8, JOINED = 1;
+const OPENED = 1, UPDATED = 2, CLOSED = 5, UNREACHABLE = 8, JOINED = 1, INVALID_FILTER = 35;
 
 /** A client that listens to sessions, and what it is told. */
 async function listening() {
@@ -66,6 +66,26 @@ test('sessions that the next node names late are not told as closed', async () =
     mesh.say({ kind: 'EVENT', correlation, fields: { what: 1, event: CLOSED, session: A } });
     await turn();
     assert.deepEqual(told.map(([event]) => event), ['opened', 'opened', 'opened', 'closed']);
+    client.close();
+});
+
+test('a listener continues if its replacement is refused', async () => {
+    const { mesh, client, told, stop, say } = await listening();
+    const refuse = async meanwhile => {
+        const second = client.control.onSessions('desk is', () => {});
+        const { correlation } = await mesh.heard('LISTEN');
+        await meanwhile?.();
+        mesh.say({ kind: 'ERROR', correlation, fields: { code: INVALID_FILTER } });
+        await assert.rejects(second, { code: 'INVALID_FILTER' });
+    };
+    await refuse();
+    const { correlation, fields } = await mesh.done('LISTEN');
+    assert.equal(fields.filter, "desk is 'eu'");
+    say(correlation, CLOSED, A);
+    assert.deepEqual(told.at(-1), ['closed', A, false]);
+    await refuse(stop); // unless it was stopped meanwhile
+    await mesh.done('UNLISTEN');
+    assert.deepEqual(await mesh.all('LISTEN'), []);
     client.close();
 });
 

@@ -24,8 +24,10 @@ const ASKED_AT_ONCE = 100;
  * @typedef {{ round: number, node: string, properties: Record<string, string> }} Known round: of
  *     the listener when it was named last
  * @typedef {{ fields: Fields, then: (event: any) => unknown, isReady: boolean, number: number,
- *             round: number, known: Map<string, Known>, timer?: ReturnType<typeof setTimeout> }}
- *     Listener round: counts its nodes; known: sessions, or members by their names
+ *             round: number, known: Map<string, Known>, timer?: ReturnType<typeof setTimeout>,
+ *             former?: Listener, isStopped?: boolean }} Listener
+ *     round: counts its nodes; known: sessions, or members by their names; former: the one that it
+ *     replaces, until the node has accepted that
  */
 
 export class Listeners {
@@ -50,13 +52,16 @@ export class Listeners {
         return this.#listen({ what: MEMBERS }, then, options);
     }
 
-    /** A session has one listener of each sort: a second one replaces the first.
+    /** A session has one listener of each sort: a second one replaces the first, unless it fails.
      *  @param {Fields} fields @param {(event: any) => unknown} then
      *  @param {import('./weft.js').CallOptions} options */
     async #listen(fields, then, options) {
+        const former = this.#listeners.get(fields.what);
         /** @type {Listener} */
-        const listener = { fields, then, isReady: false, number: 0, round: 0, known: new Map() };
-        clearTimeout(this.#listeners.get(fields.what)?.timer);
+        const listener = {
+            fields, then, isReady: false, number: 0, round: 0, known: new Map(), former,
+        };
+        clearTimeout(former?.timer);
         this.#listeners.set(fields.what, listener);
         return stand({
             begin: () => this.#say(listener, options),
@@ -70,10 +75,20 @@ export class Listeners {
         return this.#listeners.get(listener.fields.what) === listener;
     }
 
-    /** Returns false if it has ended, or was replaced. @param {Listener} listener */
+    /** Returns false if it has ended, or another listener has its place. The one that it failed to
+     *  replace starts again, because its events were dropped meanwhile.
+     *  @param {Listener} listener */
     #forget(listener) {
+        let { former } = listener;
         clearTimeout(listener.timer);
-        return this.#isThere(listener) && this.#listeners.delete(listener.fields.what);
+        listener.isStopped = true;
+        if (!this.#isThere(listener)) return false;
+        this.#listeners.delete(listener.fields.what);
+        if (!former) return true;
+        while (former?.isStopped) former = former.former;
+        if (former) this.#restore(former);
+        else this.#wire.end('UNLISTEN', listener.fields).catch(() => {}); // its stop() sent none
+        return false;
     }
 
     /** @param {Listener} listener @param {import('./weft.js').CallOptions} [options] */
@@ -85,20 +100,25 @@ export class Listeners {
             },
         });
         listener.isReady = true;
+        listener.former = undefined;
     }
 
     /** Listens again: the node is another one, or some of its messages were lost. */
     renew() {
-        for (const listener of this.#listeners.values()) {
-            if (!listener.isReady) continue;
-            listener.round++;
-            restore(listener, () => this.#isThere(listener), () => this.#say(listener)).then(() => {
-                this.#askLater(listener, ASK_MS);
-            }, error => {
-                if (this.#forget(listener))
-                    this.#wire.ended('listener', listener.fields.filter ?? '', error);
-            });
-        }
+        for (const listener of this.#listeners.values())
+            if (listener.isReady) this.#restore(listener);
+    }
+
+    /** @param {Listener} listener */
+    #restore(listener) {
+        this.#listeners.set(listener.fields.what, listener);
+        listener.round++;
+        restore(listener, () => this.#isThere(listener), () => this.#say(listener)).then(() => {
+            this.#askLater(listener, ASK_MS);
+        }, error => {
+            if (this.#forget(listener))
+                this.#wire.ended('listener', listener.fields.filter ?? '', error);
+        });
     }
 
     /** The session is over. */
