@@ -7,7 +7,10 @@ entry is a consumer. An entry without consumers is stale: a durable session stil
 (I1) A delivery is acknowledged when all of its consumers have succeeded. One that fails is called
      again, and a stale entry holds the delivery until it has a consumer or is dropped.
 (I2) Only an explicit call removes a subscription from a durable session.
-(I3) UNSUBSCRIBE precedes the ACKs of what was not processed, so that a group can take it back."""
+(I3) UNSUBSCRIBE precedes the ACKs of what was not processed, so that a group can take it back.
+(I4) A retained message that was cleared while the client was away is reported as removed. The node
+     is asked for those that no replay has brought again, one page at a time and with pauses, so
+     that the program keeps its share of a rate limit."""
 
 from __future__ import annotations
 
@@ -38,6 +41,8 @@ REPLAYS, IF_NEW, NEVER = ("always", "if_new", "never"), 1, 2
 RETRY_S, RETRY_MAX_S = 1.0, 30.0
 WINDOW = 1024  # unacknowledged deliveries after which the node stops sending
 ROUTES_MAX = 65536  # paths whose entries are remembered
+RETAINED_MAX = 100_000  # paths that an entry remembers
+COMPARE_S, PAGE = 0.25, 10000
 
 
 class Subscription(NamedTuple):
@@ -95,9 +100,25 @@ class _Entry:
     held: list[_Job] = field(default_factory=list)
     offered: int = 0  # a group's messages go to its consumers in rotation
     may_exist: bool = False  # at the node
+    retained: set[str] = field(default_factory=set)  # paths of its retained messages
+    unseen: set[str] = field(default_factory=set)  # those not confirmed since a reconnection
 
     def fields(self) -> dict[str, Any]:
         return {"selector": self.key.selector, "emitted": True, "group": self.key.group}
+
+    def note_retained(self, path: str, clears: bool) -> None:
+        self.unseen.discard(path)
+        if clears:
+            self.retained.discard(path)
+        elif len(self.retained) < RETAINED_MAX:
+            self.retained.add(path)
+
+    def report_cleared(self) -> None:
+        for path in sorted(self.unseen):
+            self.note_retained(path, True)
+            for consumer in self.consumers:
+                consumer.feed.put(emitted_update_of(
+                    {"path": path, "is_retained": True, "clears": True}, b"", False), 0)
 
 
 class _Consumer:
@@ -183,8 +204,10 @@ class _Consumer:
 class Inbox:
     """The subscriptions with `emitted` of one session."""
 
-    def __init__(self, session: Session) -> None:
-        self._session = session
+    def __init__(self, session: Session,
+                 fetch_rows: Callable[..., Awaitable[tuple[list[dict[str, Any]], bool]]]) -> None:
+        self._session, self._fetch_rows = session, fetch_rows
+        self._comparison: asyncio.Task[None] | None = None
         self._entries: dict[Subscription, _Entry] = {}
         self._by_tag: dict[int, _Entry] = {}
         self._scanned: dict[_Entry, None] = {}  # with wildcards or a group; _entries finds the rest
@@ -201,6 +224,7 @@ class Inbox:
         session.left.append(self._left)
         session.resumed.append(self._subscribe_again)
         session.leaving.append(self._leave)
+        session.closed.add_done_callback(lambda _: self._end_comparison())
 
     # ---- subscribing ----
 
@@ -354,6 +378,7 @@ class Inbox:
             self._overlap.begin()
         else:
             self._versions = Places()
+            self._begin_comparison()
         if not self._is_continuous:
             self._note_gap()
         if not session.is_resumed_by_name:
@@ -382,9 +407,45 @@ class Inbox:
 
     def _subscribe_again(self) -> None:
         self._is_continuous = False
+        self._begin_comparison()
         for entry in self._entries.values():
             for consumer in entry.consumers[:1]:
                 self._session.standings.repeat(consumer.standing)
+
+    def _begin_comparison(self) -> None:
+        self._end_comparison()
+        entries = [entry for entry in self._entries.values() if entry.retained]
+        for entry in entries:
+            entry.unseen = set(entry.retained)
+        if entries:
+            self._comparison = self._session.loop.create_task(self._compare(entries))
+
+    def _end_comparison(self) -> None:
+        if self._comparison is not None:
+            self._comparison.cancel()
+
+    async def _compare(self, entries: list[_Entry]) -> None:
+        """Finds the retained messages that were cleared while the client was away (I4)."""
+        for entry in entries:
+            after = ""
+            while entry.unseen and entry.consumers:
+                await asyncio.sleep(COMPARE_S)
+                if not (entry.unseen and any(each.standing.is_answered
+                                             for each in entry.consumers)):
+                    continue
+                try:
+                    rows, is_last = await self._fetch_rows(
+                        0, selector=entry.key.selector, after=after, limit=PAGE,
+                        without_values=True)
+                except Error as why:
+                    if why.code == Code.ACCESS_DENIED:
+                        break
+                    continue
+                entry.unseen.difference_update(row["path"] for row in rows)
+                if is_last:
+                    entry.report_cleared()
+                else:
+                    after = rows[-1]["path"]
 
     def _flush(self) -> None:
         for acks in self._acks.values():
@@ -484,6 +545,8 @@ class Inbox:
             entries = [each for each in self._matching(fields.get("path", ""))
                        if not each.key.group]
         for entry in entries:
+            if fields.get("is_retained") and not entry.key.group:
+                entry.note_retained(fields.get("path", ""), fields.get("clears", False))
             delivery.pending += 1
             self._offer(entry, _Job(delivery))
         delivery.finish()

@@ -119,7 +119,7 @@ class Topics:
         self._changing: dict[Channel, int] = {}  # SETs and REMOVEs that each node has to answer
         self._order, self._waiting = asyncio.Lock(), 0  # of those that wait for a draining node
         self._retries = Retries(self._session) if self._session.options.retry else None
-        self._inbox = Inbox(self._session)
+        self._inbox = Inbox(self._session, self._fetch_rows)
         self._texts: dict[Channel, Texts] = {}  # each node has its own bases
         self._types: dict[str, int] = {}  # of topics that did not take a number as it was
         receivers = self._session.receivers

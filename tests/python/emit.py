@@ -268,6 +268,19 @@ class Receiving(EmitTest):
         self.assertEqual(self.seen,
                          [weft.Update("jobs/+", missed=1, is_unknown=True, is_emitted=True)])
 
+    async def test_retained_messages_that_were_cleared_during_a_failover_are_reported(self):
+        await self.subscribe("f/+")
+        for name in "kept", "lost", "replayed", "cleared":
+            deliver(self.nodes[0], "v", path=f"f/{name}", is_retained=True)
+        deliver(self.nodes[0], "", path="f/cleared", is_retained=True, clears=True)
+        deliver(self.nodes[0], "v", path="f/plain")
+        self.mesh.topics["f/kept"] = Type.STRING, 1, b""
+        await until(lambda: len(self.seen) == 6)
+        deliver(await self.fail_over(), "v", path="f/replayed", is_retained=True)
+        await asyncio.sleep(2)
+        self.assertEqual([(each.path, each.ended) for each in self.seen[6:]],
+                         [("f/replayed", None), ("f/lost", Ended.REMOVED)])
+
     async def test_a_member_unsubscribes_before_it_gives_up_its_messages(self):
         a, got = self.nodes[0], []
         stop = await self.subscribe("jobs/**", lambda _: asyncio.Event().wait(), group="w")

@@ -277,6 +277,34 @@ test('a drain that leaves messages behind is reported after the resubscription',
     assert.deepEqual(seen, [{ path: 'jobs/+', missed: 1, isUnknown: true, isEmitted: true }]);
 });
 
+test('retained messages that were cleared during a failover are reported', async context => {
+    const { mesh, seen, subscribe, reconnect } = await start(context);
+    const retained = (path, more) => deliver('v', { path, is_retained: true, ...more });
+    const answer = async (total, path) => {
+        const { correlation, fields } = await mesh.heard('FETCH');
+        mesh.say({ kind: 'TOPICS', correlation, fields: { code: 0, total },
+            body: writeGroups([{ path, type: 2 }], 'topic_row') });
+        return fields.after;
+    };
+    await subscribe('f/+');
+    mesh.say(...['a', 'b', 'lost', 'replayed', 'cleared'].map(name => retained(`f/${name}`)),
+        retained('f/cleared', { clears: true }), deliver('v', { path: 'f/plain' }));
+    await reconnect({ epoch: 1 });
+    await mesh.done('SUBSCRIBE');
+    mesh.say(retained('f/replayed'));
+    seen.length = 0;
+    mesh.say(refused(await mesh.heard('FETCH'), 'LIMIT_REACHED'));
+    assert.deepEqual([await answer(2, 'f/a'), await answer(1, 'f/b')], [undefined, 'f/a']);
+    await until(() => seen.length > 0, 'the removal');
+    assert.deepEqual(seen.map(({ path, gone }) => [path, gone]), [['f/lost', 'removed']]);
+
+    await reconnect({ epoch: 2 });
+    await mesh.done('SUBSCRIBE');
+    mesh.say(...['a', 'b', 'replayed'].map(name => retained(`f/${name}`)));
+    await sleep(2000);
+    assert.deepEqual(await mesh.all('FETCH'), [], 'a complete replay leaves nothing to ask');
+});
+
 test('a stale subscription holds its deliveries until it is claimed or dropped', async context => {
     const { mesh, client, subscribe, acks, values } = await start(context, DURABLE,
         { is_resumed: true });

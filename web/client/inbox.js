@@ -8,20 +8,25 @@
 //      called again, and a stale entry holds the delivery until it has a consumer or is dropped.
 // (I2) Only stop() and dropStale() remove a subscription from a durable session.
 // (I3) UNSUBSCRIBE precedes the ACKs of what was not processed, so that a group can take it back.
+// (I4) A retained message that was cleared while the client was away is reported as gone. The node
+//      is asked for those that no replay has brought again, one page at a time and with pauses, so
+//      that the program keeps its share of a rate limit.
 import { Acks } from './acks.js';
-import { readGroups } from './codec.js';
+import { EMPTY, readGroups } from './codec.js';
 import { checkNode, readDelivery } from './emitter.js';
 import { mistake } from './errors.js';
 import { hint } from './hints.js';
 import { Overlap } from './overlap.js';
 import { Places } from './places.js';
-import { restore } from './standing.js';
+import { restore, sleep } from './standing.js';
 import { selectorPattern } from './subscriptions.js';
 import { emittedUpdateOf, NOT_TAKEN, trimmed, updateOf } from './updates.js';
 
 const REPLAYS = ['always', 'if_new', 'never'], IF_NEW = 1, NEVER = 2;
 const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
 const WINDOW = 1024; // unacknowledged deliveries after which the node stops sending
+const RETAINED_MAX = 100000; // paths that an entry remembers
+const COMPARE_MS = 250, PAGE = 10000;
 
 /**
  * @typedef {import('./codec.js').Fields} Fields
@@ -35,8 +40,10 @@ const WINDOW = 1024; // unacknowledged deliveries after which the node stops sen
  *             failed: Map<Job, ReturnType<typeof setTimeout>> }} Consumer
  * @typedef {{ key: string, selector: string, group: string, tags: (number | bigint)[],
  *             pattern: RegExp | null, consumers: Consumer[], offered: number, held: Job[],
- *             mayExist: boolean, isRenewing?: boolean }} Entry
- *     tags: its own, and that of another program which made it. mayExist: at the node
+ *             mayExist: boolean, isRenewing?: boolean, retained: Set<string>,
+ *             unseen: Set<string> }} Entry
+ *     tags: its own, and that of another program which made it. mayExist: at the node.
+ *     retained: paths of its retained messages. unseen: those not confirmed since a reconnection
  */
 
 /** Derives a subscription's tag, so that it is the same in each process: FNV-1a, in 53 bits.
@@ -62,6 +69,13 @@ function consumerOf(then, { delivery, skipOwn, replay = 'always', last, late, am
     };
 }
 
+/** @param {Entry} entry @param {Fields} fields of a retained message */
+function noteRetained({ retained, unseen }, { path, clears }) {
+    unseen.delete(path);
+    if (clears) retained.delete(path);
+    else if (retained.size < RETAINED_MAX) retained.add(path);
+}
+
 export class Inbox {
     /** By group and selector. @type {Map<string, Entry>} */ #entries = new Map();
     /** @type {Map<number | bigint, Entry>} */ #byTag = new Map();
@@ -71,6 +85,7 @@ export class Inbox {
     /** @type {WeakMap<Connection, Acks>} */ #acks = new WeakMap();
     #versions = new Places(); // of the last UPDATE of each path
     #overlap = new Overlap();
+    #comparisons = 0; // a later one takes over
     #wire;
     #session;
 
@@ -129,7 +144,8 @@ export class Inbox {
         /** @type {Entry} */
         const entry = this.#entries.get(key) ?? {
             key, selector, group, tags: [tagOf(key)], pattern: selectorPattern(selector),
-            consumers: [], offered: 0, held: [], mayExist: false,
+            consumers: [], offered: 0, held: [], mayExist: false, retained: new Set(),
+            unseen: new Set(),
         };
         this.#entries.set(key, entry);
         this.#byTag.set(entry.tags[0], entry);
@@ -206,6 +222,7 @@ export class Inbox {
             const replay = Math.min(...ready.map(consumer => consumer.replay));
             const isContinuous = isMoved || isResumedByName;
             entry.isRenewing = true;
+            if (!isMoved) entry.unseen = new Set(entry.retained);
             const send = () => this.#request(entry,
                 isContinuous ? Math.max(replay, IF_NEW) : replay, { timeout: Infinity })
                 .then(() => this.#reportGap(entry));
@@ -215,6 +232,40 @@ export class Inbox {
                     this.#remove(entry, consumer, this.#session.isDurable).catch(() => {});
                 this.#wire.ended('subscription', entry.selector, error);
             });
+        }
+        void this.#compare();
+    }
+
+    /** Finds the retained messages that were cleared while the client was away (I4). */
+    async #compare() {
+        const mine = ++this.#comparisons;
+        for (const entry of [...this.#entries.values()]) {
+            const isDue = () => mine === this.#comparisons && entry.unseen.size > 0
+                && entry.consumers.length > 0;
+            for (let after = ''; isDue();) {
+                await sleep(COMPARE_MS);
+                if (!isDue() || entry.isRenewing) continue;
+                try {
+                    const { fields, body } = await this.#wire.call('FETCH',
+                        { selector: entry.selector, after, limit: PAGE, without_values: true });
+                    if (!isDue()) break;
+                    const rows = readGroups(body, 'topic_row');
+                    for (const { path } of rows) entry.unseen.delete(after = path);
+                    if (rows.length >= (fields.total ?? 0)) this.#reportCleared(entry);
+                } catch (error) {
+                    if (/** @type {any} */ (error).code === 'ACCESS_DENIED') break;
+                }
+            }
+        }
+    }
+
+    /** @param {Entry} entry */
+    #reportCleared(entry) {
+        for (const path of entry.unseen) {
+            const fields = { path, is_retained: true, clears: true };
+            noteRetained(entry, fields);
+            for (const { then } of entry.consumers)
+                this.#wire.tell(then, undefined, emittedUpdateOf(fields, EMPTY, false));
         }
     }
 
@@ -335,6 +386,7 @@ export class Inbox {
             const isTagged = fields.is_group || fields.is_replay;
             for (const entry of isTagged ? [this.#byTag.get(tag)] : this.#matching(path)) {
                 if (!entry) continue;
+                if (fields.is_retained && !entry.group) noteRetained(entry, fields);
                 delivery.pending++;
                 this.#offer(entry, { delivery, failures: 0 });
             }

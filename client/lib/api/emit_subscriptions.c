@@ -6,7 +6,10 @@
  * (S1) Entries are removed only while a reply or WELCOME is handled, never in a callback, so a
  *      delivery can iterate by index.
  * (S2) An ended entry stays until its UNSUBSCRIBE is answered, because a durable session would
- *      otherwise keep it. */
+ *      otherwise keep it.
+ * (S3) A retained message that was cleared while the client was away is reported as removed. The
+ *      node is asked for those that no replay has brought again, one page at a time and with
+ *      pauses, so that the program keeps its share of a rate limit. */
 #include "client/lib/api/emit_subscriptions.h"
 
 #include <stdio.h>
@@ -16,6 +19,7 @@
 #include "client/lib/api/emit.h"
 #include "client/lib/api/inbox.h"
 #include "client/lib/api/subscriptions.h"
+#include "client/lib/api/topics.h"
 #include "client/lib/client.h"
 #include "client/lib/core/arguments.h"
 #include "client/lib/core/last_error.h"
@@ -25,6 +29,12 @@
 _Static_assert((int)WEFT_REPLAY_IF_NEW == (int)TOPIC_REPLAY_IF_NEW &&
                    (int)WEFT_REPLAY_NEVER == (int)TOPIC_REPLAY_NEVER,
                "the public numbers are those of the wire");
+
+enum {
+    RETAINED_MAX = 100000, /* paths that a subscription remembers */
+    COMPARE_MS = 250,
+    PAGE_ROWS = 10000,
+};
 
 /* ---- the list ---- */
 
@@ -102,6 +112,7 @@ static struct emit_subscription *add_entry(struct emit_subscriptions *all, struc
         .memory = memory,
         .is_pattern = group.bytes == 0 && !selector_is_path(selector),
         .is_ending = true,
+        .round = 1,
     };
     all->patterns += entry->is_pattern;
     return entry;
@@ -113,6 +124,7 @@ static void remove_entry(struct emit_subscriptions *all, struct emit_subscriptio
     all->patterns -= entry->is_pattern;
     path_map_remove(&all->tags, span_of(&entry->fields.tag, sizeof entry->fields.tag));
     free(entry->memory);
+    path_map_clear(&entry->retained);
     *entry = all->entries[--all->count]; /* the last one fills the gap */
     if (entry != &all->entries[all->count])
         (void)map_tag(all, entry->fields.tag, (uint32_t)(entry - all->entries));
@@ -120,11 +132,125 @@ static void remove_entry(struct emit_subscriptions *all, struct emit_subscriptio
 
 void emit_subscriptions_clear(struct emit_subscriptions *all)
 {
-    for (uint32_t i = 0; i < all->count; i++)
+    for (uint32_t i = 0; i < all->count; i++) {
         free(all->entries[i].memory);
+        path_map_clear(&all->entries[i].retained);
+    }
     free(all->entries);
+    free(all->comparison.after);
     path_map_clear(&all->tags);
     *all = (struct emit_subscriptions){0};
+}
+
+/* ---- retained messages (S3) ---- */
+
+static void note_retained(struct emit_subscription *entry, struct span path, bool is_removed)
+{
+    uint32_t round = path_map_get(&entry->retained, path);
+    entry->unseen -= round != 0 && round != entry->round;
+    if (is_removed)
+        path_map_remove(&entry->retained, path);
+    else if (round != 0 || entry->retained.count < RETAINED_MAX)
+        (void)path_map_put(&entry->retained, path, entry->round);
+}
+
+static bool is_unseen(const struct path_entry *topic, void *entry)
+{
+    return topic->value != ((const struct emit_subscription *)entry)->round;
+}
+
+static void report_cleared(struct weft_client *client, struct emit_subscription *entry)
+{
+    struct path_entry *cleared = path_map_extract(&entry->retained, is_unseen, entry);
+    const struct emit_audience audience = {.is_tagged = true, .tag = entry->fields.tag};
+    entry->unseen = 0;
+    for (const struct path_entry *topic = cleared; topic != NULL && !client->is_destroyed;
+         topic = topic->next) {
+        const struct weft_emitted message = {.path = client_text(span_text(topic->path)),
+                                             .value.type = WEFT_BINARY,
+                                             .is_emitted = true,
+                                             .is_retained = true,
+                                             .is_removed = true};
+        (void)emit_subscriptions_deliver(client, &audience, &message, 0);
+    }
+    path_map_free_list(cleared);
+}
+
+static void schedule_comparison(struct weft_client *client);
+
+static void on_page(struct weft_client *client, const struct weft_topics *page, void *number)
+{
+    struct emit_subscriptions *all = &client->emit_subscriptions;
+    struct emit_subscription *entry = find_tagged(all, all->comparison.tag);
+    struct weft_rows rows = page->rows;
+    struct weft_text last = {0};
+    uint32_t count = 0;
+    if ((uintptr_t)number != all->comparison.number)
+        return;
+    schedule_comparison(client); /* first, because a callback may destroy the client */
+    if (entry != NULL && page->error == WEFT_ACCESS_DENIED) {
+        path_map_clear(&entry->retained);
+        entry->unseen = 0;
+    }
+    if (entry == NULL || page->error != WEFT_OK)
+        return;
+    for (struct weft_topic_row row; weft_next_topic(&rows, &row); count++) {
+        last = row.path;
+        if (path_map_get(&entry->retained, span_of(last.data, last.bytes)) != 0)
+            note_retained(entry, span_of(last.data, last.bytes), false);
+    }
+    free(all->comparison.after);
+    all->comparison.after =
+        count > 0 && count < page->total ? strndup(last.data, last.bytes) : NULL;
+    if (count >= page->total)
+        report_cleared(client, entry);
+}
+
+/* Fetches the next page of the first subscription that is in effect and has unseen paths. */
+static void on_comparison_due(struct timer *timer, uint64_t now_ns)
+{
+    struct slot *slot = (struct slot *)timer;
+    struct weft_client *client = slot->client;
+    struct emit_subscriptions *all = &client->emit_subscriptions;
+    void *number = slot->user;
+    (void)now_ns;
+    slot_table_release(&client->slots, slot);
+    if ((uintptr_t)number != all->comparison.number)
+        return;
+    for (uint32_t i = 0; i < all->count; i++) {
+        const struct emit_subscription *entry = &all->entries[i];
+        if (entry->unseen == 0 || !entry->is_answered || entry->answer != WEFT_OK)
+            continue;
+        if (entry->fields.tag != all->comparison.tag) {
+            free(all->comparison.after);
+            all->comparison.after = NULL;
+        }
+        const struct topic_fetch fields = {.selector = entry->fields.selector,
+                                           .after = span_text(all->comparison.after),
+                                           .limit = PAGE_ROWS,
+                                           .without_values = true};
+        all->comparison.tag = entry->fields.tag;
+        if (topics_fetch(client, &fields, 0, on_page, number) != WEFT_OK)
+            schedule_comparison(client);
+        return;
+    }
+    all->comparison.is_running = false;
+}
+
+static void schedule_comparison(struct weft_client *client)
+{
+    struct emit_subscriptions *all = &client->emit_subscriptions;
+    struct slot *slot = NULL;
+    if (client_is_in_session(client) && !client->is_closing)
+        slot = slot_table_acquire(&client->slots, &client->context->timers, client,
+                                  SLOT_SUBSCRIPTION, NULL);
+    all->comparison.is_running = slot != NULL;
+    if (slot == NULL)
+        return;
+    slot->user = (void *)(uintptr_t)all->comparison.number;
+    slot->timer.fire = on_comparison_due;
+    reactor_set_timer(client->context, &slot->timer,
+                      reactor_now_ns() + client_ms_to_ns(COMPARE_MS));
 }
 
 /* ---- subscribing ---- */
@@ -196,6 +322,8 @@ static void on_reply(struct slot *slot, const struct client_error *reply)
         entry->is_answered = true;
         entry->answer = (enum weft_error)reply->code;
         entry->has_begun = entry->has_begun || entry->answer == WEFT_OK;
+        if (entry->unseen > 0 && !all->comparison.is_running)
+            schedule_comparison(client);
         (void)snprintf(selector, sizeof selector, "%s", entry->memory);
         if (entry->subscribed != NULL)
             entry->subscribed(client, client_text(span_text(selector)), entry->answer,
@@ -238,6 +366,9 @@ static bool send_unsubscribe(struct weft_client *client, struct emit_subscriptio
 void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal renewal)
 {
     struct emit_subscriptions *all = &client->emit_subscriptions;
+    all->comparison.number++;
+    all->comparison.is_running = false;
+    all->comparison.tag = 0;
     for (uint32_t i = all->count; i > 0; i--) /* SUBSCRIPTIONS lists them again */
         if (all->entries[i - 1].callback == NULL && !all->entries[i - 1].is_ending)
             remove_entry(all, &all->entries[i - 1]);
@@ -246,6 +377,10 @@ void emit_subscriptions_renew(struct weft_client *client, enum emit_renewal rene
         struct subscription fields = entry->fields;
         if (entry->has_begun && renewal != EMIT_RENEW_AFTER_GAP)
             fields.replay = TOPIC_REPLAY_NEVER;
+        if (renewal != EMIT_RENEW_MOVED) {
+            entry->round++;
+            entry->unseen = (uint32_t)entry->retained.count;
+        }
         restoration_begin(&entry->restoration);
         entry->is_answered = false;
         (void)(entry->is_ending ? send_unsubscribe(client, entry)
@@ -346,6 +481,8 @@ enum weft_error weft_unsubscribe_emitted(struct weft_client *client, const char 
     set_state(&client->emit_subscriptions, entry, 0, true);
     entry->has_gap = false;
     entry->callback = NULL;
+    path_map_clear(&entry->retained);
+    entry->unseen = 0;
     return WEFT_OK;
 }
 
@@ -457,8 +594,12 @@ bool emit_subscriptions_deliver(struct weft_client *client, const struct emit_au
     bool has_any = false;
     while (!client->is_destroyed && (entry = next_entry(all, audience, &step)) != NULL) {
         has_any = true;
-        if (message != NULL && entry->claim > after_claim && entry->claim <= last_claim)
-            entry->callback(client, message, entry->user);
+        if (message == NULL || entry->claim <= after_claim || entry->claim > last_claim)
+            continue;
+        if ((message->is_retained || message->is_removed) && !audience->is_group)
+            note_retained(&all->entries[entry - all->entries],
+                          span_of(message->path.data, message->path.bytes), message->is_removed);
+        entry->callback(client, message, entry->user);
     }
     return has_any;
 }

@@ -24,6 +24,9 @@ struct emit_subscription {
     struct restoration restoration;
     bool is_answered;
     enum weft_error answer;
+    struct path_map retained; /* path of a retained message -> `round` when it was last seen */
+    uint32_t round;           /* counts its interruptions, from 1 */
+    uint32_t unseen;          /* paths of `retained` from earlier rounds */
 };
 
 struct emit_subscriptions {
@@ -33,6 +36,13 @@ struct emit_subscriptions {
     uint32_t patterns;    /* entries with wildcards, outside groups */
     uint32_t unclaimed;   /* entries whose `claim` is 0, unless they are ending */
     uint64_t claims;
+    /* The search for retained messages that were cleared during an interruption. */
+    struct {
+        uint32_t number; /* its timer and its fetch do nothing in a later one */
+        bool is_running;
+        uint64_t tag; /* of the subscription that is being fetched */
+        char *after;  /* the last path of its previous page; NULL: none */
+    } comparison;
 };
 
 /* The subscriptions that a message is for. */

@@ -227,6 +227,41 @@ class EmittedSubscription(Subscription):
         await self.world.controller.emit(self.path, self.value(number), delivery=1)
 
 
+class RetainedMessages(Streamed):
+    """Each call retains a message at a new path, and clears the previous one."""
+
+    name = "retained"
+
+    def configure(self):
+        self.path = self.name
+
+    async def acquire(self):
+        await self.remote.do("emitted", f"{self.path}/+")
+
+    async def act(self, number):
+        emit = self.world.controller.emit
+        await emit(f"{self.path}/{number}", str(number), delivery=1, retain=True)
+        await emit(f"{self.path}/{number - 1}", delivery=1, retain=True)
+
+    def numbers(self, paths):
+        return {int(path.rpartition("/")[2]) for path in paths if path.startswith(f"{self.path}/")}
+
+    def reported(self, event):
+        return self.numbers(words[0] for words in self.remote.events[event])
+
+    def effects(self):
+        return self.reported("value") & self.reported("removed")
+
+    async def losses(self):
+        async for loss in super().losses():
+            yield loss
+        rows = await self.world.controller.fetch(f"{self.path}/+")
+        stale = self.reported("value") - self.reported("removed") - self.numbers(
+            row.path for row in rows)
+        if stale := {number for number in stale if number < self.after}:
+            yield Loss("removal of retained messages", f"{sorted(stale)} were not reported")
+
+
 class RoomWatcher(Subscription):
     name, command, libraries = "watcher", "watch", Holding.libraries
 
@@ -438,5 +473,5 @@ class OverlappingCalls(Streamed):
 HOLDINGS = {each.name: each for each in (
     RequestHandler, DirectHandler, MissingTopicHandler, AuthenticationHandler, SessionListener,
     MemberListener, Subscription, RecoveringSubscription, EmittedSubscription, PushedSubscription,
-    RoomMember, RoomWatcher, EphemeralTopic, ControllersChanges, CallInFlight, RequestInFlight,
-    OverlappingCalls)}
+    RetainedMessages, RoomMember, RoomWatcher, EphemeralTopic, ControllersChanges, CallInFlight,
+    RequestInFlight, OverlappingCalls)}

@@ -165,7 +165,10 @@ static void on_unsubscribed(struct weft_client *client, const struct weft_topic_
 static void on_emitted(struct weft_client *client, const struct weft_emitted *got, void *user)
 {
     (void)client;
-    report_value(user, got->path, got->value);
+    if (got->is_removed)
+        REPORT(user, "removed %.*s", TEXT(got->path));
+    else
+        report_value(user, got->path, got->value);
 }
 
 static void on_missed(struct weft_client *client, struct weft_text path, uint64_t count, void *user)

@@ -192,6 +192,23 @@ Test(inbox, a_drain_that_leaves_messages_behind_is_reported_at_levels_1_and_2)
     scene_expect(scene.log, "missed jobs/+ 1 unknown;");
 }
 
+Test(inbox, retained_messages_that_were_cleared_during_a_failover_are_reported)
+{
+    subscribe("s", "f/+", NULL);
+    DELIVER(first, "f/kept", "1", .is_retained = true);
+    DELIVER(first, "f/replayed", "2", .is_retained = true);
+    DELIVER(first, "f/lost", "3", .is_retained = true);
+    DELIVER(first, "f/plain", "4", .is_retained = false);
+    DELIVER(first, "f/cleared", "5", .is_retained = true);
+    DELIVER(first, "f/cleared", "", .is_retained = true, .clears = true);
+    scene_settle();
+    scene.log[0] = '\0';
+    node_topics_put(&scene.second, "f/kept", "1", false);
+    scene_fail_over();
+    DELIVER(second, "f/replayed", "2", .is_retained = true);
+    scene_expect(scene.log, "s f/replayed 2 retained;s f/lost  retained removed;");
+}
+
 Test(inbox, a_drain_holds_a_bounded_amount)
 {
     static char large[1000000];
