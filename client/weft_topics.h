@@ -157,8 +157,11 @@ WEFT_EXPORT enum weft_error weft_remove_topics(struct weft_client *client, const
 
 /* Enables or disables idempotent retries of weft_set_topic, weft_append, weft_write, weft_publish
  * and weft_amend; they are off by default. Call it before the first write. Each write is then
- * copied, and resent after a lost connection, WEFT_CLUSTER_REPARTITION or WEFT_OUTCOME_UNKNOWN. It
- * is executed at most once, and the writes to one path keep their order. See also weft_emit.
+ * copied, and resent after a lost connection, WEFT_CLUSTER_REPARTITION, WEFT_OUTCOME_UNKNOWN or the
+ * delay of a rate limit. It is executed at most once, and the writes to one path keep their order.
+ * See also weft_emit.
+ * - If one attempt may have run and a later one is refused, even for its condition, the call ends
+ *   with the error of the former, for which weft_may_have_run is true.
  * - The call's timeout covers all attempts, and the wait for a session. It then ends with the last
  *   refusal if every attempt was refused, else with WEFT_TIMEOUT.
  * - weft_remove_topics waits for earlier writes, and is not retried. Other calls may overtake them.

@@ -8,9 +8,12 @@ answered. The cluster executes each identity at most once.
 (R3) A removal has no identity. It waits for all earlier writes, and later ones wait until it is
      sent.
 (R4) All attempts in flight use one connection, which keeps their order during a migration.
-(R5) An error has may_have_run if any attempt may have been executed.
+(R5) An error has may_have_run if any attempt may have been executed. Even a failed condition does
+     not rule that out: the attempt may have run on the other side of a partition.
 (R6) Emitted messages share one lane, because they are ordered across paths. Level 1 may be
-     delivered twice. Level 2 is resent only to a node that has its key."""
+     delivered twice. Level 2 is resent only to a node that has its key.
+(R7) A refusal by the rate limit is retried, and its delay applies to all waiting writes. The
+     backlog of a lost connection leaves as one burst, however slowly the program wrote it."""
 
 from __future__ import annotations
 
@@ -35,8 +38,6 @@ FIELDS_BYTES = 128  # counted for each waiting write, beside its path and value
 
 # SESSION_CLOSED: the node was lost. MOVED: it was lost before it received the attempt.
 _TRANSIENT = {Code.CLUSTER_REPARTITION, Code.OUTCOME_UNKNOWN, Code.SESSION_CLOSED, Code.MOVED}
-# The sequencer returns these only after it has looked for an earlier attempt.
-_CONCLUSIVE = {Code.TOPIC_EXISTS_MISMATCH, Code.NO_SUCH_TOPIC, Code.UNSATISFIED_CONSTRAINT}
 SCHEMAS = {Kind.SET: "topic_set", Kind.REMOVE: "topic_remove", Kind.EMIT: "emit"}
 
 
@@ -112,6 +113,7 @@ class Retries:
         self._in_flight, self._channel = 0, session.here
         self._waiting_bytes = self._waiting_removals = 0
         self._is_paused = False  # writes have waited for a connection, and go first
+        self._limited_until = 0.0  # the end of the rate limit's delay
         self._timer: asyncio.TimerHandle | None = None
         session.connected.append(self._connected)
         session.closed.add_done_callback(lambda _: self._closed())
@@ -223,9 +225,12 @@ class Retries:
             self._fail(write, write.error)
             return
         is_unrouted = write.kind == Kind.EMIT and error.code == Code.CLUSTER_ROUTING
-        if not (error.code in _TRANSIENT or is_unrouted) or write.kind == Kind.REMOVE:
+        if not (error.code in _TRANSIENT or is_unrouted or error.retry_after) or (
+                write.kind == Kind.REMOVE):
             self._fail(write, error)
             return
+        if error.retry_after:
+            self._limited_until = self._loop.time() + error.retry_after
         # Only the text distinguishes a lack of members from a change of sequencers.
         if error.code == Code.CLUSTER_REPARTITION and "writes.min_members" in error.text:
             self._session.begin_quorum_search()
@@ -267,7 +272,7 @@ class Retries:
             self._fail(write, Error(Code.TIMEOUT, self._session.why_no_answer(), is_sent=False))
 
     def _fail(self, write: _Write, error: Error) -> None:
-        if write.error is not None and write.error.may_have_run and error.code not in _CONCLUSIVE:
+        if write.error is not None and write.error.may_have_run:
             error.may_have_run = True
         self._settle(write)
         if not write.result.done():
@@ -320,8 +325,8 @@ class Retries:
                 break
             if lane.in_flight and lane not in resumed:
                 continue
-            if lane.due > now:
-                self._schedule(lane.due - now)
+            if (due := max(lane.due, self._limited_until)) > now:
+                self._schedule(due - now)
             elif write.deadline <= now:
                 self._expire(write)
             elif write.error is not None and not self._may_resend(write, now):

@@ -223,6 +223,22 @@ async def a_write_in_doubt_ends_after_a_full_restart(cluster):
 
 
 @scenario
+async def a_backlog_of_writes_passes_a_rate_limit(cluster):
+    """The node accepts a burst of 40, and delays as many."""
+    node = await cluster.start("--set", "sessions.calls_per_second=40")
+    with Proxy(node.web) as proxy:
+        service = await cluster.service(f"ws://{proxy.address}", SERVICE_RETRY="1")
+        proxy.refused.add("127.0.0.1")
+        proxy.cut_all()
+        for number in range(100):
+            service.send("set", f"prices/{number % 3}")
+        await service.wait("setting", 100)
+        proxy.refused.clear()
+        got = await service.wait("set", 100)
+        check(set(got) == {"OK"}, f"every write succeeds: {got}")
+
+
+@scenario
 async def a_client_learns_that_it_was_closed_while_away(cluster):
     node = await cluster.start()
     for settings in ({}, {"SERVICE_NAME": "worker"}):
@@ -266,5 +282,6 @@ if __name__ == "__main__":
                one_name_has_several_addresses_with_tls, a_load_balancer_lags,
                a_stopping_handler_serves_what_is_in_transit, a_handler_stops_during_a_move,
                a_write_in_doubt_ends_after_a_full_restart,
+               a_backlog_of_writes_passes_a_rate_limit,
                a_client_learns_that_it_was_closed_while_away,
                a_login_that_no_handler_decides_is_repeated])

@@ -137,14 +137,37 @@ class Retries(ClientTest):
         await self.fails(call, Code.CLUSTER_REPARTITION, False)
         await self.fails(self.client.publish("a", 3, timeout=0.01), Code.TIMEOUT, False)
 
-    async def test_only_the_sequencer_rules_out_an_uncertain_attempt(self):
+    async def test_no_later_error_rules_out_an_uncertain_attempt(self):
         a = self.nodes[0]
-        for code, may_have_run in ((Code.ACCESS_DENIED, True), (Code.LIMIT_REACHED, True),
-                                   (Code.UNSATISFIED_CONSTRAINT, False)):
-            call, = self.start(self.client.set("a", "x", if_absent=True))
-            self.reply(a, await self.sent(a), Code.OUTCOME_UNKNOWN)
-            self.reply(a, await self.sent(a), code)
-            await self.fails(call, code, may_have_run)
+        for first in Code.OUTCOME_UNKNOWN, Code.CLUSTER_REPARTITION:
+            for code in (Code.ACCESS_DENIED, Code.LIMIT_REACHED, Code.UNSATISFIED_CONSTRAINT,
+                         Code.NO_SUCH_TOPIC):
+                call, = self.start(self.client.set("a", "x", if_absent=True))
+                self.reply(a, await self.sent(a), first)
+                self.reply(a, await self.sent(a), code)
+                await self.fails(call, code, first == Code.OUTCOME_UNKNOWN)
+
+    async def test_writes_that_the_rate_limit_refuses_are_resent_after_its_delay(self):
+        def limit(messages):
+            for message in messages:
+                a.say(Kind.ERROR, "client_error", number=message.correlation,
+                      code=Code.LIMIT_REACHED, retry_after_ms=900)
+
+        a = self.nodes[0]
+        calls = self.start(*(self.client.publish("a", value) for value in (1, 2, 3)))
+        sent = await self.sent(a, 3)
+        limit(sent[1:])
+        self.reply(a, sent[:1])
+        await asyncio.sleep(0.8)
+        await self.sent(a, 0)
+        sent = await self.sent(a, 2)
+        self.assertEqual(self.identities(sent), [(2, 0, 2, True), (3, 2, 2, True)])
+        self.reply(a, sent)
+        await asyncio.gather(*calls)
+
+        late, = self.start(self.client.publish("a", 4, timeout=0.5))
+        limit(await self.sent(a))
+        await self.fails(late, Code.LIMIT_REACHED, False)
 
     async def test_an_older_node_yields_the_original_error(self):
         a, b, _ = self.nodes

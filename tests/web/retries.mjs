@@ -126,15 +126,37 @@ test('the timeout covers all attempts', async context => {
         { code: 'TIMEOUT', mayHaveRun: false });
 });
 
-test('after an uncertain attempt, only the sequencer can rule out its execution', async context => {
+test('no later error rules out the execution of an uncertain attempt', async context => {
     const { mesh, client } = await start(context);
-    for (const [code, mayHaveRun] of [['ACCESS_DENIED', true], ['LIMIT_REACHED', true],
-        ['UNSATISFIED_CONSTRAINT', false]]) {
-        const call = client.set('a', 'x', { ifAbsent: true });
-        reply(mesh, await mesh.heard('SET'), 'OUTCOME_UNKNOWN');
-        reply(mesh, await mesh.heard('SET'), code);
-        await assert.rejects(call, { code, mayHaveRun });
-    }
+    for (const first of ['OUTCOME_UNKNOWN', 'CLUSTER_REPARTITION'])
+        for (const code of ['ACCESS_DENIED', 'LIMIT_REACHED', 'UNSATISFIED_CONSTRAINT',
+            'NO_SUCH_TOPIC']) {
+            const call = client.set('a', 'x', { ifAbsent: true });
+            reply(mesh, await mesh.heard('SET'), first);
+            reply(mesh, await mesh.heard('SET'), code);
+            await assert.rejects(call, { code, mayHaveRun: first === 'OUTCOME_UNKNOWN' });
+        }
+});
+
+test('writes that the rate limit refuses are resent after its delay', async context => {
+    const { mesh, client } = await start(context);
+    const limit = ({ correlation }) => mesh.say({ kind: 'ERROR', correlation,
+        fields: { code: CODES.LIMIT_REACHED, retry_after_ms: 900 } });
+    const calls = [1, 2, 3].map(value => client.publish('a', value));
+    const [accepted, ...refused] = await sets(mesh, 3);
+    refused.forEach(limit);
+    await turn();
+    reply(mesh, accepted);
+    await sleep(800);
+    await assertNotSent(mesh, 'SET');
+    const sent = await sets(mesh, 2);
+    assert.deepEqual(sent.map(identity), [[2, 0, 2, true], [3, 2, 2, true]]);
+    for (const set of sent) reply(mesh, set);
+    await Promise.all(calls);
+
+    const late = client.publish('a', 4, { timeout: 500 });
+    limit(await mesh.heard('SET'));
+    await assert.rejects(late, { code: 'LIMIT_REACHED', mayHaveRun: false, retryAfter: 900 });
 });
 
 test('an older node yields the original error', async context => {

@@ -8,17 +8,18 @@
 // (R3) A removal has no identity. It waits for all earlier writes, and later ones wait until it is
 //      sent.
 // (R4) All attempts in flight use one connection, which keeps their order during a migration.
-// (R5) An error has mayHaveRun if any attempt may have been executed.
+// (R5) An error has mayHaveRun if any attempt may have been executed. Even a failed condition does
+//      not rule that out: the attempt may have run on the other side of a partition.
 // (R6) Emitted messages share one lane, because they are ordered across paths. Level 1 may be
 //      delivered twice. Level 2 is resent only to a node that has its key.
+// (R7) A refusal by the rate limit is retried, and its delay applies to all waiting writes. The
+//      backlog of a lost connection leaves as one burst, however slowly the program wrote it.
 import { cancelled, checkSignal, GRACE_MS, TIMEOUT_MS } from './calls.js';
 import { after, milliseconds } from './durations.js';
 import { FINAL, WeftError } from './errors.js';
 
 const TRANSIENT = new Set(['CLUSTER_REPARTITION', 'OUTCOME_UNKNOWN']);
 const EMIT_LANE = Symbol('emit');
-// The sequencer returns these only after it has looked for an earlier attempt.
-const CONCLUSIVE = new Set(['TOPIC_EXISTS_MISMATCH', 'NO_SUCH_TOPIC', 'UNSATISFIED_CONSTRAINT']);
 // The first retry is immediate. Later pauses double, up to about the duration of a takeover.
 const PAUSE_MS = 20, PAUSE_MAX_MS = 250;
 const RECEIPT_MS = 600000; // nodes deduplicate for this long, so a later retry is never answered
@@ -86,6 +87,7 @@ export class Retries {
     #waitingRemovals = 0;
     #isPaused = false; // writes have waited for a connection, and go first
     #timerAt = Infinity;
+    #limitedUntil = 0; // the end of the rate limit's delay
     #logins = 0; // in progress
     #user = 0; // changes when the principal may have changed
     #calls;
@@ -203,13 +205,14 @@ export class Retries {
 
     /** @param {Write} write @param {WeftError} error */
     #attemptFailed(write, error) {
-        const { code, mayHaveRun } = error, { lane } = write;
+        const { code, mayHaveRun, retryAfter } = error, { lane } = write;
         if (code === 'TIMEOUT' && !mayHaveRun) return this.#fail(write, timedOut(write));
         if (code === 'VERSION_MISMATCH' && write.error) return this.#fail(write, write.error);
         const isUnrouted = write.kind === 'EMIT' && code === 'CLUSTER_ROUTING';
-        if (!(TRANSIENT.has(code) || isUnrouted) || write.kind === 'REMOVE'
+        if (!(TRANSIENT.has(code) || isUnrouted || retryAfter) || write.kind === 'REMOVE'
             || this.#session.state === 'closed')
             return this.#fail(write, error);
+        if (retryAfter) this.#limitedUntil = performance.now() + retryAfter;
         // Only the text distinguishes a lack of members from a change of sequencers.
         if (code === 'CLUSTER_REPARTITION' && error.message.includes('writes.min_members'))
             this.#session.beginQuorumSearch();
@@ -254,7 +257,7 @@ export class Retries {
 
     /** @param {Write} write @param {WeftError} error */
     #fail(write, error) {
-        if (write.error?.mayHaveRun && !CONCLUSIVE.has(error.code)) error.mayHaveRun = true;
+        if (write.error?.mayHaveRun) error.mayHaveRun = true;
         this.#settle(write);
         write.reject(error);
     }
@@ -295,12 +298,12 @@ export class Retries {
         if (this.#isPaused) return;
         const now = performance.now(), resumed = new Set();
         for (const write of this.#writes.values()) {
-            const { lane } = write;
+            const { lane } = write, dueAt = Math.max(lane.dueAt, this.#limitedUntil);
             if (!write.stopWaiting) continue;
             if (write.kind === 'REMOVE' && write.seq !== this.#settled) break;
             if (lane.inFlight > 0 && !resumed.has(lane)) continue;
-            if (lane.dueAt > now) {
-                this.#schedule(lane.dueAt - now);
+            if (dueAt > now) {
+                this.#schedule(dueAt - now);
             } else if (write.deadline <= now) {
                 this.#fail(write, timedOut(write));
             } else if (write.error && !this.#mayResend(write, now)) {

@@ -11,7 +11,8 @@
  * (W2) A write is not sent while an earlier one to its path waits. Those already in flight are
  *      ordered by the sequencer, through `after`.
  * (W3) A REMOVE is sent once, after all earlier writes have ended and before any later one.
- * (W4) After an uncertain attempt, only the sequencer can report that nothing was executed.
+ * (W4) No refusal rules out that an uncertain attempt was executed, not even a failed condition:
+ *      it may have run on the other side of a partition, and can still prevail.
  * (W5) Sending runs no callback: a write that cannot be sent ends through its timer.
  * (W6) All EMITs share one lane, because their order spans paths. One of level 2 is resent only to
  *      the inbox generation that knows its key. */
@@ -264,11 +265,15 @@ static void on_deadline(struct timer *timer, uint64_t now_ns)
     fail_write(write, write->is_abandoned || is_refused ? write->error : WEFT_TIMEOUT);
 }
 
-/* Returns whether another attempt may succeed. Overload is retried only to resolve a doubt. */
+/* Returns whether another attempt may succeed. Overload is retried only to resolve a doubt, but a
+ * rate limit always is: the backlog of a lost connection leaves as one burst, however slowly the
+ * program wrote it. */
 static bool is_transient(const struct write *write, enum weft_error error)
 {
     if (write->client->state == CLIENT_CLOSED || write->client->is_closing)
         return false;
+    if (error == WEFT_LIMIT_REACHED && write->client->retry_ns > write->client->last_seen_ns)
+        return true;
     if (error == WEFT_SESSION_CLOSED || error == WEFT_CLUSTER_REPARTITION ||
         error == WEFT_OUTCOME_UNKNOWN ||
         (error == WEFT_CLUSTER_ROUTING && write->kind == KIND_EMIT))
@@ -282,9 +287,7 @@ static bool is_conclusive(const struct write *write, enum weft_error error)
 {
     if (error == WEFT_VERSION_MISMATCH) /* a member up to 0.3.0 rejects retries */
         return write->error == WEFT_OK;
-    return !is_uncertain(write) || error_may_have_run(error) ||
-           error == WEFT_UNSATISFIED_CONSTRAINT || error == WEFT_NO_SUCH_TOPIC ||
-           error == WEFT_TOPIC_EXISTS_MISMATCH;
+    return !is_uncertain(write) || error_may_have_run(error);
 }
 
 /* The pause follows the path's oldest write, so that new writes do not shorten it. */

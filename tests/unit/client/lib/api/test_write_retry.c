@@ -255,7 +255,8 @@ Test(write_retry, reports_not_executed_only_if_it_holds_for_every_attempt)
         {ERROR_OUTCOME_UNKNOWN, ERROR_ACCESS_DENIED, ERROR_OUTCOME_UNKNOWN},
         {ERROR_CLUSTER_REPARTITION, ERROR_ACCESS_DENIED, ERROR_ACCESS_DENIED},
         {ERROR_CLUSTER_REPARTITION, ERROR_LIMIT_REACHED, ERROR_LIMIT_REACHED},
-        {ERROR_OUTCOME_UNKNOWN, ERROR_UNSATISFIED_CONSTRAINT, ERROR_UNSATISFIED_CONSTRAINT},
+        {ERROR_OUTCOME_UNKNOWN, ERROR_UNSATISFIED_CONSTRAINT, ERROR_OUTCOME_UNKNOWN},
+        {ERROR_CLUSTER_REPARTITION, ERROR_UNSATISFIED_CONSTRAINT, ERROR_UNSATISFIED_CONSTRAINT},
     };
     int count = (int)(sizeof cases / sizeof cases[0]);
     start();
@@ -270,6 +271,19 @@ Test(write_retry, reports_not_executed_only_if_it_holds_for_every_attempt)
     answer(&first, 2 * count + 1, ERROR_LIMIT_REACHED);
     answer(&first, 2 * count + 2, ERROR_OK);
     expect_result(count, "b", WEFT_OK);
+}
+
+Test(write_retry, resends_what_the_rate_limit_refuses_after_its_delay, .init = start)
+{
+    const struct client_error limit = {.code = ERROR_LIMIT_REACHED, .retry_after_ms = SHORT_MS};
+    publish("silent", "a");
+    expect_set(&first, 0, "a 1 0 1");
+    node_say(&first, 0, &client_error_schema, &limit, KIND_ERROR,
+             first.topics.writes[0].correlation, (struct span){0});
+    expect_set(&first, 1, "a 1 0 1 again");
+    cr_assert_geq(first.topics.writes[1].set.age_ms, SHORT_MS);
+    answer(&first, 1, ERROR_OK);
+    expect_result(0, "a", WEFT_OK);
 }
 
 Test(write_retry, a_removal_waits_for_earlier_writes_and_later_ones_wait_for_it)
