@@ -5,7 +5,7 @@ import test from 'node:test';
 import { WeftError } from '../../web/client/weft.js';
 import { answer, FakeMesh, text, turn } from './_fake_node.mjs';
 
-const NO_HANDLER = 3;
+const NO_HANDLER = 3, HANDLER_LOST = 8;
 
 test('an aborted call rejects at once, and the node is told', async () => {
     const mesh = new FakeMesh(), client = await mesh.connect(), abort = new AbortController();
@@ -20,6 +20,18 @@ test('an aborted call rejects at once, and the node is told', async () => {
     mesh.say(answer(request, 'late'));
     await assert.rejects(client.fetch('a', { signal }), { ...error, mayHaveRun: false });
     await assert.rejects(client.fetch('a', { timeout: 10 }), { code: 'TIMEOUT' });
+    client.close();
+});
+
+test('an incomplete request to a filter has the responses that arrived', async () => {
+    const mesh = new FakeMesh(), client = await mesh.connect();
+    const session = '1111111111111111-2222222222222222';
+    const call = client.requestMatching('all', 'a');
+    const { correlation } = await mesh.heard('REQUEST');
+    mesh.say({ kind: 'PART', correlation, fields: { session, outcome: 0, type: 2 },
+        body: text('hi') }, { kind: 'RESPONSE', correlation, fields: { outcome: HANDLER_LOST } });
+    await assert.rejects(call, { code: 'HANDLER_LOST',
+        parts: [{ session, outcome: 'OK', value: 'hi', message: '' }] });
     client.close();
 });
 

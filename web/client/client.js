@@ -240,7 +240,9 @@ export class Client {
             if (options.onPart) this.#wire.tell(options.onPart, one);
             else parts.push(one);
         };
-        const { fields } = await this.#ask(path, value, options, { filter }, part);
+        const { fields } = await this.#ask(path, value, options, { filter }, part).catch(error => {
+            throw Object.assign(error, { parts });
+        });
         return { sent: fields.sent ?? 0, answered: fields.answered ?? 0, parts };
     }
 

@@ -138,7 +138,8 @@ export interface Client {
 
     /** Sends a request to the handler of a path, and resolves with the response. */
     request<T = any>(path: string, value?: Value, options?: RequestOptions): Promise<T>;
-    /** Sends a request to all sessions that match a filter. */
+    /** Sends a request to all sessions that match a filter. If responses are missing, it rejects,
+     *  and the error's `parts` has the others. */
     requestMatching(filter: string, path: string, value?: Value,
         options?: RequestMatchingOptions): Promise<Matched>;
     /** Registers a request handler for a path and its descendants. Resolves with a function that
@@ -242,6 +243,8 @@ export class WeftError extends Error {
     column: number | undefined;
     /** Why the session was closed. */
     reason: string | undefined;
+    /** Of `requestMatching()`: the responses that had arrived. */
+    parts?: Part[];
 }
 
 export interface RequestOptions extends CallOptions {
