@@ -1,8 +1,9 @@
 """dealer.py - one ZeroMQ connection to a node, in asyncio's loop.
 
-libzmq does not reconnect (RECONNECT_IVL -1): the node would take a silent second connection for a
-stranger. A monitor tells that a dial has failed, or that the connection has ended. What came before
-the end is read first: with IMMEDIATE the socket can't be written to once all of that was read.
+libzmq must not reconnect: the node would take a silent second connection for a stranger. A monitor
+reports the result of a dial, and the end of the connection. What came before the end is read first,
+because it gives the reason. libzmq would discard that with IMMEDIATE or with RECONNECT_IVL -1, so
+the interval is merely longer than any socket lasts after its connection.
 
 libzmq's descriptors report an event once, and sending can use that up. So after each call the
 socket is asked for its events."""
@@ -26,6 +27,7 @@ FRAMES_A_TURN = 64  # then other callbacks of the loop have their turn
 HIGH_WATER = 64  # frames of 256 KiB: 16 MiB on the way are enough
 CONNECT_MS = 3000  # more than 1 s, after which TCP repeats a lost SYN
 HANDSHAKE_MS = 5000
+NEVER_MS = 1 << 29
 
 Keys = tuple[bytes, bytes, bytes]  # own public, own secret, the server's public
 
@@ -33,14 +35,15 @@ Keys = tuple[bytes, bytes, bytes]  # own public, own secret, the server's public
 _IN, _OUT, _NOBLOCK = int(zmq.POLLIN), int(zmq.POLLOUT), int(zmq.NOBLOCK)
 
 _OPTIONS = {
-    zmq.LINGER: 0, zmq.IPV6: 1, zmq.IMMEDIATE: 1, zmq.RECONNECT_IVL: -1, zmq.SNDHWM: HIGH_WATER,
+    zmq.LINGER: 0, zmq.IPV6: 1, zmq.RECONNECT_IVL: NEVER_MS, zmq.SNDHWM: HIGH_WATER,
     zmq.RCVHWM: HIGH_WATER, zmq.CONNECT_TIMEOUT: CONNECT_MS, zmq.HANDSHAKE_IVL: HANDSHAKE_MS,
     zmq.TCP_KEEPALIVE: 1, zmq.TCP_KEEPALIVE_IDLE: KEEPALIVE_IDLE_S,
     zmq.TCP_KEEPALIVE_INTVL: KEEPALIVE_PAUSE_S, zmq.TCP_KEEPALIVE_CNT: KEEPALIVE_COUNT,
     zmq.TCP_MAXRT: RETRANSMIT_MS, zmq.MAXMSGSIZE: FRAME_BYTES_MAX,
 }
-_EVENTS = (zmq.EVENT_CONNECTED | zmq.EVENT_CLOSED | zmq.EVENT_DISCONNECTED |
-           zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_HANDSHAKE_FAILED_AUTH)
+_EVENTS = (zmq.EVENT_CONNECTED | zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_CLOSED |
+           zmq.EVENT_DISCONNECTED | zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL |
+           zmq.EVENT_HANDSHAKE_FAILED_AUTH)
 _EVENT = struct.Struct("=HI")  # of the monitor: which, and its value
 # A new name each time, because libzmq frees names some time after their sockets.
 _MONITORS = itertools.count()
@@ -79,6 +82,8 @@ class Dealer(Link):
             self._turn()
             self._watch()
             await self._dialed
+            if self._end:  # it has ended right after its handshake
+                self._loop.call_soon(self._turn)
         except zmq.ZMQError as why:
             raise Unreachable(f"{self._address} can't be dialled: {why}") from None
         finally:
@@ -105,7 +110,7 @@ class Dealer(Link):
         self._loop.add_reader(self._ask_monitor(zmq.FD), self._watch)
 
     def send(self, frame: bytes) -> bool:
-        if self._socket is None or self._is_full:
+        if self._socket is None or self._is_full or self._end:
             return False
         try:
             self._socket.send(frame, _NOBLOCK)
@@ -127,13 +132,16 @@ class Dealer(Link):
         self._socket = self._monitor = None
 
     def _watch(self) -> None:
-        """Reads the monitor: each event but CONNECTED means the end of the connection."""
+        """Reads the monitor: each event after a successful handshake means the end."""
         if self._monitor is None:
             return
         while self._ask_monitor(zmq.EVENTS) & _IN:
             event, value = _EVENT.unpack_from(self._monitor.recv_multipart(_NOBLOCK)[0])
             if event == zmq.EVENT_CONNECTED:
                 self._descriptor = value
+            elif event == zmq.EVENT_HANDSHAKE_SUCCEEDED:
+                if self._dialed is not None and not self._dialed.done():
+                    self._dialed.set_result(None)
             else:
                 self._end = max(self._end, event)
         if self._end:
@@ -152,27 +160,19 @@ class Dealer(Link):
         else:
             self._loop.call_soon(self._turn)
             return
-        if events & _OUT:
-            self._writable()
-        elif self._end:
+        if self._end:
             self._ended()
-
-    def _writable(self) -> None:
-        if self._dialed is not None and not self._dialed.done():
-            self._dialed.set_result(None)
-        if self._is_full:
+        elif events & _OUT and self._is_full:
             self._is_full = False
             self._on_room()
 
     def _ended(self) -> None:
-        if self._dialed is not None:
-            if not self._dialed.done():
-                is_refused = self._end == zmq.EVENT_HANDSHAKE_FAILED_AUTH
-                is_broken_off = self._end != zmq.EVENT_CLOSED and not is_refused
-                self._dialed.set_exception(Unreachable(
-                    "rejected our key: it is not in its curve.clients" if is_refused else
-                    "aborted the handshake" if is_broken_off else "nothing answers",
-                    is_broken_off))
-            return
-        self.close()
-        self._on_lost("")
+        if self._dialed is None:
+            self.close()
+            self._on_lost("")
+        elif not self._dialed.done():
+            is_refused = self._end == zmq.EVENT_HANDSHAKE_FAILED_AUTH
+            is_broken_off = self._end != zmq.EVENT_CLOSED and not is_refused
+            self._dialed.set_exception(Unreachable(
+                "rejected our key: it is not in its curve.clients" if is_refused else
+                "aborted the handshake" if is_broken_off else "nothing answers", is_broken_off))

@@ -10,12 +10,16 @@ import termios
 import unittest
 from datetime import timedelta
 from decimal import Decimal
+from time import sleep
 from unittest.mock import Mock
+
+import zmq
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(SOURCE, "python"))
 from weft import Client, Options, records, wire  # noqa: E402
 from weft.credit import HELD_MAX, MORE_BYTES, MORE_MESSAGES, Credit, Window  # noqa: E402
+from weft.dealer import Dealer  # noqa: E402
 from weft.durations import seconds  # noqa: E402
 from weft.errors import Error  # noqa: E402
 from weft.fields import FIELDS  # noqa: E402
@@ -327,6 +331,24 @@ class LinkTest(unittest.IsolatedAsyncioTestCase):
         connection.setblocking(False)
         connection.send(bytes(16 << 20))  # more than the buffers take
         await until(link.has_moved)
+
+
+class Dealers(unittest.IsolatedAsyncioTestCase):
+    """A ZeroMQ connection to a socket in this process."""
+
+    async def test_frames_that_came_before_the_end_are_read(self):
+        frames, lost = [], asyncio.Event()
+        with zmq.Context() as context, context.socket(zmq.ROUTER) as router:
+            dealer = Dealer(f"127.0.0.1:{router.bind_to_random_port('tcp://127.0.0.1')}", None,
+                            frames.append, lambda: None, lambda _: lost.set())
+            await dealer.connect()
+            dealer.send(b"hello")
+            peer = router.recv_multipart()[0]
+            for _ in range(20):
+                router.send_multipart([peer, b"frame"])
+        sleep(0.2)  # the program stalls, while libzmq's thread sees the connection end
+        await asyncio.wait_for(lost.wait(), 30)
+        self.assertEqual(len(frames), 20)
 
 
 if __name__ == "__main__":

@@ -154,6 +154,11 @@ static size_t send_now(struct tcp_stream *stream, const struct iovec *parts, siz
     ssize_t bytes = stream->tls != NULL
                         ? tls_write(stream->tls, parts->iov_base, parts->iov_len)
                         : TEMP_FAILURE_RETRY(sendmsg(stream->fd, &message, MSG_NOSIGNAL));
+    /* The peer has closed the connection, but its last frames, which give the reason, may still be
+     * unread. The output is discarded, and a read finds the end. tls.c does this below OpenSSL. */
+    if (bytes < 0 && (errno == EPIPE || errno == ECONNRESET) && stream->is_open &&
+        stream->tls == NULL)
+        return parts[0].iov_len + (count > 1 ? parts[1].iov_len : 0);
     if (bytes < 0 && errno != EAGAIN)
         stream->has_ended = true;
     return bytes < 0 ? 0 : (size_t)bytes;

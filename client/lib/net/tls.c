@@ -47,6 +47,8 @@ static int bio_write(void *bio, const char *data, int bytes)
 {
     struct tls *tls = openssl.BIO_get_data(bio);
     ssize_t sent = TEMP_FAILURE_RETRY(send(tls->fd, data, (size_t)bytes, MSG_NOSIGNAL));
+    if (sent < 0 && (errno == EPIPE || errno == ECONNRESET) && tls->is_open)
+        sent = bytes; /* as in tcp_stream.c: the peer's last frames may still be unread */
     openssl.BIO_clear_flags(bio, TLS_BIO_FLAGS);
     if (sent < 0 && errno == EAGAIN)
         openssl.BIO_set_flags(bio, TLS_BIO_WRITE_AGAIN);
