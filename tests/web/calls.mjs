@@ -2,6 +2,7 @@
 // they leave behind. Against a node that the test plays.
 import assert from 'node:assert/strict';
 import test from 'node:test';
+import { readGroups } from '../../web/client/codec.js';
 import { WeftError } from '../../web/client/weft.js';
 import { answer, FakeMesh, text, turn } from './_fake_node.mjs';
 
@@ -32,6 +33,18 @@ test('an incomplete request to a filter has the responses that arrived', async (
         body: text('hi') }, { kind: 'RESPONSE', correlation, fields: { outcome: HANDLER_LOST } });
     await assert.rejects(call, { code: 'HANDLER_LOST',
         parts: [{ session, outcome: 'OK', value: 'hi', message: '' }] });
+    client.close();
+});
+
+test('a property that is undefined is left out', async () => {
+    const properties = { order: undefined, seat: 7 }, sent = [{ key: 'seat', value: '7' }];
+    const mesh = new FakeMesh(), client = await mesh.connect({ properties });
+    const call = client.control.setProperties(client.id, properties);
+    const command = await mesh.heard('COMMAND');
+    for (const { body } of [await mesh.heard('HELLO'), command])
+        assert.deepEqual(readGroups(body, 'property'), sent);
+    mesh.say({ kind: 'RESULT', correlation: command.correlation });
+    await call;
     client.close();
 });
 
@@ -147,6 +160,7 @@ test('an argument of a wrong type is named, and nothing is sent', async () => {
         'must be the signal of an AbortController': () => client.request('a', 1, { signal: {} }),
         'specify a session id': () => control.close({}),
         'the properties must be an object': () => control.setProperties(id, 'tier=gold'),
+        'the property "zone" is an object': () => control.setProperties(id, { zone: { id: 7 } }),
         'name is 5, and must be a string': () => control.changeRoles(id, { add: [5] }),
         'specify `last`': () => client.keep('a'),
     };

@@ -7,7 +7,7 @@ import { readGrantRecords, writeGrantRecords } from './grants.js';
 import { checkSelector } from './hints.js';
 import { Listeners } from './listeners.js';
 import { CALL_OPTIONS, checkOptions, readCount } from './options.js';
-import { keysOf, readProperties, writeProperties } from './properties.js';
+import { entriesOf, keysOf, readProperties, writeProperties } from './properties.js';
 import { follow, query, readStats, readTerms, sample } from './tracing.js';
 import { VERBS } from './wire.js';
 
@@ -240,7 +240,10 @@ export class Control {
 
     /** @param {Target} target @param {Record<string, string | null>} properties
      *  @param {ChangeOptions} [options] */
-    setProperties(target, properties, options = {}) {
+    async setProperties(target, properties, options = {}) {
+        for (const [key, value] of entriesOf(properties))
+            if (String(value) === '[object Object]')
+                throw mistake(`the property "${key}" is an object, and must be a string`);
         return this.#change('SET_PROPERTIES', target, options, {}, writeProperties(properties));
     }
 

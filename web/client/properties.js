@@ -8,11 +8,12 @@ export function readProperties(bytes) {
         .map(row => [row.key, row.value ?? '']));
 }
 
-/** @template T @param {Record<string, T>} properties @returns {[string, T][]} */
+/** Leaves out those that are undefined, as JSON does.
+ *  @template T @param {Record<string, T>} properties @returns {[string, T][]} */
 export function entriesOf(properties) {
     if (properties === null || typeof properties !== 'object')
         throw mistake("the properties must be an object, such as { desk: 'eu' }");
-    return Object.entries(properties);
+    return Object.entries(properties).filter(([, value]) => value !== undefined);
 }
 
 /** null removes a property. @param {Record<string, string | null>} properties */

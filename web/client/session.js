@@ -422,7 +422,7 @@ export class Session {
 
     /** Names the offered properties that the node did not take. @param {Uint8Array} [bits] */
     #readDropped(bits) {
-        const dropped = Object.keys(this.#options.properties ?? {})
+        const dropped = entriesOf(this.#options.properties ?? {}).map(([key]) => key)
             .filter((_, at) => (bits?.[at >> 3] ?? 0) >> (at & 7) & 1);
         if (dropped.length > 0)
             hint(`the node did not accept these properties: ${dropped.join(', ')}. Its setting `
