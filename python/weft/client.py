@@ -78,7 +78,8 @@ class Client(Logins, Messages, Emitter, Rooms, Grants):
         await self.close()
         if task.done() and not task.cancelled():
             task.result()  # raises what went wrong
-        raise Error(Code.TIMEOUT, f"no session within {session.options.timeout:g} s: {failure}")
+        raise Error(Code.TIMEOUT, f"no session within {session.options.timeout:g} s: {failure}",
+                    is_sent=False)
 
     async def login(self, principal: str, credentials: Secret | None = None, *,
                     timeout: Duration = 30) -> None:
