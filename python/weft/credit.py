@@ -13,6 +13,9 @@ from contextlib import contextmanager
 RECEIPT_MESSAGES = 64  # until it hears of them, the node holds them for resending
 RECEIPT_BYTES = 64 * 1024
 MORE_MESSAGES, MORE_BYTES = 256, 256 * 1024  # at a time, while calls wait
+# Unacknowledged deliveries after which the node stops sending. It is below the default window, so a
+# backlog of them waits in the inbox, and leaves credit for requests and logins.
+INBOX_WINDOW = 896
 # Callbacks may hold so much, which is 50 and 32 times a node's default queue, or so many windows.
 HELD_MAX, HELD_BYTES_MAX, HELD_FACTOR = 500_000, 512 * 1024 * 1024, 16
 

@@ -25,6 +25,7 @@ from . import wire
 from .acks import Acks
 from .callbacks import FAILURES, LOG, Stop, is_own_cancellation, must_be_callable
 from .channel import Channel
+from .credit import INBOX_WINDOW
 from .emit_fields import check_delivery
 from .errors import Error, error_of
 from .feed import Feed, iterate
@@ -39,7 +40,6 @@ from .wire import Message
 
 REPLAYS, IF_NEW, NEVER = ("always", "if_new", "never"), 1, 2
 RETRY_S, RETRY_MAX_S = 1.0, 30.0
-WINDOW = 1024  # unacknowledged deliveries after which the node stops sending
 ROUTES_MAX = 65536  # paths whose entries are remembered
 RETAINED_MAX = 100_000  # paths that an entry remembers
 COMPARE_S, PAGE = 0.25, 10000
@@ -557,7 +557,7 @@ class Inbox:
         fields = delivery.fields
         if not chosen and "position" in fields and self._entries.get(entry.key) is entry:
             entry.held.append(job)
-            if len(entry.held) == WINDOW:
+            if len(entry.held) == INBOX_WINDOW:
                 LOG.warning("the session receives nothing more until the program subscribes to %r "
                             "again, or calls drop_stale_subscriptions()", entry.key.selector)
             return

@@ -23,7 +23,7 @@ from .attempts import Attempts
 from .callbacks import LOG, notify
 from .channel import Channel
 from .credentials import Credentials, NoCredentials
-from .credit import Window
+from .credit import INBOX_WINDOW, Window
 from .dialer import Dialer
 from .emit_fields import named_encode
 from .errors import Closed, Error, code_of, error_of
@@ -357,7 +357,7 @@ class Session:
             "client_type": options.client_type, "environment": options.environment or environment,
             "principal": self._credentials.principal, "credentials": credentials,
             "reconnect_ms": int(options.reconnect * 1000), "takes_packs": True,
-            "takes_large": True, "resends_calls": True,
+            "takes_large": True, "resends_calls": True, "window": INBOX_WINDOW,
             "takes_pieces": True, "takes_deltas": options.deltas, "can_move": True,
             "returns_at_once": True, "takes_addresses": True, **self._named}
         if self._named:

@@ -144,6 +144,23 @@ def a_slow_reader_learns_what_it_lost(mesh):
     asyncio.run(run())
 
 
+def a_backlog_of_jobs_does_not_stop_a_handler(mesh):
+    node = mesh.start("a")
+    mesh.wait_ready(node)
+
+    async def run():
+        async with (weft.Client(node.clients, timeout=LIMIT_S) as caller,
+                    weft.Client(node.clients) as worker):
+            await worker.handle("quote", lambda _: "ok")
+            await worker.subscribe("jobs", lambda _: asyncio.Event().wait(), emitted=True,
+                                   group="g", delivery=1)
+            await asyncio.gather(*(caller.emit("jobs", at, delivery=1) for at in range(1200)))
+            for _ in range(200):
+                await caller.request("quote")
+
+    asyncio.run(run())
+
+
 def refusals_are_reported(mesh):
     path = os.path.join(mesh.folder, "weftd.json")
     with open(path, "w", encoding="utf-8") as file:
@@ -216,5 +233,5 @@ def the_examples_of_the_guide_run(mesh):
 if __name__ == "__main__":
     run_tests([a_worker_that_dies_loses_no_job, level_2_arrives_exactly_once_while_a_node_is_killed,
                an_ordinary_subscriber_loses_and_repeats_nothing_in_a_drain,
-               a_slow_reader_learns_what_it_lost, refusals_are_reported, deltas_give_exact_values,
-               the_examples_of_the_guide_run])
+               a_slow_reader_learns_what_it_lost, a_backlog_of_jobs_does_not_stop_a_handler,
+               refusals_are_reported, deltas_give_exact_values, the_examples_of_the_guide_run])

@@ -305,6 +305,15 @@ test('retained messages that were cleared during a failover are reported', async
     assert.deepEqual(await mesh.all('FETCH'), [], 'a complete replay leaves nothing to ask');
 });
 
+test('a full window of unfinished deliveries leaves credit for requests', async context => {
+    const { mesh, subscribe } = await start(context);
+    const { window = 1024 } = (await mesh.heard('HELLO')).fields;
+    await subscribe('jobs/+', { delivery: 1 }, () => new Promise(() => {}));
+    mesh.say(...Array.from({ length: window }, (_, at) => job(at + 1)));
+    mesh.say(...Array.from({ length: 128 }, () => deliver('', { path: 'other' })));
+    assert.ok((await mesh.all('GRANT')).at(-1).fields.messages_limit >= 64);
+});
+
 test('a stale subscription holds its deliveries until it is claimed or dropped', async context => {
     const { mesh, client, subscribe, acks, values } = await start(context, DURABLE,
         { is_resumed: true });

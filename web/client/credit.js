@@ -2,6 +2,9 @@
 // against the window, so a busy page is sent less, and the node merges what waits.
 
 const WINDOW = 1024, BYTES = 4 * 1024 * 1024;
+// Unacknowledged deliveries after which the node stops sending. A backlog of them thus waits in the
+// inbox, and leaves credit for requests and logins.
+export const INBOX_WINDOW = WINDOW - 128;
 // A node holds what it sent until it is acknowledged. So a GRANT leaves at least this often.
 const DUE_MESSAGES = 64, DUE_BYTES = 64 * 1024;
 

@@ -13,6 +13,7 @@
 //      that the program keeps its share of a rate limit.
 import { Acks } from './acks.js';
 import { EMPTY, readGroups } from './codec.js';
+import { INBOX_WINDOW } from './credit.js';
 import { checkNode, readDelivery } from './emitter.js';
 import { mistake } from './errors.js';
 import { hint } from './hints.js';
@@ -24,7 +25,6 @@ import { emittedUpdateOf, NOT_TAKEN, trimmed, updateOf } from './updates.js';
 
 const REPLAYS = ['always', 'if_new', 'never'], IF_NEW = 1, NEVER = 2;
 const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
-const WINDOW = 1024; // unacknowledged deliveries after which the node stops sending
 const RETAINED_MAX = 100000; // paths that an entry remembers
 const COMPARE_MS = 250, PAGE = 10000;
 
@@ -398,7 +398,7 @@ export class Inbox {
     #offer(entry, job) {
         const { consumers, held } = entry, { delivery } = job, { fields } = delivery;
         if (consumers.length === 0 && fields.position && this.#entries.get(entry.key) === entry) {
-            if (held.push(job) === WINDOW)
+            if (held.push(job) === INBOX_WINDOW)
                 hint(`the session receives nothing more until the program subscribes to `
                     + `"${entry.selector}" again, or calls dropStaleSubscriptions()`);
             return;

@@ -15,6 +15,7 @@ import { Addresses } from './addresses.js';
 import { Attempts } from './attempts.js';
 import { encodeMessage, writeGroups } from './codec.js';
 import { Connection } from './connection.js';
+import { INBOX_WINDOW } from './credit.js';
 import { milliseconds } from './durations.js';
 import { errorName, WeftError } from './errors.js';
 import { hint } from './hints.js';
@@ -306,7 +307,7 @@ export class Session {
                 environment: (globalThis.navigator?.userAgent ?? 'Node').slice(0, 300),
                 ...user, takes_packs: true, takes_pieces: true, takes_deltas: deltas,
                 reconnect_ms: this.#reconnectMs, takes_rechecks: true,
-                takes_large: true, resends_calls: true,
+                takes_large: true, resends_calls: true, window: INBOX_WINDOW,
                 can_move: true, returns_at_once: true, ...resumed, ...this.#named,
                 previous: (this.#named && this.id) || undefined,
             },
