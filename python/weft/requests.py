@@ -133,9 +133,8 @@ class Requests:
     async def request_matching(self, matching: str = "", path: str = "", value: Value = b"", *,
                                filter: str = "", part: Callable[[Part], Any] | None = None,
                                timeout: Duration = 0) -> Parts:
-        """Sends a request to every session that matches a filter, including this one. Raises Error
-        if it was refused, so that no session got it. Otherwise the result's `code` shows whether
-        responses are missing.
+        """Sends a request to every session that matches a filter, including this one. Check the
+        result's `code`, which shows whether it was denied, or responses are missing.
         matching, or filter: the session filter
         part: receives each response as it arrives, instead of the result. If it is async, it
             applies backpressure to the responders"""
@@ -352,8 +351,6 @@ def _parts_of(message: Message, parts: list[Part]) -> Parts:
     if message.kind == Kind.ERROR:
         raise error_of(message)
     fields: Mapping[str, Any] = wire.decode("response", message.fields)
-    code, text, sent = code_of(fields["outcome"]), fields.get("message", ""), fields.get("sent", 0)
-    if code != Code.OK and not sent and not (error := Error(code, text)).may_have_run:
-        raise error
-    return Parts(code, text, sent, fields.get("answered", 0), fields.get("nodes_asked", 0),
+    return Parts(code_of(fields["outcome"]), fields.get("message", ""), fields.get("sent", 0),
+                 fields.get("answered", 0), fields.get("nodes_asked", 0),
                  fields.get("nodes_answered", 0), answers_of(Previous, message.body), parts)

@@ -459,23 +459,6 @@ class Lost(ClientTest):
         await opening
         await client.close()
 
-    async def test_a_request_to_a_filter_raises_if_no_session_got_it(self):
-        async def end(outcome, sent):
-            call = asyncio.create_task(self.client.request_matching("all", "path"))
-            request, = await self.taken(node, Kind.REQUEST)
-            node.say(Kind.RESPONSE, "response", number=request.correlation, outcome=outcome,
-                     sent=sent)
-            return await call
-
-        node = self.nodes[0]
-        node.is_slow = True
-        for outcome in Code.DENIED, Code.CLUSTER_ROUTING, Code.OVERLOADED:
-            with self.assertRaises(weft.Error) as caught:
-                await end(outcome, 0)
-            self.assertEqual(caught.exception.code, outcome)
-        for outcome, sent in (Code.OK, 0), (Code.HANDLER_LOST, 0), (Code.DENIED, 2):
-            self.assertEqual((await end(outcome, sent)).code, outcome)
-
     async def test_an_empty_filter_asks_nobody(self):
         with self.assertRaises(weft.Error) as caught:
             await self.client.request_matching("", "path")
