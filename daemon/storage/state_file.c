@@ -214,8 +214,12 @@ void state_file_restore(struct state_file *file, struct config *config,
     if (status == STATE_FILE_DAMAGED)
         log_problem(file, logger, "unreadable, so it is replaced; this start counts as a crash");
     file->job.state.identity = hash_identity(config);
-    if (previous->identity == file->job.state.identity)
-        mesh_restore_peers(mesh, span_of(previous->peers, previous->peers_bytes));
+    struct span peers = span_of(previous->peers, previous->peers_bytes);
+    /* With other settings, only the lineage after the last address remains valid. */
+    while (previous->identity != file->job.state.identity &&
+           memchr(peers.data, '\n', peers.bytes) != NULL)
+        (void)span_split(&peers, '\n');
+    mesh_restore_peers(mesh, peers);
     (void)update_peers(&file->job.state, mesh);
     file->is_restored = true;
     record_start(file, logger);

@@ -4,8 +4,9 @@
  *     "WEFTSTA1", identity (u64), is_clean (u8), mark (u64), bytes (u64), peers, sum (u64)
  *
  * Mark and bytes identify the topics file as a clean stop left it, so that a restored backup or a
- * run of an older release does not pass for a clean stop. The peers are host:port lines. The sum is
- * the FNV-1a of all that precedes it. Numbers are little-endian. The file is replaced atomically.
+ * run of an older release does not pass for a clean stop. The peers are host:port lines and the
+ * cluster's lineage (mesh/membership/known_peers.h). The sum is the FNV-1a of all that precedes it.
+ * Numbers are little-endian. The file is replaced atomically.
  * Memory: fixed size. The struct must not move after state_file_start. */
 #ifndef WEFT_DAEMON_STORAGE_STATE_FILE_H
 #define WEFT_DAEMON_STORAGE_STATE_FILE_H

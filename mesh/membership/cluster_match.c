@@ -1,11 +1,33 @@
-/* cluster_match.c - a contact is an instance, the hash of a seed's address, or the hash of a
- * member's name and address. All are 64-bit numbers that do not collide, so they share one list. */
+/* cluster_match.c - a contact is a lineage, an instance, the hash of a seed's address, or the hash
+ * of a member's name and address. These 64-bit numbers do not collide, so they share one list. */
 #include "mesh/membership/cluster_match.h"
 
 #include "mesh/membership/internal.h"
 #include "proto/hash.h"
 
 enum { SEEDS_LISTED_MAX = 32 }; /* leaves three quarters of the list for members */
+
+/* A lineage begins with the time of its creation, so that a new node's is higher. */
+void cluster_match_start(struct membership *membership)
+{
+    const struct context *context = membership->context;
+    struct known_peers *own = &membership->join.peers;
+    if (own->is_stored && own->lineage == 0)
+        own->lineage = context->wall_ms / 1000 << 32 | (uint32_t)context->instance;
+}
+
+/* The oldest lineage prevails, because absent members have that one. A starting node that remembers
+ * no peers may have been moved from another cluster, and must not pass that one's lineage on. */
+void cluster_match_merge(struct membership *membership, const struct gossip_swim *swim)
+{
+    struct known_peers *own = &membership->join.peers;
+    bool is_newcomer = !membership->seed_wait.is_established && own->count == 0;
+    bool is_older = swim->lineage != 0 && swim->lineage < own->lineage;
+    if (swim->is_starting || !(is_older || is_newcomer || own->lineage == 0))
+        return;
+    own->lineage = swim->lineage;
+    cluster_match_start(membership); /* the member may have none */
+}
 
 static uint64_t identity_of(const struct descriptor *member)
 {
@@ -42,6 +64,8 @@ struct span cluster_match_contacts(const struct membership *membership, struct s
     struct writer writer;
     uint32_t listed = 0;
     writer_init(&writer, bytes, CONTACTS_BYTES_MAX);
+    if (membership->join.peers.lineage != 0)
+        add_contact(&writer, membership->join.peers.lineage);
     for (uint32_t i = 0; i < MESH_SEEDS_MAX; i++) {
         const struct seed *seed = &membership->seeds.list[i];
         for (uint32_t at = 0; at < seed->others && listed < SEEDS_LISTED_MAX; at++, listed++)
@@ -122,5 +146,6 @@ bool cluster_match_accepts(const struct membership *membership, const struct gos
      * seeds may yet lead it into another cluster. */
     if (!membership->seed_wait.is_established)
         return membership->context->config->seeds == 0 && membership->join.peers.count == 0;
-    return lists_all_members(&membership->members, join->contacts);
+    return has_contact(join->contacts, membership->join.peers.lineage) ||
+           lists_all_members(&membership->members, join->contacts);
 }

@@ -3,10 +3,14 @@
  * The address of a former member may now belong to a node of another cluster. A JOIN to an address
  * that is no seed therefore lists the sender's *contacts*, and the receiver accepts it only if:
  *
+ * - both have the same lineage, and the receiver has finished waiting for its seeds;
  * - both know a common instance, as the sides of a partition do;
  * - both have a common seed, or the sender is a seed or remembered peer of the receiver;
  * - all members of one side are former members of the other, by name and address; or
  * - the receiver has just started without seeds, and listens for its cluster.
+ *
+ * Instances, seeds and remembered peers all change while a node is away for repair. The *lineage*
+ * does not: it is a number on which the members agree by gossip, and which those with a disk keep.
  *
  * Memory: none. */
 #ifndef WEFT_MESH_MEMBERSHIP_CLUSTER_MATCH_H
@@ -15,6 +19,12 @@
 #include "proto/gossip.h"
 
 struct membership;
+
+/* Gives a node with a disk a new lineage if it has restored none. */
+void cluster_match_start(struct membership *membership);
+
+/* Takes the lineage of a member's message, if that one prevails. */
+void cluster_match_merge(struct membership *membership, const struct gossip_swim *swim);
 
 /* Encodes the contacts for a JOIN to that address into `bytes`. The result is never empty. */
 struct span cluster_match_contacts(const struct membership *membership, struct span address,

@@ -71,6 +71,7 @@ void gossip_send_plain(struct membership *membership, uint32_t slot, enum kind k
         return;
     struct gossip_swim swim = *fields;
     swim.is_starting = !membership->seed_wait.is_established;
+    swim.lineage = membership->join.peers.lineage;
     const struct outgoing message = {
         .kind = (uint8_t)kind,
         .correlation = correlation,

@@ -2,6 +2,8 @@
  * down leave one after another. */
 #include "mesh/membership/known_peers.h"
 
+#include "mesh/base/strbuf.h"
+
 static uint32_t find_address(const struct known_peers *peers, struct span address)
 {
     uint32_t at = 0;
@@ -20,13 +22,15 @@ static void add_address(struct known_peers *peers, struct span address)
 void known_peers_init(struct known_peers *peers, struct span text)
 {
     size_t start = 0;
-    peers->count = 0;
+    *peers = (struct known_peers){.is_stored = true};
     for (size_t end = 0; end < text.bytes; end++) {
         if (text.data[end] != '\n')
             continue;
         add_address(peers, span_of(text.data + start, end - start));
         start = end + 1;
     }
+    for (; start < text.bytes; start++)
+        peers->lineage = 10 * peers->lineage + (uint8_t)(text.data[start] - '0');
 }
 
 bool known_peers_has(const struct known_peers *peers, struct span address)
@@ -56,15 +60,23 @@ size_t known_peers_encode(const struct known_peers *earlier, const struct member
                           char text[MESH_PEERS_BYTES_MAX])
 {
     struct known_peers peers = {.count = 0};
+    struct strbuf lineage;
     size_t bytes = 0;
+    strbuf_start(&lineage, "");
+    if (earlier->lineage != 0)
+        strbuf_add_number(&lineage, earlier->lineage);
+    const struct span last = strbuf_span(&lineage);
     add_members(&peers, members, true);
     add_members(&peers, members, false);
     for (uint32_t i = 0; i < earlier->count; i++)
         add_address(&peers, earlier->addresses[i]);
     for (uint32_t i = 0; i < peers.count; i++) {
+        if (bytes + peers.addresses[i].bytes + last.bytes >= MESH_PEERS_BYTES_MAX)
+            break;
         memcpy(text + bytes, peers.addresses[i].data, peers.addresses[i].bytes);
         bytes += peers.addresses[i].bytes;
         text[bytes++] = '\n';
     }
-    return bytes;
+    memcpy(text + bytes, last.data, last.bytes);
+    return bytes + last.bytes;
 }

@@ -78,6 +78,20 @@ def a_node_whose_seed_is_down_joins_a_remembered_peer(mesh):
     check(c.gossip.encode() not in state(mesh, "b"), "and forgets them")
 
 
+def a_member_rejoins_after_the_others_have_restarted_with_other_seeds(mesh):
+    a = mesh.start("a")
+    b = mesh.start("b", *disk(mesh, "b"), seeds=[a])
+    c = mesh.start("c", *disk(mesh, "c"), seeds=[a])
+    mesh.wait_agreed(a, b, c)
+    for node in (c, b, a):
+        stop(node)
+    b = mesh.start("b", *disk(mesh, "b"), port=b.port("clients"))
+    d = mesh.start("d", seeds=[b])
+    mesh.wait_agreed(b, d)
+    c = mesh.start("c", *disk(mesh, "c"), seeds=[a], port=c.port("clients"))
+    check(f" joined via={b.gossip} " in before_ready(c), "c has joined b before it is ready")
+
+
 def a_remembered_peer_of_another_cluster_is_forgotten(mesh):
     a = mesh.start("a", *disk(mesh, "a"))
     b = mesh.start("b", seeds=[a])
@@ -110,5 +124,6 @@ if __name__ == "__main__":
     run_tests([a_client_of_the_first_start_is_served,
                the_first_node_rejoins_before_it_serves,
                a_node_whose_seed_is_down_joins_a_remembered_peer,
+               a_member_rejoins_after_the_others_have_restarted_with_other_seeds,
                a_remembered_peer_of_another_cluster_is_forgotten,
                a_bad_state_file_does_not_prevent_the_start])

@@ -352,6 +352,9 @@ void world_start(struct world *world, uint32_t n)
     timer_wheel_init(node->context.deadlines, world->now_ns);
     node->membership = membership_new(&node->context, NULL);
     require(node->membership != NULL);
+    clock_set(world, node);
+    if (node->state != NULL)
+        membership_restore_peers(node->membership, span_text(node->state));
     membership_start(node->membership);
     settle(world, n);
 }

@@ -45,6 +45,7 @@ struct world_node {
     char last_refusal[1100];
     uint64_t gossip_bytes, gossip_frames;
     uint32_t bad_messages;
+    const char *state; /* what its next start restores from the state file; NULL: it has no disk */
 };
 
 struct world {
