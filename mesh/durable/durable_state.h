@@ -315,6 +315,15 @@ struct isolation {
     bool lacks_contact;
 };
 
+/* The tombstones of one kind that belong into the file; see tombstone_file.h. */
+struct tombstone_log {
+    struct list all;           /* the oldest first */
+    struct list_node *unsaved; /* the first of them that the file lacks; NULL: none */
+    uint64_t first, next;      /* the lowest valid number in the file, and the next one to give */
+};
+
+enum { TOMBSTONE_KINDS = 2 }; /* closes and names */
+
 enum sync_phase { SYNC_DONE, SYNC_PROBING, SYNC_SETTLING };
 
 enum durable_stage {
@@ -456,7 +465,8 @@ struct durable {
         struct op_writer writers[DURABLE_CHANNELS];
         struct op_reader readers[DURABLE_CHANNELS];
         struct list shards[DURABLE_CHANNELS]; /* see shard_file.h */
-        uint64_t age_ms;                      /* of the last block that was restored */
+        struct tombstone_log tombstones[TOMBSTONE_KINDS];
+        uint64_t age_ms; /* of the last block that was restored */
         bool is_restoring;
         bool is_emptied;     /* by a drain */
         bool is_continuing;  /* the last block of changes was full */
