@@ -8,7 +8,6 @@
 #include "mesh/durable/will.h"
 #include "mesh/emit/session_names.h"
 #include "mesh/emit/window.h"
-#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 
 enum {
@@ -183,8 +182,7 @@ void name_tombstones_inherit(struct durable *durable, uint64_t instance)
     }
     if (shard == NULL)
         return;
-    if (durable->env.lost_nodes->is_shared && lost_nodes_first_expected(&durable->env) != 0)
-        tombstones_inherit(&durable->env, shard);
+    tombstones_inherit(&durable->env, shard);
     for (struct sorted_position at = handler_index_after(shard, &cursor);
          (handler = sorted_set_get(&shard->registered, at)) != NULL &&
          name_tombstones_parse(handler_index_path(handler), &key);
@@ -192,6 +190,15 @@ void name_tombstones_inherit(struct durable *durable, uint64_t instance)
         if (!put_tombstone(durable, &key, name_tombstones_find(durable, &key), TOMBSTONES_MAX))
             report_limit(durable->env.context, handler->session);
     }
+}
+
+void name_tombstones_restore(struct durable *durable, const struct name_key *key, struct span value)
+{
+    struct reader reader;
+    reader_init(&reader, value);
+    uint64_t number = reader_u64(&reader);
+    if (number < SHARED_CLOCK_MAX && !put_tombstone(durable, key, number, TOMBSTONES_MAX))
+        report_limit(durable->env.context, (struct session_id){0});
 }
 
 /* Removes the oldest tombstone, or queues it again if it is still needed. */

@@ -32,9 +32,13 @@ bool name_tombstones_apply(struct durable *durable, struct named *named, uint64_
 void name_tombstones_note_login(struct durable *durable, const struct name_key *key,
                                 uint64_t number);
 
-/* Takes over the tombstones of a member that is gone, if this node is the one to do so. While a
- * node is absent, that includes those of controllers' closes. */
+/* Takes over the tombstones of a member that is gone, if this node is the one to do so. That
+ * includes those of controllers' closes. */
 void name_tombstones_inherit(struct durable *durable, uint64_t instance);
+
+/* Writes a tombstone from the file again, unless this node has one that covers as much. */
+void name_tombstones_restore(struct durable *durable, const struct name_key *key,
+                             struct span value);
 
 /* Removes a slice of the tombstones that are no longer needed. */
 void name_tombstones_update(struct durable *durable);

@@ -10,6 +10,7 @@
 #include "mesh/durable/named.h"
 #include "mesh/durable/shard_file.h"
 #include "mesh/durable/state_codec.h"
+#include "mesh/durable/tombstone_file.h"
 #include "mesh/service_base/lost_reports.h"
 
 /* An idle node records that it is running, because expiry timers stand still while it is not. */
@@ -106,6 +107,7 @@ size_t session_file_changes(struct durable *durable, uint8_t *block)
     struct op_writer *ops = &durable->file.writers[DURABLE_CHANGES];
     struct list *unsaved = &durable->file.unsaved;
     session_file_restored(durable);
+    tombstone_file_write(durable, DURABLE_CHANGES);
     /* An awaited batch also covers the changes between its blocks. */
     if (!durable->file.is_continuing || (durable->file.round_left == 0 && ops->first == NULL) ||
         durable->env.context->disk.files[MESH_FILE_SESSIONS].is_awaited)
@@ -171,6 +173,8 @@ size_t session_file_all(struct durable *durable, uint8_t *block, uint32_t *curso
         last = named;
     }
     if (ops->first == NULL) { /* all sessions are written */
+        if (*cursor != UINT32_MAX)
+            tombstone_file_write(durable, DURABLE_DUMP);
         write_nodes(durable, DURABLE_DUMP);
         shard_file_write(durable, DURABLE_DUMP);
         *cursor = ops->first == NULL ? *cursor : UINT32_MAX;
@@ -196,6 +200,8 @@ static void restore_op(struct durable *durable, const struct op_reader *reader,
     struct named *named = named_find_replica(durable, NULL, op->handle);
     if (op->type == DURABLE_SHARD)
         shard_file_read(durable, (enum durable_channel)(reader - durable->file.readers), op);
+    if (op->type == DURABLE_TOMBSTONE)
+        tombstone_file_read(durable, op);
     if (op->type == DURABLE_EXPECTED)
         lost_reports_load(&durable->env, op->bytes);
     if (op->type == DURABLE_DROP && named != NULL)
@@ -237,6 +243,7 @@ void session_file_restored(struct durable *durable)
     struct named *named;
     if (!durable->file.is_restoring)
         return;
+    tombstone_file_restore(durable);
     durable->file.is_restoring = false;
     shard_file_restore(durable);
     durable->file.written_ns = durable_now_ns(durable);

@@ -13,7 +13,7 @@ enum {
     SWEPT_AT_ONCE = 512,     /* about half a millisecond of work */
     SWEEP_MS = 10000,
     KEPT_MS_MIN = 60000,      /* transfers have ended by then, and a returning node has caught up */
-    ABSENCE_MS = 3600 * 1000, /* a node that is lost for longer no longer keeps tombstones alive */
+    ABSENCE_MS = 3600 * 1000, /* a lost node keeps tombstones alive for at least so long */
 };
 
 struct written {
@@ -68,8 +68,10 @@ static uint64_t ago_ns(const struct service_env *env, uint64_t ms)
 static void sweep_tombstones(struct deadline *due)
 {
     const struct service_env *env = due->owner;
-    bool awaits_node = lost_nodes_any_since(env, ago_ns(env, ABSENCE_MS), ago_ns(env, KEPT_MS_MIN));
-    uint64_t kept_ms = awaits_node ? ABSENCE_MS : KEPT_MS_MIN;
+    uint64_t window_ms = env->context->config->hint_window_ms;
+    uint64_t absence_ms = window_ms > ABSENCE_MS ? window_ms : ABSENCE_MS;
+    bool awaits_node = lost_nodes_any_since(env, ago_ns(env, absence_ms), ago_ns(env, KEPT_MS_MIN));
+    uint64_t kept_ms = awaits_node ? absence_ms : KEPT_MS_MIN;
     uint64_t before_ns = ago_ns(env, kept_ms + env->context->config->session_reconnect_ms);
     const struct written *oldest;
     uint32_t left = SWEPT_AT_ONCE;
@@ -197,6 +199,15 @@ void tombstones_inherit(const struct service_env *env, const struct directory_sh
         if (proof != NULL)
             tombstones_add(env, id, proof, text);
     }
+}
+
+void tombstones_restore(const struct service_env *env, struct session_id id, struct span value)
+{
+    struct reader reader;
+    reader_init(&reader, value);
+    const uint8_t *proof = reader_span(&reader, TOMBSTONE_PROOF_BYTES).data;
+    if (!reader.is_bad && !tombstones_has(env, id))
+        tombstones_add(env, id, proof, reader_span(&reader, reader.left));
 }
 
 bool tombstones_has(const struct service_env *env, struct session_id id)

@@ -30,6 +30,9 @@ void tombstones_add(const struct service_env *env, struct session_id id, const u
 /* Writes the tombstones of a member that is gone again, so that they outlast its directory. */
 void tombstones_inherit(const struct service_env *env, const struct directory_shard *shard);
 
+/* Writes a tombstone from the file again, given the value of its entry. */
+void tombstones_restore(const struct service_env *env, struct session_id id, struct span value);
+
 bool tombstones_has(const struct service_env *env, struct session_id id);
 
 /* Records that a client has closed its session, if a lost node that it came from still lists it.
