@@ -24,6 +24,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/window.h"
 #include "mesh/service_base/lost_nodes.h"
+#include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_named.h"
@@ -326,16 +327,19 @@ static void discard(struct durable *durable, struct named *named)
     named_destroy(durable, named);
 }
 
-/* Returns whether the replica's client has discarded it.
+/* Returns whether the replica's client has discarded it, or a controller has closed it. The replica
+ * of a host that failed during the close is adopted instead, so that the close is completed.
  *   hosted  this node's session with that name, or NULL */
 static bool is_discarded(const struct durable *durable, const struct named *named,
                          const struct named *hosted)
 {
-    uint64_t number = state_codec_record(durable, named).number;
+    const struct durable_record record = state_codec_record(durable, named);
+    bool is_outdated = hosted != NULL || (named->replica.source == NULL && record.expiry_s > 0);
     if (hosted != NULL && session_id_equal(hosted->id, named->id))
         return false;
-    return (hosted != NULL && durable_name_discards(&hosted->host.name, number)) ||
-           number <= name_tombstones_find(durable, &named->key);
+    return (hosted != NULL && durable_name_discards(&hosted->host.name, record.number)) ||
+           record.number <= name_tombstones_find(durable, &named->key) ||
+           (is_outdated && tombstones_has(&durable->env, named->id));
 }
 
 void adoption_fail_login(struct durable *durable, const struct named *named)

@@ -23,6 +23,7 @@
 #include "mesh/durable/session_backup.h"
 #include "mesh/durable/shard_file.h"
 #include "mesh/durable/survivors.h"
+#include "mesh/durable/tombstone_file.h"
 #include "mesh/durable/will.h"
 #include "mesh/emit/barrier.h"
 #include "mesh/emit/cancellations.h"
@@ -114,6 +115,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     struct name_key key;
     struct session_id closed;
     member_status_read(durable, handler);
+    tombstone_file_note(durable, handler);
     lost_reports_note_entry(&durable->env, handler);
     if (!durable->sync.has_sent_clock)
         durable_tick_in(durable, 1); /* after the reports have been reviewed */
@@ -239,6 +241,7 @@ void durable_destroy(struct durable **durable)
     chain_clear(&self->emitter->chains, &self->departure.undropped);
     timer_wheel_cancel(context->deadlines, &self->status.timer);
     mark_expiry_clear(self);
+    tombstone_file_clear(self);
     slots_clear(&self->named);
     slots_clear(&self->logins);
     slots_clear(&self->peers);
