@@ -319,6 +319,21 @@ def controller_changes(case):
     return verify
 
 
+def closed_session(case):
+    """It leaves a tombstone with the reason. The unit tests show what that prevents."""
+    async def close(client):
+        row, = (await client.list_sessions(f"$Name is '{case.name}'")).rows
+        await client.close_sessions(row.id, "r" * case.pick(1, 128))
+
+    case.park(case.site.node)
+    call(case.site.node, close)
+
+    def verify(node):
+        rows = call(node, lambda client: client.list_sessions(f"$Name is '{case.name}'")).rows
+        check(not rows, f"the session stays closed: {rows}")
+    return verify
+
+
 def replica(case):
     data = case.payload()
     case.park(case.site.peer)
@@ -348,7 +363,7 @@ KINDS = {
     value: True, appended_and_removed_values: False, amended_history: True, long_history: False,
     retained_message: True, grants: False, shared_configuration: False, subscriptions: False,
     inbox_at_level_1: True, inbox_at_level_2: True, full_inbox: False, unreleased_messages: False,
-    will: False, controller_changes: False, replica: True, hint: True,
+    will: False, controller_changes: False, closed_session: False, replica: True, hint: True,
 }
 
 

@@ -405,6 +405,8 @@ void check_control_heard(struct fleet *fleet, const struct message *message)
 static enum waiver order_waiver(const struct fleet *fleet, const struct sighting *session,
                                 const struct order *order)
 {
+    if (fleet->world->is_safe && order->target == REGISTER_CLOSED)
+        return WAIVER_NONE;
     /* Its host can have ended before the command, which then finds the session only in files. */
     struct scope scope = {.since_ns = order->sent_ns, .has_lost_node = session->orphaned_ns != 0};
     for (uint32_t i = 0; i < fleet->count; i++)

@@ -16,33 +16,51 @@ static struct file {
     size_t count;
 } files[CLUSTER_NODES];
 
+static uint8_t block[MESH_PERSIST_BYTES_MAX];
+
 void cluster_disks_begin(void)
 {
     for (uint32_t node = 0; node < CLUSTER_NODES; node++)
         cluster_nodes[node].config.persists_topics = true;
 }
 
+static void clear_file(struct file *file)
+{
+    while (file->count > 0)
+        free(file->blocks[--file->count].data);
+}
+
 void cluster_disks_clear(void)
 {
-    for (struct file *file = files; file < files + CLUSTER_NODES; file++) {
-        while (file->count > 0)
-            free(file->blocks[--file->count].data);
-    }
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        clear_file(&files[node]);
+}
+
+static void append_block(struct file *file, size_t bytes)
+{
+    cr_assert_lt(file->count, BLOCKS_MAX);
+    uint8_t *copy = malloc(bytes);
+    cr_assert_not_null(copy);
+    file->blocks[file->count].data = memcpy(copy, block, bytes);
+    file->blocks[file->count++].bytes = bytes;
 }
 
 bool cluster_disks_save(uint32_t node)
 {
-    static uint8_t block[MESH_PERSIST_BYTES_MAX];
-    struct file *file = &files[node];
-    size_t before = file->count, bytes;
-    while ((bytes = mesh_persist_session_changes(cluster_nodes[node].mesh, block)) > 0) {
-        cr_assert_lt(file->count, BLOCKS_MAX);
-        uint8_t *copy = malloc(bytes);
-        cr_assert_not_null(copy);
-        file->blocks[file->count].data = memcpy(copy, block, bytes);
-        file->blocks[file->count++].bytes = bytes;
-    }
-    return file->count > before;
+    size_t before = files[node].count, bytes;
+    while ((bytes = mesh_persist_session_changes(cluster_nodes[node].mesh, block)) > 0)
+        append_block(&files[node], bytes);
+    return files[node].count > before;
+}
+
+void cluster_disks_compact(uint32_t node)
+{
+    uint32_t cursor = 0;
+    size_t bytes;
+    (void)cluster_disks_save(node);
+    clear_file(&files[node]);
+    while ((bytes = mesh_persist_all_sessions(cluster_nodes[node].mesh, block, &cursor)) > 0)
+        append_block(&files[node], bytes);
 }
 
 void cluster_disks_sync(uint32_t node)

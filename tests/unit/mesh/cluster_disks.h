@@ -13,6 +13,9 @@ void cluster_disks_clear(void);
 /* Appends the node's unsaved changes to its file. Returns whether there were any. */
 bool cluster_disks_save(uint32_t node);
 
+/* Replaces the node's file by a dump of all that it has. */
+void cluster_disks_compact(uint32_t node);
+
 /* Completes the fsyncs for which a running node waits. Only its sessions are kept. */
 void cluster_disks_sync(uint32_t node);
 
