@@ -1,6 +1,7 @@
 #include "mesh/minority.h"
 
 #include "mesh/core.h"
+#include "mesh/emit/session_names.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/session_grants.h"
 #include "mesh/sessions/session_lifecycle.h"
@@ -12,6 +13,10 @@ enum {
     PATIENCE_MS = 2000,
     SWEEP_MS = 1000, /* sessions can still arrive by failover, or change their roles */
     SWEPT_AT_ONCE = 512,
+    /* Disks that hold the same data fill up together. If their nodes withdrew before they had seen
+     * each other's entries, the cluster would also stop serving what needs no disk. */
+    WITHDRAWAL_MS = 1500,
+    LETTER_FAILING = 'f', /* of a directory entry that a node has while its disk fails */
 };
 
 /* A resumable session only loses its connection, so that its client can continue it anywhere. */
@@ -65,4 +70,40 @@ void minority_update(struct mesh *mesh)
     session_grants_set_minority(mesh->sessions, false);
     if (lacks_members)
         timer_wheel_set(mesh->context.deadlines, timer, mesh->context.now_ns + PATIENCE_MS * MS_NS);
+}
+
+/* Counts the other members that serve, and that are not known to have a failing disk. */
+static uint32_t count_healthy(const struct mesh *mesh)
+{
+    uint8_t path[SESSION_NAMES_NODE_BYTES];
+    uint32_t healthy = 0;
+    for (const struct node *node = NULL;
+         (node = peers_next(&mesh->services->peers, node)) != NULL;) {
+        const struct directory_entry entry =
+            session_names_node_entry(node->instance, LETTER_FAILING, node->instance, path);
+        healthy += !node->is_suspected && topics_peer_is_serving(mesh->topics, node->instance) &&
+                   directory_first_name(mesh->directory, entry.path) == NULL;
+    }
+    return healthy;
+}
+
+void minority_review_disk(struct mesh *mesh)
+{
+    struct context *context = &mesh->context;
+    struct disk_sync *disk = &context->disk;
+    uint8_t path[SESSION_NAMES_NODE_BYTES];
+    const struct directory_entry entry =
+        session_names_node_entry(context->instance, LETTER_FAILING, context->instance, path);
+    if (!disk_sync_is_failing(context) || context->config->min_members <= 1) {
+        directory_delete(mesh->directory, &entry);
+        disk->failing_ns = 0;
+        disk->has_withdrawn = false;
+    } else if (disk->failing_ns == 0) {
+        (void)directory_put(mesh->directory, &entry); /* without memory, it counts as healthy */
+        disk->failing_ns = context->now_ns;
+    } else if (context->now_ns - disk->failing_ns >= WITHDRAWAL_MS * MS_NS &&
+               count_healthy(mesh) >= context->config->min_members) {
+        disk->has_withdrawn = true;
+        membership_withdraw(mesh->membership);
+    }
 }

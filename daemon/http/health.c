@@ -28,10 +28,10 @@ bool health_is_ready(const struct node_stats *stats, uint64_t now_ns, char text[
         state = "joining";
     else if (mesh->stage < MESH_READY)
         state = "syncing";
-    else if (mesh->lacks_members)
-        state = "below writes.min_members";
     else if (mesh->is_disk_failing)
         state = "cannot write topics.file";
+    else if (mesh->lacks_members)
+        state = "below writes.min_members";
     bool is_ready = mesh->stage == MESH_READY && !stats->is_stopping && !mesh->lacks_members &&
                     !mesh->is_disk_failing;
     if (mesh->obstacle != NULL && !stats->is_stopping)

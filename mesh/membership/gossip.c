@@ -67,7 +67,7 @@ void gossip_send_plain(struct membership *membership, uint32_t slot, enum kind k
                        uint64_t correlation, const struct gossip_swim *fields)
 {
     struct link *link = member_links_get(membership, slot);
-    if (link == NULL)
+    if (link == NULL || membership->context->disk.has_withdrawn)
         return;
     struct gossip_swim swim = *fields;
     swim.is_starting = !membership->seed_wait.is_established;

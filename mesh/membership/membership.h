@@ -131,6 +131,10 @@ void membership_seed_resolved(struct membership *membership, uint32_t seed, stru
  * stalled and been declared dead. */
 void membership_was_idle(struct membership *membership, uint64_t idle_ns);
 
+/* Declares all other members dead. Call it after setting context->disk.has_withdrawn, which keeps
+ * this node from sending or reading gossip, so that they do the same with it. */
+void membership_withdraw(struct membership *membership);
+
 /* Starts a graceful leave by sending `left` to all members; see membership_has_left. */
 void membership_stop(struct membership *membership);
 bool membership_has_left(const struct membership *membership);

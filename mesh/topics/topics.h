@@ -134,6 +134,9 @@ void topics_confirm_files(struct topics *topics);
 /* Returns whether this node has the topics of every member, and sequences its share. O(members). */
 bool topics_are_synced(const struct topics *topics);
 
+/* Returns whether another member has the topics, and sequences its share. */
+bool topics_peer_is_serving(struct topics *topics, uint64_t instance);
+
 /* Returns whether `writes.min_members` serve. Otherwise this node refuses writes. */
 bool topics_has_min_members(const struct topics *topics);
 

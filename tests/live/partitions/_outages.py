@@ -129,6 +129,17 @@ async def hanging_disk(cluster):
         await cluster.linger()
 
 
+async def failing_disk(cluster):
+    """The majority must serve everything while the disks are still failing."""
+    minority, _ = cluster.split()
+    cluster.note(f"fails the disks of {names(minority)}")
+    with contextlib.ExitStack() as stack:
+        for node in minority:
+            stack.enter_context(disk_is(node, "failing"))
+        await cluster.linger()
+        await cluster.fleet.verify()
+
+
 async def minority_loss(cluster):
     cluster.cut_power(cluster.split()[0])
     await cluster.serve_without_minority()
@@ -164,5 +175,5 @@ async def stop_all(cluster):
 
 
 FAULTS = {fault.__name__: fault for fault in (
-    partition, link_failure, total_partition, freeze, hanging_disk, minority_loss, disk_loss,
-    majority_loss, power_cut, stop_some, stop_all)}
+    partition, link_failure, total_partition, freeze, hanging_disk, failing_disk, minority_loss,
+    disk_loss, majority_loss, power_cut, stop_some, stop_all)}
