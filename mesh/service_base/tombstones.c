@@ -203,11 +203,10 @@ void tombstones_inherit(const struct service_env *env, const struct directory_sh
 
 void tombstones_restore(const struct service_env *env, struct session_id id, struct span value)
 {
-    struct reader reader;
-    reader_init(&reader, value);
-    const uint8_t *proof = reader_span(&reader, TOMBSTONE_PROOF_BYTES).data;
-    if (!reader.is_bad && !tombstones_has(env, id))
-        tombstones_add(env, id, proof, reader_span(&reader, reader.left));
+    if (value.bytes >= TOMBSTONE_PROOF_BYTES && !tombstones_has(env, id))
+        tombstones_add(
+            env, id, value.data,
+            span_of(value.data + TOMBSTONE_PROOF_BYTES, value.bytes - TOMBSTONE_PROOF_BYTES));
 }
 
 bool tombstones_has(const struct service_env *env, struct session_id id)
