@@ -122,7 +122,7 @@
     X(missing_topics_forwarded, "Missing-topic notifications forwarded to another node.")          \
     X(missing_topics_deferred, "Times that a missing-topic notification waited for its handler.")  \
     X(missing_topics_unheard,                                                                      \
-      "Missing-topic notifications dropped for lack of a handler or queue space.")                 \
+      "Missing-topic notifications that found no handler, or no queue space.")                 \
     X(session_events_told, "Session events delivered to listeners on this node.")                  \
     X(session_event_resyncs, "Times that a feed of session events was resynchronized.")            \
     X(session_listeners_ended, "Session listeners that the node ended with an error.")             \
@@ -169,7 +169,7 @@
     X(session_inbox_bytes_max, "The value of sessions.inbox_bytes.")                               \
     X(commands_refused, "Commands refused because too many were waiting for other nodes.")         \
     X(session_overrides_dropped,                                                                   \
-      "Controllers' changes of ended sessions that were not kept for a lost node, at a limit.")    \
+      "Controllers' changes that could not be merged, or kept for a lost node, at a limit.")    \
     X(session_tombstones_evicted,                                                                  \
       "Records of ended sessions that were dropped early or not kept, at their limit.")       \
     X(topic_updates, "Topic updates and messages sequenced by this node.")                         \

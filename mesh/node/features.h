@@ -30,6 +30,7 @@ enum feature {
     FEATURE_DIRECT_MOVES = 1 << 7, /* waits for moving direct handlers, and reports their return */
     FEATURE_TOMBSTONES = 1 << 30,  /* enforces and inherits the tombstones of names */
     FEATURE_BALLOTS = 1 << 8, /* votes on sessions and leases, and keeps its copies for a quorum */
+    FEATURE_OFFERS = 1 << 12, /* hosts disconnected unnamed sessions, and reads `unseen_epochs` */
 };
 
 /* Sets of enum feature. */
