@@ -5,6 +5,7 @@
 #include "mesh/auth/auth.h"
 #include "mesh/core.h"
 #include "mesh/durable/departure.h"
+#include "mesh/durable/named.h"
 #include "mesh/event_pump.h"
 #include "mesh/failover/failover.h"
 #include "mesh/failover/session_replicas.h"
@@ -591,6 +592,22 @@ static bool is_connected(const struct session *session)
     return session->phase == SESSION_PHASE_OPEN && !session->is_connection_lost;
 }
 
+/* Returns the next staying member in turn, or 0. A member of an earlier release would refuse the
+ * client of a session that has moved without it, so there are no offers beside one. */
+static uint64_t next_receiver(struct mesh *mesh)
+{
+    const struct durable *durable = mesh->services->durable;
+    const struct durable_peer *peer;
+    if (!features_of_all(&mesh->context.features, FEATURE_OFFERS) ||
+        !departure_has_staying_member(durable))
+        return 0;
+    do {
+        if ((peer = slots_next(&durable->peers, &mesh->drain.receiver_slot)) == NULL)
+            mesh->drain.receiver_slot = 0;
+    } while (peer == NULL || !member_status_is_staying(peer));
+    return peer->instance;
+}
+
 /* Advances the moves in the next slice of the current poll. */
 static void poll_moves(struct mesh *mesh)
 {
@@ -600,8 +617,12 @@ static void poll_moves(struct mesh *mesh)
          i++) {
         struct session *session = sessions_rotate_unparked(mesh->sessions);
         drain->unpolled--;
-        if (session == NULL || !is_connected(session))
+        if (session == NULL || session->phase != SESSION_PHASE_OPEN)
             continue;
+        if (session->is_connection_lost) {
+            session_offers_disconnected(&mesh->services->failover, &drain->offers, session);
+            continue;
+        }
         /* A session that was still arriving from another node when request_due_moves passed its
          * slot would otherwise stay until drain.limit, and then lose its calls and handlers. */
         if (session->leaving.state != SESSION_STAYS)
@@ -621,7 +642,7 @@ static bool is_drained(struct mesh *mesh)
     bool awaits_handlers = mesh->services->requests.moving.count > 0 &&
                            departure_has_staying_member(mesh->services->durable);
     return departure_advance(mesh->services->durable, has_clients) && !awaits_handlers &&
-           durable_is_flushed(mesh->services->durable) &&
+           mesh->drain.offers.waiting == 0 && durable_is_flushed(mesh->services->durable) &&
            session_replicator_waiting(&mesh->services->failover) == 0;
 }
 
@@ -634,6 +655,7 @@ void lifecycle_drain_due(struct mesh *mesh)
     }
     if (drain->unpolled == 0) {
         request_due_moves(mesh);
+        drain->offers = (struct session_offers){.receiver = next_receiver(mesh)};
         drain->unpolled = sessions_unparked(mesh->sessions);
     }
     poll_moves(mesh);
@@ -641,6 +663,8 @@ void lifecycle_drain_due(struct mesh *mesh)
         schedule_drain(mesh, 0);
         return;
     }
+    if (drain->finished > 0)
+        session_offers_closed(&mesh->services->failover, &drain->offers);
     if (is_drained(mesh) || mesh->context.now_ns >= drain->ends_ns)
         lifecycle_stop_begin(mesh);
     else

@@ -2,6 +2,7 @@
 #ifndef WEFT_MESH_LIFECYCLE_H
 #define WEFT_MESH_LIFECYCLE_H
 
+#include "mesh/failover/session_offers.h"
 #include "mesh/node/context.h"
 
 struct mesh;
@@ -71,11 +72,13 @@ struct drain {
     uint32_t next;     /* slot of the next one */
     uint32_t unpolled; /* sessions that the current poll has yet to visit */
     uint32_t moved, finished;
-    uint32_t at_risk;         /* sessions that no staying member can continue */
-    uint64_t migrated;        /* the counter when the drain began */
-    struct deadline deadline; /* also used for the shutdown that follows */
-    struct deadline closing;  /* between two slices of closing the sessions .. */
-    uint32_t unclosed;        /* .. of which so many remain to be visited */
+    struct session_offers offers; /* of the current poll */
+    uint32_t receiver_slot;       /* where the search for the next poll's receiver begins */
+    uint32_t at_risk;             /* sessions that no staying member can continue */
+    uint64_t migrated;            /* the counter when the drain began */
+    struct deadline deadline;     /* also used for the shutdown that follows */
+    struct deadline closing;      /* between two slices of closing the sessions .. */
+    uint32_t unclosed;            /* .. of which so many remain to be visited */
 };
 
 /* Starts draining. The node stops at once if no other member is alive, or no limit is set. */

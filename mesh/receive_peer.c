@@ -87,7 +87,7 @@ static enum error dispatch_service_message(struct mesh *mesh, uint64_t sender,
     case KIND_MISSING_TOPIC:
         return missing_topics_from_node(&services->requests, node, message);
     case KIND_TAKE:
-        return session_replicator_handover(&services->failover, node, message);
+        return failover_take_from_node(&services->failover, node, message);
     case KIND_RECORD:
         return failover_record_from_node(&services->failover, node, message);
     case KIND_COPY:

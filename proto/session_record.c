@@ -25,6 +25,7 @@ FIELDS(session_record) = {
     FIELD(session_record, 21, held_registrations, UINT, OPTIONAL, UINT32_MAX),
     FIELD(session_record, 22, restored_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(session_record, 23, pushed, BYTES, OPTIONAL, UINT32_MAX),
+    FIELD(session_record, 24, unseen_epochs, UINT, OPTIONAL, UINT32_MAX),
 };
 SCHEMA(session_record);
 
@@ -32,6 +33,8 @@ FIELDS(record_take) = {
     FIELD(record_take, 1, session, ID, REQUIRED, 0),
     FIELD(record_take, 2, token_hash, BYTES, REQUIRED, TOKEN_BYTES),
     FIELD(record_take, 3, key_owner, UINT, OPTIONAL, UINT64_MAX),
+    FIELD(record_take, 4, offered_ms, UINT, OPTIONAL, UINT32_MAX),
+    FIELD(record_take, 5, accepts_offer, BOOL, OPTIONAL, 0),
 };
 SCHEMA(record_take);
 

@@ -47,15 +47,20 @@ struct session_record {
     /* Of a session with a rate limit or quota: how much its client may restore outside of them.
      * Registrations are handlers, listeners, rooms and watched rooms. */
     uint32_t held_subscriptions, held_registrations;
-    uint64_t restored_ms; /* Unix time; each such restoration advances it by a minute */
-    struct span pushed;   /* the subscriptions that controllers have ended; see durable_record */
+    uint64_t restored_ms;   /* Unix time; each such restoration advances it by a minute */
+    struct span pushed;     /* the subscriptions that controllers have ended; see durable_record */
+    uint32_t unseen_epochs; /* the last epochs, in which drains moved it without its client */
 };
 
-/* KIND_TAKE: a client wants to resume this session at the sender. KIND_RECORD answers. */
+/* KIND_TAKE: the sender wants to continue this session. KIND_RECORD answers. */
 struct record_take {
     struct session_id session; /* the session to resume */
     struct span token_hash;    /* of the client's token, as in struct session_record */
     uint64_t key_owner;        /* of the client's key, as in struct session_record */
+    /* Above 0: the message is an offer instead. The sender drains, and asks the receiver to take
+     * the session, whose client may return for this long. */
+    uint32_t offered_ms;
+    bool accepts_offer; /* it answers an offer, so no client waits at the sender */
 };
 
 /* KIND_RECORD. Body of OK: one group of session_record. Until the receiver has claimed the session,

@@ -13,18 +13,24 @@
  * saw its claim. The session then continues from the replica. The owner executes commands until it
  * sees the next claim, so its changes are always merged in.
  *
+ * A drain raises a session's epoch without its client. Only the record can therefore tell whether a
+ * client of an earlier epoch has been superseded by another one.
+ *
  * (A1) an ARRIVING session has an arrival; one that is OPEN or FOLLOWING belongs to an open session
- * (A2) a claim is written only after a frame from the client, and in the epoch of its WELCOME */
+ * (A2) a claim is written only after a frame from the client, in the epoch of its WELCOME, or
+ *      after an offer */
 #include "mesh/failover/failover.h"
 
 #include "mesh/base/records.h"
 #include "mesh/failover/session_replicas.h"
+#include "mesh/failover/session_replicator.h"
 #include "mesh/failover/session_snapshot.h"
 #include "mesh/service_base/tombstones.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/sessions/reauth.h"
 #include "mesh/sessions/restoration.h"
 #include "mesh/sessions/session_import.h"
+#include "mesh/sessions/session_table.h"
 #include "mesh/topics/topics.h"
 
 enum {
@@ -70,7 +76,9 @@ struct arrival {
     enum arrival_state state;
     uint32_t session; /* slot */
     struct session_id id;
-    uint32_t epoch;        /* of the client's last WELCOME */
+    uint32_t client_epoch; /* of the client's last WELCOME */
+    uint32_t epoch;        /* that one, or the highest in the directory */
+    uint32_t offered_ms;   /* above 0: there is no client, and this is the reconnect time left */
     bool is_quorum_search; /* the client is still connected to a node that lacks members */
     uint64_t key_owner;
     uint8_t token_hash[SESSION_TOKEN_HASH_BYTES];
@@ -88,6 +96,8 @@ struct arrivals {
     struct records *records;
     uint64_t stale_until_ns; /* until then, a node that is alone distrusts its replicas */
 };
+
+static deadline_fn wake_arrival;
 
 struct arrivals *failover_new(struct context *context)
 {
@@ -155,6 +165,30 @@ static void wait_for(struct failover *failover, struct arrival *arrival, uint64_
                     failover->env.context->now_ns + wait_ns);
 }
 
+/* Closes the connection without a reply. The client reconnects, here or elsewhere. */
+static void drop_arrival(struct failover *failover, struct arrival *arrival)
+{
+    struct session *session = session_of(failover, arrival);
+    release_arrival(failover, arrival);
+    session_import_drop(failover->env.sessions, session);
+}
+
+/* Gives the session an arrival with the fields of `init`. Returns NULL if the table is full. */
+static struct arrival *begin_arrival(struct failover *failover, struct session *session,
+                                     struct arrival init)
+{
+    struct arrival *arrival = records_take(failover->arrivals->records);
+    if (arrival == NULL)
+        return NULL;
+    init.record = arrival->record;
+    init.deadline = deadline_make(wake_arrival, failover);
+    init.session = session->slot;
+    init.began_ns = failover->env.context->now_ns;
+    *arrival = init;
+    session->arrival = arrival->record.slot + 1;
+    return arrival;
+}
+
 static void refuse_arrival(struct failover *failover, struct arrival *arrival, enum error code,
                            const char *reason)
 {
@@ -188,14 +222,6 @@ static bool refuse_if_closed(struct failover *failover, struct arrival *arrival)
     release_arrival(failover, arrival);
     sessions_reject_with(failover->env.sessions, session, &refused);
     return true;
-}
-
-/* Closes the connection without a reply. The client reconnects, here or elsewhere. */
-static void drop_arrival(struct failover *failover, struct arrival *arrival)
-{
-    struct session *session = session_of(failover, arrival);
-    release_arrival(failover, arrival);
-    session_import_drop(failover->env.sessions, session);
 }
 
 static struct session_record read_received(const struct failover *failover,
@@ -268,6 +294,7 @@ static bool send_take(struct failover *failover, const struct arrival *arrival, 
         .session = arrival->id,
         .token_hash = span_of(arrival->token_hash, sizeof arrival->token_hash),
         .key_owner = arrival->key_owner,
+        .accepts_offer = arrival->offered_ms > 0,
     };
     struct outgoing message = {
         .kind = KIND_TAKE,
@@ -352,8 +379,12 @@ static bool query_record(struct failover *failover, struct arrival *arrival,
 {
     uint64_t self = failover->env.context->instance;
     bool is_owner_there = location->instance != 0 && !location->is_host_down;
+    if (location->instance == self && location->epoch == arrival->epoch) {
+        query_local(failover, arrival);
+        return sessions_find(failover->env.sessions, arrival->id) != NULL;
+    }
     if (is_owner_there && location->epoch == arrival->epoch)
-        return location->instance != self && query_owner(failover, arrival, location->instance);
+        return query_owner(failover, arrival, location->instance);
     if (is_owner_there || location->epoch_highest < arrival->epoch)
         return failover->env.context->now_ns >= arrival->began_ns + LATE_NS &&
                query_replicas(failover, arrival, is_owner_there ? location->instance : 0);
@@ -373,29 +404,51 @@ static void send_welcome(struct failover *failover, struct arrival *arrival)
                            epoch, &record);
 }
 
+/* Opens an offered session once its record is here. After TIMEOUT_NS, its node could give it to a
+ * client before it has seen this node's claim. */
+static void advance_offer(struct failover *failover, struct arrival *arrival)
+{
+    struct session *session = session_of(failover, arrival);
+    uint32_t epoch = has_record(arrival) ? read_best(failover, arrival).epoch : UINT32_MAX;
+    if (epoch == UINT32_MAX || failover->env.context->now_ns >= arrival->began_ns + TIMEOUT_NS ||
+        directory_locate(failover->env.directory, arrival->id).epoch_highest > epoch) {
+        drop_arrival(failover, arrival);
+        return;
+    }
+    arrival->state = ARRIVAL_WELCOMED;
+    session->epoch = epoch + 1;
+    session_import_announce(failover->env.sessions, session);
+}
+
 static void advance_arrival(struct failover *failover, struct arrival *arrival)
 {
     struct session_location location = directory_locate(failover->env.directory, arrival->id);
     uint64_t now_ns = failover->env.context->now_ns;
-    bool is_known = false;
+    if (arrival->offered_ms > 0) {
+        advance_offer(failover, arrival);
+        return;
+    }
     if (refuse_if_closed(failover, arrival))
         return;
-    if (location.epoch_highest <= arrival->epoch && arrival->epoch < UINT32_MAX)
-        is_known = query_record(failover, arrival, &location);
-    else
-        free_records(failover->env.context, arrival); /* another client has resumed the session */
-    struct session_record best = {.epoch = arrival->epoch};
+    if (location.epoch_highest > arrival->epoch) { /* it has moved, so the search starts again */
+        free_records(failover->env.context, arrival);
+        arrival->epoch = location.epoch_highest;
+        arrival->owner = arrival->queried_ns = arrival->query_count = 0;
+    }
+    bool is_known = query_record(failover, arrival, &location);
+    struct session_record best = {.epoch = 0};
     if (has_record(arrival))
         best = read_best(failover, arrival);
+    if (best.epoch > arrival->epoch && now_ns >= arrival->began_ns + LATE_NS)
+        arrival->epoch = best.epoch; /* its node was lost before its claim had arrived here */
     /* A record from before the last node that is known to have had the session is old. */
     bool is_old = best.epoch < location.epoch_highest;
     bool is_useless =
         !has_record(arrival) || is_old || session_snapshot_is_expired(failover->env.context, &best);
-    bool is_over = location.epoch_highest > arrival->epoch || arrival->epoch == UINT32_MAX ||
-                   (is_known && is_useless);
-    if (is_over || best.epoch > arrival->epoch)
+    bool has_other_client = best.epoch - best.unseen_epochs > arrival->client_epoch;
+    if (has_other_client || arrival->epoch == UINT32_MAX || (is_known && is_useless))
         refuse_permanently(failover, arrival);
-    else if (is_known)
+    else if (is_known && best.epoch <= arrival->epoch)
         send_welcome(failover, arrival);
     else if (now_ns >= arrival->began_ns + TIMEOUT_NS)
         refuse_arrival(
@@ -404,8 +457,6 @@ static void advance_arrival(struct failover *failover, struct arrival *arrival)
     else
         wait_for(failover, arrival, POLL_NS);
 }
-
-static deadline_fn wake_arrival;
 
 void failover_hello(struct failover *failover, const struct opening *opening)
 {
@@ -419,7 +470,12 @@ void failover_hello(struct failover *failover, const struct opening *opening)
             span_text("this node sees fewer members than writes.min_members; try another node"));
         return;
     }
-    struct arrival *arrival = records_take(failover->arrivals->records);
+    struct arrival *arrival = begin_arrival(failover, session,
+                                            (struct arrival){.id = opening->hello.session,
+                                                             .client_epoch = opening->hello.epoch,
+                                                             .epoch = opening->hello.epoch,
+                                                             .is_quorum_search = is_quorum_search,
+                                                             .key_owner = session->owner});
     if (arrival == NULL) {
         count(failover->env.context, COUNTER_takeovers_refused);
         sessions_reject(failover->env.sessions, session, ERROR_LIMIT_REACHED,
@@ -427,20 +483,43 @@ void failover_hello(struct failover *failover, const struct opening *opening)
                                   "node, or try again"));
         return;
     }
-    *arrival = (struct arrival){
-        .record = arrival->record,
-        .deadline = deadline_make(wake_arrival, failover),
-        .state = ARRIVAL_QUERYING,
-        .session = session->slot,
-        .id = opening->hello.session,
-        .epoch = opening->hello.epoch,
-        .is_quorum_search = is_quorum_search,
-        .key_owner = session->owner,
-        .began_ns = failover->env.context->now_ns,
-    };
     session_resume_hash(opening->hello.token, arrival->token_hash);
-    session->arrival = arrival->record.slot + 1;
     advance_arrival(failover, arrival);
+}
+
+/* Requests the record of an offered session. A declined offer needs no reply, because its node
+ * repeats it to the next member. Half of the table is left to clients. */
+static void accept_offer(struct failover *failover, const struct node *node,
+                         const struct record_take *offer)
+{
+    struct sessions *sessions = failover->env.sessions;
+    if (!sessions->is_ready || records_count(failover->arrivals->records) >= ARRIVALS_MAX / 2)
+        return;
+    struct session *session = session_import_begin_offline(sessions);
+    if (session == NULL)
+        return;
+    struct arrival *arrival = begin_arrival(failover, session,
+                                            (struct arrival){.id = offer->session,
+                                                             .offered_ms = offer->offered_ms,
+                                                             .key_owner = offer->key_owner});
+    require(arrival != NULL);
+    memcpy(arrival->token_hash, offer->token_hash.data, sizeof arrival->token_hash);
+    (void)query_owner(failover, arrival, node->instance);
+    wait_for(failover, arrival, TIMEOUT_NS);
+}
+
+enum error failover_take_from_node(struct failover *failover, const struct node *node,
+                                   const struct message *message)
+{
+    struct record_take take;
+    enum error error = schema_decode(&record_take_schema, message->fields, &take);
+    if (error != ERROR_OK || take.token_hash.bytes != SESSION_TOKEN_HASH_BYTES)
+        return ERROR_INVALID_MESSAGE;
+    if (take.offered_ms > 0)
+        accept_offer(failover, node, &take);
+    else
+        session_replicator_handover(failover, node->instance, message->correlation, &take);
+    return ERROR_OK;
 }
 
 /* ---- the client is here ---- */
@@ -464,7 +543,8 @@ static void log_opened(struct failover *failover, struct session *session)
 {
     struct sessions *sessions = failover->env.sessions;
     sessions_log(sessions, NOTICE_SESSION_OPENED, session, session_table_principal(session));
-    client_events_connected(sessions, session, "moved");
+    if (!session->is_connection_lost)
+        client_events_connected(sessions, session, "moved");
 }
 
 /* Applies a record of the former owner to the session, which has opened from its newest one. */
@@ -503,7 +583,10 @@ bool failover_open(struct failover *failover, struct session *session)
     wait_for(failover, arrival, FOLLOW_NS);
     session_snapshot_subscribe(failover, session, &record);
     restoration_reserve(failover->env.sessions, session, RESTORATION_HOLDINGS_OF(record));
-    restoration_begin(failover->env.sessions, session);
+    if (arrival->offered_ms > 0)
+        session_resume_wait(failover->env.sessions, session, arrival->offered_ms);
+    else
+        restoration_begin(failover->env.sessions, session);
     if (arrival->hosted.group != NULL && arrival->stored.group != NULL) {
         struct session_record hosted = read_received(failover, &arrival->hosted);
         if (hosted.epoch < record.epoch)
@@ -531,20 +614,12 @@ static void poll_new_owner(struct failover *failover, struct arrival *arrival)
 
 void failover_follow(struct failover *failover, struct session *session)
 {
-    struct arrival *arrival =
-        session->arrival == 0 ? records_take(failover->arrivals->records) : NULL;
+    const struct arrival init = {
+        .state = ARRIVAL_FOLLOWING, .id = session->id, .key_owner = session->owner};
+    struct arrival *arrival = session->arrival == 0 ? begin_arrival(failover, session, init) : NULL;
     if (arrival == NULL)
         return;
-    *arrival = (struct arrival){
-        .record = arrival->record,
-        .deadline = deadline_make(wake_arrival, failover),
-        .state = ARRIVAL_FOLLOWING,
-        .session = session->slot,
-        .id = session->id,
-        .key_owner = session->owner,
-    };
     memcpy(arrival->token_hash, session->token_hash, sizeof arrival->token_hash);
-    session->arrival = arrival->record.slot + 1;
     wait_for(failover, arrival, 0);
 }
 
@@ -660,9 +735,13 @@ void failover_stop(struct failover *failover, bool all)
 {
     struct arrival *arrival = NULL;
     while ((arrival = records_next(failover->arrivals->records, arrival)) != NULL) {
-        if (arrival->state == ARRIVAL_QUERYING || (all && arrival->state == ARRIVAL_WELCOMED))
+        if (arrival->state > (all ? ARRIVAL_WELCOMED : ARRIVAL_QUERYING))
+            continue;
+        if (arrival->offered_ms == 0)
             refuse_arrival(failover, arrival, ERROR_NOT_READY,
                            "this node is leaving the cluster; try another one");
+        else if (all) /* a drain opens it, and offers it in turn */
+            drop_arrival(failover, arrival);
     }
 }
 

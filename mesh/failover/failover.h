@@ -1,6 +1,6 @@
 /* failover.h - session failover: resumes another node's session when its client connects here. It
  * finds the newest record, replies to HELLO, and claims the session after the client's next frame.
- * No node takes a session over without its client.
+ * Without its client, a node takes only a session that a draining node offers (session_offers.h).
  *
  *     HELLO -> QUERYING the owner or the replica nodes -> WELCOMED -> frame -> OPEN
  *                  \-> REFUSED                                    \-> 5 s: disconnect
@@ -20,6 +20,7 @@ struct failover {
     struct session_replicator *replicator;
     struct session_replicas *replicas;
     uint64_t handler_left_ns; /* when a session with handlers last moved away; 0: none has */
+    bool has_given_offline;   /* a member has accepted an offer of this node */
 };
 
 struct arrivals *failover_new(struct context *context);
@@ -27,6 +28,10 @@ void failover_destroy(struct arrivals **arrivals);
 
 /* Handles HELLO after OPENING_ARRIVES. */
 void failover_hello(struct failover *failover, const struct opening *opening);
+
+/* Handles TAKE, which requests a record or offers a session. */
+enum error failover_take_from_node(struct failover *failover, const struct node *node,
+                                   const struct message *message);
 
 /* Handles the client's next frame. Returns false if it came before WELCOME. Otherwise the events
  * that follow open the session or close its connection. */

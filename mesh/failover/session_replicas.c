@@ -50,7 +50,8 @@ struct session_replica {
     struct session_id session;
     uint64_t from; /* the node that sent it */
     uint64_t received_ns;
-    uint64_t lost_ns; /* when the sweep found the session lost, or gone; 0: not */
+    uint64_t lost_ns;                 /* when the sweep found the session lost, or gone; 0: not */
+    struct session_handover handover; /* only if this node is the sender */
     uint32_t slot;
     uint32_t epoch, change;
     uint32_t reconnect_ms;
@@ -301,6 +302,34 @@ void session_replicas_keep_own(struct failover *failover, const struct session *
     enum error error;
     if (rest.bytes > 0 && session_snapshot_next(&rest, &record, &group, &error))
         store_record(failover, failover->env.context->instance, &record, group);
+    struct session_handover *handover = session_replicas_handover(failover, session->id);
+    if (handover != NULL && session->handover.until_ns > failover->env.context->now_ns)
+        *handover = session->handover;
+}
+
+bool session_replicas_next_own(const struct failover *failover, uint32_t *cursor,
+                               struct session_record *record, uint64_t *age_ms)
+{
+    const struct context *context = failover->env.context;
+    const struct session_replica *replica;
+    while ((replica = slots_next(&failover->replicas->slots, cursor)) != NULL) {
+        struct span rest = span_of(replica->group, replica->bytes), group;
+        enum error error;
+        *age_ms = (context->now_ns - replica->received_ns) / MS_NS;
+        if (replica->from == context->instance &&
+            directory_locate(failover->env.directory, replica->session).instance == replica->from &&
+            session_snapshot_next(&rest, record, &group, &error))
+            return true;
+    }
+    return false;
+}
+
+struct session_handover *session_replicas_handover(const struct failover *failover,
+                                                   struct session_id session)
+{
+    struct session_replica *replica = find_replica(failover->replicas, session);
+    return replica != NULL && replica->from == failover->env.context->instance ? &replica->handover
+                                                                               : NULL;
 }
 
 void session_replicas_end(struct failover *failover, struct session_id session)

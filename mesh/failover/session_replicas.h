@@ -48,6 +48,15 @@ struct span session_replicas_find(const struct failover *failover, struct sessio
  * at once, and that node asks this one for as long as it is a member. */
 void session_replicas_keep_own(struct failover *failover, const struct session *session);
 
+/* Iterates over these records while no other node has claimed them; *cursor starts at 0. Returns
+ * false at the end. O(replicas) in total. */
+bool session_replicas_next_own(const struct failover *failover, uint32_t *cursor,
+                               struct session_record *record, uint64_t *age_ms);
+
+/* Returns the handover of such a record; NULL: there is no such record. */
+struct session_handover *session_replicas_handover(const struct failover *failover,
+                                                   struct session_id session);
+
 /* Drops the replica of a session that has ended here; its previous node may have sent one. */
 void session_replicas_end(struct failover *failover, struct session_id session);
 

@@ -540,40 +540,63 @@ static bool is_record_of(struct span group, const struct record_take *take,
            session_snapshot_is_of(record, take->token_hash, take->key_owner);
 }
 
-enum error session_replicator_handover(struct failover *failover, const struct node *node,
-                                       const struct message *message)
+/* Returns the record that TAKE requests: that of the local session if there is one, or else a
+ * replica. It is empty if there is none, or if the token or the key is wrong. */
+static struct span find_requested(struct failover *failover, const struct session *session,
+                                  const struct record_take *take, struct session_record *record,
+                                  uint64_t *age_ms)
 {
-    struct record_take take;
+    struct span group = {0};
+    if (session == NULL)
+        group = session_replicas_find(failover, take->session, age_ms);
+    else if (session->reconnect_ms > 0)
+        group = session_snapshot_write(failover, session);
+    return is_record_of(group, take, record) ? group : (struct span){0};
+}
+
+void session_replicator_handover(struct failover *failover, uint64_t instance, uint64_t correlation,
+                                 const struct record_take *take)
+{
+    struct context *context = failover->env.context;
     struct session_record record = {.epoch = 0};
-    enum error error = schema_decode(&record_take_schema, message->fields, &take);
-    if (error != ERROR_OK || take.token_hash.bytes != SESSION_TOKEN_HASH_BYTES)
-        return ERROR_INVALID_MESSAGE;
-    struct session *session = sessions_find(failover->env.sessions, take.session);
+    struct session *session = sessions_find(failover->env.sessions, take->session);
     if (session != NULL && sessions_drain_has_moved(session))
         session = NULL;
-    struct span group = {0};
+    struct session_location location = directory_locate(failover->env.directory, take->session);
+    struct session_handover *handover =
+        session != NULL ? &session->handover : session_replicas_handover(failover, take->session);
+    bool is_pending = handover != NULL && handover->until_ns > context->now_ns;
     uint64_t age_ms = RECORD_AGE_NONE;
-    if (session != NULL && session->reconnect_ms > 0 && session->owner == take.key_owner &&
-        session_resume_hash_equal(session->token_hash, take.token_hash.data))
-        group = session_snapshot_write(failover, session);
-    if (group.bytes > 0) {
-        session->handover.instance = node->instance;
-        session->handover.correlation = message->correlation;
-        session->handover.until_ns = failover->env.context->now_ns + FOLLOW_NS;
-        session_resume_extend(failover->env.sessions, session);
-    } else if (session == NULL) {
-        group = session_replicas_find(failover, take.session, &age_ms);
-        if (!is_record_of(group, &take, &record))
-            group = (struct span){0};
-        else
-            sessions_note_departure(failover->env.sessions, NULL);
+    /* A client and a member that accepts an offer would claim the same epoch, so only the first one
+     * gets the record. The client's node then finds the new owner in its directory. */
+    if (take->accepts_offer && (is_pending || location.instance != context->instance)) {
+        send_handover(failover, instance, correlation, (struct span){0}, 0);
+        return;
     }
-    struct session_location location = directory_locate(failover->env.directory, take.session);
-    bool is_leaving = session == NULL && location.instance == failover->env.context->instance &&
+    if (is_pending && handover->is_offer)
+        return;
+    struct span group = find_requested(failover, session, take, &record, &age_ms);
+    if (group.bytes > 0 && handover != NULL)
+        *handover = (struct session_handover){.instance = instance,
+                                              .correlation = correlation,
+                                              .until_ns = context->now_ns + FOLLOW_NS,
+                                              .is_offer = take->accepts_offer};
+    if (group.bytes > 0 && session == NULL)
+        sessions_note_departure(failover->env.sessions, NULL);
+    if (group.bytes > 0 && take->accepts_offer) {
+        failover->has_given_offline = true;
+        count(context, COUNTER_sessions_migrated);
+    } else if (group.bytes > 0 && session != NULL) {
+        session_resume_extend(failover->env.sessions, session);
+    }
+    /* Without a reply, the replica nodes are queried once this node has stopped. */
+    bool is_leaving = session == NULL && location.instance == context->instance &&
                       (group.bytes == 0 || record.epoch != location.epoch); /* not its own record */
-    if (!is_leaving) /* else this node stops, and the replica nodes are queried next */
-        send_handover(failover, node->instance, message->correlation, group, age_ms);
-    return ERROR_OK;
+    /* A denial would end the session if the other node has yet to see the claim. */
+    bool may_be_given = failover->has_given_offline && session == NULL && group.bytes == 0 &&
+                        location.instance != 0 && !location.is_host_down;
+    if (!is_leaving && !may_be_given)
+        send_handover(failover, instance, correlation, group, age_ms);
 }
 
 /* Returns whether a handover is pending. After the move, the new node reports to this one. */

@@ -7,6 +7,7 @@
 #define WEFT_MESH_FAILOVER_SESSION_REPLICATOR_H
 
 #include "mesh/failover/failover.h"
+#include "proto/session_record.h"
 
 struct session_replicator;
 
@@ -42,8 +43,8 @@ uint32_t session_replicator_waiting(const struct failover *failover);
 void session_replicator_check(const struct failover *failover);
 
 /* Handles TAKE: replies with the record of a local session, or with a replica. */
-enum error session_replicator_handover(struct failover *failover, const struct node *node,
-                                       const struct message *message);
+void session_replicator_handover(struct failover *failover, uint64_t instance, uint64_t correlation,
+                                 const struct record_take *take);
 
 /* Notify the node that received the record last. */
 void session_replicator_handover_changed(struct failover *failover, const struct session *session);

@@ -76,6 +76,7 @@ struct span session_snapshot_write(struct failover *failover, const struct sessi
     struct session_record record = {
         .session = session->id,
         .epoch = session->epoch,
+        .unseen_epochs = session->unseen_epochs,
         .change = session->change,
         .token_hash = span_of(session->token_hash, SESSION_TOKEN_HASH_BYTES),
         .key_owner = session->owner,
@@ -151,7 +152,7 @@ bool session_snapshot_matches(struct failover *failover, const struct session_re
     struct memory *memory = &failover->env.context->memory;
     struct properties properties = {0};
     struct property_set set;
-    if (session_import_read(record, false, &set) != ERROR_OK ||
+    if (session_import_read(record, &set) != ERROR_OK ||
         properties_store(&properties, memory, &set) != ERROR_OK)
         return true;
     bool matches = filter_matches(filter, properties.subject, budget) || budget->is_spent;

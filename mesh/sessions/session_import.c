@@ -3,6 +3,7 @@
 
 #include "mesh/sessions/rate_limits.h"
 #include "mesh/sessions/reauth.h"
+#include "mesh/sessions/session_capacity.h"
 #include "mesh/sessions/session_lifecycle.h"
 #include "mesh/sessions/session_overrides.h"
 #include "mesh/sessions/session_table.h"
@@ -12,7 +13,7 @@ bool session_import_is_elsewhere(struct sessions *sessions, const struct client_
 {
     const struct session *session = sessions_find(sessions, hello->session);
     return hello->can_move && hello->token.bytes == TOKEN_BYTES &&
-           (session == NULL || session->epoch != hello->epoch);
+           (session == NULL || session->epoch != hello->epoch || session->unseen_epochs > 0);
 }
 
 void session_import_begin(struct sessions *sessions, struct session *session)
@@ -22,6 +23,19 @@ void session_import_begin(struct sessions *sessions, struct session *session)
     sessions->opening--;
     sessions->arriving++;
     send_queue_keep_sent(&session->outbound); /* only resumable sessions are imported */
+}
+
+struct session *session_import_begin_offline(struct sessions *sessions)
+{
+    struct session *session =
+        session_capacity_has_room(sessions) ? session_table_allocate_offline(sessions) : NULL;
+    if (session == NULL) {
+        (void)session_capacity_report(sessions, NULL, span_text("?"), (struct span){0});
+        return NULL;
+    }
+    session->can_move = true;
+    session_import_begin(sessions, session);
+    return session;
 }
 
 void session_import_welcome(struct sessions *sessions, struct session *session,
@@ -49,16 +63,8 @@ void session_import_announce(struct sessions *sessions, struct session *session)
     session_table_announce(sessions, session);
 }
 
-/* Returns whether the hosting node sets this property, regardless of the record. */
-static bool is_host_key(struct span key)
-{
-    enum key known = subject_key_of(key);
-    return known == KEY_SERVER_NAME || known == KEY_CLIENT_IP || known == KEY_CONNECTOR;
-}
-
 /* The record comes from another node, so its roles and keys are checked. */
-enum error session_import_read(const struct session_record *record, bool omits_host_keys,
-                               struct property_set *set)
+enum error session_import_read(const struct session_record *record, struct property_set *set)
 {
     struct span groups = record->properties;
     struct property property;
@@ -73,8 +79,7 @@ enum error session_import_read(const struct session_record *record, bool omits_h
             !property.is_absent && (key != KEY_USER || properties_key_is_valid(property.key));
         if (key == KEY_ROLES && roles_parse(&roles, property.value) != ERROR_OK)
             return ERROR_INVALID_MESSAGE;
-        if (is_valid && !(omits_host_keys && is_host_key(property.key)) &&
-            properties_set_add(set, &property))
+        if (is_valid && properties_set_add(set, &property))
             set->user_count += key == KEY_USER;
     }
     return error != ERROR_OK || set->user_count > PROPERTIES_MAX ? ERROR_INVALID_MESSAGE : ERROR_OK;
@@ -87,13 +92,14 @@ static enum error restore_properties(struct sessions *sessions, struct session *
     struct memory *memory = &sessions->context->memory;
     struct properties restored = {0};
     struct property_set set;
-    struct property property;
-    unsigned at = 0;
-    if (session_import_read(record, true, &set) != ERROR_OK)
+    if (session_import_read(record, &set) != ERROR_OK)
         return ERROR_INVALID_MESSAGE;
-    while (subject_next(session->properties.subject, &at, &property)) {
-        if (is_host_key(property.key))
-            (void)properties_set_add(&set, &property);
+    for (struct property *item = set.items; item < set.items + set.count; item++) {
+        enum key key = subject_key_of(item->key);
+        if (key == KEY_SERVER_NAME)
+            item->value = span_text(sessions->context->config->name);
+        else if (key == KEY_CLIENT_IP || key == KEY_CONNECTOR) /* absent without a connection */
+            (void)properties_find(&session->properties, item->key, &item->value);
     }
     if (properties_store(&restored, memory, &set) != ERROR_OK)
         return ERROR_LIMIT_REACHED;
@@ -134,6 +140,7 @@ enum error session_import_prepare(struct sessions *sessions, struct session *ses
         return ERROR_LIMIT_REACHED;
     session->id = record->session;
     session->epoch = epoch;
+    session->unseen_epochs = session->is_connection_lost ? record->unseen_epochs + 1 : 0;
     session->change = record->change;
     session->owner = record->key_owner;
     session->credential = record->credential;
@@ -148,6 +155,7 @@ void session_import_open(struct sessions *sessions, struct session *session)
     require(session->phase == SESSION_PHASE_ARRIVING && !session_id_is_none(session->id));
     user_changes_apply_roles(sessions, session);
     sessions->arriving--;
+    sessions->disconnected += session->is_connection_lost;
     sessions_note_arrival(sessions, session);
     session_lifecycle_open(sessions, session);
     rate_limits_on_import(sessions, session);
@@ -180,7 +188,7 @@ bool session_import_merge(struct sessions *sessions, struct session *session,
     struct properties values = {0};
     struct property_set set;
     struct span principal = {0};
-    bool is_read = session_import_read(record, true, &set) == ERROR_OK &&
+    bool is_read = session_import_read(record, &set) == ERROR_OK &&
                    properties_store(&values, memory, &set) == ERROR_OK;
     (void)properties_find(&values, subject_key_text(KEY_PRINCIPAL), &principal);
     bool is_merged = is_read && span_equal(principal, session_table_principal(session)) &&
@@ -193,8 +201,10 @@ void session_import_drop(struct sessions *sessions, struct session *session)
 {
     require(session->phase == SESSION_PHASE_ARRIVING);
     uint32_t connection = session->connection;
+    bool is_connected = !session->is_connection_lost;
     session_table_release(sessions, session, false);
-    session_table_close_connection(sessions, connection);
+    if (is_connected)
+        session_table_close_connection(sessions, connection);
 }
 
 uint32_t session_import_count(const struct sessions *sessions)

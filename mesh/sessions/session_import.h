@@ -18,6 +18,9 @@ bool session_import_is_elsewhere(struct sessions *sessions, const struct client_
 /* Moves the slot that was allocated for the HELLO to ARRIVING. */
 void session_import_begin(struct sessions *sessions, struct session *session);
 
+/* Returns an ARRIVING session without a connection, or NULL at a limit. */
+struct session *session_import_begin_offline(struct sessions *sessions);
+
 /* Sends WELCOME. The client's next frame confirms that it stays with this node. */
 void session_import_welcome(struct sessions *sessions, struct session *session,
                             struct session_id id, uint32_t epoch,
@@ -26,10 +29,8 @@ void session_import_welcome(struct sessions *sessions, struct session *session,
 /* Queues SESSION_EVENT_ARRIVED, which updates the directory. */
 void session_import_announce(struct sessions *sessions, struct session *session);
 
-/* Decodes a record's properties; its spans must outlive the set. May return ERROR_INVALID_MESSAGE.
- *   omits_host_keys  omits the properties that the hosting node sets, such as its name */
-enum error session_import_read(const struct session_record *record, bool omits_host_keys,
-                               struct property_set *set);
+/* Decodes a record's properties, which must outlive the set. May return ERROR_INVALID_MESSAGE. */
+enum error session_import_read(const struct session_record *record, struct property_set *set);
 
 /* Restores the session's id and state from the record. No local session may have that id. After
  * ERROR_LIMIT_REACHED, call session_import_drop. */
@@ -48,7 +49,7 @@ void session_import_update(struct sessions *sessions, struct session *session,
 bool session_import_merge(struct sessions *sessions, struct session *session,
                           const struct session_record *record);
 
-/* Disconnects an ARRIVING session without a reply and frees its slot. The client retries. */
+/* Frees an ARRIVING session's slot. Its client is disconnected without a reply, and retries. */
 void session_import_drop(struct sessions *sessions, struct session *session);
 
 /* Returns whether a session that ended here continues elsewhere: its client has moved, or will

@@ -61,7 +61,7 @@ void session_lifecycle_client_lost(struct sessions *sessions, struct session *se
     if (sessions_drain_has_moved(session))
         sessions_close(sessions, session, CLOSE_REASON_MOVED, (struct span){0});
     else if (session->reconnect_ms > 0)
-        session_resume_wait(sessions, session);
+        session_resume_wait(sessions, session, session->reconnect_ms);
     else
         sessions_close(sessions, session, CLOSE_REASON_CONNECTION_LOST, (struct span){0});
 }

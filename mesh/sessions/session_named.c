@@ -119,7 +119,7 @@ static bool restore_properties(struct sessions *sessions, struct properties *pro
 {
     const struct session_record record = {.properties = groups};
     struct property_set set;
-    if (session_import_read(&record, false, &set) != ERROR_OK)
+    if (session_import_read(&record, &set) != ERROR_OK)
         return false;
     for (size_t i = 0; i < set.count; i++) {
         if (subject_key_of(set.items[i].key) == KEY_SERVER_NAME)

@@ -182,14 +182,14 @@ static void arm_timer(struct sessions *sessions, struct session *session)
                     is_last ? session->reconnect_deadline_ns : next_ns);
 }
 
-void session_resume_wait(struct sessions *sessions, struct session *session)
+void session_resume_wait(struct sessions *sessions, struct session *session, uint32_t wait_ms)
 {
     struct context *context = sessions->context;
     require(session->phase == SESSION_PHASE_OPEN && session->reconnect_ms > 0);
     require(session->is_connection_lost);
     count(context, COUNTER_sessions_disconnected);
     send_queue_block(&session->outbound);
-    session->reconnect_deadline_ns = context->now_ns + session->reconnect_ms * MS_NS;
+    session->reconnect_deadline_ns = context->now_ns + wait_ms * MS_NS;
     arm_timer(sessions, session);
     sessions_changed(sessions, session, SESSION_CHANGED_STATE);
 }

@@ -41,8 +41,8 @@ uint64_t session_resume_owner(const struct opening *opening);
 /* Restarts the reconnect timeout of a disconnected session. */
 void session_resume_extend(struct sessions *sessions, struct session *session);
 
-/* Starts the reconnect timeout of a session that has lost its connection. */
-void session_resume_wait(struct sessions *sessions, struct session *session);
+/* Starts the reconnect timeout of a session without a connection, which closes after wait_ms. */
+void session_resume_wait(struct sessions *sessions, struct session *session, uint32_t wait_ms);
 
 /* Handles the timer: emits SESSION_CHANGED_AWAY, or closes the session after its timeout. */
 void session_resume_due(struct sessions *sessions, struct session *session);

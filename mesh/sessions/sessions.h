@@ -127,6 +127,12 @@ struct session_stats {
     bool is_admitted, has_failed_login;
 };
 
+/* The node that last received a session's record, and may be about to claim it. */
+struct session_handover {
+    uint64_t instance, correlation, until_ns;
+    bool is_offer; /* it takes the session without its client */
+};
+
 struct session {
     struct session_id id;
     uint32_t slot;
@@ -213,9 +219,8 @@ struct session {
     } leaving;
     /* Used by mesh/failover: */
     uint32_t arrival; /* ARRIVING, and some seconds longer: slot of its arrival + 1; 0: none */
-    struct {
-        uint64_t instance, correlation, until_ns; /* the node that received its record */
-    } handover;
+    uint32_t unseen_epochs; /* as in its record; its client cannot resume the queue then */
+    struct session_handover handover;
     struct {
         bool is_listed;
         struct list_node link;  /* in its bucket */

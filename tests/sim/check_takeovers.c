@@ -12,6 +12,8 @@
 
 enum {
     MOVES = 3,
+    DRAINS_MAX = 2,
+    DRAIN_MS = 2000,  /* a drain without connected clients is over by then */
     HOME_MS = 10000,  /* until every client has its session; after a death that must be noticed */
     ANEW_MS = 20000,  /* until clients whose sessions are lost have new ones */
     AGREE_MS = 60000, /* until a node that starts again is known to all */
@@ -285,6 +287,39 @@ static void all_home(struct check_takeovers *check, struct world *world, const c
     await_home(check, world, when);
 }
 
+/* Two nodes drain, in turn or at once, while the clients are away. */
+static void drain_while_away(struct check_takeovers *check, struct world *world)
+{
+    struct sim_clients *clients = check->clients;
+    uint32_t left = draw_node(world, UINT32_MAX), drains = 0, drained[DRAINS_MAX];
+    uint32_t pause_ms = random_below(&world->random[STREAM_TAKEOVERS], 2) == 0 ? 0 : DRAIN_MS;
+    all_home(check, world, "before nodes drain");
+    change_all(check, world);
+    check->keeps_away = true;
+    for (uint32_t client = first_of(check); client < clients->count; client++)
+        sim_clients_break(clients, world, client, LINE_CLOSED);
+    world_run_ms(world, SETTLE_MS);
+    for (uint32_t node = 0; node < world->nodes_count && drains < DRAINS_MAX; node++) {
+        if (node == left || !may_serve(world, node))
+            continue;
+        drained[drains++] = node;
+        world_drain(world, node);
+        world_run_ms(world, pause_ms);
+    }
+    world_run_ms(world, DRAIN_MS);
+    check->keeps_away = false;
+    for (uint32_t client = first_of(check); client < clients->count; client++)
+        if (clients->all[client].state == CLIENT_APART)
+            sim_clients_resume(clients, world, client, left);
+    await_home(check, world, "after nodes drained without it");
+    judge_all(check, world, "after nodes drained without its client");
+    for (uint32_t i = 0; i < drains; i++) {
+        for (uint32_t ms = 0; ms < AGREE_MS && world->nodes[drained[i]].core != NULL; ms += STEP_MS)
+            world_run_ms(world, STEP_MS);
+        start_again(world, drained[i]);
+    }
+}
+
 /* Nodes that start again become the ones to keep copies, in place of others. Then sessions change,
  * and their node is lost together with most of those that keep copies. A client may have to open a
  * new session now. But no session comes back as it was before its last change. */
@@ -331,6 +366,8 @@ void check_takeovers_probe(struct check_takeovers *check, struct world *world)
     node = draw_node(world, node);
     die(check, world, node);
     start_again(world, node);
+    if (!world_has_failed(world))
+        drain_while_away(check, world);
     if (!world_has_failed(world))
         close_one(check, world);
     if (!world_has_failed(world))

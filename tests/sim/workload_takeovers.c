@@ -79,7 +79,7 @@ static void alarm(void *state, struct world *world, uint32_t client)
     bool is_long = world->now_ns - record->since_ns > CALL_MS * MS;
     if (record->state == CLIENT_AWAY && !clients->is_quiet && is_there(world, node))
         sim_clients_call(clients, world, client, node, 0, SIM_CLIENTS_MOVER_MS);
-    else if (record->state == CLIENT_APART && is_there(world, node) &&
+    else if (record->state == CLIENT_APART && is_there(world, node) && !work->check.keeps_away &&
              !check_ties_keeps_away(&work->ties, client))
         sim_clients_resume(clients, world, client, node);
     else if (record->state == CLIENT_RESUMING && (is_long || draw < BREAK_PERCENT))

@@ -100,7 +100,8 @@ void returners_move(struct returner *returner, uint32_t node)
     returners_hello(returner, node);
     cluster_wait_ms(100);
     cr_assert_eq(returners_answer(returner), ERROR_OK);
-    cr_assert_eq(returner->epoch, before + 1);
+    cr_assert_eq(returner->epoch, before + 1 + returner->unseen_epochs);
+    returner->unseen_epochs = 0;
     cr_assert(returners_stay(returner));
 }
 

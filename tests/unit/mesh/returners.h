@@ -14,7 +14,8 @@ struct returner {
     struct session_id session;
     uint8_t token[TOKEN_BYTES];
     uint32_t epoch;
-    uint64_t received_seq; /* what it says in HELLO */
+    uint32_t unseen_epochs; /* how often returners_move expects it to have been handed over */
+    uint64_t received_seq;  /* what it says in HELLO */
 };
 
 /* Starts so many nodes that know each other, with copies on so many members. */

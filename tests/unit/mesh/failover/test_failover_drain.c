@@ -305,6 +305,7 @@ Test(failover_drain, tells_a_client_goodbye_that_gives_no_credit)
     cr_assert_eq(cluster_letters(former, KIND_MOVE), 0);
     cluster_wait_ms(LIMIT_MS + 2000);
     cr_assert(cluster_nodes[0].is_stopped);
+    client.unseen_epochs = 1;
     returners_move(&client, 1);
     cluster_wait_ms(200);
     cr_assert_str_eq(returners_property(caller, &client, "desk"), "fx");
@@ -317,6 +318,7 @@ Test(failover_drain, does_not_wait_for_clients_that_are_away)
     drain(0);
     cluster_wait_ms(500);
     cr_assert(cluster_nodes[0].is_stopped);
+    client.unseen_epochs = 1;
     returners_move(&client, 1);
     cluster_wait_ms(200);
     cr_assert_str_eq(returners_property(caller, &client, "desk"), "fx");
