@@ -193,6 +193,7 @@ static bool auto_joins(const struct presence *presence, const struct session *se
     return room.bytes > 0 && session->phase == SESSION_PHASE_OPEN &&
            !sessions_drain_has_moved(session) &&
            !(session->terms != NULL && session->is_connection_lost) &&
+           session->unseen_epochs == 0 && /* its client has never been here */
            transport_traits_of(session->transport)->joins_everyone &&
            !attendance_of(presence, session)->has_left_all &&
            session_table_principal(session).bytes > 0 &&
