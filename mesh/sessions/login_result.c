@@ -160,6 +160,7 @@ enum error login_result_apply(struct sessions *sessions, struct session *session
     if (error != ERROR_OK || !replace_claims(&renewed.set, login) ||
         !reauth_new(sessions, login, &renewal))
         return ERROR_LIMIT_REACHED;
+    session_overrides_protect_properties(session, &renewed.set);
     error = apply_properties(sessions, session, login, &renewed.set);
     if (error != ERROR_OK) {
         session_table_free_renewal(sessions, &renewal);

@@ -44,8 +44,8 @@ struct span login_result_roles(const struct login_result *login); /* as from rol
 void login_result_add_offered(struct login_result *login, struct span offered, struct span keys);
 
 /* Applies the result to an OPENING or OPEN session. A new principal loses the properties that a
- * handler granted to the old one. An open session's permissions change at once (sessions_changed).
- * ERROR_LIMIT_REACHED changes nothing. */
+ * handler granted to the old one, and those that a controller has changed stay as they are. An open
+ * session's permissions change at once (sessions_changed). ERROR_LIMIT_REACHED changes nothing. */
 enum error login_result_apply(struct sessions *sessions, struct session *session,
                               const struct login_result *login);
 

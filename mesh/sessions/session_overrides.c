@@ -216,6 +216,19 @@ bool session_overrides_adjust_roles(const struct session *session, struct roles 
     return impose_roles(&list, roles);
 }
 
+void session_overrides_protect_properties(const struct session *session,
+                                          struct property_set *changes)
+{
+    struct overrides list MEMORY_UNINITIALIZED;
+    size_t kept = 0;
+    unpack(&list, session->overrides);
+    for (size_t i = 0; i < changes->count; i++) {
+        if (find_override(&list, DURABLE_OVERRIDE_PROPERTY, changes->items[i].key) == NULL)
+            changes->items[kept++] = changes->items[i];
+    }
+    changes->count = kept;
+}
+
 void session_overrides_forget_roles(struct sessions *sessions, struct session *session)
 {
     struct overrides list MEMORY_UNINITIALIZED;

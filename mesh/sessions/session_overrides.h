@@ -31,6 +31,10 @@ enum error session_overrides_set_conflated(struct sessions *sessions, struct ses
 bool session_overrides_carry(struct sessions *sessions, struct session *session,
                              struct properties *next);
 
+/* Removes the properties that a controller has set or removed from the changes of a login. */
+void session_overrides_protect_properties(const struct session *session,
+                                          struct property_set *changes);
+
 /* Imposes the session's overrides on the roles of a renewed login. Returns false beyond
  * ROLES_MAX. */
 bool session_overrides_adjust_roles(const struct session *session, struct roles *roles);

@@ -254,6 +254,46 @@ Test(reauth, changes_only_what_differs_from_the_last_login)
                      "a removed role stays removed, even if it is granted anew");
 }
 
+static void set_tier(const char *value)
+{
+    const struct property tier = {
+        .key = span_text("tier"), .value = span_text(value), .is_absent = value[0] == '\0'};
+    const struct command command = {.verb = COMMAND_SET_PROPERTIES, .session = ada.session};
+    uint8_t group[80];
+    struct writer writer;
+    writer_init(&writer, group, sizeof group);
+    schema_group_encode(&property_schema, &tier, &writer);
+    cluster_say(operator_, KIND_COMMAND, 30, &command_schema, &command,
+                span_of(group, sizeof group - writer.left));
+    cluster_wait_ms(100);
+}
+
+static const char *tier_after_login(const char *principal, bool is_renewal, const char *granted)
+{
+    const struct reauthenticate login = {.principal = span_text(principal),
+                                         .credentials = span_text("second"),
+                                         .is_renewal = is_renewal};
+    cluster_forget(ada.connection);
+    cluster_say(ada.connection, KIND_REAUTHENTICATE, 20, &reauthenticate_schema, &login,
+                (struct span){0});
+    decide(DECISION_ALLOW, LOGIN_MS + 1, "tier", granted);
+    cr_assert(is_done(20));
+    const char *tier = visitors_property(ada.connection, "tier");
+    return tier == NULL ? "" : tier;
+}
+
+Test(reauth, keeps_the_properties_that_a_controller_has_set_or_removed)
+{
+    static const char *const values[] = {"suspended", "", "new"};
+    cr_assert_str_eq(tier_after_login("ada", false, "new"), "new");
+    for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
+        set_tier(values[i]);
+        cr_expect_str_eq(tier_after_login("ada", false, "new"), values[i]);
+        cr_expect_str_eq(tier_after_login("ada", true, "changed"), values[i]);
+    }
+    cr_expect_str_eq(tier_after_login("bob", false, "other"), "new");
+}
+
 Test(reauth, that_is_decided_after_the_grace_counts)
 {
     for (uint32_t i = 0; i < CLUSTER_NODES; i++)
