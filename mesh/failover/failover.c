@@ -552,11 +552,17 @@ static void apply_hosted(struct failover *failover, struct arrival *arrival,
                          const struct session_record *record)
 {
     struct session *session = session_of(failover, arrival);
+    bool applies = true;
+    if (session->phase != SESSION_PHASE_OPEN)
+        return;
     if (record->epoch >= read_best(failover, arrival).epoch)
         session_import_update(failover->env.sessions, session, record);
-    else if (!session_import_merge(failover->env.sessions, session, record))
-        return;
-    session_snapshot_subscribe(failover, session, record);
+    else
+        applies = session_import_merge(failover->env.sessions, session, record);
+    if (session->phase != SESSION_PHASE_OPEN) /* the former owner may never see the claim now */
+        tombstones_add(&failover->env, session->id, session->token_hash, session->goodbye);
+    else if (applies)
+        session_snapshot_subscribe(failover, session, record);
 }
 
 bool failover_open(struct failover *failover, struct session *session)

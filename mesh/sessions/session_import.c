@@ -112,8 +112,7 @@ static enum error restore_properties(struct sessions *sessions, struct session *
         return ERROR_LIMIT_REACHED;
     }
     session->properties = restored;
-    /* The former node's record lacks what a controller has changed here meanwhile. If both do not
-     * fit together, this node's state stays. */
+    /* The former node's record lacks what a controller has changed here meanwhile. */
     if (!sessions_drain_has_moved(session) &&
         !session_overrides_merge(sessions, session, overrides, &former)) {
         properties_clear(&session->properties, memory);
@@ -168,8 +167,11 @@ void session_import_update(struct sessions *sessions, struct session *session,
     session_table_principals_remove(sessions, session); /* indexed by its old principal */
     enum error error = restore_properties(sessions, session, record);
     session_table_principals_add(sessions, session);
-    if (error != ERROR_OK)
+    if (error != ERROR_OK) {
+        if (!sessions_drain_has_moved(session))
+            session_overrides_close_unmerged(sessions, session);
         return;
+    }
     session->credential = record->credential;
     if (mesh_config_is_revoked(sessions->context->config, session->credential))
         reauth_revoke(sessions, session, 0);
@@ -191,10 +193,12 @@ bool session_import_merge(struct sessions *sessions, struct session *session,
     bool is_read = session_import_read(record, &set) == ERROR_OK &&
                    properties_store(&values, memory, &set) == ERROR_OK;
     (void)properties_find(&values, subject_key_text(KEY_PRINCIPAL), &principal);
-    bool is_merged = is_read && span_equal(principal, session_table_principal(session)) &&
-                     session_overrides_merge(sessions, session, record->overrides, &values);
+    bool is_same_user = span_equal(principal, session_table_principal(session));
+    if (!is_read ||
+        (is_same_user && !session_overrides_merge(sessions, session, record->overrides, &values)))
+        session_overrides_close_unmerged(sessions, session);
     properties_clear(&values, memory);
-    return is_merged;
+    return is_same_user;
 }
 
 void session_import_drop(struct sessions *sessions, struct session *session)

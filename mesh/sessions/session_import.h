@@ -40,12 +40,14 @@ enum error session_import_prepare(struct sessions *sessions, struct session *ses
 /* Opens the session after session_import_prepare. */
 void session_import_open(struct sessions *sessions, struct session *session);
 
-/* Applies a newer record, except its selectors, to an open session. No change without memory. */
+/* Applies a newer record, except its selectors, to an open session. If it does not fit, the session
+ * is closed, unless it only finishes its work here. */
 void session_import_update(struct sessions *sessions, struct session *session,
                            const struct session_record *record);
 
-/* Takes over what controllers have changed in a copy of an earlier epoch. Returns false, and
- * changes nothing, if that does not fit or the client has since logged in as another principal. */
+/* Takes over what controllers have changed in a copy of an earlier epoch, or closes the
+ * session if that does not fit. Returns false, and changes nothing, if the client has since logged
+ * in as another principal. */
 bool session_import_merge(struct sessions *sessions, struct session *session,
                           const struct session_record *record);
 

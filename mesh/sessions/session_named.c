@@ -197,8 +197,7 @@ void session_named_merge(struct sessions *sessions, struct session *session,
                      session_overrides_merge(sessions, session, record->overrides, &values);
     properties_clear(&values, &sessions->context->memory);
     if (!is_merged)
-        sessions_close(sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER,
-                       span_text("changes on two nodes exceed the limit of roles or properties"));
+        session_overrides_close_unmerged(sessions, session);
 }
 
 void session_named_discard(struct sessions *sessions, struct session *session)

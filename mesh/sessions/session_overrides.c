@@ -1,6 +1,7 @@
 /* session_overrides.c - each operation unpacks the list, changes it, and packs it again. */
 #include "mesh/sessions/session_overrides.h"
 
+#include "mesh/sessions/client_events.h"
 #include "mesh/sessions/session_table.h"
 #include "proto/durable.h"
 
@@ -384,4 +385,15 @@ bool session_overrides_merge(struct sessions *sessions, struct session *session,
     session_table_update_permissions(sessions, session);
     sessions_changed(sessions, session, SESSION_CHANGED_PROPERTIES | SESSION_CHANGED_ROLES);
     return true;
+}
+
+void session_overrides_close_unmerged(struct sessions *sessions, struct session *session)
+{
+    struct span why = span_text("changes on two nodes exceed the limit of roles or properties");
+    struct span texts[3] = {session_table_principal(session), {0}, why};
+    (void)properties_find(&session->properties, subject_key_text(KEY_CLIENT_IP), &texts[1]);
+    count(sessions->context, COUNTER_session_overrides_dropped);
+    client_events_log(sessions, session, NOTICE_LIMIT_REACHED,
+                      (uint64_t[4]){session->id.instance, session->id.serial}, texts);
+    sessions_close(sessions, session, CLOSE_REASON_CLOSED_BY_CONTROLLER, why);
 }

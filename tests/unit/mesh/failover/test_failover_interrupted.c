@@ -132,3 +132,56 @@ Test(failover_interrupted, gives_no_role_to_a_principal_that_has_logged_in_since
     fail_over(2, MOMENTS);
     cr_assert_str_eq(returners_property(controller, &client, "$Roles"), "\"old\"");
 }
+
+static void add_roles(uint32_t asker, char letter)
+{
+    for (unsigned i = 0; i <= ROLES_MAX / 2; i++) {
+        returners_change_roles(asker, &client, (char[]){letter, (char)('a' + i), '\0'}, "");
+        cluster_forget(asker);
+    }
+}
+
+static void check_closed_at_limit(uint32_t node)
+{
+    cluster_wait_ms(1000);
+    cr_assert_not_null(cluster_find(client.connection, KIND_GOODBYE, 0));
+    cr_assert_null(returners_property(controller, &client, "desk"));
+    cr_assert_eq(cluster_count(node, COUNTER_session_overrides_dropped), 1);
+    cr_assert(cluster_heard(node, NOTICE_LIMIT_REACHED));
+}
+
+Test(failover_interrupted, closes_a_session_whose_two_copies_do_not_fit_together)
+{
+    returners_cluster(3, 2);
+    client = returners_open(0, "fx");
+    controller = cluster_open(0, NULL, NULL);
+    cluster_wait_ms(100);
+    cluster_cut_off(0);
+    cluster_wait_ms(8000);
+    returners_move(&client, 1);
+    add_roles(client.connection, 'a');
+    cluster_crash(1);
+    cluster_heal(0);
+    cluster_wait_ms(8000);
+    add_roles(controller, 'b');
+    returners_hello(&client, 2);
+    cluster_wait_ms(1500);
+    cr_assert_eq(returners_answer(&client), ERROR_OK);
+    (void)returners_stay(&client);
+    check_closed_at_limit(2);
+}
+
+Test(failover_interrupted, closes_a_session_that_cannot_take_a_late_change_of_its_former_host)
+{
+    returners_cluster(3, 0);
+    client = returners_open(0, "fx");
+    controller = cluster_open(0, NULL, NULL);
+    returners_hello(&client, 1);
+    cluster_hold(1, 0, CHANNEL_FORWARD);
+    cluster_hold(2, 0, CHANNEL_FORWARD);
+    cr_assert(returners_stay(&client));
+    add_roles(client.connection, 'a');
+    add_roles(controller, 'b');
+    cluster_release_all();
+    check_closed_at_limit(1);
+}
