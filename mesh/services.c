@@ -153,6 +153,7 @@ void services_node_joined(struct services *services, uint64_t instance, struct s
         listeners_notify(&services->events, EVENT_MEMBER_JOINED, node);
     }
     lost_nodes_returned(&services->env, instance);
+    missing_topics_review(&services->requests);
     event_subscriptions_node_joined(&services->events, instance);
     session_replicator_members_changed(&services->failover);
 }
@@ -369,6 +370,7 @@ static void recheck_session(struct services *services, struct session *session)
 
 void services_permissions_changed(struct services *services, struct session *session)
 {
+    missing_topics_review(&services->requests);
     if (session != NULL) {
         recheck_session(services, session);
         auth_handlers_permissions_changed(&services->auth, session);

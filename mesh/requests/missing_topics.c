@@ -12,7 +12,11 @@
  * Notices have no answer, so the subscriber's node remembers to which registration it has reported
  * each subscription. If that is lost, they join a waitlist, which skips those that have a topic.
  *
- * (M1) While there is a waitlist, the timer is set. The same holds for reports and loss_check. */
+ * A subscription without a handler, or without the permission to read, is unreported. All of these
+ * are reviewed after a change that may have ended that.
+ *
+ * (M1) While there is a waitlist or a review, the timer is set. The same holds for loss_check with
+ *      reports and unreported subscriptions. */
 #include "mesh/requests/missing_topics.h"
 
 #include "mesh/base/strbuf.h"
@@ -78,6 +82,9 @@ struct missing_topics {
     struct deadline stall_check; /* set while notices may be queued for a local handler */
     struct list reports;
     struct deadline loss_check;
+    struct list unreported;
+    uint32_t unreviewed;       /* so many of the first ones remain in the current review */
+    uint64_t reviewed_changes; /* directory_handler_changes when it began; 0: another one is due */
 };
 
 static deadline_fn retry_waiting, relieve_stalled, check_reports;
@@ -151,6 +158,7 @@ void missing_topics_destroy(struct missing_topics **missing)
     timer_wheel_cancel(self->context->deadlines, &self->deadline);
     timer_wheel_cancel(self->context->deadlines, &self->stall_check);
     timer_wheel_cancel(self->context->deadlines, &self->loss_check);
+    move_subscriptions(&self->unreported, NULL);
     while (self->reports.first != NULL)
         free_report(self, CONTAINER_OF(self->reports.first, struct report, node));
     while (self->waitlists.count > 0) {
@@ -200,11 +208,19 @@ static enum error send_notice(struct send_queue *queue, const struct missing_top
     return send_queue_send(queue, &message);
 }
 
-static void schedule_stall_check(struct missing_topics *missing)
+/* Sets a timer unless it is running. */
+static void arm_timer(struct context *context, struct deadline *deadline, uint64_t wait_ns)
 {
-    if (!timer_wheel_is_set(&missing->stall_check))
-        timer_wheel_set(missing->context->deadlines, &missing->stall_check,
-                        missing->context->now_ns + STALL_CHECK_NS);
+    if (!timer_wheel_is_set(deadline))
+        timer_wheel_set(context->deadlines, deadline, context->now_ns + wait_ns);
+}
+
+static void keep_unreported(struct missing_topics *missing, struct subscription_entry *subscription)
+{
+    if (subscription == NULL)
+        return;
+    subscribers_set_waitlist(subscription, &missing->unreported);
+    arm_timer(missing->context, &missing->loss_check, LOSS_CHECK_NS);
 }
 
 /* Sends the notice to the handler, unless it got the same one within MISSING_QUIET_NS. */
@@ -240,7 +256,7 @@ static void notify_handler(struct requests *requests, struct session_id handler,
     recent->notified_ns = context->now_ns;
     recent->coalesced = 0;
     count(context, COUNTER_missing_topics_told);
-    schedule_stall_check(requests->missing);
+    arm_timer(context, &requests->missing->stall_check, STALL_CHECK_NS);
 }
 
 static enum error find_handler(struct requests *requests, struct span selector,
@@ -258,6 +274,15 @@ static const struct handler *find_move(const struct requests *requests, struct s
 {
     return moving_handlers_find(&requests->moving, HANDLER_MISSING_TOPIC,
                                 selector_prefix(selector));
+}
+
+/* Selects a handler on any node. ERROR_CLUSTER_ROUTING: it is moving or unreachable. */
+static enum error choose_handler(struct requests *requests, struct span selector,
+                                 struct choice *choice)
+{
+    return find_move(requests, selector) != NULL
+               ? ERROR_CLUSTER_ROUTING
+               : find_handler(requests, selector, CHOICE_MESH, choice);
 }
 
 static bool has_other_handler(struct requests *requests, struct session_id handler,
@@ -350,8 +375,7 @@ static void remember_report(struct requests *requests, const struct session *sub
         list_prepend(&missing->reports, &report->node);
     }
     subscribers_set_waitlist(subscription, &report->subscriptions);
-    if (!timer_wheel_is_set(&missing->loss_check))
-        timer_wheel_set(context->deadlines, &missing->loss_check, context->now_ns + LOSS_CHECK_NS);
+    arm_timer(context, &missing->loss_check, LOSS_CHECK_NS);
 }
 
 /* Sends the notice to the chosen handler or its node. Returns false if it must wait. */
@@ -409,51 +433,28 @@ static bool may_report(const struct requests *requests, const struct session *su
 
 /* Reports a waiting subscription if that is still necessary. Returns false if it must wait on. */
 static bool retry_subscription(struct requests *requests, const struct waitlist *waitlist,
-                               const struct subscription_entry *subscription)
+                               struct subscription_entry *subscription)
 {
     const struct session *subscriber = sessions_at(requests->env.sessions, subscription->session);
     struct span selector = subscription_index_text(subscription);
     struct choice choice;
-    if (subscriber->phase != SESSION_PHASE_OPEN || !may_report(requests, subscriber, selector) ||
+    if (subscriber->phase != SESSION_PHASE_OPEN ||
         !subscribers_lacks_topic(requests->env.topics, subscription))
         return true;
-    if (find_move(requests, selector) != NULL)
-        return false;
-    enum error error = find_handler(requests, selector, CHOICE_MESH, &choice);
+    if (!may_report(requests, subscriber, selector)) {
+        keep_unreported(requests->missing, subscription);
+        return true;
+    }
+    enum error error = choose_handler(requests, selector, &choice);
     if (error == ERROR_NO_HANDLER) {
         if (waitlist->is_for_move)
             moving_handlers_report_timeout(&requests->moving, HANDLER_MISSING_TOPIC, selector);
         count(requests->env.context, COUNTER_missing_topics_unheard);
+        keep_unreported(requests->missing, subscription);
         return true;
     }
     return error == ERROR_OK && (offer_notice(requests, subscriber, selector, &choice) ||
                                  offer_elsewhere(requests, subscriber, selector, &choice));
-}
-
-/* Serves the waitlists round-robin, and frees the empty ones. */
-static void retry_waiting(struct deadline *due)
-{
-    struct requests *requests = due->owner;
-    struct missing_topics *missing = requests->missing;
-    struct context *context = requests->env.context;
-    uint32_t budget = RETRY_NOTICES;
-    for (uint32_t left = missing->waitlists.count; left > 0 && budget > 0; left--) {
-        struct waitlist *waitlist = pop_waitlist(missing);
-        struct subscription_entry *first;
-        if (waitlist->subscriptions.count == 0) {
-            memory_free(&context->memory, MEMORY_TABLES, waitlist, sizeof *waitlist);
-            continue;
-        }
-        list_append(&missing->waitlists, &waitlist->node);
-        while (budget > 0 && (first = first_waiting(waitlist)) != NULL &&
-               retry_subscription(requests, waitlist, first)) {
-            if (first == first_waiting(waitlist)) /* otherwise it is in a report now */
-                subscribers_set_waitlist(first, NULL);
-            budget--;
-        }
-    }
-    if (missing->waitlists.count > 0)
-        timer_wheel_set(context->deadlines, due, context->now_ns + RETRY_NS);
 }
 
 /* Returns the handler's waitlist, a new one if it has none; NULL without memory. */
@@ -466,8 +467,7 @@ static struct waitlist *get_waitlist(struct missing_topics *missing, struct sess
         return waitlist;
     waitlist->handler = handler;
     list_append(&missing->waitlists, &waitlist->node);
-    if (!timer_wheel_is_set(&missing->deadline))
-        timer_wheel_set(context->deadlines, &missing->deadline, context->now_ns + RETRY_NS);
+    arm_timer(context, &missing->deadline, RETRY_NS);
     return waitlist;
 }
 
@@ -494,6 +494,55 @@ static void defer_notice(struct requests *requests, const struct missing_topic *
         waitlist->paused_until_ns = context->now_ns + PAUSE_NS;
     subscribers_set_waitlist(subscription, &waitlist->subscriptions);
     count(context, move != NULL ? COUNTER_handler_move_waits : COUNTER_missing_topics_deferred);
+}
+
+/* Continues the review for one slice. A subscription that can be reported now joins its handler's
+ * waitlist, and the others move to the end. */
+static void review_unreported(struct requests *requests)
+{
+    struct missing_topics *missing = requests->missing;
+    if (missing->unreviewed > missing->unreported.count) /* subscriptions have ended */
+        missing->unreviewed = missing->unreported.count;
+    for (uint32_t i = 0; i < RETRY_NOTICES && missing->unreviewed > 0; i++) {
+        struct subscription_entry *first =
+            CONTAINER_OF(missing->unreported.first, struct subscription_entry, in_waitlist);
+        const struct session *subscriber = sessions_at(requests->env.sessions, first->session);
+        struct span selector = subscription_index_text(first);
+        struct choice choice = {.is_local = false};
+        bool is_reportable = choose_handler(requests, selector, &choice) != ERROR_NO_HANDLER &&
+                             may_report(requests, subscriber, selector);
+        struct waitlist *waitlist = is_reportable ? get_waitlist(missing, choice.session) : NULL;
+        subscribers_set_waitlist(first, waitlist != NULL ? &waitlist->subscriptions
+                                                         : &missing->unreported);
+        missing->unreviewed--;
+    }
+}
+
+/* Serves the waitlists round-robin, and frees the empty ones. */
+static void retry_waiting(struct deadline *due)
+{
+    struct requests *requests = due->owner;
+    struct missing_topics *missing = requests->missing;
+    struct context *context = requests->env.context;
+    uint32_t budget = RETRY_NOTICES;
+    for (uint32_t left = missing->waitlists.count; left > 0 && budget > 0; left--) {
+        struct waitlist *waitlist = pop_waitlist(missing);
+        struct subscription_entry *first;
+        if (waitlist->subscriptions.count == 0) {
+            memory_free(&context->memory, MEMORY_TABLES, waitlist, sizeof *waitlist);
+            continue;
+        }
+        list_append(&missing->waitlists, &waitlist->node);
+        while (budget > 0 && (first = first_waiting(waitlist)) != NULL &&
+               retry_subscription(requests, waitlist, first)) {
+            if (first == first_waiting(waitlist)) /* otherwise it is in another list now */
+                subscribers_set_waitlist(first, NULL);
+            budget--;
+        }
+    }
+    review_unreported(requests);
+    if (missing->waitlists.count > 0 || missing->unreviewed > 0)
+        arm_timer(context, due, RETRY_NS);
 }
 
 /* Reports the subscriptions again if their registration has ended or its client is disconnected,
@@ -525,6 +574,7 @@ static void check_reports(struct deadline *due)
 {
     struct requests *requests = due->owner;
     struct missing_topics *missing = requests->missing;
+    uint64_t changes = directory_handler_changes(requests->env.directory);
     for (struct list_node *at = missing->reports.first, *next; at != NULL; at = next) {
         struct report *report = CONTAINER_OF(at, struct report, node);
         next = at->next;
@@ -533,23 +583,34 @@ static void check_reports(struct deadline *due)
         else
             free_report(missing, report);
     }
-    if (missing->reports.first != NULL)
-        timer_wheel_set(missing->context->deadlines, due, missing->context->now_ns + LOSS_CHECK_NS);
+    if (changes != missing->reviewed_changes && missing->unreported.count > 0) {
+        missing->reviewed_changes = changes;
+        missing->unreviewed = missing->unreported.count;
+        arm_timer(missing->context, &missing->deadline, 0);
+    }
+    if (missing->reports.first != NULL || missing->unreported.count > 0)
+        arm_timer(missing->context, due, LOSS_CHECK_NS);
+}
+
+void missing_topics_review(struct requests *requests)
+{
+    requests->missing->reviewed_changes = 0;
 }
 
 void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,
                                struct span selector)
 {
     struct choice choice = {.is_local = false};
-    if (!may_report(requests, subscriber, selector))
-        return;
-    bool is_moving = find_move(requests, selector) != NULL;
-    if (!is_moving && find_handler(requests, selector, CHOICE_MESH, &choice) != ERROR_OK) {
-        count(requests->env.context, COUNTER_missing_topics_unheard);
+    bool may_read = may_report(requests, subscriber, selector);
+    enum error error = may_read ? choose_handler(requests, selector, &choice) : ERROR_NO_HANDLER;
+    if (error == ERROR_NO_HANDLER) {
+        requests->env.context->counters[COUNTER_missing_topics_unheard] += may_read;
+        keep_unreported(requests->missing,
+                        subscribers_find(requests->env.topics, subscriber, selector));
         return;
     }
     /* New subscriptions must not overtake waiting ones, which would starve under constant load. */
-    if (is_moving || find_waitlist(requests->missing, choice.session) != NULL ||
+    if (error != ERROR_OK || find_waitlist(requests->missing, choice.session) != NULL ||
         !offer_notice(requests, subscriber, selector, &choice))
         defer_notice(requests, &(struct missing_topic){.selector = selector,
                                                        .session = subscriber->id,
@@ -654,7 +715,7 @@ static void relieve_stalled(struct deadline *due)
         if (at->kind != HANDLER_MISSING_TOPIC || at->requests == 0 || session == relieved ||
             session->phase != SESSION_PHASE_OPEN || session->outbound.others == 0)
             continue;
-        schedule_stall_check(requests->missing);
+        arm_timer(requests->env.context, due, STALL_CHECK_NS);
         if (is_stalled(&session->outbound) &&
             has_other_handler(requests, session->id, local_handlers_path(at))) {
             missing_topics_handler_lost(requests, session);

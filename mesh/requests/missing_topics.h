@@ -3,7 +3,8 @@
  * preferably local. The handler's node coalesces notices of the same selector within 1 s.
  * While the handler's queue is half full, the subscription waits at its own node. It is reported
  * later if it still exists and still lacks its topic. The same happens while the handler moves
- * (moving_handlers.h), and when the handler that was notified is lost.
+ * (moving_handlers.h), when the handler that was notified is lost, and while there is no handler or
+ * the subscriber may not read.
  * Memory: a fixed table of MISSING_MAX selectors, touched as used, and a record in MEMORY_TABLES
  * for each handler that subscriptions wait for or were reported to. */
 #ifndef WEFT_MESH_REQUESTS_MISSING_TOPICS_H
@@ -19,10 +20,14 @@ enum { MISSING_MAX = 1024 };
 struct missing_topics *missing_topics_new(struct requests *requests); /* NULL: no memory */
 void missing_topics_destroy(struct missing_topics **missing);
 
-/* Notifies a handler of a local session's selector, normalized by selector_parse, unless the
- * session may read nothing that it can match. */
+/* Notifies a handler of a local session's selector, normalized by selector_parse, as soon as
+ * there is one, and the session may read something that the selector can match. */
 void missing_topics_subscribed(struct requests *requests, const struct session *subscriber,
                                struct span selector);
+
+/* Schedules another attempt for the subscriptions that could not be reported. Call it when
+ * permissions change or a member joins; new registrations are detected without it. O(1). */
+void missing_topics_review(struct requests *requests);
 
 /* Takes the unsent notices from a handler that has ended, stalled or lost its connection, if
  * another one is connected. Their subscriptions are then reported again. Counts and logs the
