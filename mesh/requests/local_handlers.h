@@ -33,6 +33,10 @@ struct local_handler {
     uint32_t in_flight;
     uint64_t sampled_ns, sampled_ended, sampled_sum_us; /* for local_handlers_are_slow */
     bool is_slow;
+    /* Used by missing_topics.c: */
+    bool is_unlisted;     /* it is not in the directory, because its client is silent */
+    uint64_t notified_ns; /* when it last got a notice */
+    uint64_t pinged_ns;   /* when its client got a PING that is still unanswered; 0: none */
     uint64_t requests, ended, errors;
     uint64_t sum_us;     /* sum over those that ended */
     uint32_t *times;     /* LOCAL_HANDLERS_BUCKETS counts; NULL: none yet, or no memory */

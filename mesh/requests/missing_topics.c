@@ -23,6 +23,7 @@
 #include "mesh/requests/dispatch.h"
 #include "mesh/requests/handler_select.h"
 #include "mesh/requests/local_handlers.h"
+#include "mesh/requests/registrations.h"
 #include "mesh/sessions/client_events.h"
 #include "mesh/topics/read/subscribers.h"
 #include "proto/missing.h"
@@ -37,8 +38,8 @@ enum { RETRY_NOTICES = 512 };
 /* A handler that has stopped reading costs one slice of returned notices per pause. */
 #define PAUSE_NS (200 * MS_NS)
 
-/* Notices have no answer, so only its queue shows that a handler hangs. It has stalled if a message
- * has waited this long for credit. */
+/* Notices have no answer, so a handler that hangs shows only in its queue and its heartbeats. It
+ * has stalled if a message has waited this long for credit, or if nothing has followed a notice. */
 enum { STALLED_MS = 3000 };
 #define STALL_CHECK_NS (1000 * MS_NS)
 
@@ -251,8 +252,10 @@ static void notify_handler(struct requests *requests, struct session_id handler,
     struct local_handler *local_handler =
         local_handlers_find_above(requests->local_handlers, session->slot, HANDLER_MISSING_TOPIC,
                                   selector_prefix(notice->selector));
-    if (local_handler != NULL)
+    if (local_handler != NULL) {
         local_handlers_notified(local_handler);
+        local_handler->notified_ns = context->now_ns;
+    }
     recent->notified_ns = context->now_ns;
     recent->coalesced = 0;
     count(context, COUNTER_missing_topics_told);
@@ -406,21 +409,19 @@ static bool offer_notice(struct requests *requests, const struct session *subscr
     return true;
 }
 
-/* Offers the notice to another handler of the same path than the busy one. */
-static bool offer_elsewhere(struct requests *requests, const struct session *subscriber,
-                            struct span selector, const struct choice *busy)
+/* Selects another connected handler of exactly that path. Returns false if there is none. */
+static bool find_substitute(struct requests *requests, struct session_id handler, struct span path,
+                            struct choice *other)
 {
     const struct choice_search search = {
         .kind = HANDLER_MISSING_TOPIC,
-        .path = busy->path,
+        .path = path,
         .scope = CHOICE_MESH,
-        .except = busy->session,
+        .except = handler,
         .needs_connected = true,
     };
-    struct choice other;
-    return handler_select_find(requests, &search, &other) == ERROR_OK &&
-           span_equal(other.path, busy->path) &&
-           offer_notice(requests, subscriber, selector, &other);
+    return handler_select_find(requests, &search, other) == ERROR_OK &&
+           span_equal(other->path, path);
 }
 
 /* Returns whether the subscriber could read a topic that is created for the selector. */
@@ -437,7 +438,7 @@ static bool retry_subscription(struct requests *requests, const struct waitlist 
 {
     const struct session *subscriber = sessions_at(requests->env.sessions, subscription->session);
     struct span selector = subscription_index_text(subscription);
-    struct choice choice;
+    struct choice choice, other;
     if (subscriber->phase != SESSION_PHASE_OPEN ||
         !subscribers_lacks_topic(requests->env.topics, subscription))
         return true;
@@ -454,7 +455,8 @@ static bool retry_subscription(struct requests *requests, const struct waitlist 
         return true;
     }
     return error == ERROR_OK && (offer_notice(requests, subscriber, selector, &choice) ||
-                                 offer_elsewhere(requests, subscriber, selector, &choice));
+                                 (find_substitute(requests, choice.session, choice.path, &other) &&
+                                  offer_notice(requests, subscriber, selector, &other)));
 }
 
 /* Returns the handler's waitlist, a new one if it has none; NULL without memory. */
@@ -705,22 +707,78 @@ void missing_topics_handler_lost(struct requests *requests, struct session *hand
     }
 }
 
+/* Removes a registration from the directory, or restores it. */
+static void set_unlisted(struct requests *requests, struct session *session,
+                         struct local_handler *handler, bool is_unlisted)
+{
+    struct service_env *env = &requests->env;
+    struct span texts[3] = {span_text(env->context->config->name), local_handlers_path(handler)};
+    enum error error =
+        is_unlisted ? directory_handler_unregistered(env->directory, HANDLER_MISSING_TOPIC,
+                                                     texts[1], session->id)
+                    : directory_handler_registered(env->directory, HANDLER_MISSING_TOPIC, texts[1],
+                                                   session->id, local_handlers_keys(handler));
+    if (error != ERROR_OK)
+        return; /* the next check tries again */
+    handler->is_unlisted = is_unlisted;
+    if (is_unlisted) {
+        count(env->context, COUNTER_handlers_unresponsive);
+        texts[2] = span_text("its client is silent, so other handlers get the notices");
+    }
+    client_events_log(env->sessions, session,
+                      is_unlisted ? NOTICE_HANDLER_UNRESPONSIVE : NOTICE_HANDLER_RECOVERED,
+                      (uint64_t[4]){session->id.instance, session->id.serial}, texts);
+    if (!is_unlisted) /* a check of its permissions has not seen it meanwhile */
+        registrations_permissions_changed(requests, session);
+}
+
+/* Pings a client that has sent nothing since its last notice. One that does not answer is unlisted
+ * while it has a substitute, so that every node reports its subscriptions again. Returns whether
+ * another check is needed. */
+static bool check_heartbeat(struct requests *requests, struct session *session,
+                            struct local_handler *handler)
+{
+    uint64_t now_ns = requests->env.context->now_ns;
+    struct choice other;
+    if (session->last_seen_ns >= handler->pinged_ns)
+        handler->pinged_ns = 0;
+    if (handler->pinged_ns == 0 && handler->is_unlisted) {
+        if (session->leaving.state == SESSION_STAYS) /* a move has removed all its handlers */
+            set_unlisted(requests, session, handler, false);
+        return true;
+    }
+    if (handler->pinged_ns == 0 && handler->notified_ns >= session->last_seen_ns) {
+        handler->pinged_ns = now_ns;
+        (void)send_queue_send(&session->outbound,
+                              &(struct outgoing){.kind = KIND_PING, .is_urgent = true});
+    }
+    if (handler->pinged_ns != 0 && !handler->is_unlisted &&
+        now_ns + STALL_CHECK_NS >= handler->pinged_ns + STALLED_MS * MS_NS &&
+        find_substitute(requests, session->id, local_handlers_path(handler), &other))
+        set_unlisted(requests, session, handler, true);
+    return handler->pinged_ns != 0;
+}
+
 static void relieve_stalled(struct deadline *due)
 {
     struct requests *requests = due->owner;
+    struct local_handlers *handlers = requests->local_handlers;
     const struct local_handler *at = NULL;
     const struct session *relieved = NULL;
-    while ((at = local_handlers_next(requests->local_handlers, at)) != NULL) {
+    while ((at = local_handlers_next(handlers, at)) != NULL) {
         struct session *session = sessions_at(requests->env.sessions, at->session);
-        if (at->kind != HANDLER_MISSING_TOPIC || at->requests == 0 || session == relieved ||
-            session->phase != SESSION_PHASE_OPEN || session->outbound.others == 0)
+        if (at->kind != HANDLER_MISSING_TOPIC || at->requests == 0 ||
+            session->phase != SESSION_PHASE_OPEN)
             continue;
-        arm_timer(requests->env.context, due, STALL_CHECK_NS);
-        if (is_stalled(&session->outbound) &&
+        if (session != relieved && is_stalled(&session->outbound) &&
             has_other_handler(requests, session->id, local_handlers_path(at))) {
             missing_topics_handler_lost(requests, session);
             relieved = session;
         }
+        if (check_heartbeat(requests, session,
+                            local_handlers_of_number(handlers, local_handlers_number(at))) ||
+            session->outbound.others > 0)
+            arm_timer(requests->env.context, due, STALL_CHECK_NS);
     }
 }
 

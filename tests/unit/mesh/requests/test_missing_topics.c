@@ -5,7 +5,8 @@
 #include "mesh/core.h"
 #include "mesh/requests/missing_topics.h"
 #include "proto/missing.h"
-#include "tests/unit/mesh/cluster.h"
+#include "proto/topic.h"
+#include "tests/unit/mesh/returners.h"
 
 TestSuite(missing_topics, .init = cluster_begin, .fini = cluster_end);
 
@@ -188,4 +189,93 @@ Test(missing_topics, what_handlers_were_told_is_counted_for_each)
     cr_assert_eq(row.requests, 2, "the same one at once is not told");
     cr_assert_eq(row.errors, 0);
     cr_assert_eq(row.in_flight, 0);
+}
+
+/* Unlike `subscribe`, this creates a subscription, which can be reported later. */
+static void subscribe_lastingly(uint32_t client, const char *selector)
+{
+    const struct subscription subscription = {.selector = span_text(selector)};
+    cluster_say(client, KIND_SUBSCRIBE, 5, &subscription_schema, &subscription, (struct span){0});
+    cluster_wait_ms(10);
+}
+
+Test(missing_topics, a_subscription_without_a_handler_is_reported_once_one_registers)
+{
+    cluster_pair();
+    uint32_t subscriber = cluster_open(0, NULL, NULL), gone = cluster_open(0, NULL, NULL);
+    subscribe_lastingly(subscriber, "menu/tea");
+    subscribe_lastingly(subscriber, "other/tea");
+    subscribe_lastingly(gone, "menu/coffee");
+    cluster_wait_ms(2000);
+    cluster_disconnect(gone);
+    uint32_t handler = handler_at(1, "menu");
+    cluster_wait_ms(600);
+    cr_assert(span_equal(notice(handler).selector, span_text("menu/tea")));
+    uint32_t other = handler_at(0, "other");
+    cluster_wait_ms(3000);
+    cr_assert(span_equal(notice(other).selector, span_text("other/tea")));
+    cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 1);
+    cr_assert_eq(cluster_count(0, COUNTER_missing_topics_unheard), 3);
+}
+
+Test(missing_topics, a_subscription_is_reported_once_its_session_may_read)
+{
+    static const struct mesh_permission entries[] = {{"vip", "read_topic:menu/**"},
+                                                     {"*", "read_topic:news"},
+                                                     {"*", "register_handler"},
+                                                     {"*", "modify_session"},
+                                                     {"*", "view_session"}};
+    cluster_nodes[0].config.permissions = entries;
+    cluster_nodes[0].config.permissions_count = 5;
+    cluster_start(0);
+    cluster_wait_ms(5000);
+    uint32_t handler = handler_at(0, "menu"), subscriber = cluster_open(0, NULL, NULL);
+    subscribe_lastingly(subscriber, "menu/+");
+    cluster_wait_ms(2000);
+    cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 0);
+    returners_change_roles(
+        handler, &(struct returner){.session = cluster_clients[subscriber].session}, "vip", "");
+    cluster_wait_ms(600);
+    cr_assert_eq(cluster_letters(handler, KIND_MISSING_TOPIC), 1);
+}
+
+/* Lets time pass in which the client answers heartbeats. */
+static void stay_alive(uint32_t client, uint32_t ms)
+{
+    for (; ms > 0; ms -= 100) {
+        cluster_wait_ms(100);
+        cluster_say(client, KIND_PONG, 0, NULL, NULL, (struct span){0});
+    }
+}
+
+Test(missing_topics, a_frozen_handler_is_replaced_until_it_answers_again)
+{
+    cluster_pair();
+    uint32_t frozen = handler_at(0, "menu"), healthy = handler_at(1, "menu");
+    uint32_t subscriber = cluster_open(0, NULL, NULL);
+    subscribe_lastingly(subscriber, "menu/tea");
+    cr_assert_eq(cluster_letters(frozen, KIND_MISSING_TOPIC), 1);
+    stay_alive(healthy, 5000);
+    cr_assert_eq(cluster_letters(healthy, KIND_MISSING_TOPIC), 1);
+    subscribe_lastingly(subscriber, "menu/coffee");
+    cr_assert_eq(cluster_letters(healthy, KIND_MISSING_TOPIC), 2);
+    cr_assert(cluster_heard(0, NOTICE_HANDLER_UNRESPONSIVE));
+    stay_alive(healthy, 100);
+    stay_alive(frozen, 1500);
+    subscribe_lastingly(subscriber, "menu/milk");
+    stay_alive(frozen, 6000);
+    cr_assert_eq(cluster_letters(frozen, KIND_MISSING_TOPIC), 2);
+    cr_assert_eq(cluster_letters(healthy, KIND_MISSING_TOPIC), 2);
+}
+
+Test(missing_topics, a_frozen_handler_without_a_substitute_keeps_its_path)
+{
+    cluster_pair();
+    uint32_t frozen = handler_at(0, "menu/hot"), above = handler_at(1, "menu");
+    uint32_t subscriber = cluster_open(0, NULL, NULL);
+    subscribe_lastingly(subscriber, "menu/hot/tea");
+    stay_alive(above, 6000);
+    subscribe_lastingly(subscriber, "menu/hot/coffee");
+    cr_assert_eq(cluster_letters(frozen, KIND_MISSING_TOPIC), 2);
+    cr_assert_eq(cluster_letters(above, KIND_MISSING_TOPIC), 0);
 }
