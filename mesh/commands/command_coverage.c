@@ -20,12 +20,26 @@ uint64_t command_coverage_members(const struct commands *commands)
     return sum == 0 ? 1 : sum;
 }
 
-/* Listings, dry runs and the count for expect_max cover only the sessions of live nodes. The later
- * rounds of a change with expect_max are sent as dry runs, but they decide about its result. */
-static bool covers_lost_nodes(const struct command *command)
+/* A node that has returned still has the sessions that continued elsewhere meanwhile, until it has
+ * seen their claims. Returns whether a count would include such a copy. O(its sessions). */
+static bool has_outdated_copies(const struct service_env *env)
 {
-    return command_apply_is_change(command->verb) && command->phase != COMMAND_PIN &&
-           (!command->dry_run || command->arrived_after != 0);
+    uint64_t wait_ns = env->context->config->session_reconnect_ms * MS_NS;
+    struct node *node = NULL;
+    while ((node = peers_next(env->peers, node)) != NULL) {
+        struct session_id id = {0};
+        if (node->returned_ns == 0 || env->context->now_ns - node->returned_ns >= wait_ns)
+            continue;
+        while (directory_next_session_of(env->directory, node->instance, &id)) {
+            struct session_location location = directory_locate(env->directory, id);
+            if ((location.instance != node->instance && !location.is_host_down) ||
+                sessions_find(env->sessions, id) != NULL)
+                return true;
+        }
+        if (directory_is_synced(env->directory))
+            node->returned_ns = 0;
+    }
+    return false;
 }
 
 void command_coverage_report(const struct commands *commands, const struct command *command,
@@ -36,8 +50,12 @@ void command_coverage_report(const struct commands *commands, const struct comma
         return;
     result->arrivals = moves->arrivals;
     result->gaps |= named_control_gaps(commands->durable);
-    if (covers_lost_nodes(command))
+    if (command->phase != COMMAND_PIN) /* expect_max counts only the sessions of live nodes */
         result->gaps |= named_control_lost_gaps(commands->durable, NULL);
+    bool only_counts = !command_apply_is_change(command->verb) || command->dry_run ||
+                       command->phase == COMMAND_PIN;
+    if (only_counts && has_outdated_copies(&commands->env))
+        result->gaps |= RESULT_GAP_SETTLING;
     /* This node may hold replicas of a member whose loss only the coordinator knows so far.
      * Views also differ during every join, which must not hold up a listing. */
     if (command->members != command_coverage_members(commands) &&

@@ -393,7 +393,8 @@ static bool may_apply(const struct commands *commands, const struct pending_comm
         command_result_refuse(
             reply, pending->first_error,
             "a member could not evaluate the filter; nothing was changed anywhere");
-    else if (pending->gaps != 0)
+    else if (pending->phase == COMMAND_PIN ? pending->gaps != 0
+                                           : (pending->gaps & RESULT_GAP_SETTLING) != 0)
         command_result_refuse(reply, ERROR_CLUSTER_ROUTING,
                               "the matches cannot be counted while sessions await adoption or the "
                               "members change; nothing was changed anywhere");
@@ -487,9 +488,8 @@ static bool append_gap(struct commands *commands, struct pending_command *pendin
     if (pending->members == 0 || pending->first_error != ERROR_OK)
         return false;
     uint8_t gaps = pending->gaps;
-    const struct node *absent =
-        pending->is_counting ? NULL : command_coverage_absent_node(commands, &gaps);
-    if (!pending->is_counting && has_missed_returned_node(commands, pending))
+    const struct node *absent = command_coverage_absent_node(commands, &gaps);
+    if (has_missed_returned_node(commands, pending))
         gaps |= RESULT_GAP_STRANDED;
     if (gaps != 0)
         append_reply(

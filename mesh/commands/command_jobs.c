@@ -328,7 +328,7 @@ static bool run_command(struct commands *commands, struct job_start *start,
                                         .closes = !only_counts && command->verb == COMMAND_CLOSE &&
                                                   command->phase == COMMAND_AT_ONCE,
                                         .text = command->text};
-    if (is_found && (!only_counts || command->arrived_after != 0))
+    if (is_found && command->phase != COMMAND_PIN)
         failover_match_stranded(commands->failover, &stranded);
     filter_destroy(&filter);
     if (is_found) {

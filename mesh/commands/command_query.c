@@ -573,8 +573,12 @@ static void query_sessions(struct commands *commands, const struct command *comm
     uint32_t limit = command->limit == 0 ? QUERY_LIMIT_DEFAULT : command->limit;
     bool is_found = session_match_parse(&commands->env, command->filter, &filter, reply) &&
                     session_match_find(&commands->env, filter, &matching, reply);
+    struct stranded_command stranded = {.filter = filter};
+    if (is_found)
+        failover_match_stranded(commands->failover, &stranded);
     filter_destroy(&filter);
     if (is_found) {
+        reply->result.gaps = stranded.gaps;
         command_page_skip(command, &matching);
         uint32_t max_rows = limit < matching.count ? limit : matching.count;
         max_rows = max_rows < PAGE_MAX ? max_rows : PAGE_MAX;

@@ -708,8 +708,17 @@ void failover_error_from_node(struct failover *failover, uint64_t instance,
 void failover_match_stranded(struct failover *failover, struct stranded_command *command)
 {
     struct arrival *arrival = NULL;
+    struct session_record closed;
+    uint32_t cursor = 0;
     filter_budget_share(&command->budget, failover->env.filters, failover->env.context->now_ns);
     session_replicas_match_stranded(failover, command);
+    /* A session that a drain has closed is about to continue elsewhere, so a command waits. */
+    while (!failover->env.sessions->is_ready && command->replicas_max == 0 &&
+           (command->gaps & RESULT_GAP_SETTLING) == 0 &&
+           session_replicas_next_own(failover, &cursor, &closed, &(uint64_t){0})) {
+        if (session_snapshot_matches(failover, &closed, command->filter, &command->budget))
+            command->gaps |= RESULT_GAP_SETTLING;
+    }
     while ((arrival = records_next(failover->arrivals->records, arrival)) != NULL) {
         /* A live owner applies the command itself, and sends the new record. */
         if (arrival->state > ARRIVAL_WELCOMED || !has_record(arrival) ||

@@ -348,7 +348,8 @@ static void match_stranded(struct failover *failover, struct session_replica *re
     enum error error;
     /* Otherwise the session continues on a live node, where it may no longer match. */
     bool is_newest = location.is_host_down && location.epoch_highest <= replica->epoch &&
-                     is_valid(failover, replica);
+                     is_valid(failover, replica) &&
+                     !tombstones_has_ended(&failover->env, replica->session);
     if (is_newest && command->replicas_max > 0 && ++command->replicas > command->replicas_max)
         command->gaps |= RESULT_GAP_STRANDED;
     if ((!is_newest && !command->revokes) ||

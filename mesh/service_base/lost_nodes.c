@@ -182,14 +182,14 @@ void lost_nodes_gone(const struct service_env *env, uint64_t instance, uint64_t 
 void lost_nodes_returned(const struct service_env *env, uint64_t instance)
 {
     struct lost_nodes *table = env->lost_nodes;
-    const struct node *node = peers_find(env->peers, instance);
+    struct node *node = peers_find(env->peers, instance);
     table->is_unreplaced = false;
     table->changes++;
     for (uint32_t i = table->count; node != NULL && i-- > 0;) {
         struct lost_node *lost = &table->all[i];
         bool is_same = lost->node.instance == instance;
         if (is_same && lost->state != LOST_ENDED && lost->source != LOST_FILE_MEMBER)
-            table->returned_ns = env->context->now_ns;
+            table->returned_ns = node->returned_ns = env->context->now_ns;
         if (is_same || span_equal(peers_name(&lost->node), peers_name(node)))
             delete_record(env, lost);
     }
@@ -362,6 +362,12 @@ void lost_nodes_report(const struct service_env *env, uint64_t instance, uint64_
 bool lost_nodes_is_expected(const struct service_env *env, const struct lost_node *lost)
 {
     return left_ns(env, lost) > 0 && lost->source != LOST_FILE_MEMBER;
+}
+
+bool lost_nodes_is_silent(const struct service_env *env, const struct lost_node *lost)
+{
+    return lost != NULL && !lost->is_vacated &&
+           age_ns(env, lost) < env->context->config->session_reconnect_ms * MS_NS;
 }
 
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns)

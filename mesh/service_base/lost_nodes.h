@@ -51,10 +51,9 @@ struct lost_node {
     enum lost_state state;
     enum lost_source source;
     uint64_t incarnation, lost_ms;
-    uint64_t lost_ns;           /* 1 if that was before the clock began */
-    uint64_t age_ns;            /* of the loss at lost_ns, which is not 0 only in that case */
-    struct session_id stranded; /* the session of it that was last found to be nowhere else */
-    bool is_vacated;  /* its host refuses connections, or its sessions have moved or were closed */
+    uint64_t lost_ns; /* 1 if that was before the clock began */
+    uint64_t age_ns;  /* of the loss at lost_ns, which is not 0 only in that case */
+    bool is_vacated;  /* it has ended, or its host refuses connections */
     uint64_t list_ns; /* when lost_reports.c lists it in the directory; 0: it need not */
 };
 
@@ -116,6 +115,10 @@ void lost_nodes_review_at(const struct service_env *env, uint64_t at_ns);
 
 struct lost_node *lost_nodes_find(const struct service_env *env, uint64_t instance);
 bool lost_nodes_is_expected(const struct service_env *env, const struct lost_node *lost);
+
+/* Returns whether the node may only be paused or cut off, and so may have sessions that no other
+ * node knows of. After sessions.reconnect they count as gone, as they do for listeners. */
+bool lost_nodes_is_silent(const struct service_env *env, const struct lost_node *lost);
 
 /* Returns whether a node is lost, or has returned, since that time. */
 bool lost_nodes_any_since(const struct service_env *env, uint64_t lost_ns, uint64_t returned_ns);

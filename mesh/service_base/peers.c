@@ -77,7 +77,7 @@ bool peers_joined(struct peers *peers, uint64_t instance, struct span name, stru
     struct span own_zone = span_text(peers->context->config->zone);
     node->is_in_zone = own_zone.bytes > 0 && span_equal(zone, own_zone);
     node->is_suspected = false;
-    node->refused_ns = 0;
+    node->refused_ns = node->returned_ns = 0;
     node->name_bytes = copy_name(node->name, name);
     node->zone_bytes = copy_name(node->zone, zone);
     return true;

@@ -10,8 +10,9 @@
 #define NODE_NONE UINT32_MAX
 
 struct node {
-    uint64_t instance;   /* 0: the slot is free */
-    uint64_t refused_ns; /* when its host last refused a connection; 0: never */
+    uint64_t instance;    /* 0: the slot is free */
+    uint64_t refused_ns;  /* when its host last refused a connection; 0: never */
+    uint64_t returned_ns; /* when it came back after a loss; 0: it has closed its outdated copies */
     uint32_t slot;
     uint32_t next_free;
     bool is_in_zone; /* in this node's zone; a zone without a name does not count */

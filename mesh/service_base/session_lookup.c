@@ -1,12 +1,19 @@
 /* session_lookup.c - directory lookups for requests and commands by session id. */
 #include "mesh/service_base/session_lookup.h"
 
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/service_base/tombstones.h"
 
 struct session *session_lookup_local(const struct service_env *env, struct session_id id)
 {
     struct session *session = sessions_find(env->sessions, id);
     return session == NULL || sessions_is_remnant(session) ? NULL : session;
+}
+
+/* Returns whether the session may have opened on a node that has been silent since. */
+static bool may_be_unlisted(const struct service_env *env, struct session_id id)
+{
+    return lost_nodes_is_silent(env, lost_nodes_find(env, id.instance));
 }
 
 const struct node *session_lookup_node(const struct service_env *env, struct session_id id,
@@ -16,8 +23,9 @@ const struct node *session_lookup_node(const struct service_env *env, struct ses
     uint64_t self = env->context->instance;
     uint64_t owner = directory_find_session(env->directory, id, &is_host_down);
     *code = owner != 0 && owner != self ? ERROR_CLUSTER_ROUTING : ERROR_NO_SUCH_SESSION;
-    /* A remnant here may be the only live entry while the session's new node is lost. */
-    if (is_host_down || (owner == self && sessions_find(env->sessions, id) != NULL)) {
+    /* An entry of this node is a remnant whose new node is lost, or a session that a drain has
+     * closed and that has yet to continue elsewhere. */
+    if (is_host_down || owner == self || (owner == 0 && may_be_unlisted(env, id))) {
         *code = tombstones_has_ended(env, id) ? ERROR_NO_SUCH_SESSION : ERROR_CLUSTER_ROUTING;
         return NULL;
     }
@@ -35,7 +43,7 @@ const struct node *session_lookup_next(const struct service_env *env, struct ses
         return NULL;
     uint64_t next = owner != 0 && owner != previous->instance ? owner : id.instance;
     const struct node *node = next == previous->instance ? NULL : peers_find(env->peers, next);
-    bool is_nowhere = owner == 0 && node == NULL;
+    bool is_nowhere = owner == 0 && node == NULL && !may_be_unlisted(env, id);
     *code = is_nowhere && !is_redirected ? ERROR_NO_SUCH_SESSION : ERROR_CLUSTER_ROUTING;
     return is_redirected || next == env->context->instance ? NULL : node;
 }

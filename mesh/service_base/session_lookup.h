@@ -2,7 +2,8 @@
  * in the session id, because the directory may lag. After a "moved" reply, one more node is tried.
  *
  * (C2) NO_SUCH_SESSION is returned only if the session has a tombstone, or if the directory does
- *      not know the id, and the node in the id is this one, is gone, or replied "moved" */
+ *      not know the id, and the node in the id is this one, replied "moved", or is gone and not
+ *      merely silent (lost_nodes_is_silent) */
 #ifndef WEFT_MESH_SERVICE_BASE_SESSION_LOOKUP_H
 #define WEFT_MESH_SERVICE_BASE_SESSION_LOOKUP_H
 

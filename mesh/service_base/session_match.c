@@ -219,29 +219,11 @@ bool session_match_recheck(struct service_env *env, const struct filter *filter,
     return check_outcome(&budget, true, reply);
 }
 
-/* Each search continues where the last one stopped, so all together visit a session once. */
-static bool has_stranded(const struct service_env *env, struct lost_node *lost)
-{
-    uint64_t instance = lost->node.instance;
-    while (directory_locate(env->directory, lost->stranded).instance != instance ||
-           tombstones_has(env, lost->stranded)) {
-        if (!directory_next_session_of(env->directory, instance, &lost->stranded))
-            return false;
-    }
-    return true;
-}
-
-/* After sessions.reconnect, a lost node's sessions count as gone, as they do for listeners. */
 const struct node *session_match_silent_node(const struct service_env *env)
 {
-    uint64_t gone_ns = env->context->config->session_reconnect_ms * MS_NS;
     for (uint32_t i = 0; i < env->lost_nodes->count; i++) {
-        struct lost_node *lost = &env->lost_nodes->all[i];
-        if (lost->is_vacated || env->context->now_ns - lost->lost_ns >= gone_ns)
-            continue;
-        if (has_stranded(env, lost))
-            return &lost->node;
-        lost->is_vacated = true;
+        if (lost_nodes_is_silent(env, &env->lost_nodes->all[i]))
+            return &env->lost_nodes->all[i].node;
     }
     return NULL;
 }

@@ -38,8 +38,7 @@ bool session_match_find(struct service_env *env, const struct filter *filter,
 bool session_match_recheck(struct service_env *env, const struct filter *filter,
                            struct matching *matching, struct command_result *reply);
 
-/* Returns a lost node that may only be paused or cut off, and that has sessions which were neither
- * continued elsewhere nor closed; NULL if there is none. Any filter may match these. */
+/* Returns a silent node (lost_nodes_is_silent), or NULL. Any filter may match its sessions. */
 const struct node *session_match_silent_node(const struct service_env *env);
 
 void session_match_clear(struct service_env *env, struct matching *matching);

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "mesh/base/require.h"
+#include "tests/sim/listings.h"
 
 static const uint64_t MS = 1000000;
 
@@ -228,7 +229,8 @@ static void welcomed(struct check_events *check, uint32_t client, const struct m
         forget(&check->listeners[client]);
 }
 
-static void compare(struct check_events *check, uint32_t client, struct span body);
+static void compare(struct check_events *check, const struct world *world, uint32_t client,
+                    struct span body);
 
 static void on_heard(void *state, struct world *world, uint32_t client,
                      const struct message *message)
@@ -243,7 +245,7 @@ static void on_heard(void *state, struct world *world, uint32_t client,
     else if (message->kind == KIND_DONE || message->kind == KIND_ERROR)
         answered(check, world, client, message);
     else if (message->kind == KIND_RESULT && (uint32_t)message->correlation == check->round)
-        compare(check, client, message->body);
+        compare(check, world, client, message->body);
 }
 
 /* ---- in quiet --------------------------------------------------------------------------------*/
@@ -273,7 +275,8 @@ static void compare_row(struct check_events *check, struct listener *listener, u
                 row->id.serial);
 }
 
-static void compare(struct check_events *check, uint32_t client, struct span body)
+static void compare(struct check_events *check, const struct world *world, uint32_t client,
+                    struct span body)
 {
     struct listener *listener = &check->listeners[client];
     struct node_answer part;
@@ -283,7 +286,7 @@ static void compare(struct check_events *check, uint32_t client, struct span bod
     for (uint32_t i = 0; i < listener->count; i++)
         listener->seen[i].is_listed = false;
     while (schema_group_next(&node_answer_schema, &body, &part, &error)) {
-        if (part.code != ERROR_OK)
+        if (!listings_is_row_right(world, &part))
             differs(check, "%.*s does not list its sessions", (int)part.node.bytes,
                     (const char *)part.node.data);
         while (schema_group_next(&session_row_schema, &part.rows, &row, &error))

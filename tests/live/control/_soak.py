@@ -10,7 +10,7 @@ import struct
 
 import _mqtt
 import _partitions
-from _fleet import OPEN, eventually, is_done, listing
+from _fleet import OPEN, eventually, is_done
 from _mesh import check
 from _mqtt_nodes import Nodes
 from _python import weft
@@ -164,8 +164,14 @@ class Soak:
         return node
 
     async def rows(self, group):
-        return (await listing(self.controllers[self.nodes[0]], f"$Principal is '{group}'",
-                              keys="$Roles,*U")).rows
+        """Returns the sessions on live nodes. A client whose node and replica were both absent has
+        opened a new session, and the result goes on reporting its old one as missing."""
+        async def attempt():
+            result = await self.controllers[self.nodes[0]].list_sessions(
+                f"$Principal is '{group}'", limit=5000, keys="$Roles,*U")
+            return all(node.code == weft.Code.OK or node.text.startswith("sessions of a lost node")
+                       for node in result.nodes) and [result.rows]
+        return (await eventually(attempt, "all nodes list their sessions"))[0]
 
     async def verify(self):
         async def is_merged():

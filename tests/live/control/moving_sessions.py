@@ -63,13 +63,19 @@ async def a_paused_node_undoes_nothing(mesh, connect):
     mesh.wait_agreed(*nodes)  # the others know the last session only from the directory
     b.signal(signal.SIGSTOP)
     nodes.wait_dead(b)
-    await wait_count(controller, "has $Name", 20)
+
+    async def list_adopted():
+        page = await controller.list_sessions("has $Name")
+        check(not page.is_complete, "a listing reports the paused node")
+        return page.matched == 20
+
+    await eventually(list_adopted, "the sessions with replicas are adopted")
     result = await controller.close_sessions(weft.Matching("$Name matches 'pump.*|without.*'"))
     check(result.applied == 10 and not result.is_complete and result.nodes[-1].node == "b",
           f"the result names the node that has a session out of reach: {result}")
     check(not await is_done(controller.set_conflated(NAMED, False)), "so does the next one")
     mesh.ctl(a, "req", "-f", "has $Name", "ping", code=4)
-    for row in (await listing(controller)).rows:
+    for row in (await controller.list_sessions("has $Name")).rows:
         await eventually(lambda: is_done(controller.set_properties(row.id, {"site": "x"})), "a tag")
     b.signal(signal.SIGCONT)
     mesh.wait_agreed(*nodes)

@@ -15,6 +15,7 @@
 #include "proto/durable.h"
 #include "tests/sim/devices/checks.h"
 #include "tests/sim/devices/inspect.h"
+#include "tests/sim/listings.h"
 
 enum {
     REGISTER_ROLES = 48, /* properties come before */
@@ -385,8 +386,10 @@ void check_control_heard(struct fleet *fleet, const struct message *message)
         schema_decode(&result_schema, message->fields, &result) != ERROR_OK)
         return;
     struct order *order = &control->orders[number - 1];
-    order->is_done = result.code == ERROR_OK && result.failed == 0 &&
-                     (result.is_complete || !session_id_is_none(order->session));
+    order->is_done =
+        result.code == ERROR_OK && result.failed == 0 &&
+        (order->target == LISTING ? listings_has_all_running(fleet->world, &result, body)
+                                  : result.is_complete || !session_id_is_none(order->session));
     order->over_ns = fleet->world->now_ns + (order->is_done ? 0 : LATE_MS * MS_NS);
     world_note(fleet->world, "c%u is %s by %.*s: %s, applied %u", number,
                order->is_done ? "done" : "not done", (int)result.node.bytes,

@@ -5,6 +5,7 @@
 #include "proto/command.h"
 #include "tests/sim/devices/check_control.h"
 #include "tests/sim/devices/session_copies.h"
+#include "tests/sim/listings.h"
 #include "tests/sim/movers.h"
 
 enum {
@@ -233,7 +234,8 @@ void check_names_heard(struct fleet *fleet, const struct message *message)
     struct session_row row;
     enum error error;
     if (message->kind != KIND_RESULT || (message->correlation & QUESTION_MASK) != fleet->question ||
-        schema_decode(&result_schema, message->fields, &result) != ERROR_OK || !result.is_complete)
+        schema_decode(&result_schema, message->fields, &result) != ERROR_OK ||
+        !listings_has_all_running(fleet->world, &result, body))
         return;
     fleet->unanswered--;
     while (schema_group_next(&node_answer_schema, &body, &part, &error))

@@ -2,7 +2,7 @@
  * session, also while the members change. */
 #include <criterion/criterion.h>
 
-#include "tests/unit/mesh/cluster.h"
+#include "tests/unit/mesh/returners.h"
 
 enum { A = 0, B = 1, C = 2, COMMAND = 2 };
 
@@ -79,4 +79,81 @@ Test(command_coverage, a_listing_is_complete_at_once_while_a_node_joins)
     cr_assert_eq(result.nodes_asked, 2, "B does not know C");
     cr_assert_eq(result.matched, 1);
     cr_assert(result.is_complete);
+}
+
+static void restart_as_three(void)
+{
+    cluster_end();
+    returners_cluster(3, 2);
+}
+
+static struct result ask(uint32_t client, struct command command)
+{
+    cluster_forget(client);
+    if (session_id_is_none(command.session))
+        command.filter = span_text("desk is 'fx'");
+    cluster_say(client, KIND_COMMAND, COMMAND, &command_schema, &command, (struct span){0});
+    for (int ms = 0; ms < 6000 && cluster_find(client, KIND_RESULT, COMMAND) == NULL; ms += 10)
+        cluster_wait_ms(10);
+    return result_of(client);
+}
+
+static const struct command listing = {.verb = COMMAND_LIST_SESSIONS};
+static const struct command dry_run = {.verb = COMMAND_CLOSE, .dry_run = true};
+
+Test(command_coverage, a_session_that_opened_behind_a_partition_is_not_denied)
+{
+    restart_as_three();
+    uint32_t asker = cluster_open(A, NULL, NULL);
+    cluster_cut_off(C);
+    const struct command by_id = {.verb = COMMAND_CLOSE,
+                                  .session = returners_open(C, "fx").session};
+    cluster_wait_ms(10000);
+    cr_expect_eq(ask(asker, by_id).code, ERROR_CLUSTER_ROUTING);
+    cr_expect_not(ask(asker, (struct command){.verb = COMMAND_CLOSE}).is_complete);
+    cr_expect_not(ask(asker, listing).is_complete);
+    cr_expect_not(ask(asker, dry_run).is_complete);
+    cluster_wait_ms(RETURNER_RECONNECT_MS);
+    cr_expect_eq(ask(asker, by_id).code, ERROR_NO_SUCH_SESSION);
+    cr_expect(ask(asker, listing).is_complete);
+}
+
+Test(command_coverage, a_count_is_incomplete_while_a_match_waits_for_its_client)
+{
+    restart_as_three();
+    uint32_t asker = cluster_open(A, NULL, NULL);
+    struct returner client = returners_open(C, "fx");
+    (void)returners_open(C, "bonds");
+    cluster_wait_ms(100);
+    cluster_crash(C);
+    cluster_refuse(C);
+    cluster_wait_ms(10000);
+    cr_expect_not(ask(asker, listing).is_complete);
+    cr_expect_not(ask(asker, dry_run).is_complete);
+    returners_move(&client, B);
+    cluster_wait_ms(100);
+    cr_expect(ask(asker, listing).is_complete);
+    cr_expect(ask(asker, dry_run).is_complete);
+}
+
+/* C has its old copy until the claim of B reaches it. */
+Test(command_coverage, a_count_does_not_include_the_old_copy_of_a_node_that_has_returned)
+{
+    restart_as_three();
+    uint32_t asker = cluster_open(A, NULL, NULL);
+    struct returner client = returners_open(C, "fx");
+    cluster_wait_ms(100);
+    cluster_cut_off(C);
+    cluster_wait_ms(10000);
+    returners_move(&client, B);
+    cluster_hold(B, C, CHANNEL_FORWARD);
+    cluster_heal(C);
+    for (int i = 0; i < 300; i++) {
+        struct result result = ask(asker, dry_run);
+        cr_assert(!result.is_complete || result.matched == 1, "%u matched", result.matched);
+        cluster_wait_ms(10);
+    }
+    cluster_release_all();
+    cluster_wait_ms(2000);
+    cr_assert(ask(asker, dry_run).is_complete);
 }

@@ -206,7 +206,8 @@ Test(named_control, a_tombstone_outlasts_a_partition_and_then_expires)
     devices_await_adoption(1);
     cluster_say(controller, KIND_COMMAND, 1, &command_schema, &NAMED(.verb = COMMAND_CLOSE),
                 (struct span){0});
-    cr_assert(await_result(controller, 1).is_complete);
+    struct result result = await_result(controller, 1);
+    cr_assert(result.applied == 1 && !result.is_complete, "node 0 may have new sessions");
     cluster_disconnect(controller);
     cluster_wait_ms(200000);
     cluster_heal(0);

@@ -101,7 +101,7 @@ Test(absent_sessions, a_session_without_replicas_is_missed_until_its_host_restar
     expect_closed(1);
 }
 
-Test(absent_sessions, every_change_is_incomplete_but_listings_cover_only_live_nodes)
+Test(absent_sessions, every_change_listing_and_dry_run_is_incomplete)
 {
     uint8_t role[16], property[32];
     struct writer roles, properties;
@@ -123,8 +123,9 @@ Test(absent_sessions, every_change_is_incomplete_but_listings_cover_only_live_no
         RUN(.verb = COMMAND_CHANGE_ROLES, .remove_roles = span_of(role, sizeof role - roles.left)));
     cr_assert_not(run_at(NEAR, (struct command){.verb = COMMAND_SET_PROPERTIES},
                          span_of(property, sizeof property - properties.left)));
-    cr_assert(RUN(.verb = COMMAND_LIST_SESSIONS));
-    cr_assert(RUN(.verb = COMMAND_CLOSE, .dry_run = true));
+    cr_assert_not(RUN(.verb = COMMAND_LIST_SESSIONS));
+    cr_assert_not(RUN(.verb = COMMAND_CLOSE, .dry_run = true));
+    cr_assert_not(RUN(.verb = COMMAND_CLOSE, .dry_run = true, .expect_max = 5));
 }
 
 /* The command is sent in the millisecond in which its node declares the host dead. */
@@ -262,7 +263,8 @@ Test(absent_sessions, a_close_outlasts_a_rolling_restart_of_the_nodes_that_know_
     open_session(1);
     cluster_cut_off(HOST);
     cluster_wait_ms(FAILOVER_MS);
-    expect_closed(1);
+    cr_assert_not(RUN(.verb = COMMAND_CLOSE), "the host may have new sessions");
+    cr_assert_eq(last.result.applied, 1);
     restart_gracefully(NEAR, OTHER);
     restart_gracefully(OTHER, NEAR);
     restart_gracefully(NEAR, OTHER);
