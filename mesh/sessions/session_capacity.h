@@ -8,7 +8,7 @@
 #include "mesh/sessions/sessions.h"
 
 enum {
-    SPARE_TRANSIT_SLOTS = 256, /* for named sessions that come from other nodes or from the file */
+    SPARE_TRANSIT_SLOTS = 256, /* for sessions that come from other nodes or from the file */
     SPARE_OPERATOR_SLOTS = 128,
     /* More than can await authentication, so unauthenticated clients never hold them all. */
     SPARE_LOGIN_SLOTS = 1024 + 128,

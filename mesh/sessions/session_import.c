@@ -28,7 +28,7 @@ void session_import_begin(struct sessions *sessions, struct session *session)
 struct session *session_import_begin_offline(struct sessions *sessions)
 {
     struct session *session =
-        session_capacity_has_room(sessions) ? session_table_allocate_offline(sessions) : NULL;
+        session_capacity_has_transit(sessions) ? session_table_allocate_offline(sessions) : NULL;
     if (session == NULL) {
         (void)session_capacity_report(sessions, NULL, span_text("?"), (struct span){0});
         return NULL;

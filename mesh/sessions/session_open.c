@@ -172,11 +172,8 @@ static enum error begin_session(struct sessions *sessions, uint32_t connection, 
                                 struct opening *opening, struct refusal *refusal)
 {
     const struct client_hello *hello = &opening->hello;
-    /* A failover has no login after which it could be refused. It may replace an older copy. */
-    bool has_room =
-        !arrives || session_capacity_has_room(sessions) ||
-        (sessions_find(sessions, hello->session) != NULL && session_capacity_has_transit(sessions));
-    if (!has_room)
+    /* A failover has no login after which it could be refused. */
+    if (arrives && !session_capacity_has_transit(sessions))
         return set_refusal(refusal, ERROR_LIMIT_REACHED,
                            session_capacity_report(sessions, NULL, span_text("?"), address));
     struct session *session = allocate_session(sessions, connection, arrives, refusal);

@@ -212,3 +212,17 @@ Test(session_offers, there_are_none_beside_an_earlier_release)
     leave_and_drain();
     returners_move(&client, 2);
 }
+
+Test(session_offers, full_members_take_sessions_with_and_without_their_clients)
+{
+    struct returner connected = returners_open(0, "bonds");
+    uint32_t controller = cluster_open(2, NULL, NULL);
+    (void)cluster_open(1, NULL, NULL);
+    cluster_nodes[1].mesh->sessions->limit = cluster_nodes[2].mesh->sessions->limit = 1;
+    cluster_disconnect(client.connection);
+    begin_drain(0);
+    cr_assert_eq(resume(&connected, 1), ERROR_OK);
+    await_stop(0, LIMIT_MS / 2);
+    cr_assert_str_eq(returners_property(controller, &client, "desk"), "fx");
+    cr_assert_eq(resume(&client, 2), ERROR_OK);
+}
