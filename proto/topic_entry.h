@@ -74,17 +74,18 @@ struct topic_parts {
     uint64_t ttl_ms;  /* SET: the time until the value expires; 0: it does not */
     uint64_t amends_term, amends_instance, amends_n; /* AMENDMENT: the version of its target */
     uint64_t amended_ms; /* MESSAGE: `at_ms` of the amendment that replaced its value */
-    uint32_t last;       /* RULE: as in struct topic_rule */
-    uint32_t from;       /* PIECE: length of the previous value */
-    uint8_t type;        /* MESSAGE: enum value_type */
-    bool authors;        /* RULE: as in struct topic_rule */
-    bool is_removed;     /* RULE: it is removed. FLOOR: the messages were deleted, not expired */
-    bool is_retry;       /* MESSAGE: an earlier attempt may exist under a lower version */
-    bool is_keyed;       /* the producer stands for an idempotency key */
-    bool is_unknown;     /* STUB: stands for what a crash of the whole cluster may have lost */
-    bool is_erased;      /* AMENDMENT: it erases the target. STUB: stands for an erased message */
-    bool is_uncounted;   /* AMENDMENT, and its STUB: does not count toward the rule's `last` */
-    bool is_emitted;     /* SET: a retained message, with the next two as in struct emit */
+    uint32_t
+        last; /* RULE: as in struct topic_rule. MESSAGE: 1 if a configured rule may retain it */
+    uint32_t from;     /* PIECE: length of the previous value */
+    uint8_t type;      /* MESSAGE: enum value_type */
+    bool authors;      /* RULE: as in struct topic_rule */
+    bool is_removed;   /* RULE: it is removed. FLOOR: the messages were deleted, not expired */
+    bool is_retry;     /* MESSAGE: an earlier attempt may exist under a lower version */
+    bool is_keyed;     /* the producer stands for an idempotency key */
+    bool is_unknown;   /* STUB: stands for what a crash of the whole cluster may have lost */
+    bool is_erased;    /* AMENDMENT: it erases the target. STUB: stands for an erased message */
+    bool is_uncounted; /* AMENDMENT, and its STUB: does not count toward the rule's `last` */
+    bool is_emitted;   /* SET: a retained message, with the next two as in struct emit */
     uint8_t delivery;
     struct span headers;
 };

@@ -393,7 +393,7 @@ uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance)
     return left_ms < UINT32_MAX ? left_ms : UINT32_MAX;
 }
 
-uint32_t lost_nodes_count_silent(const struct service_env *env)
+uint32_t lost_nodes_count_unreachable(const struct service_env *env)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < env->lost_nodes->count; i++) {

@@ -128,7 +128,7 @@ bool lost_nodes_may_return(const struct service_env *env, uint64_t instance);
 bool lost_nodes_any_may_return(const struct service_env *env, uint64_t since_ns);
 
 /* Returns how many expected nodes may still be running. */
-uint32_t lost_nodes_count_silent(const struct service_env *env);
+uint32_t lost_nodes_count_unreachable(const struct service_env *env);
 
 /* Returns for how much longer lost_nodes_may_return holds, up to UINT32_MAX. */
 uint64_t lost_nodes_left_ms(const struct service_env *env, uint64_t instance);
