@@ -258,6 +258,7 @@
     X(joins_refused, "Join attempts of other nodes that this node refused.")                       \
     X(links_up, "Outgoing links to other nodes that were established.")                            \
     X(links_lost, "Outgoing links to other nodes that were lost.")                                 \
+    X(links_failed, "Live members to which this node's link has failed.")                          \
     X(links_full, "Times that a link to another node blocked because its buffer was full.")        \
     X(log_entries_in, "Replication log entries applied from other nodes.")                         \
     X(log_entries_out, "Replication log entries sent to other nodes.")                             \

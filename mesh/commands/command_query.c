@@ -291,6 +291,7 @@ static void query_status(struct commands *commands, struct command_result *reply
         .hints = commands->env.context->counters[COUNTER_hints],
         .overdue = (uint32_t)commands->env.context->counters[COUNTER_sessions_overdue],
         .expected = join_expected(&commands->env, expected),
+        .links_failed = (uint32_t)commands->env.context->counters[COUNTER_links_failed],
         .wall_ms = commands->env.context->wall_ms,
         .everyone = span_text(config->rooms_everyone),
     };

@@ -467,7 +467,8 @@ FIELDS: dict[str, list[tuple[int, str, str, bool, bool, int]]] = {
         (24, "hints", "uint", False, False, 18446744073709551615),
         (25, "syncs_always", "bool", False, False, 0),
         (26, "overdue", "uint", False, False, 4294967295),
-        (27, "expected", "text", False, False, 512)],
+        (27, "expected", "text", False, False, 512),
+        (28, "links_failed", "uint", False, False, 4294967295)],
     "counter_row": [
         (1, "name", "text", True, False, 128),
         (2, "value", "uint", False, False, 18446744073709551615)],

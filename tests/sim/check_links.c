@@ -24,6 +24,14 @@ static bool is_said_failed(const struct check_links *check, const struct world *
     return link->by == world->nodes[by].instance && link->of == world->nodes[of].instance;
 }
 
+/* An operator must find a failed link both in the log and in the metrics. */
+static bool is_reported(const struct check_links *check, const struct world *world, uint32_t by,
+                        uint32_t of)
+{
+    return is_said_failed(check, world, by, of) &&
+           core_counter(world->nodes[by].core, COUNTER_links_failed) > 0;
+}
+
 static void on_notice(void *state, struct world *world, uint32_t node,
                       const struct mesh_notice *notice)
 {
@@ -89,7 +97,7 @@ void check_links_look(struct check_links *check, struct world *world)
                 link->cut_since_ns = 0;
             else if (link->cut_since_ns == 0)
                 link->cut_since_ns = world->now_ns;
-            else if (!is_said_failed(check, world, by, of) &&
+            else if (!is_reported(check, world, by, of) &&
                      world->now_ns > link->cut_since_ns + SAID_MS * MS &&
                      !faults_can_forge(check->faults)) {
                 world_fail(world, "links", "%s does not say that it can't reach %s, for %u ms",

@@ -559,6 +559,7 @@ export const TABLES = {
         '25 syncs_always bool',
         '26 overdue uint 4294967295',
         '27 expected text 512',
+        '28 links_failed uint 4294967295',
     ],
     counter_row: [
         '1 name! text 128',

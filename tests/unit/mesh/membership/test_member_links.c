@@ -34,6 +34,11 @@ static bool is_marked(struct world *world, uint32_t node, uint32_t of)
         ->is_link_failed;
 }
 
+static uint64_t gauge(const struct world *world, uint32_t node)
+{
+    return world->nodes[node].context.counters[COUNTER_links_failed];
+}
+
 /* Two nodes that cannot talk, in both directions or in one: only they log it, each once. */
 static void cut_is_said_once(uint32_t count, uint64_t seed, bool is_one_way, bool breaks)
 {
@@ -53,11 +58,13 @@ static void cut_is_said_once(uint32_t count, uint64_t seed, bool is_one_way, boo
     cr_assert_eq(said_anywhere(world, NOTICE_LINK_FAILED), 2);
     cr_assert_eq(said_anywhere(world, NOTICE_LINK_RESTORED), 0);
     cr_assert(is_marked(world, 1, 2) && is_marked(world, 2, 1) && !is_marked(world, 0, 1));
+    cr_assert(gauge(world, 0) == 0 && gauge(world, 1) == 1 && gauge(world, 2) == 1);
     world_heal(world);
     world_run_ms(world, ENOUGH_MS);
     cr_assert_eq(said(world, 1, NOTICE_LINK_RESTORED), 1);
     cr_assert_eq(said(world, 2, NOTICE_LINK_RESTORED), 1);
     cr_assert(!is_marked(world, 1, 2) && !is_marked(world, 2, 1));
+    cr_assert(gauge(world, 1) == 0 && gauge(world, 2) == 0);
     cr_assert_eq(said_anywhere(world, NOTICE_LINK_FAILED), 2);
     cr_assert_eq(world_told_anywhere(world, MEMBER_EVENT_FAILED), 0);
     world_destroy(&world);
