@@ -507,6 +507,24 @@ static bool append_named_note(const struct weft_result *result, char *text, size
     return due > 0 || hints > 0;
 }
 
+/* Appends the nodes that report a failed link, which the connected node cannot see if it reaches
+ * both ends. Returns whether there are any. */
+static bool append_link_note(const struct weft_result *result, char *text, size_t bytes)
+{
+    struct weft_node_answer answer = {0};
+    bool has_failed = false;
+    while (coverage_next(result, &answer)) {
+        if (answer.error != WEFT_OK || coverage_status(answer.rows).links_failed == 0)
+            continue;
+        size_t used = strlen(text);
+        (void)snprintf(text + used, bytes - used, "%s%.*s",
+                       has_failed ? ", " : "; failed links on ", (int)answer.node.bytes,
+                       answer.node.data);
+        has_failed = true;
+    }
+    return has_failed;
+}
+
 /* Writes notes about the replication backlog, and about nodes whose permissions differ from the
  * first node's: a session that fails over to them would get other permissions. */
 static void failover_note(const struct weft_result *result, char *text, size_t bytes)
@@ -639,6 +657,7 @@ int cmd_node_cluster_status(struct ctl *ctl)
                        (unsigned long long)apart_s);
     failover_note(result, moving, sizeof moving);
     (void)append_named_note(result, moving, sizeof moving);
+    (void)append_link_note(result, moving, sizeof moving);
     everyone_note(result, rooms, sizeof rooms);
     if (dead > 0)
         (void)snprintf(lost, sizeof lost, "; %u more held dead (node ls --all)", dead);
@@ -751,7 +770,8 @@ static enum verdict probe_cluster(struct ctl *ctl, uint32_t expected, char *text
     else
         (void)snprintf(text, text_bytes, "%u of %u nodes ready; %u answered of %u members",
                        view.ready, expected, view.answered, view.nodes);
-    if (view.ready < expected || !are_all_ready)
+    bool has_failed_link = append_link_note(result, text, text_bytes);
+    if (view.ready < expected || !are_all_ready || has_failed_link)
         return VERDICT_CRITICAL;
     uint64_t due = replica_backlog(result);
     size_t used = strlen(text);

@@ -423,8 +423,9 @@ static const struct subcommand subcommands[] = {
      "  weftctl -t 60s check cluster --nodes 3\n\n"
      "Waits at most --timeout. If --servers names one node, that node must be ready itself. Exit "
      "codes are those of Nagios: 0 OK; 1 WARNING: all are ready but do not agree, there are "
-     "more, or sessions await replicas; 2 CRITICAL: nodes are missing or not ready; 3 UNKNOWN: the "
-     "check itself failed, such as on a wrong command line, login or permission.\n\n"
+     "more, or sessions await replicas; 2 CRITICAL: nodes are missing or not ready, or a link "
+     "between two has failed; 3 UNKNOWN: the check itself failed, such as on a wrong command line, "
+     "login or permission.\n\n"
      "With --storage, unsaved topics, an unsaved shared configuration, files set aside and history "
      "evicted within the last hour are a WARNING, and 60 s without saving topics are CRITICAL.\n",
      check_options, cmd_node_cluster_check},

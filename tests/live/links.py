@@ -2,6 +2,7 @@
 are told, and told when it is over."""
 
 import os
+import re
 import sys
 
 sys.path.insert(0, os.path.dirname(__file__))
@@ -21,6 +22,10 @@ def topic_of(mesh, asked, victim):
     raise AssertionError(f"{victim.node_name} sequences none of 64 topics")
 
 
+def verdict(mesh, asked):
+    return mesh.ctl(asked, "-t", "500ms", "check", "cluster", "--nodes", "3", code=None)[0]
+
+
 def a_failed_link_is_told(mesh, is_stall):
     with Links(mesh) as links:
         a = links.start(1, "a")
@@ -36,6 +41,11 @@ def a_failed_link_is_told(mesh, is_stall):
               {"a": ("alive", False), "b": ("alive", True), "c": ("alive", False)}, f"{rows}")
         table = mesh.ctl(a, "node", "ls")[0]
         check(table.count("alive,no-link") == 1, f"it is marked once: {table}")
+        wait_until(lambda: re.match("CRITICAL: 3 nodes ready, .*; failed links on a, b$",
+                                    verdict(mesh, c)), "a check through the third node fails")
+        gauges = {row["node"]: row["counters"]["links_failed"]
+                  for row in mesh.json(c, "node", "stats")["nodes"]}
+        check(gauges == {"a": 1, "b": 1, "c": 0}, f"{gauges}")
         # Connections that stand are given up after 15 s without a word.
         wait_until(lambda: "the node b, which sequences the topic, can't be reached from this node"
                    in mesh.ctl(a, "-t", "3s", "topic", "set", path, "1", code=None)[1],
@@ -47,6 +57,7 @@ def a_failed_link_is_told(mesh, is_stall):
         wait_until(lambda: mesh.ctl(a, "topic", "set", path, "3", code=None)[1] == "",
                    "the topic can be set again")
         check("alive,no-link" not in mesh.ctl(a, "node", "ls")[0], "the mark is gone")
+        mesh.wait_agreed(c, a, b)
         for node, times in ((a, 1), (b, 1), (c, 0)):
             check(node.log().count(" link-failed ") == times, f"{node.name} said it {times} times")
             check("state=dead" not in node.log(), f"{node.name} holds nobody dead")
