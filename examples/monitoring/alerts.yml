@@ -39,6 +39,14 @@ groups:
           summary: "nodes disagree about who is alive"
           todo: "Run `weftctl node ls` on two nodes, and compare. Look for `link-failed` in their logs: a firewall or a route between the machines. The parts merge by themselves when they reach each other."
 
+      - alert: WeftLinkFailed
+        expr: weft_links_failed > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} has no working link to {{ $value }} live members"
+          todo: "`link-failed` in its log names the member, the port and the direction. Repair the firewall or route, or stop one of the two nodes. Until then, writes and messages that need both nodes fail."
+
       - alert: WeftNodeBehind
         expr: weft_log_behind_entries > 1000
         for: 5m

@@ -65,7 +65,8 @@ HEALTHY |= at_a(
     grant_writes_unconfirmed_total="0x70 1x10", grant_writes_refused_total="0x80",
     room_calls_refused_total="0+1x80", calls_over_limit_total="0+1x80",
     sessions_refused_address_total="0+1x80", sessions_refused_rate_total="0x80",
-    inbox_bytes="80x80", inbox_limit_bytes="100x80", emit_dropped_inbox_total="5x80")
+    inbox_bytes="80x80", inbox_limit_bytes="100x80", emit_dropped_inbox_total="5x80",
+    links_failed="0x80")
 
 # What is different when an alert must fire.
 ILL = {
@@ -73,6 +74,7 @@ ILL = {
     "WeftNodeNotReady": {'weft_ready{job="weft",instance="a"}': "0x80"},
     "WeftMemberDead": {'weft_members{job="weft",instance="a",state="dead"}': "1x80"},
     "WeftMeshSplit": {'weft_members{job="weft",instance="b",state="alive"}': "1x80"},
+    "WeftLinkFailed": at_a(links_failed="1x80"),
     "WeftNodeBehind": {'weft_log_behind_entries{job="weft",instance="a"}': "5000x80"},
     "WeftLoopSlow": {'weft_loop_turn_seconds_bucket{job="weft",instance="a",le="0.005"}': "0x80"},
     "WeftRequestsFail": {

@@ -19,6 +19,13 @@ test('a failing disk is an error after a minute, and then comes first', () => {
         'warn: a is not saving topics', 'warn: a has set aside 2 topics files']);
 });
 
+test('a failed link is one problem, whether or not the connected node is one of its ends', () => {
+    const counters = { a: { links_failed: 1 }, b: { links_failed: 1 }, c: { links_failed: 0 } };
+    const nodes = [{ name: 'b', state: 'alive', lagUs: 0, isLinkFailed: true }];
+    assert.deepEqual(found(counters), ['warn: Links have failed on a, b']);
+    assert.deepEqual(found(counters, { nodes }), ['warn: The link to b is down']);
+});
+
 test('evictions are one problem, for an hour', () => {
     const after = (...ages) => found(ages.map(age => ({ history_eviction_age_seconds: age })));
     assert.deepEqual([after(0, 3600, 9000), after(1, 1), after(0, 3601)],

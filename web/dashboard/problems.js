@@ -38,6 +38,15 @@ function ofNode({ name, state, isLinkFailed, lagUs }) {
         more: `Its event loop lags by up to ${duration(lagUs)}.` };
 }
 
+/** Reports failed links between other nodes; ofNode reports those of the connected one.
+ *  @param {State} state @returns {Problem[]} */
+function ofLinks({ nodes, counters }) {
+    const ends = Object.keys(counters).filter(node => counters[node].links_failed > 0);
+    return ends.length === 0 || nodes.some(node => node.isLinkFailed) ? [] : [{ level: 'warn',
+        what: `Links have failed on ${ends.join(', ')}`,
+        more: 'The lines with link-failed in their logs name the port and the direction.' }];
+}
+
 /** @param {StatusRow[]} status @returns {Problem[]} */
 function ofStatus(status) {
     /** @type {Problem[]} */
@@ -167,7 +176,7 @@ export function findProblems(state) {
     /** @type {Problem[]} */
     const problems = [...nodes.map(ofNode).filter(problem => problem !== null),
         ...Object.entries(counters).flatMap(([node, each]) => ofDisk(node, each)),
-        ...ofMessages(state), ...ofSessions(state),
+        ...ofLinks(state), ...ofMessages(state), ...ofSessions(state),
         ...Object.entries(counters).flatMap(([node, each]) => ofLimits(node, each)),
         ...ofExpiry(counters, 'certificate_ends_s', 'A server certificate', 2),
         ...ofExpiry(counters, 'client_ca_ends_s', 'An authority in mqtt.client_ca', 30),
