@@ -604,7 +604,9 @@ class Session:
         elif reason == Reason.NODE_STOPPING:
             if "received_seq" in fields or channel.acknowledges:  # the rest goes to the next node
                 channel.outbox.rewind(fields.get("received_seq", 0))
-            self._break(channel, f"{channel.node} is stopping", is_last=True)
+            # A node that keeps running sends its clients away with the same reason.
+            what = "closed the connection" if fields.get("cause") or text else "is stopping"
+            self._break(channel, f"{channel.node} {what}{text and ': '}{text}", is_last=True)
         elif reason == Reason.MOVED:
             self._token = b""  # another client has gone on with it
             self._break(channel, "another client took the session over")

@@ -342,6 +342,15 @@ class Lost(ClientTest):
             await self.new_client().open()
         self.assertEqual(caught.exception.retry_after, 1.5)
 
+    async def test_a_node_that_keeps_running_is_not_reported_as_stopping(self):
+        for count, (fields, expected) in enumerate((
+                ({}, "is stopping"), ({"cause": 2}, "closed the connection"),
+                ({"cause": 1, "text": "rebalancing"}, "closed the connection: rebalancing"))):
+            node = next(each for each in self.nodes if each.name == self.client.node)
+            node.say(Kind.GOODBYE, "client_goodbye", reason=weft.Reason.NODE_STOPPING, **fields)
+            await until(lambda count=count: len(self.opened) == count + 2)
+            self.assertEqual(self.lost[count], f"{node.name} {expected}")
+
     async def test_a_node_that_hangs_is_left(self):
         self.assertLess(1.5 * silence.SILENCE_S, 10)
         a, session, before = self.nodes[0], self.client._session, self.client.session

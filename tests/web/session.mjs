@@ -92,6 +92,19 @@ test('what a stopping node has not handled goes to the next one', async () => {
     client.close();
 });
 
+test('a node that keeps running is not reported as stopping', async () => {
+    for (const [fields, expected] of [[{}, / is stopping$/],
+        [{ cause: 2 }, / closed the connection$/],
+        [{ cause: 1, text: 'rebalancing' }, / closed the connection: rebalancing$/]]) {
+        const mesh = new FakeMesh(), client = await mesh.connect(), reasons = [];
+        client.on('state', ({ why }) => reasons.push(why));
+        mesh.say({ kind: 'GOODBYE', fields: { reason: 10, ...fields } });
+        await until(() => reasons.length > 0, 'the connection is lost');
+        client.close();
+        assert.match(reasons[0], expected);
+    }
+});
+
 test('a session leaves a node that drains, and nothing is lost', async () => {
     const mesh = new FakeMesh(), urls = ['ws://127.0.0.1:1/weft', 'ws://127.0.0.1:2/weft'];
     const client = await mesh.connect({ inOrder: true }, urls), a = mesh.socket, told = [];

@@ -469,7 +469,7 @@ export class Session {
     }
 
     /** @param {Fields} fields */
-    #goodbye({ reason: number, text, received_seq: received }) {
+    #goodbye({ reason: number, text, cause, received_seq: received }) {
         const reason = /** @type {Record<number, string>} */ (REASONS)[number] ?? String(number);
         if (reason === 'node_stopping') {
             const { outbox } = this.here;
@@ -477,7 +477,9 @@ export class Session {
                 outbox.acknowledge(received ?? 0);
                 outbox.markUnwritten(); // the next node gets the rest
             }
-            this.#lost(`${this.node} is stopping`, true);
+            // A node that keeps running sends its clients away with the same reason.
+            const what = cause || text ? 'closed the connection' : 'is stopping';
+            this.#lost(`${this.node} ${what}${text ? `: ${text}` : ''}`, true);
         } else if (reason === 'moved') { // another client goes on with it: open a new one
             this.#token = null;
             this.#lost('the session was resumed elsewhere', false);

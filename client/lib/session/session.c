@@ -580,8 +580,13 @@ void session_on_goodbye(struct weft_client *client, const struct message *messag
         return;
     }
     if (decoded.reason == CLOSE_REASON_NODE_STOPPING) {
-        dialer_set_failure(client, "%s at %s is stopping", client->node,
-                           servers_current(&client->servers));
+        /* A node that keeps running sends its clients away with the same reason. */
+        bool is_stopping = decoded.cause == GOODBYE_CAUSE_NONE && decoded.text.bytes == 0;
+        dialer_set_failure(client, "%s at %s %s%s%.*s", client->node,
+                           servers_current(&client->servers),
+                           is_stopping ? "is stopping" : "closed the connection",
+                           decoded.text.bytes > 0 ? ": " : "", (int)decoded.text.bytes,
+                           (const char *)decoded.text.data);
         /* Only a node that always sends the count lets a client without a token retain calls.
          * Before WELCOME, they are those of the previous node, which may have executed them. */
         bool has_count =

@@ -403,6 +403,25 @@ Test(client, leaves_a_node_that_stops_for_another)
     node_stop(&second);
 }
 
+Test(client, a_node_that_keeps_running_is_not_reported_as_stopping)
+{
+    static const char *const cases[][2] = {{"", " is stopping"},
+                                           {"rebalancing", " closed the connection: rebalancing"}};
+    for (size_t i = 0; i < 2; i++) {
+        struct node node = {0};
+        struct told told = {0};
+        node_start(&node);
+        struct weft_options options = options_for(node.address, &told);
+        struct weft_client *client = weft_new(&options);
+        node_until(&node, weft_context_of(client), told.opened == 1);
+        node_goodbye(&node, 0, CLOSE_REASON_NODE_STOPPING, cases[i][0]);
+        node_until(&node, weft_context_of(client), told.lost == 1);
+        cr_assert_not_null(strstr(told.text, cases[i][1]), "%s", told.text);
+        weft_destroy(&client);
+        node_stop(&node);
+    }
+}
+
 Test(client, says_to_the_next_node_what_one_that_stops_has_not_handled)
 {
     struct node first = {.can_resume = true};
