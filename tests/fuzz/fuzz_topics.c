@@ -227,7 +227,8 @@ static void time_pass(uint8_t amount)
             continue;
         }
         while (topics_next_owner(topics, &cursor, &id))
-            topics_update_owner(topics, id, (enum topic_owner_state)(amount % 3));
+            topics_update_owner(topics, id, (enum topic_owner_state)(amount % 3), amount / 3 % 2,
+                                amount / 6 % 2 == 1);
     }
 }
 
