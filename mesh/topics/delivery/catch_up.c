@@ -496,6 +496,17 @@ static bool is_of_other_history(struct topics *topics, const struct history *his
            !eras_is_of_earlier_age(topics, cursor->version.term);
 }
 
+/* Returns the newest crash stub up to that version, or NULL. */
+static const struct topic *crash_before(const struct history *history,
+                                        const struct topic_version *version)
+{
+    const struct topic *at = history->newest;
+    while (at != NULL &&
+           ((at->marks & HISTORY_CRASH) == 0 || topic_version_compare(&at->version, version) > 0))
+        at = at->older_message;
+    return at;
+}
+
 /* Places a cursor from the client in this node's history. An unknown one is always reported. */
 static void verify_cursor(struct topics *topics, struct session *session, struct catch_up *record,
                           struct history *history)
@@ -507,9 +518,15 @@ static void verify_cursor(struct topics *topics, struct session *session, struct
         return;
     bool knows_run = history_knows_run(topics, history, &record->have.version);
     if (!knows_run && is_of_other_history(topics, history, &record->have)) {
-        send_reset(topics, session, history_path(history));
-        record->have = record->sent = (struct history_cursor){0};
-        return;
+        /* A restored backup begins an age that the cluster may have been through before, after a
+         * restart or an earlier restore. A client of that time has what precedes the crash. */
+        const struct topic *crash = crash_before(history, &record->have.version);
+        if (crash == NULL) {
+            send_reset(topics, session, history_path(history));
+            record->have = record->sent = (struct history_cursor){0};
+            return;
+        }
+        record->have.version = crash->version;
     }
     count_late(topics, record, history);
     if (record->loss.count == 0)

@@ -241,3 +241,39 @@ Test(live_delivery_restart, without_a_file_the_reader_starts_over)
     cluster_wait_ms(1100);
     EXPECT(reader, "missed:1@0 (a) (b) (c)");
 }
+
+/* A restore starts like a crash. The cluster that the reader knew has begun the same age, or a
+ * later one, and the file has no trace of it. */
+static void restore_after_restarts(uint32_t restarts)
+{
+    static uint8_t backup[4096];
+    publish_at(0, path, "12");
+    size_t bytes = save();
+    cr_assert_leq(bytes, sizeof backup);
+    memcpy(backup, file, bytes);
+    for (uint32_t i = 0; i < restarts; i++)
+        restart(save(), true);
+    uint32_t reader = open_reader(0);
+    publish_at(0, path, "34");
+    struct topic_place place = readers_place(reader);
+    memcpy(file, backup, bytes);
+    restart(bytes, true);
+    publish_at(0, path, "5");
+    reader = cluster_open(0, NULL, NULL);
+    readers_subscribe_again(reader, path, &place);
+    cluster_wait_ms(1100);
+    publish_at(0, path, "6");
+    char expected[64];
+    snprintf(expected, sizeof expected, "missed:1@%u0000004 (5) 6", restarts);
+    EXPECT(reader, expected);
+}
+
+Test(live_delivery_restart, a_second_restore_of_a_backup_repeats_no_message)
+{
+    restore_after_restarts(1);
+}
+
+Test(live_delivery_restart, a_backup_from_before_several_restarts_repeats_no_message)
+{
+    restore_after_restarts(2);
+}
