@@ -103,7 +103,7 @@ struct log_head {
     uint64_t file_term;
     uint64_t holder;                        /* LOG_VIEW: the member that has reported `have` */
     uint32_t entries_bytes, receipts_bytes; /* LOG_SNAPSHOT: what follows this group */
-    bool is_file;   /* the log was restored from a file, and so has no receipts */
+    bool is_file;   /* the log was restored from a file, and so may lack receipts */
     bool is_member; /* LOG_VIEW: the writer is in the view's list */
 };
 

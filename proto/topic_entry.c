@@ -74,16 +74,18 @@ bool topic_entry_receipt(const struct topic_entry *entry, struct topic_receipt *
     struct topic_parts parts;
     if (schema_decode(&topic_parts_schema, entry->parts, &parts) != ERROR_OK)
         return false;
+    bool is_restored = entry->type == TOPIC_ENTRY_RECEIPT;
     *receipt = (struct topic_receipt){.producer = parts.producer,
                                       .seq = parts.seq,
                                       .settled = parts.settled,
                                       .is_keyed = parts.is_keyed,
-                                      .path_hash = topic_path_hash(entry->path),
+                                      .path_hash = is_restored ? 0 : topic_path_hash(entry->path),
                                       .position = entry->position,
                                       .term = entry->term,
                                       .instance = entry->instance,
                                       .n = entry->n,
-                                      .number = parts.number};
+                                      .number = parts.number,
+                                      .age_ms = parts.age_ms};
     return true;
 }
 

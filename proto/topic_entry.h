@@ -18,6 +18,8 @@
  *      AMENDMENT  parts, the new value
  *      GRANT      parts, value
  *      AGE        parts; only its term matters
+ *      RECEIPT    parts; the version is that of the write. The path is always the same, so
+ *                 releases that do not know the type store only one
  *
  * `has` has a bit for the creator (1) and one for the parts (2). Parts are a u16 length and that
  * many bytes; in the types from MESSAGE on, they are the fields of struct topic_parts. In a SET,
@@ -56,6 +58,7 @@ enum topic_entry_type {
     TOPIC_ENTRY_AMENDMENT = 9, /* a message that erases or replaces an earlier one */
     TOPIC_ENTRY_GRANT = 10,    /* an authorization grant */
     TOPIC_ENTRY_AGE = 11,      /* the cluster has restarted from disk */
+    TOPIC_ENTRY_RECEIPT = 12,  /* the result of an identified write, in a file or from one */
     TOPIC_ENTRY_TYPES
 };
 
@@ -65,7 +68,7 @@ struct topic_parts {
     uint64_t at_ms;  /* MESSAGE: wall clock of the sequencer. SET: when ttl_ms was left */
     struct span principal;     /* MESSAGE, emitted SET: the publisher; empty: not recorded */
     struct session_id session; /* MESSAGE: the publisher's session */
-    uint64_t age_ms;           /* RULE: as in struct topic_rule */
+    uint64_t age_ms;           /* RULE: as in struct topic_rule. RECEIPT: its age at `at_ms` */
     /* FLOOR: version, with n = 1, of the path's last removal, whose floor this one replaces */
     uint64_t removal_term, removal_instance;
     struct session_id producer; /* SET, MESSAGE, PIECE: with seq, the identity of the write */
@@ -96,8 +99,8 @@ struct topic_receipt {
     struct session_id producer; /* the first four as in struct topic_parts */
     uint64_t seq, settled;
     bool is_keyed;
-    uint64_t path_hash;
-    uint64_t position; /* the log includes the write from here on */
+    uint64_t path_hash; /* 0: the receipt was restored from a file */
+    uint64_t position;  /* the log includes the write from here on */
     uint64_t term, instance, n, number;
     uint64_t age_ms; /* time since the write */
 };

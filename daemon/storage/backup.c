@@ -88,7 +88,7 @@ static bool visit_topics(void *pass_in, struct span content)
         return false;
     struct span rest = span_of(content.data + TOPICS_HEAD_BYTES, content.bytes - TOPICS_HEAD_BYTES);
     while (topic_entry_next(&rest, &entry, &error))
-        count++;
+        count += entry.type != TOPIC_ENTRY_RECEIPT;
     if (error != ERROR_OK)
         return false;
     struct reader reader;

@@ -289,6 +289,7 @@ struct persist {
     uint64_t term;            /* the file's highest term at startup */
     uint64_t written_term;    /* the file's highest term now */
     bool is_in_progress;      /* a batch of several blocks is being written */
+    uint64_t batch_ms;        /* when the end of that batch was fixed */
     bool was_outdated;        /* the file was discarded */
     struct topic_version age; /* of the file's AGE entry */
     uint64_t doubted_ns;      /* since when persist_resolve_doubt has waited for logs; 0: never */
@@ -300,11 +301,12 @@ struct persist {
 
 /* State of receipts.c. Times are on its clock. */
 struct receipts {
-    struct slots slots; /* of receipts and producers */
+    struct slots slots, producer_slots;
     struct hashmap by_write, producers;
     struct list numbered, keyed; /* receipts of producers and of idempotency keys, oldest first */
-    uint64_t founded_ms;         /* whole logs from before this time may be lost */
-    uint64_t gap_ms;             /* single receipts up to this time may be missing */
+    struct list_node *unpersisted[2]; /* the first that the file may lack, by `is_keyed` */
+    uint64_t founded_ms;              /* whole logs from before this time may be lost */
+    uint64_t gap_ms;                  /* single receipts up to this time may be missing */
 };
 
 /* State of write_acks.c. */

@@ -54,6 +54,20 @@ def a_key_holds_on_all_nodes_and_across_a_rolling_restart(mesh):
     check_history(b, "chat/7", "once", "once")
 
 
+def a_key_holds_across_a_restart_from_the_file(mesh):
+    file = "--set", f"topics.file={os.path.join(mesh.folder, 'keys.topics')}"
+    answers = []
+    for name in "abc":
+        node = start(mesh, name, *OPEN, *ALLOW, *file)
+        mesh.wait_ready(node)
+        answers.append(write(node, ADA, "once", "append", path="text"))
+        value = Api(node, ADA).ok("fetch", selector="text")["topics"][0]["value"]
+        check(answers[0][0] == 200 and answers[-1] == answers[0] and value == "once",
+              f"one append, and its first response: {value} {answers}")
+        node.signal(signal.SIGTERM)
+        node.wait_exit()
+
+
 def a_refused_write_can_be_repeated(mesh):
     a, b = two(mesh, *ALLOW)
     Api(a, ADA).ok("set", path="lock", value="bob")
@@ -123,6 +137,7 @@ def readiness_needs_min_members(mesh):
 
 if __name__ == "__main__":
     run_tests([a_key_holds_on_all_nodes_and_across_a_rolling_restart,
+               a_key_holds_across_a_restart_from_the_file,
                a_refused_write_can_be_repeated,
                guests_have_keys_per_address,
                a_keyed_write_survives_the_loss_of_its_sequencer,

@@ -2,7 +2,8 @@
 
 /* With --retries, producers pipeline sets, appends and messages, and retry them. Nobody does
  * anything else. In quiet, one node after another fails while they write. With --majority, a series
- * of partitions and pauses follows, too fast for the cluster to settle in between. */
+ * of partitions and pauses follows, too fast for the cluster to settle in between. With --fsync,
+ * nodes restart with their files. */
 
 #include <stdlib.h>
 
@@ -121,11 +122,17 @@ static void silence_and_crash(struct retries_work *work, struct world *world, ui
             world_cut(world, node, to);
     be_busy(work, world, movers_draw(world, SILENT_MS_MOST));
     world_crash(world, node);
-    be_busy(work, world, BUSY_STEPS * STEP_MS);
-    await_replies(work, world);
+    if (world->disk_topics == NULL) {
+        be_busy(work, world, BUSY_STEPS * STEP_MS);
+        await_replies(work, world);
+    }
     for (uint32_t to = 0; to < world->nodes_count; to++)
         if (to != node && to != spared)
             world_mend(world, node, to);
+    if (world->disk_topics == NULL)
+        return;
+    world_start(world, node);       /* its file brings back writes that no peer has */
+    world_run_ms(world, SETTLE_MS); /* the retries are late, as from a client that knows one node */
 }
 
 static void inject(struct retries_work *work, struct world *world, uint32_t node,
@@ -158,8 +165,9 @@ static void lose_node(struct retries_work *work, struct world *world)
         others += other != node && world_is_running(world, other);
     if (movers_draw_node(world, node) == UINT32_MAX || others < world->min_members)
         return;
-    check_retries_begin_round(&work->check,
-                              failure == FAILURE_FREEZE ? RETRIES_RETURNS : RETRIES_LOSS);
+    bool returns =
+        failure == FAILURE_FREEZE || (failure == FAILURE_SILENCE && world->disk_topics != NULL);
+    check_retries_begin_round(&work->check, returns ? RETRIES_RETURNS : RETRIES_LOSS);
     be_busy(work, world, BUSY_STEPS * STEP_MS);
     faults_disturb(world, true);
     inject(work, world, node, failure);

@@ -40,6 +40,7 @@ void receipts_init(struct topics *topics)
     struct memory *memory = &topics->context->memory;
     uint64_t salt = topics->replicas.by_writer.salt;
     slots_init(&all->slots, memory);
+    slots_init(&all->producer_slots, memory);
     hashmap_init(&all->by_write, memory, MEMORY_DIRECTORY, salt);
     hashmap_init_trusted(&all->producers, memory, MEMORY_DIRECTORY, salt);
     all->founded_ms = UINT64_MAX; /* until it has joined */
@@ -55,28 +56,36 @@ static struct hashmap_key write_key(const struct producer *producer, uint64_t se
     return (struct hashmap_key){.high = producer->slot, .low = seq};
 }
 
-static void *find_record(const struct topics *topics, const struct hashmap *map,
+static void *find_record(const struct slots *slots, const struct hashmap *map,
                          struct hashmap_key key)
 {
     uint32_t slot = hashmap_get(map, key);
-    return slot == HASHMAP_NONE ? NULL : slots_get(&topics->receipts.slots, slot);
+    return slot == HASHMAP_NONE ? NULL : slots_get(slots, slot);
 }
 
 static struct producer *find_producer(const struct topics *topics, struct session_id id)
 {
-    return find_record(topics, &topics->receipts.producers, producer_key(id));
+    const struct receipts *all = &topics->receipts;
+    return find_record(&all->producer_slots, &all->producers, producer_key(id));
+}
+
+static struct receipt *find_receipt(const struct topics *topics, const struct producer *producer,
+                                    uint64_t seq)
+{
+    const struct receipts *all = &topics->receipts;
+    return find_record(&all->slots, &all->by_write, write_key(producer, seq));
 }
 
 /* Allocates a zeroed record and enters it into the map. Returns NULL without memory. */
-static void *create_record(struct topics *topics, struct hashmap *map, struct hashmap_key key,
+static void *create_record(struct slots *slots, struct hashmap *map, struct hashmap_key key,
                            size_t bytes, uint32_t *slot)
 {
-    struct memory *memory = &topics->context->memory;
+    struct memory *memory = slots->memory;
     void *record = memory_new(memory, MEMORY_DIRECTORY, bytes);
-    if (record != NULL && slots_add(&topics->receipts.slots, record, slot)) {
+    if (record != NULL && slots_add(slots, record, slot)) {
         if (hashmap_put(map, key, *slot))
             return record;
-        slots_remove(&topics->receipts.slots, *slot);
+        slots_remove(slots, *slot);
     }
     memory_free(memory, MEMORY_DIRECTORY, record, bytes);
     return NULL;
@@ -87,7 +96,7 @@ static void free_producer_if_unused(struct topics *topics, struct producer *prod
     if (producer->receipts.count > 0)
         return;
     hashmap_remove(&topics->receipts.producers, producer_key(producer->id));
-    slots_remove(&topics->receipts.slots, producer->slot);
+    slots_remove(&topics->receipts.producer_slots, producer->slot);
     memory_free(&topics->context->memory, MEMORY_DIRECTORY, producer, sizeof *producer);
 }
 
@@ -100,6 +109,9 @@ static struct list *age_list_of(struct topics *topics, const struct producer *pr
 static void free_receipt(struct topics *topics, struct receipt *receipt)
 {
     struct log_writer *log_writer = receipt->log_writer;
+    struct list_node **unpersisted = &topics->receipts.unpersisted[receipt->producer->is_keyed];
+    if (*unpersisted == &receipt->by_age)
+        *unpersisted = receipt->by_age.next;
     if (log_writer != NULL && log_writer->next_receipt == receipt)
         log_writer->next_receipt = receipts_next_in_log(receipt);
     if (log_writer != NULL)
@@ -131,6 +143,7 @@ void receipts_clear(struct topics *topics)
     hashmap_clear(&all->by_write);
     hashmap_clear(&all->producers);
     slots_clear(&all->slots);
+    slots_clear(&all->producer_slots);
 }
 
 static void drop_settled(struct topics *topics, struct producer *producer, uint64_t settled)
@@ -164,9 +177,9 @@ static void create_receipt(struct topics *topics, struct producer *producer,
                            enum error code)
 {
     uint32_t slot;
-    struct receipt *receipt =
-        create_record(topics, &topics->receipts.by_write, write_key(producer, fields->seq),
-                      sizeof *receipt, &slot);
+    struct receipts *all = &topics->receipts;
+    struct receipt *receipt = create_record(
+        &all->slots, &all->by_write, write_key(producer, fields->seq), sizeof *receipt, &slot);
     if (receipt == NULL) {
         receipts_note_gap(topics, 0);
         return;
@@ -187,6 +200,8 @@ static void create_receipt(struct topics *topics, struct producer *producer,
     list_append(age_list_of(topics, producer), &receipt->by_age);
     if (log_writer == NULL)
         return;
+    if (all->unpersisted[producer->is_keyed] == NULL)
+        all->unpersisted[producer->is_keyed] = &receipt->by_age;
     log_writers_note_insertion(log_writer, fields->position);
     list_insert_after(&log_writer->receipts, last_until(log_writer, fields->position),
                       &receipt->in_log);
@@ -198,12 +213,23 @@ static struct producer *get_producer(struct topics *topics, const struct topic_r
     struct producer *producer = find_producer(topics, fields->producer);
     if (producer != NULL)
         return producer;
-    producer = create_record(topics, &topics->receipts.producers, producer_key(fields->producer),
-                             sizeof *producer, &slot);
+    producer = create_record(&topics->receipts.producer_slots, &topics->receipts.producers,
+                             producer_key(fields->producer), sizeof *producer, &slot);
     if (producer != NULL)
         *producer =
             (struct producer){.id = fields->producer, .slot = slot, .is_keyed = fields->is_keyed};
     return producer;
+}
+
+/* A refused write may have succeeded at another sequencer. A write can also have run twice, if its
+ * key had expired or its first sequencer was deposed. The higher version then survives. */
+static bool is_replaced_by(const struct topics *topics, const struct receipt *known,
+                           const struct log_writer *log_writer, const struct topic_receipt *fields)
+{
+    const struct topic_version version = {fields->term, fields->instance, fields->n};
+    if (receipts_is_restored(known) && (fields->path_hash != 0 || log_writer == &topics->own))
+        return true;
+    return known->log_writer == NULL || topic_version_compare(&version, &known->version) > 0;
 }
 
 void receipts_add(struct topics *topics, struct log_writer *log_writer,
@@ -214,13 +240,8 @@ void receipts_add(struct topics *topics, struct log_writer *log_writer,
         receipts_note_gap(topics, 0);
         return;
     }
-    struct receipt *known =
-        find_record(topics, &topics->receipts.by_write, write_key(producer, fields->seq));
-    /* A refused write may have succeeded at another sequencer. A write can also have run twice, if
-     * its key had expired or its first sequencer was deposed. The higher version then survives. */
-    const struct topic_version version = {fields->term, fields->instance, fields->n};
-    bool is_replaced = known != NULL && (known->log_writer == NULL ||
-                                         topic_version_compare(&version, &known->version) > 0);
+    struct receipt *known = find_receipt(topics, producer, fields->seq);
+    bool is_replaced = known != NULL && is_replaced_by(topics, known, log_writer, fields);
     if (is_replaced)
         free_receipt(topics, known);
     if ((known == NULL || is_replaced) && fields->seq >= producer->settled)
@@ -239,8 +260,7 @@ const struct receipt *receipts_find(const struct topics *topics, struct session_
                                     uint64_t seq)
 {
     const struct producer *found = find_producer(topics, producer);
-    return found == NULL ? NULL
-                         : find_record(topics, &topics->receipts.by_write, write_key(found, seq));
+    return found == NULL ? NULL : find_receipt(topics, found, seq);
 }
 
 bool receipts_have_producer(const struct topics *topics, struct session_id producer)
@@ -315,6 +335,21 @@ struct topic_receipt receipts_fields_of(const struct topics *topics, const struc
                                   .age_ms = age_of(topics, receipt->at_ms)};
 }
 
+const struct receipt *receipts_take_unpersisted(struct topics *topics, uint64_t age_ms)
+{
+    for (int is_keyed = 0; is_keyed <= 1; is_keyed++) {
+        struct list_node **next = &topics->receipts.unpersisted[is_keyed];
+        if (*next == NULL)
+            continue;
+        const struct receipt *receipt = CONTAINER_OF(*next, struct receipt, by_age);
+        if (receipt->at_ms <= time_before(topics, age_ms)) {
+            *next = receipt->by_age.next;
+            return receipt;
+        }
+    }
+    return NULL;
+}
+
 uint64_t receipts_gapless_ms(const struct topics *topics)
 {
     return topics_have_receipts(topics) ? age_of(topics, topics->receipts.gap_ms) : 0;
@@ -345,7 +380,8 @@ void receipts_check(const struct topics *topics)
 {
     const struct receipts *all = &topics->receipts;
     require(all->by_write.count == all->numbered.count + all->keyed.count);
-    require(all->slots.count == all->by_write.count + all->producers.count);
+    require(all->slots.count == all->by_write.count &&
+            all->producer_slots.count == all->producers.count);
     require(all->producers.count <= all->by_write.count);
     require(all->numbered.count <= RECEIPTS_MAX && all->keyed.count <= RECEIPT_KEYS_MAX);
 }

@@ -3,6 +3,10 @@
  *
  * A receipt is dropped when its producer reports the write as settled, after RECEIPT_TTL_MS, or at
  * a limit. The horizon is the time since which no other receipt can be missing here.
+ *
+ * The topics file has receipts too, because it can bring back a write that no running node knows.
+ * Such a *restored* receipt proves that the write was executed, but not that the cluster has kept
+ * it. It is replaced by the original, if a peer still has that.
  * Memory: about 200 bytes per receipt, in MEMORY_DIRECTORY. */
 #ifndef WEFT_MESH_TOPICS_INDEX_RECEIPTS_H
 #define WEFT_MESH_TOPICS_INDEX_RECEIPTS_H
@@ -28,6 +32,11 @@ struct receipt {
     uint32_t slot;
     uint16_t code; /* enum error */
 };
+
+static inline bool receipts_is_restored(const struct receipt *receipt)
+{
+    return receipt->path_hash == 0;
+}
 
 void receipts_init(struct topics *topics);
 void receipts_clear(struct topics *topics);
@@ -58,6 +67,10 @@ void receipts_expire(struct topics *topics);
 struct receipt *receipts_first_above(const struct log_writer *log_writer, uint64_t position);
 struct receipt *receipts_next_in_log(const struct receipt *receipt);
 struct topic_receipt receipts_fields_of(const struct topics *topics, const struct receipt *receipt);
+
+/* Returns the next receipt that the topics file may lack, and marks it as persisted. Returns NULL
+ * if none of them is at least that old. */
+const struct receipt *receipts_take_unpersisted(struct topics *topics, uint64_t age_ms);
 
 /* Returns for how long all receipts of the cluster are here; at most RECEIPT_TTL_MS. */
 uint64_t receipts_complete_ms(const struct topics *topics);

@@ -6,6 +6,7 @@
 #include "mesh/base/slots.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
+#include "mesh/topics/index/receipts.h"
 #include "mesh/topics/store/history_merge.h"
 #include "mesh/topics/store/topic_merge.h"
 #include "mesh/write_timeouts.h"
@@ -14,7 +15,12 @@ enum {
     HEAD_BYTES = 16,
     DOUBT_MS = 1000,   /* for gossip to name the members whose logs may have the file's entries */
     WALK_SLOTS = 4096, /* visited per block */
+    RECEIPT_PARTS_BYTES_MAX = 128,
 };
+
+/* The cursor of a dump counts the slots of the tree, and from this value on those of receipts. */
+#define FIRST_RECEIPT ((uint32_t)TREE_ENTRIES_MAX)
+#define DUMP_END UINT32_MAX
 
 _Static_assert(MESH_PERSIST_BYTES_MAX >=
                    HEAD_BYTES + MESH_PERSIST_PART_BYTES + TOPIC_ENTRY_BYTES_MAX,
@@ -41,6 +47,51 @@ static void encode_entry(const struct topics *topics, struct writer *writer,
     require(!writer->is_bad);
 }
 
+static struct topic_entry entry_of_receipt(const struct topics *topics,
+                                           const struct topic_receipt *receipt,
+                                           uint8_t bytes[RECEIPT_PARTS_BYTES_MAX])
+{
+    const struct topic_parts parts = {.producer = receipt->producer,
+                                      .seq = receipt->seq,
+                                      .settled = receipt->settled,
+                                      .is_keyed = receipt->is_keyed,
+                                      .number = receipt->number,
+                                      .age_ms = receipt->age_ms,
+                                      .at_ms = topics->context->wall_ms};
+    struct writer writer;
+    writer_init(&writer, bytes, RECEIPT_PARTS_BYTES_MAX);
+    schema_encode(&topic_parts_schema, &parts, &writer);
+    require(!writer.is_bad);
+    return (struct topic_entry){.type = TOPIC_ENTRY_RECEIPT,
+                                .position = receipt->position,
+                                .term = receipt->term,
+                                .instance = receipt->instance,
+                                .n = receipt->n,
+                                .path = span_text("receipt"),
+                                .parts = span_of(bytes, RECEIPT_PARTS_BYTES_MAX - writer.left)};
+}
+
+/* Returns whether the write was logged, under a version that an entry may have. A peer's snapshot
+ * can contain any other, which would make the whole block invalid. */
+static bool is_storable(const struct receipt *receipt)
+{
+    const struct topic_version *version = &receipt->version;
+    return receipt->log_writer != NULL && version->term > 0 && version->term <= TOPICS_TERM_MAX &&
+           version->instance > 0 && version->n > 0;
+}
+
+static void encode_receipt(const struct topics *topics, struct writer *writer,
+                           const struct receipt *receipt)
+{
+    uint8_t parts[RECEIPT_PARTS_BYTES_MAX] MEMORY_UNINITIALIZED;
+    if (!is_storable(receipt))
+        return;
+    const struct topic_receipt fields = receipts_fields_of(topics, receipt);
+    const struct topic_entry entry = entry_of_receipt(topics, &fields, parts);
+    topic_entry_encode(&entry, writer);
+    require(!writer->is_bad);
+}
+
 static void encode_changes(const struct topics *topics, struct log_writer *log_writer,
                            struct writer *writer)
 {
@@ -59,6 +110,7 @@ static void mark_batch_end(struct topics *topics)
 {
     struct log_writer *log_writer = &topics->own;
     uint32_t number = 0;
+    topics->persist.batch_ms = topics->context->now_ns / MS_NS;
     do
         log_writer->persist_until = log_writer->newest == NULL ? 0 : log_writer->newest->position;
     while ((log_writer = log_writers_next(topics, &number)) != NULL);
@@ -68,6 +120,7 @@ size_t persist_changes(struct topics *topics, uint8_t *block)
 {
     struct writer writer;
     struct log_writer *log_writer;
+    const struct receipt *receipt;
     uint32_t number = 0;
     /* An entry that is replaced between two blocks moves behind the end, so the batch would have
      * neither version. An awaited batch therefore continues until nothing is left. That happens
@@ -75,6 +128,11 @@ size_t persist_changes(struct topics *topics, uint8_t *block)
     if (!topics->persist.is_in_progress || topics->context->disk.files[MESH_FILE_TOPICS].is_awaited)
         mark_batch_end(topics);
     head_write(topics, &writer, block);
+    /* Receipts come first, so that a crash between two blocks leaves no write without its own. */
+    uint64_t age_ms = topics->context->now_ns / MS_NS - topics->persist.batch_ms;
+    while (written(&writer) < MESH_PERSIST_PART_BYTES &&
+           (receipt = receipts_take_unpersisted(topics, age_ms)) != NULL)
+        encode_receipt(topics, &writer, receipt);
     encode_changes(topics, &topics->own, &writer);
     while ((log_writer = log_writers_next(topics, &number)) != NULL)
         encode_changes(topics, log_writer, &writer);
@@ -85,22 +143,31 @@ size_t persist_changes(struct topics *topics, uint8_t *block)
     return has_changes ? written(&writer) : 0;
 }
 
+/* Encodes the next entry or receipt of a dump. Returns the cursor after it. */
+static uint32_t dump_next(const struct topics *topics, struct writer *writer, uint32_t cursor)
+{
+    if (cursor < FIRST_RECEIPT) {
+        const struct topic *topic = slots_next(&topics->tree.slots, &cursor);
+        if (topic != NULL && topic->log_writer != NULL) /* history heads are in no log */
+            encode_entry(topics, writer, topic);
+        return topic == NULL ? FIRST_RECEIPT : cursor;
+    }
+    uint32_t slot = cursor - FIRST_RECEIPT;
+    const struct receipt *receipt = slots_next(&topics->receipts.slots, &slot);
+    if (receipt != NULL)
+        encode_receipt(topics, writer, receipt);
+    return receipt == NULL ? DUMP_END : FIRST_RECEIPT + slot;
+}
+
 size_t persist_all(const struct topics *topics, uint8_t *block, uint32_t *cursor)
 {
-    const struct topic *topic = NULL;
     struct writer writer;
-    head_write(topics, &writer, block);
-    for (uint32_t i = 0; i < WALK_SLOTS && written(&writer) < MESH_PERSIST_PART_BYTES; i++) {
-        topic = slots_next(&topics->tree.slots, cursor);
-        if (topic == NULL)
-            break;
-        if (topic->log_writer != NULL) /* history heads are in no log */
-            encode_entry(topics, &writer, topic);
-    }
-    if (topic == NULL && *cursor == UINT32_MAX)
+    if (*cursor == DUMP_END)
         return 0;
-    if (topic == NULL)
-        *cursor = UINT32_MAX; /* also without entries, the file needs the terms */
+    head_write(topics, &writer, block); /* also without entries, the file needs the terms */
+    for (uint32_t i = 0;
+         i < WALK_SLOTS && *cursor != DUMP_END && written(&writer) < MESH_PERSIST_PART_BYTES; i++)
+        *cursor = dump_next(topics, &writer, *cursor);
     return written(&writer);
 }
 
@@ -154,15 +221,34 @@ static struct log_writer *log_writer_of_file(struct topics *topics)
     return log_writer;
 }
 
-/* Deducts the time since the entry was written from its TTL, by the wall clock. */
-static void age_ttl(const struct topics *topics, struct topic_entry *entry)
+/* Returns the time since the entry was written to the file, by the wall clock. */
+static uint64_t stored_ms(const struct topics *topics, const struct topic_entry *entry)
 {
     struct topic_parts parts;
     uint64_t wall_ms = topics->context->wall_ms;
-    if (entry->ttl_ms == 0 || schema_decode(&topic_parts_schema, entry->parts, &parts) != ERROR_OK)
+    if (schema_decode(&topic_parts_schema, entry->parts, &parts) != ERROR_OK)
+        return 0;
+    return wall_ms > parts.at_ms ? wall_ms - parts.at_ms : 0;
+}
+
+/* Deducts that time from the entry's TTL. */
+static void age_ttl(const struct topics *topics, struct topic_entry *entry)
+{
+    if (entry->ttl_ms == 0)
         return;
-    uint64_t age_ms = wall_ms > parts.at_ms ? wall_ms - parts.at_ms : 0;
+    uint64_t age_ms = stored_ms(topics, entry);
     entry->ttl_ms = entry->ttl_ms > age_ms ? entry->ttl_ms - age_ms : 1;
+}
+
+static void restore_receipt(struct topics *topics, struct log_writer *file,
+                            const struct topic_entry *entry)
+{
+    struct topic_receipt fields;
+    if (entry->type != TOPIC_ENTRY_RECEIPT || !topic_entry_receipt(entry, &fields))
+        return;
+    fields.age_ms += stored_ms(topics, entry);
+    if (fields.age_ms < RECEIPT_TTL_MS)
+        receipts_add(topics, file, &fields, ERROR_OK);
 }
 
 bool persist_restore(struct topics *topics, struct span block)
@@ -191,8 +277,10 @@ bool persist_restore(struct topics *topics, struct span block)
             persist->age = version;
         if (topic_merge_entry(topics, log_writer, &entry) != ERROR_OK)
             break;
+        restore_receipt(topics, log_writer, &entry);
         log_writer->replica.have = log_writer->replica.known_head = entry.position;
     }
+    memset(topics->receipts.unpersisted, 0, sizeof topics->receipts.unpersisted);
     if (log_writer != NULL) {
         log_writer->unpersisted = NULL;
         log_writer->file_term = persist->term;
@@ -323,9 +411,33 @@ bool persist_discard_if_stale(struct topics *topics, uint64_t forgotten)
     return has_discarded;
 }
 
+/* Running members do not pull a joiner's file. They receive its writes only as adopted copies,
+ * which have no identity, and would execute a retry on top of them. The receipts that no member has
+ * replaced therefore move into this node's log, ahead of those copies. */
+static void log_receipts(struct topics *topics, const struct log_writer *file)
+{
+    const struct receipt *receipt;
+    while ((receipt = receipts_first_above(file, 0)) != NULL && receipts_is_restored(receipt) &&
+           is_storable(receipt)) {
+        uint8_t parts[RECEIPT_PARTS_BYTES_MAX] MEMORY_UNINITIALIZED;
+        struct topic_receipt fields = receipts_fields_of(topics, receipt);
+        struct topic_entry entry = entry_of_receipt(topics, &fields, parts);
+        if (topic_merge_write(topics, &entry) != ERROR_OK)
+            return;
+        topics->has_logged_parts = true;
+        fields.position = entry.position;
+        receipts_add(topics, &topics->own, &fields, ERROR_OK); /* removes it from the file's log */
+    }
+}
+
 void persist_joined(struct topics *topics)
 {
-    struct log_writer *log_writer = log_writers_find(topics, topics->persist.writer);
-    if (topics->persist.writer != 0 && log_writer != NULL)
-        log_writer->died_ns = topics->context->now_ns; /* the sequencers adopt its topics first */
+    struct log_writer *file = log_writers_find(topics, topics->persist.writer);
+    if (topics->persist.writer == 0 || file == NULL)
+        return;
+    file->died_ns = topics->context->now_ns; /* the sequencers adopt its topics first */
+    if (file->receipts.count == 0 || !topics->sequencers.knows_age || !topics_have_receipts(topics))
+        return;
+    log_receipts(topics, file);
+    file->died_ns -= SET_ORPHANS_MS * MS_NS; /* no delay, since retries of those writes are due */
 }

@@ -1,9 +1,10 @@
 /* persist.h - serializes topics into blocks for the daemon's file, and restores them at startup.
  *
  * A block holds the node's highest term (u64), the highest term of an expired tombstone (u64), and
- * entries encoded as in LOG_ENTRIES. Merging is order-independent, so any sequence of whole blocks
- * is a valid state. A restored file acts as the log of a dead node: members exchange it and adopt
- * its newest entries as after any loss, see orphans.h.
+ * entries encoded as in LOG_ENTRIES, among them the receipts of identified writes. Merging is
+ * order-independent, so any sequence of whole blocks is a valid state. A restored file acts as the
+ * log of a dead node: members exchange it and adopt its newest entries as after any loss, see
+ * orphans.h.
  *
  * A file that is older than a removal which the cluster has forgotten would bring that topic back.
  * Nodes that start together exchange their files before they can know this, so files are
@@ -36,7 +37,8 @@ size_t persist_tail(struct topics *topics, uint8_t *block, struct persist_tail *
  * Without memory, entries are omitted. */
 bool persist_restore(struct topics *topics, struct span block);
 
-/* Restarts the adoption delay of the file's entries, when the first collection has ended. */
+/* Restarts the adoption delay of the file's entries, when the first collection has ended. In a
+ * running cluster, it logs the receipts that only the file has. */
 void persist_joined(struct topics *topics);
 
 /* Returns whether that term would outdate this node's file, although no member is known to have

@@ -364,7 +364,7 @@ enum error topic_merge_entry(struct topics *topics, struct log_writer *log_write
         .term = entry->term, .instance = entry->instance, .n = entry->n};
     struct topic_owner *owner;
     uint8_t *rest;
-    if (entry->type == TOPIC_ENTRY_SERVING)
+    if (entry->type == TOPIC_ENTRY_SERVING || entry->type == TOPIC_ENTRY_RECEIPT)
         return ERROR_OK;
     if (topics->on_merge != NULL)
         topics->on_merge(topics->on_merge_state, entry);

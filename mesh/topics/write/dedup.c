@@ -119,16 +119,43 @@ static bool is_within_horizon(const struct topics *topics, const struct topic_se
                receipts_complete_ms(topics);
 }
 
+/* Returns the receipt of a write to the same path, or NULL. A restored one does not count while the
+ * path's version is lower: the write has not arrived here, and a retry supersedes it. */
+static const struct receipt *find_receipt(const struct topics *topics, const struct topic_set *set,
+                                          uint64_t seq)
+{
+    const struct receipt *receipt = receipts_find(topics, set->producer, seq);
+    if (receipt == NULL || !receipts_is_restored(receipt))
+        return receipt;
+    const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path);
+    bool has_arrived =
+        topic != NULL && topic_version_compare(&topic->version, &receipt->version) >= 0;
+    return has_arrived ? receipt : NULL;
+}
+
 static bool is_predecessor_done(const struct topics *topics, const struct topic_set *set)
 {
     return set->after == 0 || set->after < set->settled ||
-           receipts_find(topics, set->producer, set->after) != NULL ||
+           find_receipt(topics, set, set->after) != NULL ||
            receipts_is_settled(topics, set->producer, set->after);
 }
 
-/* Returns whether another sequencer may have continued the path without this write. Without
- * views, that is known only for what a node wrote around the time it was declared dead. A plain
- * value has then simply been overwritten, and histories merge. */
+/* Without views, a write is in doubt only if its node wrote it around the time it was declared
+ * dead, or if it comes from a file. A plain value has then simply been overwritten. Histories
+ * merge, but a file can have the receipt of a message without the message. */
+static bool is_in_doubt(const struct topics *topics, const struct topic_set *set,
+                        const struct receipt *receipt)
+{
+    const struct log_writer *writer = receipt->log_writer;
+    if (receipts_is_restored(receipt) && set->mode == TOPIC_SET_MESSAGE)
+        return topic_tree_find_message(&topics->tree, set->path, &receipt->version) == NULL;
+    if (set->mode != TOPIC_SET_APPEND && set->constraint == TOPIC_CONSTRAINT_NONE)
+        return false;
+    return receipts_is_restored(receipt) || (receipt->position > writer->doubted_after &&
+                                             receipt->position <= writer->doubted_until);
+}
+
+/* Returns whether another sequencer may have continued the path without this write. */
 static bool may_be_lost(const struct topics *topics, const struct topic_set *set,
                         const struct receipt *receipt)
 {
@@ -136,10 +163,10 @@ static bool may_be_lost(const struct topics *topics, const struct topic_set *set
     if (writer == NULL)
         return false;
     if (topics->views.is_enabled)
-        return !views_has_kept(topics, eras_of_term(receipt->version.term), writer->instance,
+        return receipts_is_restored(receipt) ||
+               !views_has_kept(topics, eras_of_term(receipt->version.term), writer->instance,
                                receipt->position);
-    if ((set->mode != TOPIC_SET_APPEND && set->constraint == TOPIC_CONSTRAINT_NONE) ||
-        receipt->position <= writer->doubted_after || receipt->position > writer->doubted_until)
+    if (!is_in_doubt(topics, set, receipt))
         return false;
     const struct topic *topic = topic_tree_find(&topics->tree, TOPIC_ENTRY_SET, set->path);
     return topic == NULL || topic->version.term != receipt->version.term ||
@@ -148,7 +175,7 @@ static bool may_be_lost(const struct topics *topics, const struct topic_set *set
 
 bool dedup_admit(struct topics *topics, struct topic_set *set, struct topic_result *result)
 {
-    const struct receipt *receipt = receipts_find(topics, set->producer, set->seq);
+    const struct receipt *receipt = find_receipt(topics, set, set->seq);
     if (receipt != NULL && may_be_lost(topics, set, receipt))
         return refuse(
             result, ERROR_OUTCOME_UNKNOWN,
@@ -162,7 +189,8 @@ bool dedup_admit(struct topics *topics, struct topic_set *set, struct topic_resu
         set->producer = (struct session_id){0};
         return !dedup_is_required(set) || refuse(result, ERROR_VERSION_MISMATCH, dedup_unsupported);
     }
-    if (set->key.bytes > 0 && receipts_have_producer(topics, set->producer))
+    if (set->key.bytes > 0 && receipts_have_producer(topics, set->producer) &&
+        receipts_find(topics, set->producer, set->seq) == NULL)
         return refuse(result, ERROR_INVALID_ARGUMENT,
                       "this Idempotency-Key belongs to a call with other fields");
     if (receipts_is_settled(topics, set->producer, set->seq))
@@ -208,6 +236,7 @@ void dedup_entry_received(struct topics *topics, struct log_writer *log_writer,
                           const struct topic_entry *entry)
 {
     struct topic_receipt fields;
-    if (entry->instance == log_writer->instance && topic_entry_receipt(entry, &fields))
-        receipts_add(topics, log_writer, &fields, ERROR_OK); /* adopted copies leave none */
+    bool is_adopted = entry->instance != log_writer->instance && entry->type != TOPIC_ENTRY_RECEIPT;
+    if (!is_adopted && topic_entry_receipt(entry, &fields))
+        receipts_add(topics, log_writer, &fields, ERROR_OK);
 }

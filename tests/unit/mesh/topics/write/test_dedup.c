@@ -6,6 +6,7 @@
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/store/topic_quota.h"
+#include "mesh/topics/write/dedup.h"
 #include "tests/unit/mesh/topics/writers.h"
 #include "tests/unit/mesh/visitors.h"
 
@@ -362,4 +363,142 @@ Test(dedup, a_joiner_cannot_replay_the_ring)
     cr_assert(topics_of(S)->has_logged_parts);
     topics_member_joined(topics_of(S), 4711);
     cr_assert_not(topics_of(S)->has_logged_parts, "the ring is emptied before its first pull");
+}
+
+/* ---- writes that a topics file brings back ---- */
+
+/* Restarts S with an append that no peer has, and returns that write. */
+static struct topic_set restart_with_unreplicated(void)
+{
+    struct topic_set set = attempt(TOPIC_SET_APPEND, 1);
+    cr_assert_eq(write_at(X, (struct topic_set){.path = path}, "-").code, ERROR_OK);
+    writers_silence(S, true);
+    (void)writers_send(clients[S], set, "x");
+    struct span file = writers_save(S);
+    writers_kill(S);
+    writers_silence(S, false);
+    writers_restart_with(S, file);
+    return set;
+}
+
+Test(dedup, an_append_that_only_a_file_has_is_not_repeated)
+{
+    struct topic_set set = restart_with_unreplicated();
+    cluster_wait_ms(15 * SECOND);
+    writers_expect_value(path, "-x");
+    writers_kill(S); /* its receipt has spread with the value */
+    cr_assert_eq(write_at(X, retry(set), "x").code, ERROR_OK);
+    writers_expect_value(path, "-x");
+}
+
+Test(dedup, a_retry_right_after_a_restart_with_a_file_takes_effect_once)
+{
+    struct topic_set set = restart_with_unreplicated();
+    cr_assert_eq(write_at(X, retry(set), "x").code, ERROR_OK);
+    cluster_wait_ms(15 * SECOND);
+    writers_expect_value(path, "-x");
+}
+
+Test(dedup, a_write_from_a_file_that_was_overwritten_has_an_unknown_outcome)
+{
+    struct topic_set set = restart_with_unreplicated();
+    cr_assert_eq(write_at(X, (struct topic_set){.path = path}, "newer").code, ERROR_OK);
+    cr_assert_eq(write_at(X, retry(set), "x").code, ERROR_OUTCOME_UNKNOWN);
+    writers_expect_value(path, "newer");
+}
+
+Test(dedup, a_restored_receipt_without_its_write_does_not_count)
+{
+    const struct topic_set second = attempt(TOPIC_SET_APPEND, 2);
+    struct topic_result first = write_at(X, attempt(TOPIC_SET_APPEND, 1), "1");
+    struct topic_set bound = second;
+    enum error code;
+    cr_assert_null(dedup_bind(&bound, (struct span){0}, span_text("2"), &code));
+    const struct topic_receipt fields = {.producer = bound.producer,
+                                         .seq = 2,
+                                         .position = log_head(&topics_of(S)->log),
+                                         .term = first.term,
+                                         .instance = first.instance,
+                                         .n = first.n + 1};
+    receipts_add(topics_of(S), &topics_of(S)->own, &fields, ERROR_OK);
+    cr_assert_eq(write_at(X, retry(attempt(TOPIC_SET_APPEND, 3)), "3").code,
+                 ERROR_CLUSTER_REPARTITION);
+    cr_assert_eq(write_at(X, retry(second), "2").code, ERROR_OK);
+    cr_assert_eq(topics_of(S)->receipts.numbered.count, 2);
+    writers_expect_value(path, "12");
+}
+
+Test(dedup, the_receipt_of_a_peer_replaces_that_of_a_file)
+{
+    struct topic_set set = attempt(TOPIC_SET_APPEND, 1);
+    struct topic_result first = write_at(X, set, "x");
+    cr_assert_eq(write_at(X, (struct topic_set){.path = path}, "newer").code, ERROR_OK);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        struct span file = writers_save(node);
+        writers_kill(node);
+        writers_restart_with(node, file);
+    }
+    cr_assert_eq(write_at(X, (struct topic_set){.path = path}, "newest").code, ERROR_OK);
+    expect_same(write_at(X, retry(set), "x"), first);
+}
+
+/* Stops all nodes, and starts X alone after that time. */
+static void restart_all_with(struct span file, uint64_t downtime_ms)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_crash(node);
+    cluster_wall_ms += downtime_ms;
+    writers_restart_with(X, file);
+}
+
+Test(dedup, a_key_outlasts_a_restart_of_all_nodes)
+{
+    static uint8_t block[MESH_PERSIST_BYTES_MAX];
+    struct topic_set set = keyed(TOPIC_SET_APPEND);
+    struct topic_result first = write_as(log_in(X, "ann"), set, "x");
+    restart_all_with(span_of(block, mesh_persist_changes(cluster_nodes[X].mesh, block)), 0);
+    uint32_t ann = log_in(X, "ann");
+    expect_same(write_as(ann, set, "x"), first);
+    cr_assert_eq(write_as(ann, set, "other").code, ERROR_INVALID_ARGUMENT);
+    writers_expect_value(path, "x");
+}
+
+Test(dedup, a_key_in_a_file_expires)
+{
+    struct topic_set set = keyed(TOPIC_SET_APPEND);
+    cr_assert_eq(write_as(log_in(X, "ann"), set, "x").code, ERROR_OK);
+    restart_all_with(writers_save(X), RECEIPT_TTL_MS);
+    cr_assert_eq(write_as(log_in(X, "ann"), set, "x").code, ERROR_OK);
+    writers_expect_value(path, "xx");
+}
+
+Test(dedup, receipts_are_persisted_once_and_in_several_blocks)
+{
+    enum { WRITES = 5000 };
+    static uint8_t block[MESH_PERSIST_BYTES_MAX];
+    struct topics *topics = topics_of(X);
+    for (uint64_t i = 1; i <= WRITES; i++) {
+        const struct topic_receipt fields = {.producer = {1, i},
+                                             .seq = 1,
+                                             .is_keyed = true,
+                                             .path_hash = 1,
+                                             .position = 1,
+                                             .term = 1,
+                                             .instance = 1,
+                                             .n = i};
+        receipts_add(topics, &topics->own, &fields, ERROR_OK);
+    }
+    for (int is_dump = 0; is_dump <= 1; is_dump++) {
+        struct mesh *other = mesh_new(&cluster_nodes[X].config);
+        const struct mesh_input clocks = {.now_ns = cluster_now_ns};
+        uint32_t cursor = 0, blocks = 0;
+        for (size_t bytes; (bytes = is_dump ? topics_persist_all(topics, block, &cursor)
+                                            : topics_persist_changes(topics, block)) > 0;
+             blocks++)
+            cr_assert(mesh_restore(other, &clocks, span_of(block, bytes)));
+        cr_assert_gt(blocks, 2);
+        cr_assert_eq(other->topics->receipts.keyed.count, WRITES);
+        cr_assert_eq(topics_persist_changes(other->topics, block), 0);
+        mesh_destroy(&other);
+    }
 }

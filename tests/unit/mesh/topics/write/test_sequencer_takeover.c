@@ -280,14 +280,14 @@ Test(sequencer_takeover, a_retried_append_is_not_applied_twice_after_its_adopter
     cr_assert_eq(code, ERROR_OUTCOME_UNKNOWN);
 }
 
-/* All nodes restart, so no receipt of the first attempt is left. Every retry would get the same
- * answer, and the result must say so, or the client would resend until its timeout. */
+/* All nodes restart, and the file has no receipt of the first attempt. Every retry would get the
+ * same answer, and the result must say so, or the client would resend until its timeout. */
 Test(sequencer_takeover, a_retry_after_a_restart_of_all_nodes_gets_a_final_answer)
 {
     struct topic_set set = {.path = path, .mode = TOPIC_SET_APPEND, .producer = {7, 9}, .seq = 1};
     uint64_t began_ns = cluster_now_ns;
-    cr_assert_eq(await_code(X, writers_send(clients[X], set, "a")), ERROR_OK);
     struct span file = writers_save(X);
+    cr_assert_eq(await_code(X, writers_send(clients[X], set, "a")), ERROR_OK);
     for (uint32_t i = 0; i < CLUSTER_NODES; i++)
         cluster_crash(i);
     writers_restart_with(X, file);
@@ -295,7 +295,7 @@ Test(sequencer_takeover, a_retry_after_a_restart_of_all_nodes_gets_a_final_answe
     set.age_ms = (cluster_now_ns - began_ns) / MS_NS;
     uint64_t retry = writers_send(clients[X], set, "a");
     cr_assert_eq(await_code(X, retry), ERROR_OUTCOME_UNKNOWN);
-    expect_value_at(X, "a");
+    expect_value_at(X, "");
     cr_assert(writers_result(clients[X], retry).is_final);
 }
 
