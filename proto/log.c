@@ -65,6 +65,7 @@ FIELDS(log_collected) = {
     FIELD(log_collected, 7, horizon_ms, UINT, OPTIONAL, UINT64_MAX),
     FIELD(log_collected, 8, has_crashed, BOOL, OPTIONAL, 0),
     FIELD(log_collected, 9, is_provisional, BOOL, OPTIONAL, 0),
+    FIELD(log_collected, 10, wall_ms, UINT, OPTIONAL, UINT64_MAX),
 };
 SCHEMA(log_collected);
 

@@ -152,6 +152,7 @@ struct sequencers {
     bool stayed_connected; /* not declared dead or partitioned since it took over: eras.h */
     uint64_t epoch;        /* number of the current LOG_COLLECT */
     uint64_t horizon_ms;   /* the longest one of its responses: receipts.h */
+    uint64_t ahead_ms;     /* the most that this wall clock is ahead of a serving member's */
     uint64_t cut_off_ns;   /* when this joiner lost a member in the middle of its log; 0: never */
     uint64_t half_ns;      /* from then on, responses from half of the members suffice */
     uint64_t ends_ns;      /* the collection ends or starts over then */

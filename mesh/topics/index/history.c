@@ -237,6 +237,18 @@ void history_message_fields(const struct topic *message, struct topic_update *up
     update->amends_n = parts.amends_n;
 }
 
+void history_reset_ages(struct topics *topics, uint64_t wall_ms)
+{
+    uint64_t now_s = topics->context->now_ns / MS_NS / 1000;
+    for (struct history *history = topics->histories.oldest; history != NULL;
+         history = history->newer) {
+        for (struct topic *at = history->oldest; at != NULL; at = at->newer_message) {
+            uint64_t at_ms = history_is_stub(at) ? wall_ms : history_parts(at).at_ms;
+            at->arrived_s = (uint32_t)(now_s - (at_ms < wall_ms ? (wall_ms - at_ms) / 1000 : 0));
+        }
+    }
+}
+
 bool history_exists(const struct history *history)
 {
     return history->count > 0 || !history->is_removed;

@@ -212,6 +212,9 @@ struct history_loss history_loss_below(const struct history *history,
 /* Returns the number of the newest message, even if that is no longer retained. */
 uint64_t history_number(struct history *history);
 
+/* Derives the age of every message from its timestamp and that wall clock. O(messages). */
+void history_reset_ages(struct topics *topics, uint64_t wall_ms);
+
 /* Returns whether the path has messages, or had some and was not removed. */
 bool history_exists(const struct history *history);
 

@@ -20,6 +20,7 @@
 
 #include "mesh/replication/replica_set.h"
 #include "mesh/topics/index/eras.h"
+#include "mesh/topics/index/history.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
 #include "mesh/topics/index/sequencer_map.h"
@@ -35,6 +36,8 @@
 #include "proto/kind.h"
 
 enum { LOST_MAX = sizeof((struct sequencers *)0)->lost / sizeof(uint64_t) };
+
+enum { CLOCK_TOLERANCE_MS = 5000 }; /* above a response's delay, and below the sweep's interval */
 
 static deadline_fn wake_collection;
 
@@ -91,7 +94,7 @@ static void collect_begin(struct topics *topics)
     uint32_t number = 0;
     bool joins = all->state < SEQUENCING_SERVING;
     all->has_newcomers = all->is_tentative = false;
-    all->horizon_ms = 0;
+    all->horizon_ms = all->ahead_ms = 0;
     all->state = joins ? SEQUENCING_JOINING : SEQUENCING_FAILOVER;
     all->epoch++;
     uint64_t now_ns = topics->context->now_ns;
@@ -375,6 +378,11 @@ static void collect_end(struct topics *topics)
     }
     all->gained_all = all->needs_answer = false;
     all->founded = topics->term;
+    /* A joiner has dated the messages by its wall clock. If that is ahead of the cluster's, it
+     * would expire them early, and on all nodes once it sequences their paths. */
+    if (all->state == SEQUENCING_JOINING && all->ahead_ms > CLOCK_TOLERANCE_MS &&
+        all->ahead_ms < topics->context->wall_ms)
+        history_reset_ages(topics, topics->context->wall_ms - all->ahead_ms);
     if (all->state == SEQUENCING_JOINING)
         persist_joined(topics); /* a joiner needs no new era: live nodes know of it */
     else if (!all->is_tentative && !topics->views.is_enabled)
@@ -491,6 +499,8 @@ enum error sequencer_takeover_collect_received(struct topics *topics, uint64_t p
                                      .has_crashed = !topics->sequencers.is_open &&
                                                     topics->context->config->has_crashed,
                                      .reads = TOPIC_ENTRY_TYPES - 1};
+    if (topics->sequencers.is_open && topics->histories.count > 0)
+        response.wall_ms = topics->context->wall_ms;
     if (count > 0)
         replica_set_heads_send_collected(&topics->log, peer, message->correlation, &response, heads,
                                          count);
@@ -553,6 +563,9 @@ enum error sequencer_takeover_collected_received(struct topics *topics, uint64_t
     topics->sequencers.has_crashed_peer |= fields.has_crashed;
     if (fields.horizon_ms > topics->sequencers.horizon_ms)
         topics->sequencers.horizon_ms = fields.horizon_ms;
+    if (fields.wall_ms != 0 &&
+        fields.wall_ms + topics->sequencers.ahead_ms < topics->context->wall_ms)
+        topics->sequencers.ahead_ms = topics->context->wall_ms - fields.wall_ms;
     while (replica_set_heads_next(&body, &head, &error))
         follow_head(topics, peer, head);
     return ERROR_OK;

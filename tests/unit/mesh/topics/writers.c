@@ -86,7 +86,8 @@ void writers_restart(uint32_t node)
 static void start_with(uint32_t node, struct span file)
 {
     const struct mesh_input clocks = {.now_ns = cluster_now_ns,
-                                      .wall_ms = cluster_wall_ms + cluster_now_ns / 1000000};
+                                      .wall_ms = cluster_wall_ms + cluster_now_ns / 1000000 +
+                                                 (uint64_t)cluster_nodes[node].wall_offset_ms};
     cluster_nodes[node].config.persists_topics = true;
     cluster_nodes[node].mesh = mesh_new(&cluster_nodes[node].config);
     cr_assert(mesh_restore(cluster_nodes[node].mesh, &clocks, file));

@@ -2,6 +2,7 @@
  * retry is applied twice, and nobody waits for a log that no longer exists. The tests read the
  * topics' state only to stop at the right step of a collection. */
 #include <criterion/criterion.h>
+#include <stdio.h>
 
 #include "mesh/core.h"
 #include "mesh/topics/index/log_writers.h"
@@ -366,4 +367,35 @@ Test(sequencer_takeover, the_last_chunk_of_a_log_does_not_prolong_a_join)
     cr_assert_eq(cluster_count(S, COUNTER_topic_updates_parked), 1);
     cluster_wait_ms(SECOND);
     cr_assert_eq(code_at(T, write), ERROR_OK, "code %u after the timeout", code_at(T, write));
+}
+
+/* Idle connections time out meanwhile. */
+static void wait_and_reconnect(uint32_t ms)
+{
+    cluster_wait_ms(ms);
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        clients[node] = cluster_open(node, NULL, NULL);
+}
+
+Test(sequencer_takeover, a_joiner_whose_clock_is_ahead_expires_messages_on_time)
+{
+    enum { PATHS = 12, AGE_MS = 120 * SECOND };
+    const struct topic_rule rule = {.selector = span_text("chat/**"), .last = 9, .age_ms = AGE_MS};
+    char paths[PATHS][16];
+    cluster_say(clients[X], KIND_KEEP, 77, &topic_rule_schema, &rule, (struct span){0});
+    for (uint32_t i = 0; i < PATHS; i++) {
+        snprintf(paths[i], sizeof paths[i], "chat/%u", i);
+        publish_at(X, paths[i], "m");
+    }
+    cluster_wait_ms(AGE_MS / 2);
+    struct span file = writers_save(S);
+    writers_kill(S);
+    cluster_nodes[S].wall_offset_ms = 10 * AGE_MS;
+    writers_restart_with(S, file);
+    wait_and_reconnect(AGE_MS / 4);
+    for (uint32_t i = 0; i < PATHS; i++)
+        expect_history(paths[i], "m");
+    wait_and_reconnect(AGE_MS / 2);
+    for (uint32_t i = 0; i < PATHS; i++)
+        expect_history(paths[i], "");
 }
