@@ -61,9 +61,10 @@ def noise(name, size):
     return b"\xff" + random.Random(name).randbytes(size - 1)
 
 
-def call(node, action):
+def call(node, action, **options):
     async def run():
-        async with weft.Client(node.clients, timeout=LIMIT_S, queue_bytes=64 * MIB) as client:
+        async with weft.Client(node.clients, timeout=LIMIT_S, queue_bytes=64 * MIB,
+                               **options) as client:
             return await action(client)
     return asyncio.run(run())
 
@@ -112,6 +113,16 @@ def appended_and_removed_values(case):
     def verify(node):
         rows = call(node, lambda client: client.fetch(f"{case.name}/**"))
         check_same([row.value for row in rows], [piece * 4])
+    return verify
+
+
+def write_with_receipt(case):
+    """Every reader of the file must accept the receipt. http_idempotency.py tests its effect."""
+    call(case.site.node, lambda client: client.append(case.name, b"\xff"), retry=True)
+
+    def verify(node):
+        rows = call(node, lambda client: client.fetch(case.name))
+        check_same([row.value for row in rows], [b"\xff"])
     return verify
 
 
@@ -364,6 +375,7 @@ KINDS = {
     retained_message: True, grants: False, shared_configuration: False, subscriptions: False,
     inbox_at_level_1: True, inbox_at_level_2: True, full_inbox: False, unreleased_messages: False,
     will: False, controller_changes: False, closed_session: False, replica: True, hint: True,
+    write_with_receipt: False,
 }
 
 
