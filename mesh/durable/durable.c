@@ -127,7 +127,7 @@ static void on_name_registered(void *self, const struct handler *handler)
     if (!name_index_parse(handler_index_path(handler), &key) ||
         schema_decode(&durable_name_schema, handler_index_value(handler), &entry.name) != ERROR_OK)
         return;
-    /* A joiner pulls the shards of lost nodes for hints. They are staged until they are complete. */
+    /* A joiner pulls the shards of lost nodes for hints. They are staged until complete. */
     if (handler->shard->visibility == SHARD_LOST ||
         peers_find(durable->env.peers, entry.instance) == NULL)
         return;

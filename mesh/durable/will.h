@@ -31,7 +31,7 @@ void will_postpone(struct durable *durable, struct session_id id, uint64_t age_m
 void will_drop(struct durable *durable, struct named *named);
 
 /* Makes the clients with this name or will key reconnect, because a node that could not reach them
- * has emitted their will. They then publish their state again. Their own wills get a grace period. */
+ * has emitted their will. They then publish their state again. Their wills get a grace period. */
 void will_reported(struct durable *durable, struct span key);
 
 /* Records that the will has been answered. */

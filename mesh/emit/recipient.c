@@ -186,7 +186,7 @@ void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, s
     recipient_note_drop(emitter, recipient, DROP_QUEUE_FULL, path);
 }
 
-/* Reports a possible loss to a slice of the subscriptions that publishers' nodes do not wait for. */
+/* Reports a possible loss to a slice of the subscriptions that no publisher's node waits for. */
 static void report_absence(struct deadline *due)
 {
     struct emitter *emitter = due->owner;

@@ -107,10 +107,9 @@ struct topic_owner {
     struct session_id session;
     uint32_t topics; /* reference count */
     uint32_t slot;
-    uint32_t epoch; /* in which it was last seen on a live node */
-    bool is_gone;   /* it has ended, and its topics are to be removed */
-    bool
-        is_inherited; /* may belong to a node that this one has not reached, or lost as a minority */
+    uint32_t epoch;    /* in which it was last seen on a live node */
+    bool is_gone;      /* it has ended, and its topics are to be removed */
+    bool is_inherited; /* may belong to a node that this one never reached, or lost as a minority */
     uint64_t missing_ns; /* when the directory lost it, or its node was lost; 0: neither */
 };
 

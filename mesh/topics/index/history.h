@@ -90,8 +90,8 @@ struct history {
     uint32_t last;        /* number of messages to retain, at least 1 */
     bool authors;
     bool retains; /* messages are available to later subscribers */
-    /* The topics file has messages that a rule retained, but this process has seen no rule for them.
-     * The shared configuration may have been lost, so they stay until the path is forgotten. */
+    /* The topics file has messages that a rule retained, but no rule for them is known yet. The
+     * shared configuration may have been lost, so they stay until the path is forgotten. */
     bool awaits_rule;
 
     bool is_touched; /* with next_touched: used within history_merge_confirmed */

@@ -485,8 +485,8 @@ Test(file_survivors, an_adoption_in_the_same_epoch_of_another_host_proves_nothin
 }
 
 /* A node takes the session over and crashes with its file unchanged. The session continues from an
- * older file. When the node restarts, it pulls the directory of its former process, whose entry does
- * not prove that the running copy has all that its file has. */
+ * older file. When the node restarts, it pulls the directory of its former process, whose entry is
+ * no proof that the running copy has all that its file has. */
 Test(file_survivors, an_adoption_by_a_lost_node_proves_nothing)
 {
     cluster_nodes[1].config.copies_number = 0;

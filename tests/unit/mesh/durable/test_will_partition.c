@@ -1,4 +1,4 @@
-/* test_will_partition.c - whatever a device does during a partition, its status is right afterwards:
+/* test_will_partition.c - whatever a device does during a partition, its status ends up right:
  * as the retained value, and as the last message of every subscriber. */
 #include <stdio.h>
 #include <string.h>
@@ -106,7 +106,7 @@ Test(partitioned_wills, leave_the_true_status)
 }
 
 /* The adopter of a dead client's session is cut off during the will's grace period, so that its
- * replica adopts the session too. Wherever in that period they meet again, one must emit the will. */
+ * replica adopts the session too. Whenever they meet again, one of them must emit the will. */
 Test(partitioned_wills, are_emitted_if_two_adopters_meet)
 {
     for (unsigned i = 0; i < 12; i++) {
