@@ -7,6 +7,7 @@
  * change in it is skipped if it builds on missing entries. Nothing in it was acknowledged yet. */
 #include "mesh/durable/session_file.h"
 
+#include "mesh/durable/mark_expiry.h"
 #include "mesh/durable/named.h"
 #include "mesh/durable/shard_file.h"
 #include "mesh/durable/state_codec.h"
@@ -253,5 +254,6 @@ void session_file_restored(struct durable *durable)
         named->is_in_file = true;
         named->saved = state_codec_cursor(durable, named);
         named_set_orphan(durable, named, true, 0);
+        mark_expiry_request_sweep(durable); /* any change in the file may have added a mark */
     }
 }

@@ -26,6 +26,9 @@ void devices_start(uint32_t nodes);
 /* Starts a node again as a new instance, and waits until it is ready. */
 void devices_restart(uint32_t node, uint32_t seed);
 
+/* Returns whether a session on that node has a mark of that origin. */
+bool devices_have_mark(uint32_t node, uint64_t origin);
+
 /* Sends HELLO, and lets no time pass. */
 uint32_t devices_hello(uint32_t node, struct device device);
 

@@ -1,20 +1,7 @@
 /* test_mark_expiry.c - the marks of a departed node expire, unless a retry can still arrive. */
-#include "mesh/core.h"
-#include "mesh/durable/durable_state.h"
 #include "tests/unit/mesh/durable/devices.h"
 
 TestSuite(mark_expiry, .init = devices_begin, .fini = cluster_end);
-
-static bool has_mark(uint32_t node, uint64_t origin)
-{
-    const struct emitter *emitter = cluster_nodes[node].mesh->services->emitter;
-    for (uint32_t slot = 0; slot < sessions_used(emitter->env.sessions); slot++) {
-        struct recipient *recipient = emitter->recipients[slot];
-        if (recipient != NULL && marks_find(&recipient->inbox.marks, origin) != NULL)
-            return true;
-    }
-    return false;
-}
 
 /* Leaves a mark of node 1 in an offline session on node 0, and crashes node 1. */
 static uint64_t emit_and_crash(void)
@@ -33,10 +20,10 @@ Test(mark_expiry, a_dead_node_keeps_its_mark_until_it_is_replaced)
 {
     uint64_t origin = emit_and_crash();
     cluster_wait_ms(600000);
-    cr_assert(has_mark(0, origin));
+    cr_assert(devices_have_mark(0, origin));
     devices_restart(1, 0);
     cluster_wait_ms(40000);
-    cr_assert_not(has_mark(0, origin));
+    cr_assert_not(devices_have_mark(0, origin));
 }
 
 Test(mark_expiry, nothing_expires_while_a_member_cannot_pin)
@@ -45,7 +32,7 @@ Test(mark_expiry, nothing_expires_while_a_member_cannot_pin)
     uint64_t origin = emit_and_crash();
     devices_restart(1, 0);
     cluster_wait_ms(120000);
-    cr_assert(has_mark(0, origin));
+    cr_assert(devices_have_mark(0, origin));
 }
 
 Test(mark_expiry, a_late_retry_at_level_2_is_still_recognized)
@@ -78,5 +65,5 @@ Test(mark_expiry, a_late_retry_at_level_2_is_still_recognized)
     EXPECT_VALUES(devices_resume(0, DURABLE()), "");
     emitters_ack(publisher, (struct emit_ack){.key = 7});
     cluster_wait_ms(40000);
-    cr_assert_not(has_mark(0, origin));
+    cr_assert_not(devices_have_mark(0, origin));
 }

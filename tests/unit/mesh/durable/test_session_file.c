@@ -119,6 +119,21 @@ Test(session_file, restores_the_subscriptions_of_controllers)
     EXPECT(device, "news:=1");
 }
 
+Test(session_file, marks_that_a_later_block_added_expire)
+{
+    devices_start(1);
+    uint64_t origin = mesh_instance(cluster_nodes[0].mesh);
+    uint32_t device = devices_subscriber(0, 1);
+    save(0);
+    devices_emit(emitters_open(0), 1, "1");
+    emitters_ack(device, (struct emit_ack){.position = 1});
+    save(0);
+    restart_alone(0);
+    cr_assert(devices_have_mark(0, origin));
+    cluster_wait_ms(120000);
+    cr_assert_not(devices_have_mark(0, origin));
+}
+
 static void sync_file(void)
 {
     struct mesh *mesh = cluster_nodes[0].mesh;
