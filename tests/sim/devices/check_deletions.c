@@ -38,6 +38,7 @@ struct deletions {
     struct message_fates *messages; /* [number - 1] */
     uint32_t messages_count;
     uint64_t misled_ns; /* when a node last had a wrong wall clock that it must follow */
+    uint64_t expired_ns[DEVICES_MAX]; /* when an overdue copy of its session last ended */
     uint64_t hints_dropped[INCIDENTS_NODES_MAX]; /* the counter at the node's last step */
     uint64_t counted_ns[INCIDENTS_NODES_MAX];    /* when it last rose */
 };
@@ -335,6 +336,8 @@ static void on_deleted(struct fleet *fleet, const struct inventory_holding *hold
     struct fate *fate = fate_of(fleet, item);
     char text[DESCRIPTION_BYTES];
     trace(fleet, holding, "deletes");
+    if (holding->is_overdue && item.number == 0)
+        fleet->deletions->expired_ns[item.device] = fleet->world->now_ns;
     if (holding->is_clean && is_of_discarded_member(fleet, holding)) /* its replicas follow */
         *fate = (struct fate){.gone_ns = UINT64_MAX, .loss.waiver = WAIVER_MEMBER_LEFT};
     if (fate->gone_ns == UINT64_MAX || !is_owed(fleet, item) ||
@@ -415,6 +418,10 @@ static struct loss loss_of_route(const struct fleet *fleet, const struct invento
         (device->forfeited_ns >= entry->sent_ns ||
          inventory_has_other_session(fleet->deletions->inventory, item.device)))
         return (struct loss){.waiver = WAIVER_FORFEITED};
+    /* As in on_deleted(): the copy that would have stored it has expired before it arrived. */
+    if (fleet->deletions->expired_ns[item.device] > fleet->incidents.period_ns &&
+        has_used_namesake(fleet, device))
+        return (struct loss){.defect = DEFECT_NAMESAKE};
     return (struct loss){.defect = defect_of(fleet, item)};
 }
 
