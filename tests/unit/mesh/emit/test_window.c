@@ -37,7 +37,7 @@ Test(window, the_inbox_sends_within_the_window_and_drops_beyond_its_limit)
     emitters_ack(reader, (struct emit_ack){.position = 3}); /* not sent yet */
     emitters_ack(reader, (struct emit_ack){.position = UINT64_MAX, .more = 9});
     emitters_ack(reader, (struct emit_ack){.position = 2});
-    EXPECT(reader, "ok a=3/1@3");
+    EXPECT(reader, "ok a-1 a=3/1@3"); /* MISSED reports the dropped message */
     emitters_ack(reader, (struct emit_ack){.position = 1, .more = 2});
     EXPECT(reader, "a=4/1@4");
     cr_assert_eq(cluster_count(1, COUNTER_inbox_messages), 1);
