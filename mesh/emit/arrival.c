@@ -253,6 +253,10 @@ static enum error deliver_addressed(struct arrival *arrival, struct recipient *r
         return deliver(arrival, recipient, target->delivery, NULL);
     if (target->group != 0)
         return ERROR_UNHANDLED;
+    if (arrival->fields->is_retained && !arrival->is_recorded) {
+        arrival->is_recorded = true;
+        last_retained_record(arrival->emitter, arrival->fields, arrival->value, false);
+    }
     int level = find_level(arrival, recipient);
     /* An adopted copy can be older than a subscription that the sender knows from the lost host's
      * listing. A merge will bring that subscription, but not the messages that were dropped. */
@@ -468,6 +472,8 @@ static void collect_listed(const struct arrival *arrival, const struct local_sel
         uint8_t level = emit_lower_level(arrival->level, subscription->level);
         if (subscription->skip_own && session_id_equal(recipient->session->id, arrival->sender))
             continue;
+        if (arrival->is_stored && last_retained_covers(emitter, arrival->receipt, subscription))
+            continue;
         if (subscription->is_addressed && arrival->level > 0) { /* (A2) */
             if ((level > 0 && subscription->raised_until <= emitter->barrier.passed) ||
                 is_addressed_to(arrival, recipient))
@@ -545,11 +551,13 @@ static void deliver_broadcast(struct emitter *emitter, struct broadcast *broadca
 
 static void begin_broadcast(struct arrival *arrival, struct recipient *served)
 {
-    const struct broadcast broadcast = {.deliver = deliver_broadcast,
-                                        .message = emit_message_hold(hold_message(arrival)),
-                                        .sender = arrival->sender,
-                                        .is_stored = arrival->is_stored,
-                                        .is_uncharged = true};
+    struct broadcast broadcast = {.deliver = deliver_broadcast,
+                                  .message = emit_message_hold(hold_message(arrival)),
+                                  .sender = arrival->sender,
+                                  .is_stored = arrival->is_stored,
+                                  .is_uncharged = true};
+    if (arrival->is_stored)
+        broadcast.receipt = *arrival->receipt;
     broadcasts_add(arrival->emitter, broadcast, arrival->matches, served);
 }
 
@@ -563,6 +571,8 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
         return deliver_to_newer(arrival);
     if (is_expired(arrival))
         return 0;
+    if (arrival->fields->is_retained && !arrival->is_stored)
+        last_retained_record(emitter, arrival->fields, arrival->value, true);
     emitter->stamp++;
     for (const struct selector_node *node = arrival->matches; node != NULL;
          node = node->trie.next) {
@@ -572,7 +582,8 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
             is_broadcast = true;
         else
             collect_listed(arrival, node->local, &matches);
-        if (node->local->batches == NULL)
+        if (node->local->batches == NULL ||
+            (arrival->is_stored && node->local->last_barrier <= arrival->receipt->barrier))
             continue;
         /* A batch must suit all followers, and they were only checked for read_topic. */
         if (arrival->value.bytes > TOPIC_VALUE_BYTES_MAX || emit_is_reserved(arrival->fields->path))
@@ -591,7 +602,7 @@ uint32_t arrival_deliver_node(struct arrival *arrival)
 
 /* -- changes of topics -- */
 
-/* Delivers a retained value whose message did not reach this node. */
+/* Delivers a retained value to the subscriptions that may have missed its message. */
 static void deliver_missed(struct emitter *emitter, const struct retained_value *value)
 {
     const struct emit_delivery fields = {.path = value->path,
@@ -600,9 +611,11 @@ static void deliver_missed(struct emitter *emitter, const struct retained_value 
                                          .principal = value->principal,
                                          .ttl_ms = value->ttl_ms,
                                          .is_retained = true};
+    const struct retained_receipt receipt = last_retained_match(emitter, value);
     struct arrival arrival = {.emitter = emitter,
                               .fields = &fields,
                               .value = value->value,
+                              .receipt = &receipt,
                               .is_stored = true,
                               .matches = interest_index_match(&emitter->index, value->path)};
     (void)arrival_deliver_node(&arrival);
@@ -640,6 +653,8 @@ void arrival_deliver_change(struct emitter *emitter, const struct topic_change *
             collect_all(emitter, &node->local->following, &matches);
         }
     }
+    if (matches != NULL)
+        last_retained_forget(emitter, change->path);
     for (; matches != NULL; matches = matches->next) {
         broadcasts_catch_up(emitter, matches);
         if (!recipient_is_listening(matches) ||

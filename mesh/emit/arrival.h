@@ -3,7 +3,7 @@
 #ifndef WEFT_MESH_EMIT_ARRIVAL_H
 #define WEFT_MESH_EMIT_ARRIVAL_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/last_retained.h"
 #include "mesh/topics/retained_values.h"
 
 struct arrival {
@@ -14,6 +14,8 @@ struct arrival {
     uint8_t level;
     bool is_stored;    /* it is the path's value here, so a replay has nothing older */
     bool is_uncharged; /* `message` exists, but no limit will count it once it is held back */
+    bool is_recorded;  /* in last_retained.h, for its targets */
+    const struct retained_receipt *receipt; /* with is_stored */
     uint64_t expires_ns;
     struct session_id sender;            /* for skip_own; none if it is on another node */
     uint64_t origin, seq;                /* compared with the marks; seq 0: it comes only once */

@@ -5,6 +5,7 @@
 #include "mesh/emit/recipient.h"
 #include "mesh/emit/retained.h"
 #include "mesh/emit/routing_pause.h"
+#include "mesh/service_base/lost_nodes.h"
 #include "mesh/topics/retained_values.h"
 #include "mesh/topics/topics.h"
 #include "proto/log.h"
@@ -90,6 +91,10 @@ static bool advance_barrier(struct emitter *emitter)
         emitter->barrier.incomplete = emitter->barrier.started;
     else
         emitter->barrier.complete = emitter->barrier.started;
+    uint64_t now_ns = emit_now_ns(emitter), span_ns = RETAINED_CATCH_UP_MS * MS_NS;
+    if (!lost_nodes_any_since(&emitter->env, 0, now_ns > span_ns ? now_ns - span_ns : 0) &&
+        emitter->barrier.complete == emitter->barrier.started)
+        emitter->barrier.whole = emitter->barrier.started;
     if (emit_now_ns(emitter) < emitter->retained.retry_until_ns)
         emitter->retained.barrier_at_retry = emitter->barrier.started;
     return true;

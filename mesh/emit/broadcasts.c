@@ -36,7 +36,8 @@ static void serve_subscription(struct emitter *emitter, struct broadcast *broadc
 {
     struct recipient *recipient = subscription->recipient;
     if (recipient->broadcast >= broadcast->number ||
-        (subscription->skip_own && session_id_equal(recipient->session->id, broadcast->sender)))
+        (subscription->skip_own && session_id_equal(recipient->session->id, broadcast->sender)) ||
+        (broadcast->is_stored && last_retained_covers(emitter, &broadcast->receipt, subscription)))
         return;
     recipient->broadcast = broadcast->number;
     broadcast->deliver(emitter, broadcast, recipient);

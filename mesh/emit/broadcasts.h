@@ -7,17 +7,18 @@
 #ifndef WEFT_MESH_EMIT_BROADCASTS_H
 #define WEFT_MESH_EMIT_BROADCASTS_H
 
-#include "mesh/emit/state.h"
+#include "mesh/emit/last_retained.h"
 
 struct broadcast {
     struct list_node link;
     uint64_t number;
     void (*deliver)(struct emitter *emitter, struct broadcast *broadcast,
                     struct recipient *recipient);
-    struct emit_message *message;  /* holds a reference */
-    struct shared_message *shared; /* likewise; NULL until `deliver` needs it */
-    struct session_id sender;      /* as in struct arrival */
-    bool is_stored, is_uncharged;  /* likewise */
+    struct emit_message *message;    /* holds a reference */
+    struct shared_message *shared;   /* likewise; NULL until `deliver` needs it */
+    struct session_id sender;        /* as in struct arrival */
+    bool is_stored, is_uncharged;    /* likewise */
+    struct retained_receipt receipt; /* likewise */
     uint32_t selectors_count;
     uint64_t *selectors; /* the ids of the large ones that matched */
 };

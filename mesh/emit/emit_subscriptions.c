@@ -344,6 +344,8 @@ static bool subscribe(struct emitter *emitter, struct session *session,
         if (fields->group.bytes == 0 && fields->delivery == 0)
             downgrades_add(emitter, recipient, fields->selector, former_level);
         reply.barrier = barrier_request(emitter);
+        if (is_new || fields->delivery != former_level)
+            subscription->selector->last_barrier = subscription->first_barrier = reply.barrier;
         /* A durable session's subscription that is restored before its replay has ended is still
          * new: it may have missed a retained message whose write was lost with its node. */
         if (is_new && (!reply.is_silent || (replays && session->is_durable))) {

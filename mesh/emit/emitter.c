@@ -6,6 +6,7 @@
 #include "mesh/emit/emit_subscriptions.h"
 #include "mesh/emit/following.h"
 #include "mesh/emit/hints.h"
+#include "mesh/emit/last_retained.h"
 #include "mesh/emit/link_receiver.h"
 #include "mesh/emit/lost_hosts.h"
 #include "mesh/emit/publish.h"
@@ -121,6 +122,7 @@ struct emitter *emitter_new(const struct service_env *env)
     hints_init(emitter);
     lost_hosts_init(emitter, review_lost_hosts);
     retained_init(emitter);
+    last_retained_init(emitter);
     emitter->recipients = memory_new(memory, MEMORY_TABLES, recipients_bytes(emitter));
     emitter->peers = memory_new(memory, MEMORY_TABLES, peers_bytes(emitter));
     emitter->scratch = memory_new(memory, MEMORY_TABLES, EMIT_SCRATCH_BYTES);
@@ -164,6 +166,7 @@ static void clear_tables(struct emitter *emitter)
     }
     emit_subscriptions_clear(emitter);
     retained_clear(emitter);
+    last_retained_clear(emitter);
     window_clear(emitter);
     interest_index_clear(&emitter->index);
 }

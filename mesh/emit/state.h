@@ -61,6 +61,7 @@ struct local_selector {
     bool is_registered;         /* the directory has the node interest */
     struct list_node lingering; /* registered without need, until withdraw_ns */
     uint64_t withdraw_ns;
+    uint64_t last_barrier; /* the highest first_barrier of its subscriptions */
     uint16_t bytes;
     uint8_t text[];
 };
@@ -74,6 +75,7 @@ struct emit_subscription {
     uint64_t id; /* interest_index_id of group and selector */
     uint64_t tag;
     uint64_t stamp;         /* of its last SUBSCRIBE; see cancellations.h */
+    uint64_t first_barrier; /* the first one that found it on this node, at its level */
     uint64_t raised_until;  /* it had level 0, which peers may assume until this barrier passes */
     uint64_t unknown_until; /* peers may lack it until this barrier passes */
     uint32_t number;
@@ -468,9 +470,10 @@ struct emitter {
         uint64_t started, passed, wanted; /* numbers of barriers */
         uint64_t head, write_number;      /* of this node when the current one started */
         uint64_t started_ns;
-        bool is_partial;                          /* the current one has skipped a member */
-        uint64_t incomplete;                      /* the last one that did, or timed out */
-        uint64_t complete;                        /* the last one that did neither */
+        bool is_partial;     /* the current one has skipped a member */
+        uint64_t incomplete; /* the last one that did, or timed out */
+        uint64_t complete;   /* the last one that did neither */
+        uint64_t whole;      /* the last complete one, while no node was absent or catching up */
         struct list awaited, lagging, requesting; /* peers */
     } barrier;
 
@@ -487,6 +490,12 @@ struct emitter {
         uint64_t retry_until_ns;     /* a retry may store an abandoned write until then */
         uint64_t barrier_at_retry;   /* the latest barrier in which some node expected that */
     } retained;
+
+    struct {
+        struct last_retained *ring; /* NULL: none has arrived yet */
+        struct hashmap by_path;
+        uint32_t next;
+    } last_retained;
 
     struct {
         struct list ready, blocked, late;

@@ -383,6 +383,7 @@ struct topics {
     struct {
         struct skipped_value at[SKIPPED_VALUES_MAX]; /* a ring */
         uint32_t next, count;
+        uint32_t missed; /* the newest ones, which delivery_report_missed has yet to pass on */
     } skipped;
     bool is_observed;      /* some session has a subscription to emitted messages */
     bool is_catching_up;   /* the entries being merged were written while this node was cut off */

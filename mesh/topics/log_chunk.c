@@ -1,6 +1,7 @@
 /* log_chunk.c - a chunk never ends between an entry and a receipt of the same position. */
 #include "mesh/topics/log_chunk.h"
 
+#include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
 #include "mesh/topics/index/receipts.h"
@@ -173,6 +174,7 @@ enum error log_chunk_merge(struct topics *topics, struct log_writer *log_writer,
         topics->is_catching_up = log_writers_is_catching_up(topics, log_writer, true);
         error = topic_merge_entry(topics, log_writer, &entry);
         topics->is_catching_up = false;
+        delivery_report_missed(topics);
         if (error != ERROR_OK)
             return error;
         *last = entry.position;

@@ -31,24 +31,10 @@ static bool is_current(const struct topics *topics, const struct topic *topic)
 
 void retained_values_note_absence(struct topics *topics, uint64_t peer)
 {
-    /* Values that were in transit arrive when the network heals. The report follows only after
-     * this node has refuted its death and the links are up again, which takes seconds. */
-    enum { EARLY_MS = 10000 };
-    uint64_t now_ns = topics->own.returned_ns = topics->context->now_ns;
+    topics->own.returned_ns = topics->context->now_ns;
     writes_link_up(topics, peer); /* it has dropped what came from a dead member */
-    for (; topics->skipped.count > 0; topics->skipped.count--) {
-        uint32_t at = (topics->skipped.next - topics->skipped.count) % SKIPPED_VALUES_MAX;
-        const struct skipped_value *skipped = &topics->skipped.at[at];
-        const struct topic *topic = slots_get(&topics->tree.slots, skipped->slot);
-        if (now_ns - skipped->merged_ns > EARLY_MS * MS_NS || topic == NULL ||
-            topic->key != skipped->key || topic->position != skipped->position ||
-            topic->type != TOPIC_ENTRY_SET || !topic->is_emitted || !is_current(topics, topic))
-            continue;
-        const struct retained_value value = delivery_retained_value(topics, topic);
-        topics->observer.changed(
-            topics->observer.self,
-            &(struct topic_change){.path = value.path, .retained = &value, .is_missed = true});
-    }
+    topics->skipped.missed = topics->skipped.count;
+    delivery_report_missed(topics);
 }
 
 bool retained_values_is_subscribed(struct topics *topics, const struct session *session,

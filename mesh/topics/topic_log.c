@@ -9,6 +9,7 @@
 #include "mesh/topics/topic_log.h"
 
 #include "mesh/replication/replica_set.h"
+#include "mesh/topics/delivery/delivery.h"
 #include "mesh/topics/full_snapshot.h"
 #include "mesh/topics/index/eras.h"
 #include "mesh/topics/index/log_writers.h"
@@ -126,6 +127,7 @@ enum error topic_log_entries_received(struct topics *topics, uint64_t peer,
     /* An entry takes a microsecond, and several in a large tree. */
     outbox_charge(topics->context->outbox, (uint32_t)(entries.last - entries.first) * 10);
     topics->is_catching_up = false;
+    delivery_report_missed(topics);
     return ERROR_OK;
 }
 

@@ -4,6 +4,9 @@
 
 #include "mesh/queue/conflation.h"
 
+/* For this long after a node's return, the values that are pulled count as missed. */
+enum { RETAINED_CATCH_UP_MS = 30000 };
+
 /* A topic's value, with the options of the EMIT that stored it. */
 struct retained_value {
     struct span path, value, headers, principal;

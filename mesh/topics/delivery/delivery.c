@@ -367,6 +367,31 @@ static void note_skipped(struct topics *topics, const struct topic *topic)
     topics->skipped.count += topics->skipped.count < SKIPPED_VALUES_MAX;
 }
 
+void delivery_report_missed(struct topics *topics)
+{
+    /* Values that were in transit arrive when the network heals. The report follows only after
+     * this node has refuted its death and the links are up again, which takes seconds. */
+    enum { EARLY_MS = 10000 };
+    uint32_t end = topics->skipped.next, missed = topics->skipped.missed;
+    topics->skipped.next -= missed;
+    topics->skipped.count -= missed;
+    topics->skipped.missed = 0;
+    for (uint32_t at = end - missed; at != end; at++) {
+        const struct skipped_value *skipped = &topics->skipped.at[at % SKIPPED_VALUES_MAX];
+        const struct topic *topic = slots_get(&topics->tree.slots, skipped->slot);
+        uint64_t now_ns = topics->context->now_ns;
+        if (now_ns - skipped->merged_ns > EARLY_MS * MS_NS || topic == NULL ||
+            topic->key != skipped->key || topic->position != skipped->position ||
+            topic->type != TOPIC_ENTRY_SET || !topic->is_emitted ||
+            (expiry_index_has(topic) && topic->expires_ns <= now_ns))
+            continue;
+        const struct retained_value value = delivery_retained_value(topics, topic);
+        topics->observer.changed(
+            topics->observer.self,
+            &(struct topic_change){.path = value.path, .retained = &value, .is_missed = true});
+    }
+}
+
 /* Passes an UPDATE on to the subscriptions to emitted messages. They cannot catch up or be
  * unsubscribed, so a half-full queue drops what it would otherwise defer or end. */
 static void notify_observer(struct topics *topics, const struct topic_message *message)
@@ -380,10 +405,17 @@ static void notify_observer(struct topics *topics, const struct topic_message *m
     struct retained_value retained;
     if (whole->outgoing.kind != KIND_UPDATE)
         return;
+    if (whole->value.is_emitted && topics->is_catching_up) {
+        /* A subscriber may have later messages already, so only a path's last value is passed. */
+        note_skipped(topics, whole->topic);
+        if (++topics->skipped.missed == SKIPPED_VALUES_MAX)
+            delivery_report_missed(topics);
+        return;
+    }
     if (whole->value.is_emitted) {
         retained = delivery_retained_value(topics, whole->topic);
         change.retained = &retained;
-        change.is_missed = topics->is_catching_up || is_adopted_from_returned(topics, whole->topic);
+        change.is_missed = is_adopted_from_returned(topics, whole->topic);
         if (!change.is_missed)
             note_skipped(topics, whole->topic);
     } else if (whole->history != NULL || whole->update.policy == TOPIC_POLICY_UNSUBSCRIBE) {

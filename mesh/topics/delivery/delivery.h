@@ -54,6 +54,9 @@ static inline bool delivery_has_receivers(const struct topics *topics)
     return topics->subscriptions.count > 0 || topics->is_observed;
 }
 
+/* Passes the retained values in skipped.missed to the observer, if they are still current. */
+void delivery_report_missed(struct topics *topics);
+
 /* Returns a topic's value as subscribers have received it, with the options of its EMIT. */
 struct retained_value delivery_retained_value(const struct topics *topics,
                                               const struct topic *topic);

@@ -57,7 +57,7 @@ struct log_writer *log_writers_learn(struct topics *topics, const struct log_hea
 bool log_writers_is_catching_up(const struct topics *topics, const struct log_writer *log_writer,
                                 bool is_pulled)
 {
-    enum { PULLED_MS = 30000, PUSHED_MS = 2000 };
+    enum { PULLED_MS = RETAINED_CATCH_UP_MS, PUSHED_MS = 2000 };
     uint64_t own_ns = topics->own.returned_ns;
     uint64_t returned_ns = log_writer->returned_ns > own_ns ? log_writer->returned_ns : own_ns;
     return returned_ns != 0 && returned_ns >= log_writer->pushed_ns &&

@@ -1,0 +1,162 @@
+/* test_durable_retained.c - when a node returns from a freeze or a partition, every subscriber ends
+ * with the last retained message, and receives none twice or after a later one. */
+#include <stdlib.h>
+
+#include "tests/unit/mesh/durable/devices.h"
+
+TestSuite(returns, .fini = cluster_end);
+
+enum { PUBLISHER, NEARBY, ABSENT };
+enum { LAST = 6, CROWD = 10 };
+
+struct story {
+    bool is_freeze;   /* otherwise a partition */
+    bool is_absent;   /* the subscribers are on the node that is away */
+    bool is_durable;  /* their sessions are */
+    bool is_late;     /* they subscribe while it is away */
+    bool is_crowd;    /* there are enough of them for batches, or for slices if they are durable */
+    uint8_t level;    /* of the subscriptions */
+    uint8_t delivery; /* of the messages */
+};
+
+static void subscribe_all(const struct story *story, const uint32_t *subscribers, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        SUBSCRIBE(subscribers[i], "valve/+", .delivery = story->level);
+        if (story->is_crowd && story->is_durable)
+            SUBSCRIBE(subscribers[i], "other", .delivery = story->level);
+    }
+}
+
+static void emit_numbers(const struct story *story, uint32_t publisher, int first, int last)
+{
+    for (int number = first; number <= last; number++) {
+        const char value[] = {(char)('0' + number), '\0'};
+        EMIT(publisher, "valve/a", value, .delivery = story->delivery, .retain = true,
+             .key = story->delivery == 2 ? (uint64_t)number : 0);
+        cluster_wait_ms(300);
+    }
+}
+
+static void check_received(unsigned index, const struct story *story, uint32_t subscriber)
+{
+    const char *values = devices_values(subscriber);
+    char *end;
+    long last = 0, received = 0;
+    for (const char *at = values; *at != '\0'; at = end, received++) {
+        long number = strtol(at, &end, 10);
+        cr_assert_gt(number, last, "story %u: %s", index, values);
+        last = number;
+    }
+    cr_assert_eq(last, LAST, "story %u: %s", index, values);
+    bool is_kept = story->is_durable && story->level > 0 && story->delivery > 0 && !story->is_late;
+    /* Missed values are conflated, because a live message can overtake them. */
+    cr_assert_eq(received, is_kept || !story->is_absent ? LAST : 1, "story %u: %s", index, values);
+}
+
+static void run_story(unsigned index, const struct story *story)
+{
+    uint32_t subscribers[CROWD], count = story->is_crowd ? CROWD : 1;
+    uint32_t node = story->is_absent ? ABSENT : NEARBY;
+    devices_begin();
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++)
+        cluster_nodes[i].config.sessions_max = 4 * CROWD;
+    if (story->is_crowd)
+        cluster_nodes[node].config.emit_slice = 2;
+    devices_start(3);
+    uint32_t publisher = emitters_open(PUBLISHER);
+    for (uint32_t i = 0; i < count; i++) {
+        const char name[] = {(char)('a' + i), '\0'};
+        subscribers[i] =
+            story->is_durable ? devices_open(node, DURABLE(.name = name)) : emitters_open(node);
+    }
+    /* Only a node with a subscription learns that it was considered dead. */
+    SUBSCRIBE(emitters_open(node), "other", .delivery = 0);
+    if (!story->is_late)
+        subscribe_all(story, subscribers, count);
+    cluster_wait_ms(1000);
+    if (story->is_freeze)
+        cluster_stop(ABSENT);
+    else
+        cluster_cut_off(ABSENT);
+    cluster_wait_ms(15000);
+    if (story->is_late)
+        subscribe_all(story, subscribers, count);
+    emit_numbers(story, publisher, 1, LAST);
+    if (story->is_freeze)
+        cluster_go_on(ABSENT, true);
+    else
+        cluster_heal(ABSENT);
+    cluster_wait_ms(15000);
+    for (uint32_t i = 0; i < count; i++)
+        check_received(index, story, subscribers[i]);
+    cluster_end();
+}
+
+static void run_stories(bool is_freeze)
+{
+    for (unsigned i = 0; i < 64; i++) {
+        const struct story story = {.is_freeze = is_freeze,
+                                    .is_absent = (i & 1) != 0,
+                                    .is_durable = (i & 2) != 0,
+                                    .is_late = (i & 4) != 0,
+                                    .is_crowd = (i & 8) != 0,
+                                    .level = (i & 16) != 0 ? 2 : 0,
+                                    .delivery = (i & 32) != 0 ? 2 : 0};
+        if (!(is_freeze && story.is_absent && story.is_late))
+            run_story(i, &story);
+    }
+}
+
+Test(returns, a_freeze_repeats_no_retained_message)
+{
+    run_stories(true);
+}
+
+Test(returns, a_partition_repeats_no_retained_message)
+{
+    run_stories(false);
+}
+
+/* The value equals the last message that has arrived for its path, but that one is from before the
+ * subscription, whose replay had another value. */
+Test(returns, a_value_is_not_mistaken_for_an_equal_message_of_an_earlier_subscription)
+{
+    devices_begin();
+    devices_start(3);
+    uint32_t publisher = emitters_open(PUBLISHER), subscriber = emitters_open(ABSENT);
+    SUBSCRIBE(subscriber, "valve", .delivery = 0);
+    EMIT(publisher, "valve", "on", .retain = true);
+    cluster_wait_ms(100);
+    emitters_request(subscriber, KIND_UNSUBSCRIBE,
+                     (struct subscription){.selector = span_text("valve")});
+    cluster_wait_ms(60000);
+    EXPECT_VALUES(subscriber, "on");
+    EMIT(publisher, "valve", "off", .retain = true);
+    cluster_wait_ms(100);
+    SUBSCRIBE(subscriber, "valve", .delivery = 0);
+    cluster_cut_off(ABSENT);
+    cluster_wait_ms(15000);
+    EMIT(publisher, "valve", "on", .retain = true);
+    cluster_heal(ABSENT);
+    cluster_wait_ms(15000);
+    EXPECT_VALUES(subscriber, "off on");
+}
+
+Test(returns, a_value_is_not_mistaken_for_an_equal_message_that_a_set_has_replaced)
+{
+    devices_begin();
+    devices_start(3);
+    uint32_t publisher = emitters_open(PUBLISHER), subscriber = emitters_open(ABSENT);
+    SUBSCRIBE(subscriber, "valve", .delivery = 0);
+    EMIT(publisher, "valve", "on", .retain = true);
+    cluster_wait_ms(100);
+    cr_assert_eq(pubsub_set(publisher, "valve", "off").code, ERROR_OK);
+    cluster_wait_ms(100);
+    cluster_cut_off(ABSENT);
+    cluster_wait_ms(15000);
+    EMIT(publisher, "valve", "on", .retain = true);
+    cluster_heal(ABSENT);
+    cluster_wait_ms(15000);
+    EXPECT(subscriber, "valve=on+retained valve:=off valve=on+retained");
+}
