@@ -92,6 +92,11 @@ static void on_tombstone(struct durable *durable, struct session_id id)
         (void)tombstones_enforce(&durable->env, session);
 }
 
+static void on_missed(void *owner, struct session *session)
+{
+    will_force_reconnect(owner, session, "other nodes considered this one lost; connect again");
+}
+
 static bool may_lack_logins(const void *owner)
 {
     return durable_holds_input(owner);
@@ -202,6 +207,7 @@ struct durable *durable_new(const struct service_env *env, struct emitter *emitt
     emitter->owner = durable;
     emitter->on_changed = on_changed;
     emitter->on_finished = on_finished;
+    emitter->on_missed = on_missed;
     emitter->may_lack_logins = may_lack_logins;
     emitter->on_name_registered = on_name_registered;
     durable->by_slot = memory_new(memory, MEMORY_TABLES, by_slot_bytes(durable));

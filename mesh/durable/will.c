@@ -77,19 +77,22 @@ static void report_to_absent(struct durable *durable, const struct named *named)
     }
 }
 
-void will_reported(struct durable *durable, struct span key)
+void will_force_reconnect(struct durable *durable, struct session *session, const char *why)
 {
     struct context *context = durable->env.context;
+    struct named *named = session == NULL ? NULL : durable->by_slot[session->slot];
+    if (named == NULL || named->host.life != HOST_CONNECTED)
+        return;
+    named->host.grace_ns = context->now_ns + context->config->will_grace_ms * MS_NS;
+    sessions_close(durable->env.sessions, session, CLOSE_REASON_CONNECTION_LOST, span_text(why));
+}
+
+void will_reported(struct durable *durable, struct span key)
+{
     for (const struct handler *at = directory_first_name(durable->env.directory, key); at != NULL;
-         at = handler_index_next_name(at)) {
-        struct session *session = sessions_find(durable->env.sessions, at->session);
-        struct named *named = session == NULL ? NULL : durable->by_slot[session->slot];
-        if (named == NULL || named->host.life != HOST_CONNECTED)
-            continue;
-        named->host.grace_ns = context->now_ns + context->config->will_grace_ms * MS_NS;
-        sessions_close(durable->env.sessions, session, CLOSE_REASON_CONNECTION_LOST,
-                       span_text("other nodes have emitted this client's will; connect again"));
-    }
+         at = handler_index_next_name(at))
+        will_force_reconnect(durable, sessions_find(durable->env.sessions, at->session),
+                             "other nodes have emitted this client's will; connect again");
 }
 
 void will_finished(struct durable *durable, struct named *named)

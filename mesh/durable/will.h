@@ -30,6 +30,9 @@ void will_postpone(struct durable *durable, struct session_id id, uint64_t age_m
 /* Discards a will that was not emitted yet. */
 void will_drop(struct durable *durable, struct named *named);
 
+/* Ends the connection of a session (NULL: none), and gives its will the grace period. */
+void will_force_reconnect(struct durable *durable, struct session *session, const char *why);
+
 /* Makes the clients with this name or will key reconnect, because a node that could not reach them
  * has emitted their will. They then publish their state again. Their wills get a grace period. */
 void will_reported(struct durable *durable, struct span key);

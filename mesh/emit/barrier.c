@@ -209,7 +209,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     if (fields.was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
     if (fields.was_dead || fields.was_absent) {
-        recipient_note_absence(emitter);
+        recipient_note_absence(emitter, peer);
         topics_death_reported(emitter->env.topics, peer->instance);
         return ERROR_OK;
     }

@@ -35,6 +35,7 @@ enum {
     STALLED_MS = 1000,       /* a client that acknowledges nothing for this long may never do so */
     SHARED_AT_ONCE = 2048,   /* entries that recipient_share_backlog visits */
     ABSENCE_MS = 1000,       /* the members that return within this time cause one report */
+    REPORTS_MS = 10000,      /* and those within this time tell which side was absent */
     REPORTED_AT_ONCE = 1024, /* subscriptions */
 };
 
@@ -192,19 +193,35 @@ static void report_absence(struct deadline *due)
     struct emitter *emitter = due->owner;
     for (uint32_t i = 0; i < REPORTED_AT_ONCE; i++) {
         const struct emit_subscription *subscription =
-            slots_next(&emitter->subscriptions.slots, &emitter->absence_cursor);
+            slots_next(&emitter->subscriptions.slots, &emitter->absence.cursor);
         if (subscription == NULL)
             return;
-        if (subscription->level > 0 && !subscription->recipient->session->is_durable)
-            recipient_report_missed(emitter, subscription->recipient,
-                                    emit_selector_text(subscription->selector), true);
+        struct recipient *recipient = subscription->recipient;
+        if (subscription->level == 0 || recipient->session->is_durable)
+            continue;
+        recipient_report_missed(emitter, recipient, emit_selector_text(subscription->selector),
+                                true);
+        if (recipient->session->transport == MESH_TRANSPORT_MQTT &&
+            recipient->number <= emitter->absence.recipients)
+            emitter->on_missed(emitter->owner, recipient->session);
     }
     emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, 1);
 }
 
-void recipient_note_absence(struct emitter *emitter)
+void recipient_note_absence(struct emitter *emitter, struct emit_peer *reporter)
 {
-    emitter->absence_cursor = 0;
+    uint32_t reports = 0;
+    reporter->reported_ns = emit_now_ns(emitter);
+    for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
+        const struct emit_peer *peer = &emitter->peers[slot];
+        reports += peer->instance != 0 && peer->reported_ns != 0 &&
+                   reporter->reported_ns - peer->reported_ns < REPORTS_MS * MS_NS;
+    }
+    /* A node that was cut off reports all others. If their clients had to reconnect too, one
+     * failed link would disconnect the whole fleet. */
+    if (2 * reports >= emitter->env.peers->count)
+        emitter->absence.recipients = emitter->recipients_made;
+    emitter->absence.cursor = 0;
     emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, ABSENCE_MS);
 }
 

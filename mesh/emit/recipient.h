@@ -96,8 +96,9 @@ void recipient_report_missed(struct emitter *emitter, struct recipient *recipien
                              bool is_selector);
 
 /* Records that a member has considered this node dead, and may have acknowledged messages without
- * it. The subscriptions of level 1 and 2 of ordinary sessions then receive MISSED. */
-void recipient_note_absence(struct emitter *emitter);
+ * it. The subscriptions of level 1 and 2 of ordinary sessions then receive MISSED. MQTT has
+ * no such message, so its clients must reconnect, if at least half of the nodes have reported. */
+void recipient_note_absence(struct emitter *emitter, struct emit_peer *reporter);
 
 /* Counts and reports a dropped level 0 message. */
 void recipient_note_loss(struct emitter *emitter, struct recipient *recipient, struct span path);

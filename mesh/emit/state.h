@@ -305,6 +305,7 @@ struct emit_peer {
     struct emit_peer *next; /* .. as have these: see emitter->selected */
     uint64_t congested_ns;  /* since when its link is congested; 0: it is not */
     uint64_t returned_ns;   /* when it came back from being declared dead; 0: never */
+    uint64_t reported_ns;   /* when it reported that it had declared this node dead; 0: never */
 
     struct {
         struct list transfers;
@@ -380,8 +381,10 @@ struct emitter {
     void (*on_finished)(void *owner, uint64_t token, enum error code);
     /* Reports bits of enum recipient_change, and may raise the recipient's ticket. */
     void (*on_changed)(void *owner, struct recipient *recipient, unsigned change);
-    /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */
     bool (*may_lack_logins)(const void *owner); /* after a stall, until peers have answered */
+    /* Reports a session that may have missed acknowledged messages, and cannot receive MISSED. */
+    void (*on_missed)(void *owner, struct session *session);
+    /* Reports a directory entry of OWNERSHIP_KIND_NAME; may be NULL. */
     void (*on_name_registered)(void *owner, const struct handler *handler);
     /* Adds a target to a hint queue, and returns the ticket that covers it; 0 without memory. */
     uint64_t (*on_hint_added)(void *owner, struct target *target, struct emit_message *address,
@@ -510,7 +513,12 @@ struct emitter {
         uint32_t selector; /* the index of the one that the oldest has reached .. */
         uint32_t left;     /* .. and its subscriptions to visit; 0: it has not begun */
     } broadcasts;
-    uint32_t absence_cursor; /* the next subscription for EMIT_TIMER_ABSENCE */
+
+    struct {
+        uint32_t cursor; /* the next subscription for EMIT_TIMER_ABSENCE */
+        uint64_t
+            recipients; /* recipients_made when this node was last found to be the absent one */
+    } absence;
 };
 
 static inline void emit_note_refusal(const struct emitter *emitter, const struct session *session,

@@ -60,3 +60,48 @@ Test(missed, is_reported_for_each_loss)
                                   .subscriber = (enum subscriber)(i / 2 / OBSTACLES),
                                   .level = (uint8_t)(1 + i % 2)});
 }
+
+static void run_mqtt_story(enum obstacle obstacle)
+{
+    devices_begin();
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.will_grace_ms = 30000; /* it outlasts the absence */
+    devices_start(3);
+    uint32_t witness = devices_witness(0);
+    cluster_transport = MESH_TRANSPORT_MQTT;
+    const struct device valve = {.name = "valve", .has_will = true};
+    uint32_t absent = devices_open(2, valve);
+    uint32_t casual = devices_open(2, (struct device){.name = "casual"});
+    uint32_t durable = devices_open(2, DURABLE(.name = "durable"));
+    uint32_t nearby = devices_open(1, (struct device){.name = "nearby"});
+    SUBSCRIBE(absent, "jobs/+", .delivery = 1);
+    SUBSCRIBE(casual, "jobs/+", .delivery = 0);
+    SUBSCRIBE(durable, "jobs/+", .delivery = 1);
+    SUBSCRIBE(nearby, "jobs/+", .delivery = 1);
+    if (obstacle == FREEZE)
+        cluster_stop(2);
+    else
+        cluster_cut_off(2);
+    cluster_wait_ms(15000);
+    if (obstacle == FREEZE)
+        cluster_go_on(2, true);
+    else
+        cluster_heal(2);
+    devices_await(absent, KIND_GOODBYE);
+    cr_assert_eq(devices_closed(absent), CLOSE_REASON_CONNECTION_LOST);
+    absent = devices_open(2, valve);
+    SUBSCRIBE(absent, "jobs/+", .delivery = 1);
+    cluster_wait_ms(15000);
+    cr_assert_eq(devices_closed(absent), 0);
+    cr_assert_eq(devices_closed(casual), 0);
+    cr_assert_eq(devices_closed(durable), 0);
+    cr_assert_eq(devices_closed(nearby), 0);
+    EXPECT_VALUES(witness, "");
+    cluster_end();
+}
+
+Test(missed, makes_an_mqtt_client_of_the_absent_node_reconnect)
+{
+    run_mqtt_story(FREEZE);
+    run_mqtt_story(PARTITION);
+}
