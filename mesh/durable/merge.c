@@ -361,6 +361,22 @@ static bool has_entry_at(const struct inbox *inbox, uint64_t at, const struct in
            own->message->seq == entry->message->seq;
 }
 
+/* Removes the messages of groups that another copy of the session has had at the same position, and
+ * has since passed to another member. This one would otherwise pass them on a second time. */
+static void settle_passed_on(struct emitter *emitter, struct recipient *recipient,
+                             const struct inbox *from)
+{
+    const struct inbox *inbox = &recipient->inbox;
+    for (uint64_t at = inbox->first; at < inbox->next && at < from->next; at++) {
+        const struct inbox_entry *entry = inbox_at(inbox, at);
+        if (entry != NULL && !entry->was_sent && recipient_may_reassign(entry) &&
+            inbox_at(from, at) == NULL &&
+            !marks_lack_of(&from->marks, &inbox->marks, entry->message->origin, entry->message->seq,
+                           entry->group))
+            recipient_settle(emitter, recipient, at);
+    }
+}
+
 void merge_replica(struct durable *durable, struct named *into, struct named *replica)
 {
     struct emitter *emitter = durable->emitter;
@@ -378,6 +394,8 @@ void merge_replica(struct durable *durable, struct named *into, struct named *re
         into->host.must_release = true;
         named_changed(durable, into, RECIPIENT_CHANGED_RECORD);
     }
+    if (session_id_equal(into->id, replica->id))
+        settle_passed_on(emitter, recipient, from);
     struct marks *marks = &recipient->inbox.marks;
     bool is_unrelated = !merge_continues(durable, into, replica) &&
                         !marks_have_retry(&from->marks, into->id.serial, 1);

@@ -18,6 +18,7 @@
 #include "mesh/emit/downgrades.h"
 #include "mesh/emit/groups.h"
 #include "mesh/emit/holdback.h"
+#include "mesh/emit/routing_pause.h"
 #include "mesh/emit/window.h"
 #include "mesh/queue/outbox.h"
 #include "mesh/sessions/large_messages.h"
@@ -641,6 +642,15 @@ static void await_reassignment(struct recipient *recipient, struct inbox_entry *
     entry->is_reassigned = true;
 }
 
+/* Returns whether another node may have adopted the session and passed its messages on. After a
+ * stall or a partition, this node can learn of a group's members before it learns of that copy. */
+static bool may_have_other_copy(const struct emitter *emitter, const struct recipient *recipient)
+{
+    return recipient->session->is_durable &&
+           (recipient->is_refusing || routing_pause_is_active(emitter) ||
+            (emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner)));
+}
+
 static void reassign_from(struct emitter *emitter, struct recipient *recipient, uint64_t from,
                           uint64_t group, enum reassignment how)
 {
@@ -655,7 +665,8 @@ static void reassign_from(struct emitter *emitter, struct recipient *recipient, 
         if (entry == NULL || !recipient_may_reassign(entry) ||
             (group != 0 && entry->group != group) || (how == REASSIGN_IF_CONNECTED && is_in_flight))
             continue;
-        if (how == REASSIGN_IF_CONNECTED && !groups_has_member(emitter, entry->group, &query)) {
+        if (how == REASSIGN_IF_CONNECTED && (may_have_other_copy(emitter, recipient) ||
+                                             !groups_has_member(emitter, entry->group, &query))) {
             note_stranded(emitter, recipient);
             continue;
         }

@@ -226,3 +226,58 @@ Test(durable_groups, a_silent_member_gets_no_further_messages_until_it_responds)
         emitters_ack(frozen, (struct emit_ack){.position = 1});
     }
 }
+
+struct backlog_story {
+    bool is_freeze;    /* otherwise a partition */
+    bool is_connected; /* the first member is, with one message in flight; otherwise offline */
+    bool is_majority;
+    uint32_t node; /* of the second member */
+};
+
+/* A member's node is away. Its replica is adopted, and passes the backlog to a second member. */
+static void run_backlog_story(unsigned index, const struct backlog_story *story)
+{
+    const struct subscription job = {
+        .selector = span_text("jobs/+"), .group = span_text("workers"), .delivery = 2};
+    for (uint32_t node = 0; story->is_majority && node < CLUSTER_NODES; node++)
+        cluster_nodes[node].config.min_members = 2;
+    devices_start(3);
+    uint32_t publisher = emitters_open(0), first = devices_open(2, DURABLE(.window = 1));
+    emitters_subscribe(first, job);
+    if (!story->is_connected)
+        cluster_disconnect(first);
+    devices_emit(publisher, 2, "1");
+    devices_emit(publisher, 2, "2");
+    devices_emit(publisher, 2, "3");
+    cluster_wait_ms(2000);
+    if (story->is_freeze)
+        cluster_stop(2);
+    else
+        cluster_cut_off(2);
+    devices_await_adoption(1);
+    uint32_t second = devices_open(story->node, DURABLE(.name = "second"));
+    emitters_subscribe(second, job);
+    cluster_wait_ms(4000);
+    const char *values = devices_values(second);
+    cr_assert_str_eq(values, story->is_connected ? "2 3" : "1 2 3", "story %u: %s", index, values);
+    if (story->is_connected)
+        cluster_disconnect(first);
+    if (story->is_freeze)
+        cluster_go_on(2, true);
+    else
+        cluster_heal(2);
+    cluster_wait_ms(15000);
+    values = devices_values(second);
+    cr_assert_str_eq(values, "", "story %u: %s", index, values);
+    cluster_end();
+    devices_begin();
+}
+
+Test(durable_groups, a_node_that_returns_does_not_pass_on_a_backlog_again)
+{
+    for (unsigned i = 0; i < 16; i++)
+        run_backlog_story(i, &(struct backlog_story){.is_freeze = (i & 1) != 0,
+                                                     .is_connected = (i & 2) != 0,
+                                                     .is_majority = (i & 4) != 0,
+                                                     .node = i >> 3});
+}
