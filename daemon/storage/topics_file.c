@@ -289,13 +289,18 @@ static void handle_damage(struct topics_file *file, struct logger *logger)
 struct restoration {
     const struct topics_content *content;
     const struct core_input *core;
+    const struct block_damage *damage;
+    uint64_t damaged_bytes; /* as far as the core knows */
 };
 
 static bool restore_block(void *restoration_in, struct span content)
 {
-    const struct restoration *restoration = restoration_in;
+    struct restoration *restoration = restoration_in;
     const struct core_input *core = restoration->core;
     const struct mesh_input clocks = {.now_ns = core->now_ns, .wall_ms = core->wall_ms};
+    if (restoration->damaged_bytes != restoration->damage->bytes)
+        (void)restoration->content->restore(core->mesh, &clocks, (struct span){0});
+    restoration->damaged_bytes = restoration->damage->bytes;
     return restoration->content->restore(core->mesh, &clocks, content);
 }
 
@@ -322,7 +327,8 @@ void topics_file_restore(struct topics_file *file, struct core_input *core, stru
     /* A run that was killed may have left blocks, or the file's name, only in the page cache. */
     file->is_unsynced = job->needs_folder_sync = true;
     core_input_read_both_clocks(core);
-    block_file_scan(&job->reader, restore_block, &(struct restoration){job->content, core});
+    block_file_scan(&job->reader, restore_block,
+                    &(struct restoration){job->content, core, &job->reader.damage, 0});
     handle_damage(file, logger);
     file->end = end_of(job);
     file->is_complete = job->reader.damage.bytes == 0 && job->reader.damage.torn_bytes == 0;

@@ -173,6 +173,7 @@ struct replica_part {
     uint64_t listed_ns;          /* when unhosted.h last listed it; 0: it is not listed */
     uint64_t offered_ns;         /* when it was last sent to a host for a merge; 0: never */
     uint64_t superseded_bytes;   /* its part of that sum in struct emitter */
+    uint32_t file_holes;         /* file.holes when it was last read whole */
     uint8_t rank;
     bool is_overflow;  /* it is an orphan that was due, but did not fit */
     bool is_continued; /* a host has adopted or merged this very state, or a later one */
@@ -467,6 +468,7 @@ struct durable {
         struct list shards[DURABLE_CHANNELS]; /* see shard_file.h */
         struct tombstone_log tombstones[TOMBSTONE_KINDS];
         uint64_t age_ms; /* of the last block that was restored */
+        uint32_t holes;  /* the damaged places before that block */
         bool is_restoring;
         bool is_emptied;     /* by a drain */
         bool is_continuing;  /* the last block of changes was full */

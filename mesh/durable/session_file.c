@@ -4,7 +4,11 @@
  * A power cut can keep an unsynced block and lose the one before it. The later block's marks would
  * then cover messages that the inbox lacks, and their publishers' retries would be acknowledged and
  * dropped as duplicates. With `topics.fsync: always`, such a block is therefore *tentative*, and a
- * change in it is skipped if it builds on missing entries. Nothing in it was acknowledged yet. */
+ * change in it is skipped if it builds on missing entries. Nothing in it was acknowledged yet.
+ *
+ * After a damaged block, acknowledged changes can be missing in the same way. The later ones are
+ * used, because the file may be the only copy. But they no longer advance a session's version and
+ * marks, so an intact copy prevails, or adds what this one lacks. */
 #include "mesh/durable/session_file.h"
 
 #include "mesh/durable/mark_expiry.h"
@@ -213,9 +217,21 @@ static void restore_op(struct durable *durable, const struct op_reader *reader,
         return;
     if (named == NULL && op->is_whole)
         named = named_new_replica(durable, NULL, op->handle);
-    if (named != NULL)
-        durable->env.context->counters[COUNTER_emit_dropped_inbox] +=
-            state_codec_apply(durable, named, reader, op);
+    if (named == NULL)
+        return;
+    struct durable_op applied = *op;
+    struct replica_part *replica = &named->replica;
+    if (op->is_whole && !state_codec_lacks_entries(named, reader, op))
+        replica->file_holes = durable->file.holes;
+    bool is_damaged = replica->file_holes != durable->file.holes;
+    if (is_damaged) {
+        applied.version = named->version > 0 ? named->version : 1;
+        applied.marks = applied.retries = (struct span){0};
+    }
+    durable->env.context->counters[COUNTER_emit_dropped_inbox] +=
+        state_codec_apply(durable, named, reader, &applied);
+    if (is_damaged)
+        replica->rank = ORPHAN_RANKS_MAX;
 }
 
 bool session_file_restore(struct durable *durable, struct span block)
@@ -223,6 +239,7 @@ bool session_file_restore(struct durable *durable, struct span block)
     const struct context *context = durable->env.context;
     struct durable_block head;
     struct durable_op op;
+    durable->file.holes += block.bytes == 0;
     if (!durable_block_decode(block, &head) || head.run_ms > INT64_MAX)
         return false;
     durable->file.is_restoring = true;

@@ -1,6 +1,7 @@
 /* test_session_file.c - sessions across restarts, with a file in memory. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "tests/unit/mesh/durable/devices.h"
 
@@ -71,7 +72,8 @@ static void restore(uint32_t node)
     restored->mesh = mesh_new(&restored->config);
     cr_assert_not_null(restored->mesh);
     for (size_t i = 0; i < files[node].count; i++)
-        cr_assert(mesh_restore_sessions(restored->mesh, &tick, files[node].blocks[i]));
+        cr_assert_eq(mesh_restore_sessions(restored->mesh, &tick, files[node].blocks[i]),
+                     files[node].blocks[i].bytes > 0);
     mesh_receive(restored->mesh, &tick);
     cluster_settle();
 }
@@ -574,4 +576,71 @@ Test(session_file, merges_what_was_acknowledged_while_the_next_replica_was_uncon
 Test(session_file, merges_what_was_acknowledged_without_any_replica)
 {
     return_with_the_only_copy(2);
+}
+
+static void save_all(uint32_t nodes)
+{
+    cluster_wait_ms(100);
+    for (uint32_t node = 0; node < nodes; node++)
+        save(node);
+}
+
+/* Stops all nodes, and returns the host's file with the block that has the message `lost`, or with
+ * 0 the one that has the subscription to `late`, replaced by a hole. */
+static void damage_host(uint32_t nodes, unsigned lost)
+{
+    devices_start(nodes);
+    uint32_t publisher = emitters_open(0), device = devices_subscriber(0, 2);
+    size_t holes[4];
+    save_all(nodes);
+    SUBSCRIBE(device, "late", .delivery = 2);
+    cluster_disconnect(device);
+    for (unsigned i = 0; i < 4; i++) {
+        if (i > 0)
+            devices_emit(publisher, 2, (const char[]){(char)('0' + i), '\0'});
+        save_all(nodes);
+        holes[i] = files[0].count - 1;
+    }
+    files[0].blocks[holes[lost]].bytes = 0;
+    for (uint32_t node = 0; node < nodes; node++)
+        cluster_crash(node);
+}
+
+Test(session_file, an_intact_copy_prevails_over_a_damaged_one)
+{
+    for (unsigned i = 0; i < 8; i++) {
+        for (uint32_t node = 0; i >= 4 && node < CLUSTER_NODES; node++)
+            cluster_nodes[node].config.min_members = 2;
+        damage_host(3, i % 4);
+        for (uint32_t node = 0; node < CLUSTER_NODES; node++)
+            restore(node);
+        cluster_wait_ms(20000);
+        EMIT(emitters_open(1), "late", "4", .delivery = 2);
+        uint32_t device = devices_resume(0, DURABLE());
+        cluster_wait_ms(1000);
+        const char *values = devices_values(device);
+        cr_assert_str_eq(values, "1 2 3 4", "case %u: %s", i, values);
+        end();
+        begin();
+    }
+}
+
+Test(session_file, a_damaged_copy_that_is_the_only_one_keeps_what_is_readable)
+{
+    damage_host(1, 2);
+    restore(0);
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(devices_resume(0, DURABLE()), "1 3");
+}
+
+Test(session_file, an_intact_copy_that_returns_late_adds_what_a_damaged_one_lacks)
+{
+    damage_host(2, 2);
+    restore(0);
+    cluster_wait_ms(40000);
+    restore(1);
+    cluster_wait_ms(20000);
+    uint32_t device = devices_resume(0, DURABLE());
+    cluster_wait_ms(1000);
+    cr_assert_not_null(strchr(devices_values(device), '2'));
 }
