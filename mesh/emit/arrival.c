@@ -398,9 +398,10 @@ enum error arrival_deliver_target(struct arrival *arrival, const struct emit_tar
     if (recipient == NULL)
         return ERROR_UNHANDLED;
     /* After a stall, the sender may have sent this message to another copy of the session, which
-     * has passed it to another member. No merge could undo that, so it must confirm it first. */
-    if (target->group != 0 && session->is_durable && emitter->may_lack_logins != NULL &&
-        emitter->may_lack_logins(emitter->owner))
+     * has passed it to another member. No merge could undo that, so it must confirm it first.
+     * A member's other targets are refused too, or they would raise its mark past the message. */
+    if ((target->group != 0 || recipient->has_had_group) && session->is_durable &&
+        emitter->may_lack_logins != NULL && emitter->may_lack_logins(emitter->owner))
         recipient->is_refusing = true;
     if (recipient_is_frozen(recipient) || recipient->is_refusing) {
         recipient->has_refused = true;

@@ -188,6 +188,21 @@ Test(durable_groups, a_node_that_thaws_delivers_nothing_that_another_member_has_
     cr_assert_eq(strlen(devices_values(member)), 1, "it takes its turns again");
 }
 
+Test(durable_groups, a_node_that_thaws_loses_no_message_that_also_matches_another_subscription)
+{
+    devices_start(3);
+    uint32_t publisher = emitters_open(0), member = devices_open(2, DURABLE());
+    SUBSCRIBE(member, "jobs/+", .delivery = 2);
+    SUBSCRIBE(member, "jobs/+", .group = span_text("workers"), .delivery = 2);
+    cluster_stop(2);
+    EMIT(publisher, "jobs/a", "1", .delivery = 2, .key = 1);
+    cluster_wait_ms(15000);
+    EXPECT(publisher, "ok");
+    cluster_go_on(2, true);
+    cluster_wait_ms(10000);
+    EXPECT_VALUES(member, "1 1");
+}
+
 /* Nobody has declared the node dead, so the messages that it refuses must come again. */
 Test(durable_groups, a_short_stall_loses_none_of_their_messages)
 {
