@@ -197,6 +197,25 @@ static void report_busy(struct emitter *emitter, const struct emit_peer *peer)
         (void)links_send(emitter->env.context->links, peer->instance, &message);
 }
 
+static bool send_report(struct emitter *emitter, const struct emit_peer *peer)
+{
+    const struct emit_barrier fields = {.was_absent = peer->barrier.was_absent,
+                                        .was_dead = peer->barrier.was_dead};
+    const struct outgoing message = {
+        .kind = KIND_BARRIER, .schema = &emit_barrier_schema, .fields = &fields};
+    struct link *link = fields.was_absent || fields.was_dead ? emit_link_of(emitter, peer) : NULL;
+    return link != NULL && send_queue_send(&link->forward, &message) == ERROR_OK;
+}
+
+/* After a partition, two nodes learn of each other's return at different times. The later one has
+ * dropped the other's report as that of a dead member, so its own report asks for a repeat. */
+static void repeat_report(struct emitter *emitter, const struct emit_peer *peer)
+{
+    if (peer->report.received_ns == 0 && peer->report.sent_ns != 0 &&
+        emit_now_ns(emitter) - peer->report.sent_ns < RETAINED_CATCH_UP_MS * MS_NS)
+        (void)send_report(emitter, peer);
+}
+
 enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
                            const struct message *message)
 {
@@ -209,6 +228,7 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
     if (fields.was_absent)
         retained_values_note_absence(emitter->env.topics, peer->instance);
     if (fields.was_dead || fields.was_absent) {
+        repeat_report(emitter, peer);
         recipient_note_absence(emitter, peer);
         topics_death_reported(emitter->env.topics, peer->instance);
         return ERROR_OK;
@@ -236,13 +256,8 @@ enum error barrier_receive(struct emitter *emitter, struct emit_peer *peer,
 
 void barrier_report_absence(struct emitter *emitter, struct emit_peer *peer)
 {
-    const struct emit_barrier fields = {.was_absent = peer->barrier.was_absent,
-                                        .was_dead = peer->barrier.was_dead};
-    const struct outgoing message = {
-        .kind = KIND_BARRIER, .schema = &emit_barrier_schema, .fields = &fields};
-    struct link *link = fields.was_absent || fields.was_dead ? emit_link_of(emitter, peer) : NULL;
-    if (link != NULL && send_queue_send(&link->forward, &message) == ERROR_OK)
-        peer->barrier.was_absent = peer->barrier.was_dead = false;
+    if (peer->report.sent_ns == 0 && send_report(emitter, peer))
+        peer->report.sent_ns = emit_now_ns(emitter);
 }
 
 void barrier_peer_lost(struct emitter *emitter, struct emit_peer *peer)

@@ -36,7 +36,7 @@ enum {
     STALLED_MS = 1000,       /* a client that acknowledges nothing for this long may never do so */
     SHARED_AT_ONCE = 2048,   /* entries that recipient_share_backlog visits */
     ABSENCE_MS = 1000,       /* the members that return within this time cause one report */
-    REPORTS_MS = 10000,      /* and those within this time tell which side was absent */
+    REPORTS_MS = 5000,       /* and those within this time tell which side was absent */
     REPORTED_AT_ONCE = 1024, /* subscriptions */
 };
 
@@ -212,16 +212,20 @@ static void report_absence(struct deadline *due)
 void recipient_note_absence(struct emitter *emitter, struct emit_peer *reporter)
 {
     uint32_t reports = 0;
-    reporter->reported_ns = emit_now_ns(emitter);
+    uint64_t recipients = reporter->report.recipients = emitter->recipients_made;
+    reporter->report.received_ns = emit_now_ns(emitter);
     for (uint32_t slot = 1; slot < emitter->env.peers->used; slot++) {
         const struct emit_peer *peer = &emitter->peers[slot];
-        reports += peer->instance != 0 && peer->reported_ns != 0 &&
-                   reporter->reported_ns - peer->reported_ns < REPORTS_MS * MS_NS;
+        if (peer->instance == 0 || peer->report.received_ns == 0 ||
+            emit_now_ns(emitter) - peer->report.received_ns >= REPORTS_MS * MS_NS)
+            continue;
+        reports++;
+        recipients = peer->report.recipients < recipients ? peer->report.recipients : recipients;
     }
     /* A node that was cut off reports all others. If their clients had to reconnect too, one
      * failed link would disconnect the whole fleet. */
     if (2 * reports >= emitter->env.peers->count)
-        emitter->absence.recipients = emitter->recipients_made;
+        emitter->absence.recipients = recipients;
     emitter->absence.cursor = 0;
     emit_wake_in(emitter, EMIT_TIMER_ABSENCE, report_absence, ABSENCE_MS);
 }

@@ -305,7 +305,12 @@ struct emit_peer {
     struct emit_peer *next; /* .. as have these: see emitter->selected */
     uint64_t congested_ns;  /* since when its link is congested; 0: it is not */
     uint64_t returned_ns;   /* when it came back from being declared dead; 0: never */
-    uint64_t reported_ns;   /* when it reported that it had declared this node dead; 0: never */
+
+    struct {
+        uint64_t sent_ns;     /* when this node first sent its own; 0: not yet */
+        uint64_t received_ns; /* 0: it has sent none */
+        uint64_t recipients;  /* recipients_made at that time */
+    } report;                 /* that one node had declared the other dead */
 
     struct {
         struct list transfers;
@@ -333,7 +338,7 @@ struct emit_peer {
     struct {
         struct list_node awaited, lagging, requesting;
         bool has_answered;
-        bool was_absent, was_dead; /* the fields of struct emit_barrier that it has yet to get */
+        bool was_absent, was_dead; /* the fields of struct emit_barrier in the report to it */
         bool is_silent;            /* it missed a barrier, and is not awaited until it answers */
         bool is_busy; /* it has the interest for the running barrier, but a write is pending */
         uint64_t confirmed;      /* the last barrier that it has answered, even if late */
@@ -515,9 +520,8 @@ struct emitter {
     } broadcasts;
 
     struct {
-        uint32_t cursor; /* the next subscription for EMIT_TIMER_ABSENCE */
-        uint64_t
-            recipients; /* recipients_made when this node was last found to be the absent one */
+        uint32_t cursor;     /* the next subscription for EMIT_TIMER_ABSENCE */
+        uint64_t recipients; /* recipients_made when this node last returned as the absent one */
     } absence;
 };
 

@@ -105,3 +105,31 @@ Test(missed, makes_an_mqtt_client_of_the_absent_node_reconnect)
     run_mqtt_story(FREEZE);
     run_mqtt_story(PARTITION);
 }
+
+/* The nodes learn of each other's return one after the other, in either order. */
+Test(missed, is_reported_if_the_first_report_comes_from_a_node_that_still_counts_as_dead)
+{
+    for (uint32_t order = 0; order < 2; order++) {
+        devices_begin();
+        devices_start(2);
+        const uint32_t subscribers[2] = {emitters_open(0), emitters_open(1)};
+        SUBSCRIBE(subscribers[0], "jobs/+", .delivery = 1);
+        SUBSCRIBE(subscribers[1], "jobs/+", .delivery = 1);
+        cluster_cut_off(1);
+        cluster_wait_ms(70000);
+        cluster_hold(0, 1, CHANNEL_GOSSIP);
+        cluster_hold(1, 0, CHANNEL_GOSSIP);
+        cluster_heal(1);
+        for (uint32_t turn = order; turn < order + 200; turn++) { /* gossip takes 100 ms */
+            cluster_hold(turn % 2, 1 - turn % 2, CHANNEL_GOSSIP);
+            pubsub_release(1 - turn % 2, turn % 2);
+            cluster_wait_ms(100);
+        }
+        pubsub_release(0, 1);
+        pubsub_release(1, 0);
+        cluster_wait_ms(5000);
+        cr_assert_gt(cluster_letters(subscribers[0], KIND_MISSED), 0, "order %u", order);
+        cr_assert_gt(cluster_letters(subscribers[1], KIND_MISSED), 0, "order %u", order);
+        cluster_end();
+    }
+}
