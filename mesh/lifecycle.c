@@ -66,6 +66,15 @@ static void warn_blocked_sync(struct mesh *mesh)
     }
 }
 
+/* Returns whether a node with persisted topics has waited long enough for members that may have
+ * newer ones. One machine that stays down must not keep the others unready. */
+static bool has_waited(const struct mesh *mesh)
+{
+    const struct mesh_config *config = mesh->context.config;
+    return config->persists_topics &&
+           mesh->context.now_ns - mesh->synced_ns >= config->topics_wait_ms * MS_NS;
+}
+
 /* Warns if the node becomes ready only because a wait has timed out. One that has met no peer at
  * all has logged ALONE. */
 static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
@@ -73,7 +82,7 @@ static void warn_if_incomplete(struct mesh *mesh, uint32_t alive)
     const char *why = NULL, *seed = membership_silent_seed(mesh->membership);
     if (topics_join_was_cut_off(mesh->topics))
         why = "members were lost before all their topics had arrived";
-    else if (alive < mesh->context.config->expect)
+    else if (alive < mesh->context.config->expect && has_waited(mesh))
         why = "topics.wait has passed with fewer members than expect";
     else if (alive > 1 && seed[0] != '\0' && !topics_has_met_serving_member(mesh->topics) &&
              mesh->joined_ns - mesh->started_ns >= SEEDS_AWAITED_NS)
@@ -99,13 +108,14 @@ static void warn_few_members(struct mesh *mesh, uint32_t alive)
                   texts);
 }
 
-/* Returns whether a node with persisted topics has waited long enough for members that may have
- * newer ones. One machine that stays down must not keep the others unready. */
-static bool has_waited(const struct mesh *mesh)
+/* Returns whether this node has restarted with its sessions, and completes a majority that is
+ * serving. The others route no messages until those sessions have a host, so it must not wait. */
+static bool completes_majority(const struct mesh *mesh, uint32_t alive)
 {
     const struct mesh_config *config = mesh->context.config;
-    return config->persists_topics &&
-           mesh->context.now_ns - mesh->synced_ns >= config->topics_wait_ms * MS_NS;
+    return config->sessions_need_majority && config->syncs_always && alive >= config->min_members &&
+           topics_has_met_serving_member(mesh->topics) &&
+           durable_has_restored(mesh->services->durable);
 }
 
 /* Returns whether this node has neither data nor evidence that its cluster has none. */
@@ -169,7 +179,8 @@ static void confirm_files(struct mesh *mesh)
 static void open_if_complete(struct mesh *mesh)
 {
     uint32_t alive = membership_alive(mesh->membership);
-    if ((alive < mesh->context.config->expect && !has_waited(mesh)) ||
+    if ((alive < mesh->context.config->expect && !has_waited(mesh) &&
+         !completes_majority(mesh, alive)) ||
         lifecycle_obstacle(mesh) != NULL) {
         warn_few_members(mesh, alive);
     } else if (emitter_is_synced(mesh->services->emitter) && topics_open(mesh->topics) &&

@@ -748,6 +748,11 @@ bool durable_is_empty(const struct durable *durable)
     return slots_next(&durable->named, &(uint32_t){0}) == NULL;
 }
 
+bool durable_has_restored(const struct durable *durable)
+{
+    return durable->file.has_sessions;
+}
+
 bool durable_open(struct durable *durable, bool is_file_outdated)
 {
     if (durable->stage == DURABLE_STARTING) {

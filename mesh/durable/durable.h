@@ -83,6 +83,9 @@ void durable_pull_ended(struct durable *durable);
 /* Returns whether this node has no named session, not even a replica or one from its file. */
 bool durable_is_empty(const struct durable *durable);
 
+/* Returns whether the file had any session at the start. */
+bool durable_has_restored(const struct durable *durable);
+
 /* Adopts the sessions of the file, unless it is outdated. Returns whether clients may be admitted:
  * every session that a live node is about to adopt is in this node's directory. */
 bool durable_open(struct durable *durable, bool is_file_outdated);

@@ -469,7 +469,7 @@ struct durable {
         struct tombstone_log tombstones[TOMBSTONE_KINDS];
         uint64_t age_ms; /* of the last block that was restored */
         uint32_t holes;  /* the damaged places before that block */
-        bool is_restoring;
+        bool is_restoring, has_sessions;
         bool is_emptied;     /* by a drain */
         bool is_continuing;  /* the last block of changes was full */
         uint32_t round_left; /* sessions */

@@ -268,7 +268,7 @@ void session_file_restored(struct durable *durable)
     for (int channel = 0; channel < DURABLE_CHANNELS; channel++)
         op_stream_reader_clear(&durable->file.readers[channel]);
     for (uint32_t slot = 0; (named = slots_next(&durable->named, &slot)) != NULL;) {
-        named->is_in_file = true;
+        durable->file.has_sessions = named->is_in_file = true;
         named->saved = state_codec_cursor(durable, named);
         named_set_orphan(durable, named, true, 0);
         mark_expiry_request_sweep(durable); /* any change in the file may have added a mark */

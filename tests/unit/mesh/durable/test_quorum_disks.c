@@ -46,6 +46,8 @@ static void run_with_failing(uint32_t nodes, uint32_t ms)
         for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
             bool is_failing = (nodes >> node & 1) != 0;
             cluster_nodes[node].config.syncs_always = true;
+            if (cluster_nodes[node].mesh == NULL)
+                continue;
             if (waited_ms % 1000 == 0)
                 report_unsaved(node, is_failing);
             if (!is_failing)
@@ -112,4 +114,39 @@ Test(quorum_disks, nodes_stay_while_too_few_disks_work)
     cr_assert_eq(devices_closed(ordinary), 0);
     run_with_failing(1 << FAILING, FAILOVER_MS);
     expect_writes(0, 1 << FAILING);
+}
+
+/* Node 2 is down when node 1 restarts. Node 0 never stops, and routes nothing until the sessions in
+ * the file of node 1 have a host. */
+static void restart_beside_absent_node(bool keeps_disk)
+{
+    for (uint32_t node = 0; node < CLUSTER_NODES; node++) {
+        cluster_nodes[node].config.sessions_need_majority = true;
+        cluster_nodes[node].config.expect = CLUSTER_NODES;
+    }
+    uint32_t device = devices_open(1, DURABLE());
+    SUBSCRIBE(device, "jobs/+", .delivery = 1);
+    cluster_crash(2);
+    run_with_failing(0, FAILOVER_MS);
+    cluster_crash(1);
+    cluster_refuse(1);
+    if (!keeps_disk)
+        cluster_disks_clear();
+    cluster_disks_restore(1, 0);
+    run_with_failing(0, RECOVERY_MS);
+}
+
+Test(quorum_disks, a_node_that_restarts_with_its_sessions_does_not_wait_for_an_absent_one)
+{
+    restart_beside_absent_node(true);
+    uint32_t publisher = emitters_open(0);
+    EMIT(publisher, "jobs/a", "1", .delivery = 1);
+    run_with_failing(0, 1000);
+    EXPECT(publisher, "ok");
+}
+
+Test(quorum_disks, a_node_that_restarts_without_them_does_wait)
+{
+    restart_beside_absent_node(false);
+    cr_assert_str_eq(devices_answer(devices_hello(1, DURABLE())), "NOT_READY");
 }
