@@ -10,6 +10,16 @@ struct span span_trimmed(struct span text)
     return text;
 }
 
+struct span span_truncated(struct span text, size_t bytes_max)
+{
+    if (text.bytes <= bytes_max)
+        return text;
+    text.bytes = bytes_max;
+    while (text.bytes > 0 && (text.data[text.bytes] & 0xc0) == 0x80)
+        text.bytes--;
+    return text;
+}
+
 /* Returns whether any of the eight bytes is NUL or has its high bit set. A borrow sets 0x80 only in
  * a zero byte or the one above it, and the slow path then decides. */
 static bool has_nul_or_high(const uint8_t *data)

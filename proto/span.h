@@ -63,6 +63,9 @@ static inline bool byte_is_blank(uint8_t byte)
 /* Returns the text without blanks at both ends. */
 struct span span_trimmed(struct span text);
 
+/* Returns at most the first `bytes_max` bytes of the text, without splitting a UTF-8 character. */
+struct span span_truncated(struct span text, size_t bytes_max);
+
 /* Returns whether the bytes are well-formed UTF-8 without NUL. An empty span is. O(bytes). */
 bool span_is_text(struct span text);
 

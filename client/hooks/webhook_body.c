@@ -270,9 +270,7 @@ const char *webhook_body_response_reason(const struct http_response *response,
 {
     const char *reason = text_of(response);
     bool is_page = is_type(response, "text/html") && *reason == '<';
-    size_t bytes = strnlen(reason, RESPONSE_REASON_BYTES - 1);
-    while (bytes > 0 && (reason[bytes] & 0xc0) == 0x80) /* do not cut inside a UTF-8 sequence */
-        bytes--;
+    size_t bytes = span_truncated(span_text(reason), RESPONSE_REASON_BYTES - 1).bytes;
     if (bytes == 0 || is_page || !span_is_text(span_of(reason, bytes)))
         (void)snprintf(text, RESPONSE_REASON_BYTES, "the service responded with status %ld",
                        response->status);

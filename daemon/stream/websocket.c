@@ -43,12 +43,12 @@ static void answer_ping(struct client_connection *connection, struct span payloa
 void websocket_close(struct client_connection *connection, uint16_t code, const char *reason)
 {
     uint8_t frame[CONTROL_FRAME_BYTES], *payload = frame + CONTROL_HEADER_BYTES;
-    size_t reason_bytes = strnlen(reason, WS_CONTROL_BYTES_MAX - sizeof(code));
+    /* A partial UTF-8 character would make the Close invalid. */
+    size_t reason_bytes =
+        span_truncated(span_text(reason), WS_CONTROL_BYTES_MAX - sizeof(code)).bytes;
     if (connection->websocket.is_closing)
         return;
     connection->websocket.is_closing = true;
-    while (reason_bytes > 0 && ((uint8_t)reason[reason_bytes] & 0xc0) == 0x80)
-        reason_bytes--; /* a partial UTF-8 character would make the Close invalid */
     send_pending_pong(connection);
     (void)ws_frame_encode(frame, WS_CLOSE, sizeof(code) + reason_bytes, NULL);
     payload[0] = (uint8_t)(code >> 8);

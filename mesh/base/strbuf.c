@@ -14,17 +14,10 @@ void strbuf_add(struct strbuf *buf, const char *text)
 
 void strbuf_add_span(struct strbuf *buf, struct span text)
 {
-    size_t space = STRBUF_BYTES - buf->bytes;
-    size_t bytes = text.bytes;
-    if (bytes > space) {
-        bytes = space;
-        /* Do not split a UTF-8 sequence. */
-        while (bytes > 0 && (text.data[bytes] & 0xc0) == 0x80)
-            bytes--;
-    }
-    if (bytes > 0)
-        memcpy(buf->text + buf->bytes, text.data, bytes);
-    buf->bytes += bytes;
+    text = span_truncated(text, STRBUF_BYTES - buf->bytes);
+    if (text.bytes > 0)
+        memcpy(buf->text + buf->bytes, text.data, text.bytes);
+    buf->bytes += text.bytes;
 }
 
 void strbuf_add_number(struct strbuf *buf, uint64_t number)

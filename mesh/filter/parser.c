@@ -97,15 +97,10 @@ static bool advance(struct parser *parser)
 
 static void add_found(struct strbuf *message, const struct token *token)
 {
-    struct span found = token->text;
+    struct span found = span_truncated(token->text, FOUND_BYTES_MAX);
     if (token->kind == TOKEN_END) {
         strbuf_add(message, "the end of the filter");
         return;
-    }
-    if (found.bytes > FOUND_BYTES_MAX) {
-        found.bytes = FOUND_BYTES_MAX;
-        while (found.bytes > 0 && (found.data[found.bytes] & 0xc0) == 0x80)
-            found.bytes--;
     }
     strbuf_add_span(message, found);
     if (found.bytes < token->text.bytes)

@@ -305,10 +305,7 @@ void local_handlers_notified(struct local_handler *local_handler)
 static void record_error(struct local_handler *local_handler, uint32_t count, enum error outcome,
                          struct span errmsg)
 {
-    size_t bytes =
-        errmsg.bytes < LOCAL_HANDLERS_ERROR_BYTES ? errmsg.bytes : LOCAL_HANDLERS_ERROR_BYTES;
-    while (bytes < errmsg.bytes && bytes > 0 && (errmsg.data[bytes] & 0xc0) == 0x80)
-        bytes--; /* do not cut a UTF-8 character */
+    size_t bytes = span_truncated(errmsg, LOCAL_HANDLERS_ERROR_BYTES).bytes;
     local_handler->errors += count;
     local_handler->last_error = (uint16_t)outcome;
     local_handler->last_bytes = (uint8_t)bytes;

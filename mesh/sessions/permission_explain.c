@@ -66,7 +66,7 @@ void permission_explain_denial(const struct permission_question *question, struc
     strbuf_start(message, "the session has no permission ");
     strbuf_add(message, permissions_name(question->permission));
     strbuf_add(message, " for ");
-    strbuf_add_span(message, permissions_clip(path, PATH_SHOWN_BYTES));
+    strbuf_add_span(message, span_truncated(path, PATH_SHOWN_BYTES));
     strbuf_add(message, "; ");
     add_variable(message, failing);
     strbuf_add(message, " lacks ");

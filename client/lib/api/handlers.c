@@ -557,22 +557,11 @@ static enum weft_error complete_request(struct weft_client *client, uint64_t res
     return WEFT_OK;
 }
 
-/* Truncates the text to TEXT_BYTES_MAX at a character boundary. */
-static struct span truncate_text(const char *text)
-{
-    struct span span = span_text(text);
-    if (span.bytes > TEXT_BYTES_MAX) {
-        span.bytes = TEXT_BYTES_MAX;
-        while (span.bytes > 0 && (span.data[span.bytes] & 0xc0) == 0x80)
-            span.bytes--;
-    }
-    return span;
-}
-
 static enum weft_error decline_request(struct weft_client *client, uint64_t responder,
                                        enum error outcome, const char *text)
 {
-    const struct response response = {.outcome = (uint16_t)outcome, .message = truncate_text(text)};
+    const struct response response = {.outcome = (uint16_t)outcome,
+                                      .message = span_truncated(span_text(text), TEXT_BYTES_MAX)};
     if (!span_is_text(response.message))
         return last_error_set(client, WEFT_INVALID_ARGUMENT, "the text is not valid UTF-8");
     return complete_request(client, responder, &response, (struct span){0});

@@ -68,3 +68,13 @@ Test(session_id, is_none_only_when_both_halves_are_zero)
     cr_assert(!session_id_equal(a, b));
     cr_assert(session_id_equal(a, a));
 }
+
+Test(span_truncated, never_splits_a_character)
+{
+    const struct span text = TEXT("a\xc3\xa9\xf0\x90\x80\x80");
+    static const size_t kept[] = {0, 1, 1, 3, 3, 3, 3, 7, 7};
+    for (size_t max = 0; max < sizeof kept / sizeof kept[0]; max++)
+        cr_assert_eq(span_truncated(text, max).bytes, kept[max], "at most %zu", max);
+    cr_assert_eq(span_truncated(TEXT("\x80\x80\x80"), 2).bytes, 0);
+    cr_assert_eq(span_truncated((struct span){0}, 0).bytes, 0);
+}
