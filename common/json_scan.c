@@ -33,23 +33,13 @@ static bool json_is_at(const struct json_reader *reader, const char *text)
     return (size_t)(reader->end - reader->at) >= bytes && memcmp(reader->at, text, bytes) == 0;
 }
 
-/* Returns the byte length of the next character, or 0 if it is invalid UTF-8. */
-static size_t json_character(const struct json_reader *reader)
-{
-    size_t left = (size_t)(reader->end - reader->at);
-    for (size_t bytes = 1; bytes <= 4 && bytes <= left; bytes++) {
-        if (span_is_text(span_of(reader->at, bytes)))
-            return bytes;
-    }
-    return 0;
-}
-
 static bool json_fail(struct json_reader *reader, const char *expected)
 {
     char found[40] = "the end";
     if (reader->at < reader->end) {
         unsigned char c = (unsigned char)*reader->at;
-        size_t bytes = json_character(reader);
+        size_t bytes =
+            span_character_bytes(span_of(reader->at, (size_t)(reader->end - reader->at)));
         if (json_is_at(reader, "\xc2\xa0")) /* from a web page or a chat */
             snprintf(found, sizeof(found), "a no-break space");
         else if (c == '#') /* as in shells, YAML and TOML */

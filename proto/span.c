@@ -32,7 +32,7 @@ static bool has_nul_or_high(const uint8_t *data)
 /* Returns the bytes, 1..4, of the well-formed UTF-8 character at `at`; 0 when there is none.
  * The ranges are those of the Unicode standard, table 3-7: no overlong form, no surrogate, nothing
  * above U+10FFFF. */
-static size_t character_bytes(struct span text, size_t at)
+static inline size_t character_bytes(struct span text, size_t at)
 {
     uint8_t first = text.data[at];
     size_t left = text.bytes - at;
@@ -53,6 +53,11 @@ static size_t character_bytes(struct span text, size_t at)
             return 0;
     }
     return bytes;
+}
+
+size_t span_character_bytes(struct span text)
+{
+    return text.bytes == 0 ? 0 : character_bytes(text, 0);
 }
 
 static __attribute__((noinline)) bool is_utf8_text(struct span text)

@@ -66,6 +66,9 @@ struct span span_trimmed(struct span text);
 /* Returns at most the first `bytes_max` bytes of the text, without splitting a UTF-8 character. */
 struct span span_truncated(struct span text, size_t bytes_max);
 
+/* Returns the bytes of the first character; 0 if there is none, or it is NUL or invalid UTF-8. */
+size_t span_character_bytes(struct span text);
+
 /* Returns whether the bytes are well-formed UTF-8 without NUL. An empty span is. O(bytes). */
 bool span_is_text(struct span text);
 

@@ -221,16 +221,6 @@ const char *values_format_double(double number, char text[VALUES_DOUBLE_BYTES])
     return text;
 }
 
-/* Returns the length of the UTF-8 character at the start of the text; 0 if it is NUL or invalid. */
-static size_t measure_character(const char *text, size_t bytes)
-{
-    for (size_t unit = 1; unit <= 4 && unit <= bytes; unit++) {
-        if (span_is_text(span_of(text, unit)))
-            return unit;
-    }
-    return 0;
-}
-
 enum escaping {
     ESCAPE_LINE,  /* as \x1b */
     ESCAPE_LINES, /* the same, but tabs and line ends stay */
@@ -243,7 +233,7 @@ static void write_escaped(FILE *file, const char *text, size_t bytes, enum escap
 {
     for (size_t i = 0, unit; i < bytes; i += unit) {
         const unsigned char *at = (const unsigned char *)text + i;
-        unit = measure_character(text + i, bytes - i);
+        unit = span_character_bytes(span_of(text + i, bytes - i));
         unit += unit == 0;
         unsigned code = at[unit - 1]; /* the code point, if it is a control character */
         bool is_control =
@@ -334,7 +324,7 @@ static char *copy_valid_text(struct weft_text text)
         return NULL;
     size_t used = 0;
     for (size_t i = 0; i < text.bytes;) {
-        size_t unit = measure_character(text.data + i, text.bytes - i);
+        size_t unit = span_character_bytes(span_of(text.data + i, text.bytes - i));
         bool is_text = unit > 0;
         memcpy(copy + used, is_text ? text.data + i : replacement, is_text ? unit : 3);
         used += is_text ? unit : 3;

@@ -6,14 +6,10 @@
 /* Returns the offset of the first NUL or invalid UTF-8 character, which must exist. */
 static size_t bad_character(struct span text)
 {
-    size_t at = 0;
-    for (;;) {
-        uint8_t first = text.data[at];
-        size_t bytes = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-        if (bytes > text.bytes - at || !span_is_text(span_of(text.data + at, bytes)))
-            return at;
+    size_t at = 0, bytes;
+    while ((bytes = span_character_bytes(span_of(text.data + at, text.bytes - at))) > 0)
         at += bytes;
-    }
+    return at;
 }
 
 bool lexer_start(struct lexer *lexer, struct span text, struct diagnostics *diagnostics)

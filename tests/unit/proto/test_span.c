@@ -78,3 +78,13 @@ Test(span_truncated, never_splits_a_character)
     cr_assert_eq(span_truncated(TEXT("\x80\x80\x80"), 2).bytes, 0);
     cr_assert_eq(span_truncated((struct span){0}, 0).bytes, 0);
 }
+
+Test(span_character_bytes, measures_only_a_whole_and_valid_first_character)
+{
+    cr_assert_eq(span_character_bytes(TEXT("a\xff")), 1);
+    cr_assert_eq(span_character_bytes(TEXT("\xc3\xa9z")), 2);
+    cr_assert_eq(span_character_bytes(TEXT("\xf0\x90\x80\x80")), 4);
+    cr_assert_eq(span_character_bytes(TEXT("\xf0\x90\x80")), 0);
+    cr_assert_eq(span_character_bytes(TEXT("\0a")), 0);
+    cr_assert_eq(span_character_bytes((struct span){0}), 0);
+}
