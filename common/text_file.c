@@ -8,6 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/utf8.h"
+
 enum { INITIAL_CAPACITY = 16384 }; /* holds any key file, so that no second block has its secret */
 
 /* Returns whether the text is UTF-16 without a mark: every second byte of Latin letters is 0. */
@@ -28,17 +30,6 @@ size_t text_file_bom_bytes(const char *text, size_t bytes, const char **errmsg)
                   ? "is saved as UTF-16 (\"Unicode\"); save it as UTF-8"
                   : NULL;
     return bytes >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-}
-
-/* Writes a character as UTF-8 and returns how many bytes it takes. */
-static size_t put_utf8(char *text, uint32_t c)
-{
-    size_t bytes = c < 0x80 ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
-    static const uint8_t leads[] = {0, 0, 0xc0, 0xe0, 0xf0};
-    for (size_t i = bytes - 1; i > 0; i--, c >>= 6)
-        text[i] = (char)(0x80 | (c & 0x3f));
-    text[0] = (char)(leads[bytes] | c);
-    return bytes;
 }
 
 static uint32_t utf16_unit(const char *text, size_t at, bool is_big)
@@ -67,7 +58,7 @@ static const char *convert_utf16(struct text_file *file)
         }
         if (c >= 0xd800 && c < 0xe000)
             break;
-        narrowed.bytes += put_utf8(narrowed.text + narrowed.bytes, c);
+        narrowed.bytes += utf8_encode((uint8_t *)narrowed.text + narrowed.bytes, c);
     }
     bool is_whole = at == file->bytes;
     text_file_clear(is_whole ? file : &narrowed);

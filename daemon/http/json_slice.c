@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/utf8.h"
+
 static struct span skip_bytes(struct span text, size_t bytes)
 {
     return span_of(text.data + bytes, text.bytes - bytes);
@@ -79,28 +81,6 @@ static unsigned parse_hex4(const uint8_t *digits)
     return (unsigned)strtoul(text, NULL, 16);
 }
 
-/* Writes a character as UTF-8. */
-static uint8_t *encode_utf8(uint8_t *to, unsigned character)
-{
-    if (character < 0x80) {
-        *to++ = (uint8_t)character;
-        return to;
-    }
-    if (character < 0x800) {
-        *to++ = (uint8_t)(0xc0 | character >> 6);
-    } else {
-        if (character < 0x10000) {
-            *to++ = (uint8_t)(0xe0 | character >> 12);
-        } else {
-            *to++ = (uint8_t)(0xf0 | character >> 18);
-            *to++ = (uint8_t)(0x80 | (character >> 12 & 0x3f));
-        }
-        *to++ = (uint8_t)(0x80 | (character >> 6 & 0x3f));
-    }
-    *to++ = (uint8_t)(0x80 | (character & 0x3f));
-    return to;
-}
-
 /* Decodes \uXXXX or a surrogate pair, after the backslash. Returns the bytes consumed; 0 for an
  * unpaired surrogate. */
 static size_t take_unicode(struct span text, uint8_t **to)
@@ -118,7 +98,7 @@ static size_t take_unicode(struct span text, uint8_t **to)
         character = 0x10000 + ((character - 0xd800) << 10) + (low - 0xdc00);
         taken = 11;
     }
-    *to = encode_utf8(*to, character);
+    *to += utf8_encode(*to, character);
     return taken;
 }
 
