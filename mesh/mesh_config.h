@@ -234,18 +234,8 @@ bool mesh_config_mentions_role(const struct mesh_config *config, struct span rol
 static inline bool mesh_config_lists(const struct span *principals, uint32_t count,
                                      struct span principal)
 {
-    uint32_t from = 0, to = count;
-    while (from < to) {
-        uint32_t middle = from + (to - from) / 2;
-        int order = span_compare(principals[middle], principal);
-        if (order == 0)
-            return true;
-        if (order < 0)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    return false;
+    size_t index;
+    return span_search(principals, count, principal, &index);
 }
 
 /* Returns the fingerprint that `revoked` lists once a user is deleted, whatever its password. */

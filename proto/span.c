@@ -1,5 +1,35 @@
-/* span.c - trimming and UTF-8 validation. */
+/* span.c - sorted arrays, trimming and UTF-8 validation. */
 #include "proto/span.h"
+
+bool span_search(const struct span *sorted, size_t count, struct span key, size_t *index)
+{
+    size_t low = 0, high = count;
+    bool is_found = false;
+    while (low < high && !is_found) {
+        size_t middle = low + (high - low) / 2;
+        int order = span_compare(sorted[middle], key);
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+        is_found = order == 0;
+    }
+    *index = high;
+    return is_found;
+}
+
+bool span_insert(struct span *sorted, size_t *count, size_t count_max, struct span key)
+{
+    size_t index;
+    if (span_search(sorted, *count, key, &index))
+        return true;
+    if (*count == count_max)
+        return false;
+    memmove(&sorted[index + 1], &sorted[index], (*count - index) * sizeof key);
+    sorted[index] = key;
+    (*count)++;
+    return true;
+}
 
 struct span span_trimmed(struct span text)
 {

@@ -60,6 +60,12 @@ static inline bool byte_is_blank(uint8_t byte)
     return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n';
 }
 
+/* Searches sorted spans for the key. *index is its position, or where it would be inserted. */
+bool span_search(const struct span *sorted, size_t count, struct span key, size_t *index);
+
+/* Inserts the key into sorted spans, unless it is there. Returns false if the array is full. */
+bool span_insert(struct span *sorted, size_t *count, size_t count_max, struct span key);
+
 /* Returns the text without blanks at both ends. */
 struct span span_trimmed(struct span text);
 

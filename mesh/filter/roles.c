@@ -1,8 +1,8 @@
-/* roles.c - role sets are small, so they are sorted arrays with linear search. */
+/* roles.c - role sets are small, so they are sorted arrays. */
 #include "mesh/filter/roles.h"
 
 /* Consumes the next "..." of the text; the role is its content. */
-static bool quoted_take(struct span *text, struct span *role)
+bool roles_set_next(struct span *text, struct span *role)
 {
     const uint8_t *quote = text->bytes == 0 ? NULL : memchr(text->data, '"', text->bytes);
     if (quote == NULL)
@@ -17,29 +17,12 @@ static bool quoted_take(struct span *text, struct span *role)
     return true;
 }
 
-/* Inserts a role in order, unless it is there already. Returns false if there are too many. */
-static bool role_insert(struct role_set *roles, struct span role)
-{
-    uint32_t index = roles->count;
-    while (index > 0 && span_compare(roles->items[index - 1], role) > 0)
-        index--;
-    if (index > 0 && span_equal(roles->items[index - 1], role))
-        return true;
-    if (roles->count == ROLE_SET_MAX)
-        return false;
-    memmove(&roles->items[index + 1], &roles->items[index],
-            (roles->count - index) * sizeof roles->items[0]);
-    roles->items[index] = role;
-    roles->count++;
-    return true;
-}
-
 bool roles_set_parse(struct role_set *roles, struct span text)
 {
     struct span role;
     roles->count = 0;
-    while (quoted_take(&text, &role)) {
-        if (!role_insert(roles, role))
+    while (roles_set_next(&text, &role)) {
+        if (!span_insert(roles->items, &roles->count, ROLE_SET_MAX, role))
             return false;
     }
     return true;
@@ -48,14 +31,14 @@ bool roles_set_parse(struct role_set *roles, struct span text)
 size_t roles_set_measure(const struct role_set *roles)
 {
     size_t bytes = 0;
-    for (uint32_t i = 0; i < roles->count; i++)
+    for (size_t i = 0; i < roles->count; i++)
         bytes += roles->items[i].bytes + 3;
     return bytes == 0 ? 0 : bytes - 1;
 }
 
 void roles_set_write(const struct role_set *roles, uint8_t *out)
 {
-    for (uint32_t i = 0; i < roles->count; i++) {
+    for (size_t i = 0; i < roles->count; i++) {
         if (i > 0)
             *out++ = ',';
         *out++ = '"';
@@ -66,51 +49,18 @@ void roles_set_write(const struct role_set *roles, uint8_t *out)
     }
 }
 
-bool roles_set_next(struct span *text, struct span *role)
-{
-    return quoted_take(text, role);
-}
-
-static int compare_names(struct span a, struct span b)
-{
-    size_t shorter = a.bytes < b.bytes ? a.bytes : b.bytes;
-    int order = shorter == 0 ? 0 : memcmp(a.data, b.data, shorter);
-    return order != 0 ? order : (a.bytes > b.bytes) - (a.bytes < b.bytes);
-}
-
-/* Returns the index of the name, or its insertion point. */
-static size_t find_index(const struct roles *roles, struct span name, bool *is_there)
-{
-    size_t index = 0;
-    int order = -1;
-    while (index < roles->count && (order = compare_names(roles->names[index], name)) < 0)
-        index++;
-    *is_there = index < roles->count && order == 0;
-    return index;
-}
-
 enum error roles_add(struct roles *roles, struct span name)
 {
-    bool is_there;
     if (!client_role_is_valid(name))
         return ERROR_INVALID_ARGUMENT;
-    size_t index = find_index(roles, name, &is_there);
-    if (is_there)
-        return ERROR_OK;
-    if (roles->count == ROLES_MAX)
-        return ERROR_LIMIT_REACHED;
-    memmove(&roles->names[index + 1], &roles->names[index],
-            (roles->count - index) * sizeof roles->names[0]);
-    roles->names[index] = name;
-    roles->count++;
-    return ERROR_OK;
+    return span_insert(roles->names, &roles->count, ROLES_MAX, name) ? ERROR_OK
+                                                                     : ERROR_LIMIT_REACHED;
 }
 
 void roles_remove(struct roles *roles, struct span name)
 {
-    bool is_there;
-    size_t index = find_index(roles, name, &is_there);
-    if (!is_there)
+    size_t index;
+    if (!span_search(roles->names, roles->count, name, &index))
         return;
     roles->count--;
     memmove(&roles->names[index], &roles->names[index + 1],
@@ -119,9 +69,8 @@ void roles_remove(struct roles *roles, struct span name)
 
 bool roles_has(const struct roles *roles, struct span name)
 {
-    bool is_there;
-    (void)find_index(roles, name, &is_there);
-    return is_there;
+    size_t index;
+    return span_search(roles->names, roles->count, name, &index);
 }
 
 static struct span trimmed(struct span text)

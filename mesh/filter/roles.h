@@ -15,7 +15,7 @@ enum { ROLE_SET_MAX = 256 }; /* in one text; eight times what a session may have
 /* A leniently parsed set, for filters: the texts between double quotes, with their escapes \" and
  * \\, sorted and without duplicates. Anything outside quotes is ignored. */
 struct role_set {
-    uint32_t count;
+    size_t count;
     struct span items[ROLE_SET_MAX]; /* in the text that was read */
 };
 

@@ -187,23 +187,6 @@ bool properties_find(const struct properties *properties, struct span key, struc
     return properties->subject != NULL && subject_get(properties->subject, key, value);
 }
 
-/* Inserts a key in order; does nothing if it is there. */
-static bool insert_key(struct property_keys *keys, struct span key)
-{
-    size_t index = keys->count;
-    while (index > 0 && span_compare(keys->keys[index - 1], key) > 0)
-        index--;
-    if (index > 0 && span_equal(keys->keys[index - 1], key))
-        return true;
-    if (keys->count == PROPERTY_KEYS_MAX)
-        return false;
-    memmove(&keys->keys[index + 1], &keys->keys[index],
-            (keys->count - index) * sizeof keys->keys[0]);
-    keys->keys[index] = key;
-    keys->count++;
-    return true;
-}
-
 enum error properties_keys_parse(struct property_keys *keys, struct span text)
 {
     bool has_none = text.bytes == 0;
@@ -216,7 +199,7 @@ enum error properties_keys_parse(struct property_keys *keys, struct span text)
             keys->has_all_fixed = true;
         else if (span_equal(key, span_text("*U")))
             keys->has_all_user = true;
-        else if (key.bytes > 0 && !insert_key(keys, key))
+        else if (key.bytes > 0 && !span_insert(keys->keys, &keys->count, PROPERTY_KEYS_MAX, key))
             return ERROR_INVALID_ARGUMENT;
     }
     return ERROR_OK;

@@ -88,3 +88,20 @@ Test(span_character_bytes, measures_only_a_whole_and_valid_first_character)
     cr_assert_eq(span_character_bytes(TEXT("\0a")), 0);
     cr_assert_eq(span_character_bytes((struct span){0}), 0);
 }
+
+Test(span_insert, keeps_the_order_and_accepts_a_duplicate_when_full)
+{
+    static const char *const added[] = {"b", "ab", "c", "b", "a", "c"};
+    static const char *const wanted[] = {"a", "ab", "b", "c"};
+    struct span sorted[4];
+    size_t count = 0, index;
+    for (size_t i = 0; i < sizeof added / sizeof added[0]; i++)
+        cr_assert(span_insert(sorted, &count, 4, span_text(added[i])));
+    cr_assert_not(span_insert(sorted, &count, 4, TEXT("aa")));
+    cr_assert_eq(count, 4);
+    for (size_t i = 0; i < count; i++)
+        cr_assert(span_search(sorted, count, span_text(wanted[i]), &index) && index == i);
+    cr_assert(!span_search(sorted, count, TEXT("aa"), &index) && index == 1);
+    cr_assert(!span_search(sorted, count, TEXT("d"), &index) && index == 4);
+    cr_assert(!span_search(NULL, 0, TEXT("a"), &index) && index == 0);
+}
