@@ -27,10 +27,8 @@ cJSON *coverage_add_node(cJSON *nodes, const struct weft_node_answer *answer)
 
 static int compare_nodes(const struct weft_node_answer *one, const struct weft_node_answer *other)
 {
-    size_t shorter = one->node.bytes < other->node.bytes ? one->node.bytes : other->node.bytes;
-    int order = shorter == 0 ? 0 : memcmp(one->node.data, other->node.data, shorter);
-    if (order == 0)
-        order = (one->node.bytes > other->node.bytes) - (one->node.bytes < other->node.bytes);
+    int order = span_compare(span_of(one->node.data, one->node.bytes),
+                             span_of(other->node.data, other->node.bytes));
     if (order == 0)
         order = (one->instance > other->instance) - (one->instance < other->instance);
     return order;

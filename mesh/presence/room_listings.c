@@ -42,12 +42,9 @@ static void list_users(struct presence *presence, const struct session *requeste
 /* Returns whether `a` is listed after `b`: the largest rooms first, then by path. */
 static bool sorts_after(const struct room *a, const struct room *b)
 {
-    struct span first = presence_index_room_path(a), second = presence_index_room_path(b);
     if (presence_index_room_users(a) != presence_index_room_users(b))
         return presence_index_room_users(a) < presence_index_room_users(b);
-    size_t shorter = first.bytes < second.bytes ? first.bytes : second.bytes;
-    int order = memcmp(first.data, second.data, shorter);
-    return order > 0 || (order == 0 && first.bytes > second.bytes);
+    return span_compare(presence_index_room_path(a), presence_index_room_path(b)) > 0;
 }
 
 static int compare_rooms(const void *a, const void *b, const void *context)
